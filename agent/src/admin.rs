@@ -54,8 +54,10 @@ pub async fn serve_metrics(listener: TcpListener, admin: AdminState, stop: Cance
 /// # Errors
 /// When the listener fails as a whole.
 pub async fn serve_health(listener: TcpListener, admin: AdminState, stop: CancellationToken) -> std::io::Result<()> {
-    let router =
-        Router::new().route("/healthz", get(|| async { "ok\n" })).route("/readyz", get(ready)).with_state(admin);
+    let router = Router::new()
+        .route("/healthz", get(|| async { "ok\n" }))
+        .route("/readyz", get(ready))
+        .with_state(admin);
     http::serve(HttpListener::Plain(listener), router, stop.cancelled_owned()).await
 }
 
@@ -67,7 +69,13 @@ async fn ready(State(admin): State<AdminState>) -> impl IntoResponse {
 }
 
 async fn metrics(State(admin): State<AdminState>) -> impl IntoResponse {
-    ([(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], admin.metrics.encode())
+    (
+        [(
+            header::CONTENT_TYPE,
+            "application/openmetrics-text; version=1.0.0; charset=utf-8",
+        )],
+        admin.metrics.encode(),
+    )
 }
 
 async fn log_level(State(admin): State<AdminState>) -> String {

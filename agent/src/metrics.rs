@@ -20,7 +20,10 @@ struct StageLabels {
 }
 
 /// The only stage there is: objects in, snapshots out.
-const TRANSLATION: StageLabels = StageLabels { runner: "gateway-api", message: "provider-resources" };
+const TRANSLATION: StageLabels = StageLabels {
+    runner: "gateway-api",
+    message: "provider-resources",
+};
 
 /// The result of a stage.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -30,9 +33,15 @@ struct ResultLabels {
     status: &'static str,
 }
 
-const SUCCESS: ResultLabels =
-    ResultLabels { runner: TRANSLATION.runner, message: TRANSLATION.message, status: "success" };
-const FAILURE: ResultLabels = ResultLabels { status: "failure", ..SUCCESS };
+const SUCCESS: ResultLabels = ResultLabels {
+    runner: TRANSLATION.runner,
+    message: TRANSLATION.message,
+    status: "success",
+};
+const FAILURE: ResultLabels = ResultLabels {
+    status: "failure",
+    ..SUCCESS
+};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct SeverityLabels {
@@ -86,8 +95,16 @@ impl Metrics {
     fn register(&self) {
         self.with_registry(|registry| {
             // The encoder appends `_total` to the names of counters.
-            registry.register("watchable_publish", "Resource sets published by the provider", self.published.clone());
-            registry.register("watchable_subscribe", "Translations, by result", self.translated.clone());
+            registry.register(
+                "watchable_publish",
+                "Resource sets published by the provider",
+                self.published.clone(),
+            );
+            registry.register(
+                "watchable_subscribe",
+                "Translations, by result",
+                self.translated.clone(),
+            );
             registry.register(
                 "watchable_subscribe_duration_seconds",
                 "Translation duration, in seconds",
@@ -98,7 +115,11 @@ impl Metrics {
                 "Translations that panicked; the previous snapshot is still served",
                 self.panics.clone(),
             );
-            registry.register("gateway_objects", "Objects in the current translation", self.objects.clone());
+            registry.register(
+                "gateway_objects",
+                "Objects in the current translation",
+                self.objects.clone(),
+            );
             registry.register(
                 "gateway_file_findings",
                 "Errors and warnings from reading objects from files or the cluster",
@@ -119,7 +140,11 @@ impl Metrics {
                 "Objects that are quarantined because Envoy rejected them",
                 self.quarantined.clone(),
             );
-            registry.register("gateway_host_envoys", "Envoy processes running in standalone mode", self.envoys.clone());
+            registry.register(
+                "gateway_host_envoys",
+                "Envoy processes running in standalone mode",
+                self.envoys.clone(),
+            );
             registry.register(
                 "gateway_host_envoys_ready",
                 "Envoy processes ready for traffic in standalone mode",
@@ -145,10 +170,18 @@ impl Metrics {
 
     /// Registers the depth of the translation's input, which holds only the latest set of objects.
     pub(crate) fn sample_depth(&self, is_behind: impl Fn() -> bool + Send + Sync + 'static) {
-        self.sample("watchable_depth", "1 while the latest resource set is not translated, else 0", move || {
-            let StageLabels { runner, message } = TRANSLATION;
-            vec![GaugeSample::new(u8::from(is_behind()).into()).with("runner", runner).with("message", message)]
-        });
+        self.sample(
+            "watchable_depth",
+            "1 while the latest resource set is not translated, else 0",
+            move || {
+                let StageLabels { runner, message } = TRANSLATION;
+                vec![
+                    GaugeSample::new(u8::from(is_behind()).into())
+                        .with("runner", runner)
+                        .with("message", message),
+                ]
+            },
+        );
     }
 
     /// The metrics in the text format that Prometheus scrapes.
@@ -163,14 +196,20 @@ impl Metrics {
     pub fn loaded(&self, objects: usize, errors: usize, warnings: usize) {
         self.published.get_or_create(&TRANSLATION).inc();
         self.objects.set(count(objects));
-        self.file_findings.get_or_create(&SeverityLabels { severity: "error" }).set(count(errors));
-        self.file_findings.get_or_create(&SeverityLabels { severity: "warning" }).set(count(warnings));
+        self.file_findings
+            .get_or_create(&SeverityLabels { severity: "error" })
+            .set(count(errors));
+        self.file_findings
+            .get_or_create(&SeverityLabels { severity: "warning" })
+            .set(count(warnings));
     }
 
     /// A translation took this long, left this much out, and held this many snapshots back.
     pub fn translated(&self, took: Duration, problems: usize, held: usize) {
         self.translated.get_or_create(&SUCCESS).inc();
-        self.translation_seconds.get_or_create(&TRANSLATION).observe(took.as_secs_f64());
+        self.translation_seconds
+            .get_or_create(&TRANSLATION)
+            .observe(took.as_secs_f64());
         self.snapshot_problems.set(count(problems));
         self.snapshots_held.set(count(held));
     }
@@ -202,7 +241,10 @@ pub(crate) struct GaugeSample {
 impl GaugeSample {
     /// A series without labels.
     pub(crate) const fn new(value: f64) -> Self {
-        Self { labels: Vec::new(), value }
+        Self {
+            labels: Vec::new(),
+            value,
+        }
     }
 
     /// The series with one more label.
@@ -285,7 +327,9 @@ mod tests {
     #[test]
     fn sampled_labels_are_escaped() {
         let metrics = Metrics::default();
-        metrics.sample("odd", "Odd names", || vec![GaugeSample::new(2.0).with("name", "a\"b\\c\n")]);
+        metrics.sample("odd", "Odd names", || {
+            vec![GaugeSample::new(2.0).with("name", "a\"b\\c\n")]
+        });
         let text = metrics.encode();
         assert!(text.contains(r#"odd{name="a\"b\\c\n"} 2"#), "{text}");
     }

@@ -44,15 +44,33 @@ pub fn main() -> ExitCode {
 /// Does what the command line asks for.
 fn run_command(cli: Cli) -> anyhow::Result<()> {
     match cli {
-        Cli { command: Some(Command::Server(args)), .. } => run_agent(&args),
-        Cli { command: None, agent: Some(args) } => run_agent(&args),
-        Cli { command: Some(Command::Certgen(asked)), .. } => {
+        Cli {
+            command: Some(Command::Server(args)),
+            ..
+        } => run_agent(&args),
+        Cli {
+            command: None,
+            agent: Some(args),
+        } => run_agent(&args),
+        Cli {
+            command: Some(Command::Certgen(asked)),
+            ..
+        } => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             runtime.block_on(certificates::run(&asked, &ProcessEnvironment::of_process()))
         }
-        Cli { command: Some(Command::ShutdownManager(args)), .. } => shutdown_manager::manage(&args),
-        Cli { command: Some(Command::Shutdown(args)), .. } => shutdown_manager::shut_down(&args),
-        Cli { command: None, agent: None } => anyhow::bail!("a configuration file is required: pass it with --config"),
+        Cli {
+            command: Some(Command::ShutdownManager(args)),
+            ..
+        } => shutdown_manager::manage(&args),
+        Cli {
+            command: Some(Command::Shutdown(args)),
+            ..
+        } => shutdown_manager::shut_down(&args),
+        Cli {
+            command: None,
+            agent: None,
+        } => anyhow::bail!("a configuration file is required: pass it with --config"),
     }
 }
 
@@ -170,13 +188,19 @@ struct ConfigFile {
 impl ConfigFile {
     fn new(path: &Path) -> Self {
         let used = input_file::read(path).ok();
-        Self { path: path.to_owned(), last: used.clone(), used }
+        Self {
+            path: path.to_owned(),
+            last: used.clone(),
+            used,
+        }
     }
 
     /// Whether the content `now` is new. It must be non-empty and the same in two polls in a row, so that a
     /// half-written file is ignored.
     fn has_changed(&mut self, now: Option<Vec<u8>>) -> bool {
-        let Some(now) = now.filter(|now| !now.trim_ascii().is_empty()) else { return false };
+        let Some(now) = now.filter(|now| !now.trim_ascii().is_empty()) else {
+            return false;
+        };
         let settled = self.last.as_ref() == Some(&now);
         let is_new = settled && self.used.as_ref() != Some(&now);
         if is_new {
@@ -197,7 +221,11 @@ mod tests {
 
     #[test]
     fn configuration_change_counts_only_after_two_equal_polls() {
-        let mut file = ConfigFile { path: PathBuf::new(), used: Some(b"old".to_vec()), last: Some(b"old".to_vec()) };
+        let mut file = ConfigFile {
+            path: PathBuf::new(),
+            used: Some(b"old".to_vec()),
+            last: Some(b"old".to_vec()),
+        };
         let mut look = |now: &str| file.has_changed(Some(now.as_bytes().to_vec()));
         let looks = ["old", "", "ne", "new", "new", "new", "", "new"].map(&mut look);
         assert_eq!(looks, [false, false, false, false, true, false, false, false]);
@@ -210,10 +238,15 @@ provider: {type: Custom, custom: {resource: {type: File, file: {paths: [PATH]}}}
 
     fn settings(text: &str, directory: &Path) -> anyhow::Result<Settings> {
         let config = directory.join("config.yaml");
-        std::fs::write(&config, text.replace("PATH", &directory.join("objects").display().to_string()))?;
+        std::fs::write(
+            &config,
+            text.replace("PATH", &directory.join("objects").display().to_string()),
+        )?;
         let nowhere = ["xds", "api", "admin", "metrics"].map(|what| format!("--{what}-address=127.0.0.1:0"));
         let words = ["gateway-agent".to_owned(), format!("--config={}", config.display())];
-        let args = Cli::parse_from(words.into_iter().chain(nowhere)).agent.context("no arguments")?;
+        let args = Cli::parse_from(words.into_iter().chain(nowhere))
+            .agent
+            .context("no arguments")?;
         Settings::read(&args, &ProcessEnvironment::default())
     }
 
@@ -221,27 +254,38 @@ provider: {type: Custom, custom: {resource: {type: File, file: {paths: [PATH]}}}
     async fn agent_exits_with_the_reason_when_an_essential_task_panics() {
         let directory = tempfile::tempdir().unwrap();
         let settings = || settings(CONFIG, directory.path());
-        let agent = Agent::start(settings().unwrap(), "/nonexistent".into(), LogLevel::unconnected()).await.unwrap();
-        agent.tasks().spawn_essential("translation", async { panic!("a fault of ours") });
+        let agent = Agent::start(settings().unwrap(), "/nonexistent".into(), LogLevel::unconnected())
+            .await
+            .unwrap();
+        agent
+            .tasks()
+            .spawn_essential("translation", async { panic!("a fault of ours") });
         let mut signals = Signals::new(&directory.path().join("config.yaml")).unwrap();
         let lived = serve_until_stopped(agent, settings, Path::new("/nonexistent"), &mut signals);
         let lived = completed("the agent's exit", lived).await;
         let error = lived.err().expect("it ends well").to_string();
-        assert!(error.starts_with("task `translation` failed: ") && error.contains("a fault of ours"), "{error}");
+        assert!(
+            error.starts_with("task `translation` failed: ") && error.contains("a fault of ours"),
+            "{error}"
+        );
     }
 
     #[tokio::test]
     async fn reload_restarts_only_if_needed_and_rolls_back_on_failure() {
         let directory = tempfile::tempdir().unwrap();
         let read = |text: &str| settings(text, directory.path()).unwrap();
-        let agent = Agent::start(read(CONFIG), "/nonexistent".into(), LogLevel::unconnected()).await.unwrap();
+        let agent = Agent::start(read(CONFIG), "/nonexistent".into(), LogLevel::unconnected())
+            .await
+            .unwrap();
         let before = agent.addresses;
         let louder = read(&format!("{CONFIG}logging: {{level: {{default: debug}}}}\n"));
         let agent = agent.reload(louder, "/nonexistent".into()).await.unwrap();
         assert_eq!(agent.addresses, before, "the same agent");
 
-        let agent =
-            agent.reload(read(&format!("{CONFIG}extensionApis: {{enableBackend: true}}\n")), "/nonexistent".into());
+        let agent = agent.reload(
+            read(&format!("{CONFIG}extensionApis: {{enableBackend: true}}\n")),
+            "/nonexistent".into(),
+        );
         let agent = agent.await.unwrap();
         assert_ne!(agent.addresses, before, "another one");
 

@@ -51,10 +51,21 @@ impl Cluster {
         let mut once = config.clone();
         once.default_retry = false;
         let (client, without_retries) = (client(config.clone(), plugin.clone())?, client(once, plugin)?);
-        let ConnectionFlags { request_timeout, agent_token, .. } = connection;
+        let ConnectionFlags {
+            request_timeout,
+            agent_token,
+            ..
+        } = connection;
         let namespace = config.default_namespace.clone();
         let request_timeout = (!request_timeout.is_zero()).then_some(*request_timeout);
-        Ok(Self { client, without_retries, agent_token: agent_token.clone(), config, namespace, request_timeout })
+        Ok(Self {
+            client,
+            without_retries,
+            agent_token: agent_token.clone(),
+            config,
+            namespace,
+            request_timeout,
+        })
     }
 
     /// Awaits one API server request, within `--request-timeout`.
@@ -69,8 +80,11 @@ impl Cluster {
         let result = match self.request_timeout {
             None => future.await,
             Some(limit) => tokio::time::timeout(limit, future).await.map_err(|_| {
-                Failure::new(Exit::TimedOut, format!("the API server didn't respond within {limit:?}: {what}"))
-                    .hint("increase the timeout: --request-timeout=1m")
+                Failure::new(
+                    Exit::TimedOut,
+                    format!("the API server didn't respond within {limit:?}: {what}"),
+                )
+                .hint("increase the timeout: --request-timeout=1m")
             })?,
         };
         result.map_err(|error| failure_from_kube_error(what, &error))
@@ -82,10 +96,15 @@ impl Cluster {
     /// When the server doesn't serve the kind, or the requests fail.
     pub async fn resource(&self, kind: ExplainKind) -> Result<ApiResource, Failure> {
         let group = kube::discovery::group(&self.client, kind.group());
-        let group = self.request(&format!("discover the API for {}", kind.kind()), group).await?;
+        let group = self
+            .request(&format!("discover the API for {}", kind.kind()), group)
+            .await?;
         let (resource, _) = group.recommended_kind(kind.kind()).ok_or_else(|| {
-            Failure::new(Exit::Undetermined, format!("this cluster has no {}.{}", kind.plural(), kind.group()))
-                .hint("its CRD isn't installed")
+            Failure::new(
+                Exit::Undetermined,
+                format!("this cluster has no {}.{}", kind.plural(), kind.group()),
+            )
+            .hint("its CRD isn't installed")
         })?;
         Ok(resource)
     }
@@ -106,7 +125,9 @@ fn client(mut config: Config, plugin: Option<ExecConfig>) -> Result<Client, Fail
         config.auth_info.token = None;
     }
     let authorize = MapRequestLayer::new(move |mut request: Request<Body>| {
-        let token = plugin.as_ref().and_then(|plugin| credentials::current(plugin).ok()?.token);
+        let token = plugin
+            .as_ref()
+            .and_then(|plugin| credentials::current(plugin).ok()?.token);
         if let Some(mut value) = token.and_then(|token| HeaderValue::from_str(&format!("Bearer {token}")).ok()) {
             value.set_sensitive(true);
             request.headers_mut().insert(AUTHORIZATION, value);
@@ -130,8 +151,17 @@ fn client(mut config: Config, plugin: Option<ExecConfig>) -> Result<Client, Fail
 /// When the proxy's URL is invalid.
 pub fn proxy_for(url: &Uri) -> Result<Option<Uri>, Failure> {
     let proxies = HttpProxies::from_variables(|name| std::env::var(name).ok());
-    let proxy = proxies.select(url.scheme_str().unwrap_or_default(), url.host().unwrap_or_default(), url.port_u16());
-    let invalid = |error| Failure::new(Exit::BadInput, format!("HTTPS_PROXY or HTTP_PROXY is not a URL: {error}"));
+    let proxy = proxies.select(
+        url.scheme_str().unwrap_or_default(),
+        url.host().unwrap_or_default(),
+        url.port_u16(),
+    );
+    let invalid = |error| {
+        Failure::new(
+            Exit::BadInput,
+            format!("HTTPS_PROXY or HTTP_PROXY is not a URL: {error}"),
+        )
+    };
     proxy.map(str::parse::<Uri>).transpose().map_err(invalid)
 }
 
@@ -147,8 +177,12 @@ pub fn is_configured(connection: &ConnectionFlags) -> bool {
 pub fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let mut outcome = None;
     run(pin!(async { outcome = Some(work.await) }))?;
-    outcome
-        .unwrap_or_else(|| Err(Failure::new(Exit::Undetermined, "internal error: the command ended without a result")))
+    outcome.unwrap_or_else(|| {
+        Err(Failure::new(
+            Exit::Undetermined,
+            "internal error: the command ended without a result",
+        ))
+    })
 }
 
 /// Runs `work` to completion. Not generic, because a copy for each future type costs half a megabyte.
@@ -162,14 +196,18 @@ fn run(work: Pin<&mut dyn Future<Output = ()>>) -> Result<(), Failure> {
 /// Turns a failed API server request into a failure. `what` describes the request, such as `list pods in default`.
 pub fn failure_from_kube_error(what: &str, error: &kube::Error) -> Failure {
     match error {
-        kube::Error::Api(status) if status.code == 401 => {
-            Failure::new(Exit::Undetermined, format!("the API server can't authenticate you: {}", status.message))
-                .hint("log in again, or choose another user: --context, --user")
-        }
+        kube::Error::Api(status) if status.code == 401 => Failure::new(
+            Exit::Undetermined,
+            format!("the API server can't authenticate you: {}", status.message),
+        )
+        .hint("log in again, or choose another user: --context, --user"),
         kube::Error::Api(status) if status.code == 403 => Failure::forbidden(what, &status.message),
         kube::Error::Api(status) => Failure::new(Exit::Undetermined, format!("can't {what}: {}", status.message)),
-        other => Failure::new(Exit::Undetermined, format!("the API server can't be reached: {}", error_chain(other)))
-            .hint("check the cluster with `kubectl config get-contexts`, or choose another one with --context"),
+        other => Failure::new(
+            Exit::Undetermined,
+            format!("the API server can't be reached: {}", error_chain(other)),
+        )
+        .hint("check the cluster with `kubectl config get-contexts`, or choose another one with --context"),
     }
 }
 
@@ -234,7 +272,9 @@ async fn configuration(connection: &ConnectionFlags, places: &KubeconfigLocation
         as_group,
         request_timeout: _,
     } = connection;
-    let files = kubeconfig.as_ref().map_or_else(|| places.files(), |path| vec![path.clone()]);
+    let files = kubeconfig
+        .as_ref()
+        .map_or_else(|| places.files(), |path| vec![path.clone()]);
     let mut config = if files.is_empty() {
         if !places.in_pod {
             return Err(no_kubeconfig_error(places));
@@ -242,20 +282,32 @@ async fn configuration(connection: &ConnectionFlags, places: &KubeconfigLocation
         Config::incluster().map_err(|error| unusable(&error.to_string()))?
     } else {
         let read = read(&files)?;
-        let options = KubeConfigOptions { context: context.clone(), cluster: cluster.clone(), user: user.clone() };
+        let options = KubeConfigOptions {
+            context: context.clone(),
+            cluster: cluster.clone(),
+            user: user.clone(),
+        };
         let known: Vec<String> = read.contexts.iter().map(|context| context.name.clone()).collect();
         let named = proxy_url(&read, &options);
-        let mut config =
-            Config::from_custom_kubeconfig(read, &options).await.map_err(|error| kubeconfig_error(&error, &known))?;
+        let mut config = Config::from_custom_kubeconfig(read, &options)
+            .await
+            .map_err(|error| kubeconfig_error(&error, &known))?;
         // kube matches `NO_PROXY` against the proxy's URL instead of the server's.
         config.proxy_url = match named {
-            Some(url) => Some(url.parse().map_err(|error| unusable(&format!("proxy-url is not a URL: {error}")))?),
+            Some(url) => Some(
+                url.parse()
+                    .map_err(|error| unusable(&format!("proxy-url is not a URL: {error}")))?,
+            ),
             None => proxy_for(&config.cluster_url)?,
         };
         config
     };
     if let Some(token) = token {
-        let AuthInfo { impersonate, impersonate_groups, .. } = config.auth_info;
+        let AuthInfo {
+            impersonate,
+            impersonate_groups,
+            ..
+        } = config.auth_info;
         config.auth_info = AuthInfo::default();
         config.auth_info.token = Some(token.clone().into());
         (config.auth_info.impersonate, config.auth_info.impersonate_groups) = (impersonate, impersonate_groups);
@@ -272,10 +324,23 @@ async fn configuration(connection: &ConnectionFlags, places: &KubeconfigLocation
 fn proxy_url(kubeconfig: &Kubeconfig, options: &KubeConfigOptions) -> Option<String> {
     let of_context = || {
         let name = options.context.as_ref().or(kubeconfig.current_context.as_ref())?;
-        Some(&kubeconfig.contexts.iter().find(|context| context.name == *name)?.context.as_ref()?.cluster)
+        Some(
+            &kubeconfig
+                .contexts
+                .iter()
+                .find(|context| context.name == *name)?
+                .context
+                .as_ref()?
+                .cluster,
+        )
     };
     let name = options.cluster.as_ref().or_else(of_context)?;
-    let cluster = kubeconfig.clusters.iter().find(|cluster| cluster.name == *name)?.cluster.as_ref()?;
+    let cluster = kubeconfig
+        .clusters
+        .iter()
+        .find(|cluster| cluster.name == *name)?
+        .cluster
+        .as_ref()?;
     cluster.proxy_url.clone().filter(|url| !url.is_empty())
 }
 
@@ -288,7 +353,14 @@ fn read(files: &[PathBuf]) -> Result<Kubeconfig, Failure> {
 }
 
 fn unreadable(path: &Path, error: &KubeconfigError) -> Failure {
-    Failure::new(Exit::BadInput, format!("the kubeconfig {} can't be read: {}", path.display(), error_chain(error)))
+    Failure::new(
+        Exit::BadInput,
+        format!(
+            "the kubeconfig {} can't be read: {}",
+            path.display(),
+            error_chain(error)
+        ),
+    )
 }
 
 fn unusable(why: &str) -> Failure {
@@ -311,9 +383,9 @@ fn kubeconfig_error(error: &KubeconfigError, known: &[String]) -> Failure {
         known => format!("available contexts: {}", known.join(", ")),
     };
     match error {
-        KubeconfigError::CurrentContextNotSet => {
-            Failure::usage("the kubeconfig has no current context").hint(contexts()).hint("choose: --context")
-        }
+        KubeconfigError::CurrentContextNotSet => Failure::usage("the kubeconfig has no current context")
+            .hint(contexts())
+            .hint("choose: --context"),
         KubeconfigError::LoadContext(name) => {
             Failure::usage(format!("the kubeconfig has no context `{name}`")).hint(contexts())
         }
@@ -344,12 +416,24 @@ contexts:
         let path = folder.path().join("config");
         std::fs::write(&path, text).unwrap();
         let list = std::env::join_paths([folder.path().join("absent"), path]).unwrap();
-        (folder, KubeconfigLocations { variable: Some(list), home: None, in_pod: false })
+        (
+            folder,
+            KubeconfigLocations {
+                variable: Some(list),
+                home: None,
+                in_pod: false,
+            },
+        )
     }
 
     async fn describe_config(connection: &ConnectionFlags, places: &KubeconfigLocations) -> String {
         match configuration(connection, places).await {
-            Ok(Config { cluster_url, default_namespace, auth_info, .. }) => {
+            Ok(Config {
+                cluster_url,
+                default_namespace,
+                auth_info,
+                ..
+            }) => {
                 format!("{cluster_url} {default_namespace} {:?}", auth_info.impersonate)
             }
             Err(Failure::Message { message, hints, .. }) => format!("{message}; {}", hints.join("; ")),
@@ -362,20 +446,40 @@ contexts:
         let (_folder, places) = places(TWO_CONTEXTS);
         let plain = ConnectionFlags::default();
         assert_eq!(describe_config(&plain, &places).await, "https://one.example/ shop None");
-        let other =
-            ConnectionFlags { context: Some("two".into()), as_user: Some("eve".into()), ..ConnectionFlags::default() };
-        assert_eq!(describe_config(&other, &places).await, "https://two.example/ default Some(\"eve\")");
-        let cluster = ConnectionFlags { cluster: Some("d".into()), ..ConnectionFlags::default() };
-        assert_eq!(describe_config(&cluster, &places).await, "https://two.example/ shop None");
+        let other = ConnectionFlags {
+            context: Some("two".into()),
+            as_user: Some("eve".into()),
+            ..ConnectionFlags::default()
+        };
+        assert_eq!(
+            describe_config(&other, &places).await,
+            "https://two.example/ default Some(\"eve\")"
+        );
+        let cluster = ConnectionFlags {
+            cluster: Some("d".into()),
+            ..ConnectionFlags::default()
+        };
+        assert_eq!(
+            describe_config(&cluster, &places).await,
+            "https://two.example/ shop None"
+        );
     }
 
     #[tokio::test]
     async fn unknown_context_lists_contexts_and_missing_kubeconfig_is_reported() {
         let (_folder, places) = places(TWO_CONTEXTS);
-        let wrong = ConnectionFlags { context: Some("three".into()), ..ConnectionFlags::default() };
+        let wrong = ConnectionFlags {
+            context: Some("three".into()),
+            ..ConnectionFlags::default()
+        };
         let message = describe_config(&wrong, &places).await;
-        assert!(message.contains("no context `three`") && message.contains("one, two"), "{message}");
-        let nowhere = configuration(&ConnectionFlags::default(), &KubeconfigLocations::default()).await.unwrap_err();
+        assert!(
+            message.contains("no context `three`") && message.contains("one, two"),
+            "{message}"
+        );
+        let nowhere = configuration(&ConnectionFlags::default(), &KubeconfigLocations::default())
+            .await
+            .unwrap_err();
         assert!(nowhere.to_string().contains("no kubeconfig"), "{nowhere}");
     }
 

@@ -37,8 +37,15 @@ pub(crate) struct Credentials {
 pub(crate) fn resolve(user: &mut AuthInfo) -> Result<Option<ExecConfig>, Failure> {
     let has_other =
         user.token.is_some() || user.token_file.is_some() || user.auth_provider.is_some() || user.username.is_some();
-    let Some(plugin) = user.exec.take().filter(|_| !has_other) else { return Ok(None) };
-    let Credentials { token, client_certificate_data, client_key_data, expiration_timestamp: _ } = current(&plugin)?;
+    let Some(plugin) = user.exec.take().filter(|_| !has_other) else {
+        return Ok(None);
+    };
+    let Credentials {
+        token,
+        client_certificate_data,
+        client_key_data,
+        expiration_timestamp: _,
+    } = current(&plugin)?;
     if let (Some(certificate), Some(key)) = (client_certificate_data, client_key_data) {
         (user.client_certificate, user.client_key) = (None, None);
         user.client_certificate_data = Some(STANDARD.encode(certificate));
@@ -52,13 +59,22 @@ pub(crate) fn resolve(user: &mut AuthInfo) -> Result<Option<ExecConfig>, Failure
 pub(crate) fn current(plugin: &ExecConfig) -> Result<Credentials, Failure> {
     let key = json!([plugin, plugin.cluster]).to_string();
     let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some((credentials, _)) = cache.get(&key).filter(|(_, end)| end.is_none_or(|end| SystemTime::now() < end)) {
+    if let Some((credentials, _)) = cache
+        .get(&key)
+        .filter(|(_, end)| end.is_none_or(|end| SystemTime::now() < end))
+    {
         return Ok(credentials.clone());
     }
     let credentials = run(plugin).map_err(|why| {
         let command = plugin.command.as_deref().unwrap_or_default();
-        let failure = Failure::new(Exit::BadInput, format!("the kubeconfig's credential plugin `{command}` {why}"));
-        plugin.install_hint.iter().fold(failure, |failure, hint| failure.hint(hint.trim()))
+        let failure = Failure::new(
+            Exit::BadInput,
+            format!("the kubeconfig's credential plugin `{command}` {why}"),
+        );
+        plugin
+            .install_hint
+            .iter()
+            .fold(failure, |failure, hint| failure.hint(hint.trim()))
     })?;
     let end = credentials.expiration_timestamp.as_ref().map(|Time(time)| {
         let named = UNIX_EPOCH + Duration::from_secs(time.as_second().try_into().unwrap_or_default());
@@ -81,7 +97,13 @@ fn run(plugin: &ExecConfig) -> Result<Credentials, String> {
     let info = json!({"apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec});
     let output = Command::new(plugin.command.as_deref().unwrap_or_default())
         .args(plugin.args.iter().flatten())
-        .envs(plugin.env.iter().flatten().filter_map(|variable| variable.get("name").zip(variable.get("value"))))
+        .envs(
+            plugin
+                .env
+                .iter()
+                .flatten()
+                .filter_map(|variable| variable.get("name").zip(variable.get("value"))),
+        )
         .env("KUBERNETES_EXEC_INFO", info.to_string())
         .stdin(if interactive { Stdio::inherit() } else { Stdio::null() })
         .stderr(Stdio::inherit())
@@ -92,5 +114,6 @@ fn run(plugin: &ExecConfig) -> Result<Credentials, String> {
     }
     // The parser's message could quote a secret.
     let read = gateway_shared::yaml::file::<ExecCredential>(&String::from_utf8_lossy(&output.stdout));
-    read.map(|credential| credential.status).map_err(|_| "printed no valid ExecCredential".to_owned())
+    read.map(|credential| credential.status)
+        .map_err(|_| "printed no valid ExecCredential".to_owned())
 }

@@ -68,12 +68,27 @@ impl<'a> DashboardProxy<'a> {
         let listener = listener.map_err(taken)?;
         let port = listener.local_addr().map_err(taken)?.port();
         let one_time_token = Mutex::new(Some(secret()?));
-        let proxy = Self { client, listener, port, secret: secret()?, one_time_token, agent: Mutex::new(None) };
-        let first = Request::get(format!("{PAGES}/style.css")).body(Body::empty()).map_err(request_build_error)?;
+        let proxy = Self {
+            client,
+            listener,
+            port,
+            secret: secret()?,
+            one_time_token,
+            agent: Mutex::new(None),
+        };
+        let first = Request::get(format!("{PAGES}/style.css"))
+            .body(Body::empty())
+            .map_err(request_build_error)?;
         let response = proxy.forward(&first.into_parts().0, &[]).await?;
-        if response.headers().get(CONTENT_TYPE).is_none_or(|kind| kind != "text/css") {
-            return Err(Failure::new(Exit::Undetermined, format!("{} has no dashboard", client.location()))
-                .hint("the agent may be older than the plugin: check with `kubectl gateway version`"));
+        if response
+            .headers()
+            .get(CONTENT_TYPE)
+            .is_none_or(|kind| kind != "text/css")
+        {
+            return Err(
+                Failure::new(Exit::Undetermined, format!("{} has no dashboard", client.location()))
+                    .hint("the agent may be older than the plugin: check with `kubectl gateway version`"),
+            );
         }
         Ok(proxy)
     }
@@ -85,7 +100,13 @@ impl<'a> DashboardProxy<'a> {
 
     /// A one-time URL that redirects to the first page.
     pub fn one_time_address(&self) -> String {
-        let once = self.one_time_token.lock().map(|once| once.clone()).ok().flatten().unwrap_or_default();
+        let once = self
+            .one_time_token
+            .lock()
+            .map(|once| once.clone())
+            .ok()
+            .flatten()
+            .unwrap_or_default();
         format!("http://127.0.0.1:{}/{once}", self.port)
     }
 
@@ -99,7 +120,9 @@ impl<'a> DashboardProxy<'a> {
             let Ok((stream, _)) = accepted else { return };
             let service = service_fn(|request| async move { Ok::<_, Infallible>(self.handle(request).await) });
             // A dropped connection is for the browser to handle.
-            let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
+            let _ = http1::Builder::new()
+                .serve_connection(TokioIo::new(stream), service)
+                .await;
         };
         connections.for_each_concurrent(None, serve).await;
         Ok(Exit::Success)
@@ -112,7 +135,11 @@ impl<'a> DashboardProxy<'a> {
         }
         let path = head.uri.path().trim_start_matches('/').to_owned();
         let (key, page) = path.split_once('/').unwrap_or((&path, ""));
-        if self.one_time_token.lock().is_ok_and(|mut once| once.take_if(|once| constant_time_eq(once, key)).is_some()) {
+        if self
+            .one_time_token
+            .lock()
+            .is_ok_and(|mut once| once.take_if(|once| constant_time_eq(once, key)).is_some())
+        {
             let mut response = text_response(StatusCode::SEE_OTHER, "");
             if let Ok(to) = HeaderValue::from_str(&format!("/{}/", self.secret)) {
                 response.headers_mut().insert(LOCATION, to);
@@ -156,19 +183,26 @@ impl<'a> DashboardProxy<'a> {
         if let Ok(mut known) = self.agent.lock() {
             *known = Some((channel.clone(), identity.clone()));
         }
-        channel.oneshot(upstream_request(head, &identity, form)?).await.map_err(|error| {
-            Failure::new(
-                Exit::Undetermined,
-                format!("{} doesn't respond: {}", self.client.location(), error_chain(&error)),
-            )
-        })
+        channel
+            .oneshot(upstream_request(head, &identity, form)?)
+            .await
+            .map_err(|error| {
+                Failure::new(
+                    Exit::Undetermined,
+                    format!("{} doesn't respond: {}", self.client.location(), error_chain(&error)),
+                )
+            })
     }
 }
 
 /// The request to the agent: only the browser's method, URI and form, plus the user's credentials.
 fn upstream_request(head: &Parts, identity: &HeaderMap, form: &[u8]) -> Result<Request<Body>, Failure> {
     let body = Body::new(Full::new(form.to_vec().into()));
-    let mut request = Request::builder().method(&head.method).uri(&head.uri).body(body).map_err(request_build_error)?;
+    let mut request = Request::builder()
+        .method(&head.method)
+        .uri(&head.uri)
+        .body(body)
+        .map_err(request_build_error)?;
     request.headers_mut().extend(identity.clone());
     if let Some(kind) = head.headers.get(CONTENT_TYPE) {
         request.headers_mut().insert(CONTENT_TYPE, kind.clone());
@@ -177,19 +211,27 @@ fn upstream_request(head: &Parts, identity: &HeaderMap, form: &[u8]) -> Result<R
 }
 
 fn request_build_error(error: hyper::http::Error) -> Failure {
-    Failure::new(Exit::Undetermined, format!("can't build the dashboard request: {error}"))
+    Failure::new(
+        Exit::Undetermined,
+        format!("can't build the dashboard request: {error}"),
+    )
 }
 
 /// Whether `Host` is a loopback name, rather than another name that resolves to this machine (DNS rebinding).
 fn has_loopback_host(headers: &HeaderMap) -> bool {
-    let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let host = headers
+        .get(HOST)
+        .and_then(|host| host.to_str().ok())
+        .unwrap_or_default();
     let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
     ["127.0.0.1", "localhost"].contains(&name)
 }
 
 /// Whether the user or one of these pages initiated the request. Browsers that omit the header are let through.
 fn is_same_origin(headers: &HeaderMap) -> bool {
-    headers.get(SEC_FETCH_SITE).is_none_or(|site| site == "none" || site == "same-origin")
+    headers
+        .get(SEC_FETCH_SITE)
+        .is_none_or(|site| site == "none" || site == "same-origin")
 }
 
 /// Compares two secrets in constant time.
@@ -209,7 +251,9 @@ fn secret() -> Result<String, Failure> {
 fn text_response(status: StatusCode, words: &str) -> Response<Body> {
     let mut response = Response::new(Body::new(Full::new(format!("{words}\n").into())));
     *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+    response
+        .headers_mut()
+        .insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
     response
 }
 
@@ -226,7 +270,13 @@ mod tests {
         for host in ["127.0.0.1:4000", "localhost:4000", "localhost"] {
             assert!(has_loopback_host(&headers(HOST, host)), "{host}");
         }
-        for host in ["evil.example:4000", "127.0.0.1.evil.example:4000", "localhost.evil.example", "[::1]:4000", ""] {
+        for host in [
+            "evil.example:4000",
+            "127.0.0.1.evil.example:4000",
+            "localhost.evil.example",
+            "[::1]:4000",
+            "",
+        ] {
             assert!(!has_loopback_host(&headers(HOST, host)), "{host}");
         }
         assert!(!has_loopback_host(&HeaderMap::new()));

@@ -22,7 +22,12 @@ struct Flag {
 }
 
 const fn flag(long: &'static str, short: Option<char>, has_value: bool, ours: Option<&'static str>) -> Flag {
-    Flag { long, short, has_value, ours }
+    Flag {
+        long,
+        short,
+        has_value,
+        ours,
+    }
 }
 
 /// The commands below `egctl experimental`: their name, ours, and their flags.
@@ -30,7 +35,10 @@ const COMMANDS: &[(&str, &str, &[Flag])] = &[
     (
         "status",
         "status",
-        &[flag("quiet", Some('q'), false, None), flag("verbose", Some('v'), false, Some("--output=wide"))],
+        &[
+            flag("quiet", Some('q'), false, None),
+            flag("verbose", Some('v'), false, Some("--output=wide")),
+        ],
     ),
     (
         "translate",
@@ -51,7 +59,11 @@ const COMMANDS: &[(&str, &str, &[Flag])] = &[
             flag("sds", None, false, None),
         ],
     ),
-    ("validate", "analyze", &[flag("file", Some('f'), true, Some("--filename"))]),
+    (
+        "validate",
+        "analyze",
+        &[flag("file", Some('f'), true, Some("--filename"))],
+    ),
     ("install", "install", &[]),
     ("uninstall", "uninstall", &[]),
 ];
@@ -60,7 +72,10 @@ const COMMANDS: &[(&str, &str, &[Flag])] = &[
 const CONFIG: (&str, &str, &[Flag]) = (
     "config",
     "config",
-    &[flag("labels", Some('l'), true, Some("--selector")), flag("namespace", Some('n'), true, None)],
+    &[
+        flag("labels", Some('l'), true, Some("--selector")),
+        flag("namespace", Some('n'), true, None),
+    ],
 );
 
 /// The aliases for several types in `egctl x status`.
@@ -77,15 +92,27 @@ const TYPES: [(&str, &str); 3] = [
 pub fn convert(words: Vec<OsString>) -> ConvertedArgs {
     let text = |index: usize| words.get(index).and_then(|word| word.to_str());
     let is_experimental = matches!(text(1), Some("x" | "experimental"));
-    let known = COMMANDS.iter().find(|(theirs, ..)| is_experimental && text(2) == Some(theirs));
-    let is_config = matches!((text(1), text(2)), (Some("config" | "c"), Some("envoy-proxy" | "proxy")));
-    let has_format =
-        (0..words.len()).filter_map(text).any(|word| word.starts_with("-o") || word.starts_with("--output"));
+    let known = COMMANDS
+        .iter()
+        .find(|(theirs, ..)| is_experimental && text(2) == Some(theirs));
+    let is_config = matches!(
+        (text(1), text(2)),
+        (Some("config" | "c"), Some("envoy-proxy" | "proxy"))
+    );
+    let has_format = (0..words.len())
+        .filter_map(text)
+        .any(|word| word.starts_with("-o") || word.starts_with("--output"));
     let Some((theirs, ours, flags)) = known.or(is_config.then_some(&CONFIG)) else {
-        return ConvertedArgs { words, notes: Vec::new() };
+        return ConvertedArgs {
+            words,
+            notes: Vec::new(),
+        };
     };
     let mut words = words.into_iter();
-    let mut translated = ConvertedArgs { words: words.by_ref().take(1).collect(), notes: Vec::new() };
+    let mut translated = ConvertedArgs {
+        words: words.by_ref().take(1).collect(),
+        notes: Vec::new(),
+    };
     translated.words.push((*ours).into());
     let mut words = words.skip(2);
     while let Some(word) = words.next() {
@@ -93,29 +120,41 @@ pub fn convert(words: Vec<OsString>) -> ConvertedArgs {
             translated.words.push(word);
             continue;
         };
-        let (name, value) = text.split_once('=').map_or((text, None), |(name, value)| (name, Some(value)));
+        let (name, value) = text
+            .split_once('=')
+            .map_or((text, None), |(name, value)| (name, Some(value)));
         let is_it = |flag: &&Flag| {
             name.strip_prefix("--") == Some(flag.long)
-                || flag.short.is_some_and(|short| name.strip_prefix('-') == Some(short.encode_utf8(&mut [0; 4])))
+                || flag
+                    .short
+                    .is_some_and(|short| name.strip_prefix('-') == Some(short.encode_utf8(&mut [0; 4])))
         };
         match flags.iter().find(is_it) {
             Some(Flag { has_value, ours, .. }) => {
-                let value = value.map(OsString::from).or_else(|| has_value.then(|| words.next()).flatten());
+                let value = value
+                    .map(OsString::from)
+                    .or_else(|| has_value.then(|| words.next()).flatten());
                 match ours {
                     Some(ours) => translated.words.extend([OsString::from(ours)].into_iter().chain(value)),
-                    None => translated.notes.push(format!("the egctl flag {name} has no effect here")),
+                    None => translated
+                        .notes
+                        .push(format!("the egctl flag {name} has no effect here")),
                 }
             }
             None => translated.words.extend(argument(theirs, text)),
         }
     }
-    translated.words.extend((is_config && !has_format).then(|| "--output=json".into()));
+    translated
+        .words
+        .extend((is_config && !has_format).then(|| "--output=json".into()));
     translated
 }
 
 /// Converts an argument that isn't one of the mapped flags, expanding type aliases.
 fn argument(command: &str, word: &str) -> Option<OsString> {
-    let several = TYPES.iter().find(|(theirs, _)| command == "status" && word.eq_ignore_ascii_case(theirs));
+    let several = TYPES
+        .iter()
+        .find(|(theirs, _)| command == "status" && word.eq_ignore_ascii_case(theirs));
     let word = several.map_or(word, |(_, types)| types);
     (!word.is_empty()).then(|| word.into())
 }
@@ -125,12 +164,25 @@ mod tests {
     use super::*;
 
     fn convert_and_parse(words: &str) -> (String, usize) {
-        let words = format!("kubectl-gateway {words}").split(' ').map(OsString::from).collect();
+        let words = format!("kubectl-gateway {words}")
+            .split(' ')
+            .map(OsString::from)
+            .collect();
         let ConvertedArgs { words, notes } = convert(words);
-        let words: Vec<String> = words.into_iter().skip(1).map(|word| word.into_string().unwrap()).collect();
+        let words: Vec<String> = words
+            .into_iter()
+            .skip(1)
+            .map(|word| word.into_string().unwrap())
+            .collect();
         let line = words.join(" ");
-        let parsed =
-            crate::args::parse([vec!["x".to_owned()], words].concat().into_iter().map(Into::into).collect(), "gateway");
+        let parsed = crate::args::parse(
+            [vec!["x".to_owned()], words]
+                .concat()
+                .into_iter()
+                .map(Into::into)
+                .collect(),
+            "gateway",
+        );
         assert!(parsed.is_ok(), "{line}: {}", parsed.unwrap_err());
         (line, notes.len())
     }
@@ -140,9 +192,17 @@ mod tests {
         for (theirs, wanted, notes) in [
             ("x status gatewayclass", "status gatewayclass", 0),
             ("x status gateway -q", "status gateway", 1),
-            ("x status httproute -v -n foobar", "status httproute --output=wide -n foobar", 0),
+            (
+                "x status httproute -v -n foobar",
+                "status httproute --output=wide -n foobar",
+                0,
+            ),
             ("experimental status all -A", "status -A", 0),
-            ("x status xroute -A", "status httproute,grpcroute,tcproute,udproute,tlsroute -A", 0),
+            (
+                "x status xroute -A",
+                "status httproute,grpcroute,tcproute,udproute,tlsroute -A",
+                0,
+            ),
             (
                 "experimental translate --from gateway-api --to xds --type cluster --output json --file f -n gw",
                 "translate --from gateway-api --to xds --type cluster --output json --filename f",
@@ -153,9 +213,17 @@ mod tests {
                 "translate --from gateway-api --to gateway-api,xds -t all --filename f",
                 0,
             ),
-            ("x translate --to=ir --file=f --add-missing-resources", "translate --to=ir --filename f", 1),
+            (
+                "x translate --to=ir --file=f --add-missing-resources",
+                "translate --to=ir --filename f",
+                1,
+            ),
             ("experimental collect", "bundle", 0),
-            ("x collect -o out --envoy-system-namespace gw --sds", "bundle -o out --control-plane-namespace gw", 1),
+            (
+                "x collect -o out --envoy-system-namespace gw --sds",
+                "bundle -o out --control-plane-namespace gw",
+                1,
+            ),
             ("config envoy-proxy all pod -n pods", "config all pod --output=json", 1),
             ("c proxy route -l a=b -o yaml", "config route --selector a=b -o yaml", 0),
             ("x validate -f f", "analyze --filename f", 0),

@@ -87,7 +87,12 @@ pub enum Failure {
 impl Failure {
     /// A failure without hints.
     pub fn new(exit: Exit, message: impl Into<String>) -> Self {
-        Self::Message { exit, message: message.into(), hints: Vec::new(), forbidden: None }
+        Self::Message {
+            exit,
+            message: message.into(),
+            hints: Vec::new(),
+            forbidden: None,
+        }
     }
 
     /// An error in the command line.
@@ -98,7 +103,12 @@ impl Failure {
     /// The API server denied `request` for lack of an RBAC permission. `reason` is its message.
     pub fn forbidden(request: &str, reason: &str) -> Self {
         let message = format!("you may not {request}: {reason}");
-        Self::Message { exit: Exit::Undetermined, message, hints: Vec::new(), forbidden: Some(request.to_owned()) }
+        Self::Message {
+            exit: Exit::Undetermined,
+            message,
+            hints: Vec::new(),
+            forbidden: Some(request.to_owned()),
+        }
     }
 
     /// Whether a request failed for lack of an RBAC permission.
@@ -109,7 +119,10 @@ impl Failure {
     /// The message, without the API server's reason for a missing permission, which only repeats the request.
     pub fn short_reason(&self) -> String {
         match self {
-            Self::Message { forbidden: Some(request), .. } => format!("you may not {request}"),
+            Self::Message {
+                forbidden: Some(request),
+                ..
+            } => format!("you may not {request}"),
             Self::Message { .. } | Self::BrokenPipe => self.to_string(),
         }
     }

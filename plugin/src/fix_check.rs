@@ -47,7 +47,10 @@ pub(crate) type CheckResult = Result<Vec<String>, FixRefusal>;
 impl FixRefusal {
     pub(crate) fn print(&self, fix: &Fix, printer: &mut Printer<'_>) {
         let (Self::Harmful(why) | Self::Unchecked(why)) = self;
-        printer.note(&format!("the fix isn't applied, because {why}. Check it, and make it by hand: {}", fix.text));
+        printer.note(&format!(
+            "the fix isn't applied, because {why}. Check it, and make it by hand: {}",
+            fix.text
+        ));
     }
 }
 

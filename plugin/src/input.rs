@@ -34,7 +34,11 @@ pub struct Reader<'a> {
 impl<'a> Reader<'a> {
     /// A reader whose `-` is `stdin`.
     pub fn new(stdin: &'a mut dyn Read) -> Self {
-        Self { stdin, stdin_used: false, warnings: BTreeSet::new() }
+        Self {
+            stdin,
+            stdin_used: false,
+            warnings: BTreeSet::new(),
+        }
     }
 
     /// Reads all `paths`: files in the order given, and those in a folder sorted by path.
@@ -75,7 +79,10 @@ impl<'a> Reader<'a> {
         let name = path.display().to_string();
         let file = std::fs::File::open(path).map_err(|error| unreadable(path, &error))?;
         within_limit(&name, file.metadata().map_or(0, |metadata| metadata.len()))?;
-        Ok(SourceFile { path: Some(path.to_path_buf()), ..read(name, file)? })
+        Ok(SourceFile {
+            path: Some(path.to_path_buf()),
+            ..read(name, file)?
+        })
     }
 
     fn stdin(&mut self) -> Result<SourceFile, Failure> {
@@ -93,14 +100,22 @@ fn read(name: String, source: impl Read) -> Result<SourceFile, Failure> {
     read.map_err(|error| bad_input(format!("{name}: {}", describe_io_error(&error))))?;
     within_limit(&name, bytes.len() as u64)?;
     match decode::text(&bytes) {
-        Ok(text) => Ok(SourceFile { name, path: None, text: text.into_owned() }),
+        Ok(text) => Ok(SourceFile {
+            name,
+            path: None,
+            text: text.into_owned(),
+        }),
         Err((line, why)) => Err(bad_input(format!("{name}:{line}: {why}"))),
     }
 }
 
 /// Refuses a file that is too large.
 pub(crate) fn within_limit(name: &str, bytes: u64) -> Result<(), Failure> {
-    if bytes > FILE_BYTES { Err(bad_input(format!("{name}: {}", Limit::FileBytes))) } else { Ok(()) }
+    if bytes > FILE_BYTES {
+        Err(bad_input(format!("{name}: {}", Limit::FileBytes)))
+    } else {
+        Ok(())
+    }
 }
 
 /// The manifests in `folder` and below, sorted by path. Hidden files are skipped, since editors create them. Symlinks
@@ -133,7 +148,8 @@ fn manifests_below(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
 
 /// Whether `path` is named like a manifest.
 pub(crate) fn has_manifest_extension(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| EXTENSIONS.iter().any(|it| extension == *it))
+    path.extension()
+        .is_some_and(|extension| EXTENSIONS.iter().any(|it| extension == *it))
 }
 
 /// The bytes of the file `path`, or why they can't be read.
@@ -187,7 +203,10 @@ mod tests {
         let mut reader = Reader::new(&mut none);
         let files = reader.all(&[folder.path().to_path_buf()]).unwrap();
         let names: Vec<_> = files.iter().map(|file| file.name.clone()).collect();
-        assert_eq!(names, [at("b/a.json").display().to_string(), at("z.yaml").display().to_string()]);
+        assert_eq!(
+            names,
+            [at("b/a.json").display().to_string(), at("z.yaml").display().to_string()]
+        );
 
         std::fs::write(at("binary"), b"a\nb\0c").unwrap();
         assert!(message(reader.all(&[at("binary")])).contains("binary:2: this is a binary file"));

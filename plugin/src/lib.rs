@@ -38,7 +38,13 @@ use crate::render::style::{Environment, Style};
 /// Runs the command that the process's arguments ask for.
 pub fn main() -> Exit {
     let environment = Environment::of_process(stdout().is_terminal());
-    run(std::env::args_os().collect(), &environment, &mut stdin().lock(), &mut stdout().lock(), &mut stderr())
+    run(
+        std::env::args_os().collect(),
+        &environment,
+        &mut stdin().lock(),
+        &mut stdout().lock(),
+        &mut stderr(),
+    )
 }
 
 /// Runs the command that `words` ask for (the first is the program's own name).
@@ -69,7 +75,12 @@ pub fn run(
     match result {
         Ok(exit) => exit,
         Err(Failure::BrokenPipe) => Exit::Success,
-        Err(Failure::Message { exit, message, hints, forbidden: _ }) => {
+        Err(Failure::Message {
+            exit,
+            message,
+            hints,
+            forbidden: _,
+        }) => {
             printer.error(&message, &hints);
             exit
         }
@@ -82,7 +93,10 @@ fn print_usage(error: clap::Error, words: &[OsString], program: &'static str, pr
         error
     } else {
         // The parser quotes arguments between its own colours and line breaks, so it gets them escaped.
-        let escaped = words.iter().map(|word| one_line(&word.to_string_lossy()).into_owned().into()).collect();
+        let escaped = words
+            .iter()
+            .map(|word| one_line(&word.to_string_lossy()).into_owned().into())
+            .collect();
         let Err(again) = args::parse(escaped, program) else {
             printer.error("an argument contains a control character", &[]);
             return Exit::Usage;
@@ -90,7 +104,11 @@ fn print_usage(error: clap::Error, words: &[OsString], program: &'static str, pr
         again
     };
     let rendered = error.render();
-    let text = if printer.style.color { with_own_colors(&rendered.ansi().to_string()) } else { rendered.to_string() };
+    let text = if printer.style.color {
+        with_own_colors(&rendered.ansi().to_string())
+    } else {
+        rendered.to_string()
+    };
     if error.use_stderr() {
         text.lines().for_each(|line| printer.note(line));
         Exit::Usage

@@ -17,7 +17,11 @@ fn main() -> ExitCode {
 fn drop_empty_entries_of_no_proxy() {
     for name in ["NO_PROXY", "no_proxy"] {
         let Ok(list) = std::env::var(name) else { continue };
-        let entries: Vec<&str> = list.split(',').map(str::trim).filter(|entry| !entry.is_empty()).collect();
+        let entries: Vec<&str> = list
+            .split(',')
+            .map(str::trim)
+            .filter(|entry| !entry.is_empty())
+            .collect();
         // SAFETY: the process has no other thread yet.
         unsafe { std::env::set_var(name, entries.join(",")) };
     }

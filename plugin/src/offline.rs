@@ -40,7 +40,11 @@ impl OfflineTranslation {
     /// The final exit code: `exit`, or `BadInput` if part of a file was invalid. That was reported on stderr, and the
     /// result may be incomplete.
     pub fn exit(&self, exit: Exit) -> Exit {
-        if self.sources.faults.is_empty() { exit } else { Exit::BadInput }
+        if self.sources.faults.is_empty() {
+            exit
+        } else {
+            Exit::BadInput
+        }
     }
 }
 
@@ -54,10 +58,19 @@ pub fn translate(
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Result<OfflineTranslation, Failure> {
-    let ParsedInput { files: _, objects: ParsedObjects { found, sources }, configuration } =
-        read(manifests, files, reader, printer)?;
-    sources.warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
-    sources.faults.iter().for_each(|error| printer.error(&error.to_string(), &[]));
+    let ParsedInput {
+        files: _,
+        objects: ParsedObjects { found, sources },
+        configuration,
+    } = read(manifests, files, reader, printer)?;
+    sources
+        .warnings
+        .iter()
+        .for_each(|warning| printer.warning(&warning.to_string()));
+    sources
+        .faults
+        .iter()
+        .for_each(|error| printer.error(&error.to_string(), &[]));
     let mut resources: Resources = found.into_iter().map(|found| found.object).collect();
     if let Some(time) = files.at.or_else(now) {
         resources.set_now(time);
@@ -66,13 +79,19 @@ pub fn translate(
         resources.set_externals(externals(path, reader)?);
     }
     let outcome = pipeline::run(&resources, &configuration.settings, &mut pipeline::Cache::default());
-    Ok(OfflineTranslation { configuration, outcome, sources })
+    Ok(OfflineTranslation {
+        configuration,
+        outcome,
+        sources,
+    })
 }
 
 /// Reads the file of `--externals`.
 pub(crate) fn externals(path: &Path, reader: &mut Reader<'_>) -> Result<Arc<Externals>, Failure> {
     let SourceFile { name, path: _, text } = reader.file(path)?;
-    Externals::read(&text).map(Arc::new).map_err(|wrong| Failure::new(Exit::BadInput, format!("{name}: {wrong}")))
+    Externals::read(&text)
+        .map(Arc::new)
+        .map_err(|wrong| Failure::new(Exit::BadInput, format!("{name}: {wrong}")))
 }
 
 /// `object` moved to `namespace`, if it is namespaced and has no namespace.
@@ -85,9 +104,9 @@ pub fn with_default_namespace(object: &AnyObject, namespace: &str) -> Option<Any
     metadata.insert("namespace".to_owned(), namespace.into());
     // A manifest doesn't have what was wrong with the object.
     Some(match (decode::object(object.row(), &manifest).ok()?, object) {
-        (AnyObject::Raw(moved), AnyObject::Raw(policy)) => {
-            Arc::unwrap_or_clone(moved).with_admission_errors(policy.refusals.clone()).into()
-        }
+        (AnyObject::Raw(moved), AnyObject::Raw(policy)) => Arc::unwrap_or_clone(moved)
+            .with_admission_errors(policy.refusals.clone())
+            .into(),
         (moved, _) => moved.with_unknown_fields(object.metadata().unknown_fields.all().map(str::to_owned).collect()),
     })
 }
@@ -113,11 +132,23 @@ pub fn read(
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Result<ParsedInput, Failure> {
-    let FileFlags { filename: _, kustomize: _, recursive: _, config, externals: _, as_stored, at: _ } = files;
-    let named = config.as_deref().map(|path| named_configuration(path, reader, printer)).transpose()?;
+    let FileFlags {
+        filename: _,
+        kustomize: _,
+        recursive: _,
+        config,
+        externals: _,
+        as_stored,
+        at: _,
+    } = files;
+    let named = config
+        .as_deref()
+        .map(|path| named_configuration(path, reader, printer))
+        .transpose()?;
     let paths = manifests.iter().filter_map(|file| file.path.as_deref());
-    if let Some(folder) =
-        paths.filter(|path| path.file_stem().is_some_and(|stem| stem == "kustomization")).find_map(Path::parent)
+    if let Some(folder) = paths
+        .filter(|path| path.file_stem().is_some_and(|stem| stem == "kustomization"))
+        .find_map(Path::parent)
     {
         let folder = folder.to_string_lossy();
         let flag = ShellCommand::new("").option("-k", &folder);
@@ -133,7 +164,11 @@ pub fn read(
         None => found_configuration(configurations, printer)?,
     };
     configuration.settings.input_lacks_control_plane = true;
-    Ok(ParsedInput { files: manifests, objects, configuration })
+    Ok(ParsedInput {
+        files: manifests,
+        objects,
+        configuration,
+    })
 }
 
 /// A configuration file, and what it means for translation.
@@ -146,7 +181,13 @@ pub struct Configuration {
 }
 
 impl Configuration {
-    pub(crate) fn of(DecodedConfig { config, extras, warnings: _ }: DecodedConfig) -> Self {
+    pub(crate) fn of(
+        DecodedConfig {
+            config,
+            extras,
+            warnings: _,
+        }: DecodedConfig,
+    ) -> Self {
         let mut settings = Config::new(&config);
         if let Some(namespace) = extras.namespace {
             settings.controller_namespace = namespace;
@@ -154,7 +195,10 @@ impl Configuration {
         if let Some(domain) = extras.dns_domain {
             settings.dns_domain = domain;
         }
-        Self { file: Arc::new(config), settings }
+        Self {
+            file: Arc::new(config),
+            settings,
+        }
     }
 
     /// The settings for rendering a fleet's objects. No control plane runs here, so the shutdown manager's image
@@ -196,7 +240,9 @@ pub fn named_configuration(
 /// # Errors
 /// When it is invalid.
 pub fn configuration_in(name: &str, text: &str) -> Result<Configuration, Failure> {
-    decode::config(name, text).map(Configuration::of).map_err(|findings| input_error(&findings))
+    decode::config(name, text)
+        .map(Configuration::of)
+        .map_err(|findings| input_error(&findings))
 }
 
 /// The configuration found among the manifests, or the defaults if there is none.
@@ -206,7 +252,10 @@ fn found_configuration(mut found: Configurations, printer: &mut Printer<'_>) -> 
             format!("{second}: found a second EnvoyGateway (the first is at {first}), but only one is allowed");
         return Err(Failure::new(Exit::BadInput, message).hint("remove one, or choose one: --config FILE"));
     }
-    found.pop().map_or_else(|| Ok(Configuration::default()), |(_, read)| configuration(read, printer))
+    found.pop().map_or_else(
+        || Ok(Configuration::default()),
+        |(_, read)| configuration(read, printer),
+    )
 }
 
 /// The result of decoding a configuration.
@@ -216,7 +265,10 @@ type ReadConfig = Result<DecodedConfig, Vec<ManifestFinding>>;
 fn configuration(read: ReadConfig, printer: &mut Printer<'_>) -> Result<Configuration, Failure> {
     match read {
         Ok(decoded) => {
-            decoded.warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
+            decoded
+                .warnings
+                .iter()
+                .for_each(|warning| printer.warning(&warning.to_string()));
             Ok(Configuration::of(decoded))
         }
         Err(findings) => Err(input_error(&findings)),
@@ -248,16 +300,35 @@ fn objects(
     let mut passed_over = Vec::new();
     let (mut errors, mut skipped) = (Vec::new(), Vec::new());
     let mut places: BTreeMap<(String, ObjectKey), (String, usize)> = BTreeMap::new();
-    let decoded = decode::files(files.iter().map(|file| (file.name.as_str(), file.text.as_str())), as_stored);
-    let beside = || decoded.iter().flat_map(|it| &it.configurations).filter_map(|it| it.read.as_ref().ok());
+    let decoded = decode::files(
+        files.iter().map(|file| (file.name.as_str(), file.text.as_str())),
+        as_stored,
+    );
+    let beside = || {
+        decoded
+            .iter()
+            .flat_map(|it| &it.configurations)
+            .filter_map(|it| it.read.as_ref().ok())
+    };
     let kinds: Vec<_> = match named {
         Some(named) => named.settings.extension_kinds(),
-        None => beside().flat_map(|it| Config::new(&it.config).extension_kinds()).collect(),
+        None => beside()
+            .flat_map(|it| Config::new(&it.config).extension_kinds())
+            .collect(),
     };
     for (SourceFile { name, .. }, decoded) in files.iter().zip(decoded) {
-        let DecodedFile { objects, configurations: beside, warnings, errors: broken, foreign } =
-            decoded.with_extension_kinds(&kinds);
-        configurations.extend(beside.into_iter().map(|FoundConfig { line, read }| (format!("{name}:{line}"), read)));
+        let DecodedFile {
+            objects,
+            configurations: beside,
+            warnings,
+            errors: broken,
+            foreign,
+        } = decoded.with_extension_kinds(&kinds);
+        configurations.extend(
+            beside
+                .into_iter()
+                .map(|FoundConfig { line, read }| (format!("{name}:{line}"), read)),
+        );
         for decoded in objects {
             let id = (decoded.object.kind().to_owned(), decoded.object.key());
             let (line, place) = (decoded.line, format!("{name}:{}", decoded.line));
@@ -277,7 +348,9 @@ fn objects(
         skipped.extend(foreign.into_iter().map(|(_, finding)| finding));
     }
     if found.is_empty() {
-        let findings = [errors, passed_over, skipped].into_iter().find(|findings| !findings.is_empty());
+        let findings = [errors, passed_over, skipped]
+            .into_iter()
+            .find(|findings| !findings.is_empty());
         return Err(input_error(&findings.unwrap_or_default()));
     }
     sources.faults = errors;

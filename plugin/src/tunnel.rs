@@ -90,7 +90,11 @@ type Attempt<T = Tunnel> = Result<T, AttemptError>;
 /// When there is no agent, it can't be reached, or the peer isn't the agent.
 pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, MetadataMap), Failure> {
     let ca_pem = read_ca(cluster, namespace).await?;
-    let certificate = if cluster.agent_token.is_some() { None } else { client_certificate(&cluster.config)? };
+    let certificate = if cluster.agent_token.is_some() {
+        None
+    } else {
+        client_certificate(&cluster.config)?
+    };
     let mut config = cluster.config.clone();
     if let Some(token) = &cluster.agent_token {
         let user = &mut config.auth_info;
@@ -104,26 +108,32 @@ pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, Metadat
 /// A connection to the agent through the Service proxy or, if that fails or is slow, through a port-forward.
 async fn connect(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Result<Tunnel, Failure> {
     // Both ways end before `--request-timeout` does, so that their causes can be reported.
-    let limit = cluster.request_timeout.map_or(LONGEST_ATTEMPT, |limit| limit.mul_f32(0.7));
+    let limit = cluster
+        .request_timeout
+        .map_or(LONGEST_ATTEMPT, |limit| limit.mul_f32(0.7));
     let head_start = HEAD_START.min(limit / 4);
     let (failed, has_failed) = oneshot::channel::<()>();
     let mut proxy = pin!(async {
         let _failed = failed;
         let attempt = || async { encrypt(by_proxy(cluster, namespace).await?, tls).await };
-        timeout(limit, repeat(attempt, head_start, ATTEMPT_INTERVAL)).await.unwrap_or_else(|_| {
-            Err(AttemptError::Lost(format!(
-                "no response; the agent may hang, or a firewall or NetworkPolicy may block the API server from \
+        timeout(limit, repeat(attempt, head_start, ATTEMPT_INTERVAL))
+            .await
+            .unwrap_or_else(|_| {
+                Err(AttemptError::Lost(format!(
+                    "no response; the agent may hang, or a firewall or NetworkPolicy may block the API server from \
                  reaching port {}",
-                PORT.1
-            )))
-        })
+                    PORT.1
+                )))
+            })
     });
     let mut forward = pin!(async {
         let forward = async {
             drop(timeout(head_start, has_failed).await);
             by_port_forward(cluster, namespace, tls).await
         };
-        timeout(limit, forward).await.unwrap_or_else(|_| Err(AttemptError::Lost("no response".to_owned())))
+        timeout(limit, forward)
+            .await
+            .unwrap_or_else(|_| Err(AttemptError::Lost("no response".to_owned())))
     });
     let by_proxy_and_forward = tokio::select! {
         first = &mut proxy => match tunnel_or_cause(first)? {
@@ -194,14 +204,20 @@ async fn read_ca(cluster: &Cluster, namespace: &str) -> Result<String, Failure> 
         Ok(Some(map)) => map.data.unwrap_or_default().remove(CA_CONFIG_MAP.1).ok_or_else(|| {
             Failure::new(
                 Exit::Undetermined,
-                format!("the ConfigMap {namespace}/{} has no {}", CA_CONFIG_MAP.0, CA_CONFIG_MAP.1),
+                format!(
+                    "the ConfigMap {namespace}/{} has no {}",
+                    CA_CONFIG_MAP.0, CA_CONFIG_MAP.1
+                ),
             )
             .hint("recreate it: kubectl gateway upgrade")
         }),
-        Ok(None) => Err(Failure::new(Exit::Undetermined, format!("no agent is installed in namespace {namespace}"))
-            .hint("install it: kubectl gateway install")
-            .hint("or pass its namespace: --control-plane-namespace NAMESPACE")
-            .hint("or read manifests without an agent: -f manifests/")),
+        Ok(None) => Err(Failure::new(
+            Exit::Undetermined,
+            format!("no agent is installed in namespace {namespace}"),
+        )
+        .hint("install it: kubectl gateway install")
+        .hint("or pass its namespace: --control-plane-namespace NAMESPACE")
+        .hint("or read manifests without an agent: -f manifests/")),
         // With impersonation, the refusal may be of the impersonation itself, so the hint about the agent's Role is
         // left out.
         Err(error @ kube::Error::Api(_)) if cluster.config.auth_info.impersonate.is_none() => {
@@ -220,7 +236,10 @@ fn with_rbac_hint(failure: Failure, namespace: &str) -> Failure {
 
 /// A tunnel through the API server's proxy of the Service.
 async fn by_proxy(cluster: &Cluster, namespace: &str) -> Attempt<Box<dyn Bidirectional>> {
-    let url = format!("/api/v1/namespaces/{namespace}/services/{SERVICE}:{}/proxy/tunnel", PORT.0);
+    let url = format!(
+        "/api/v1/namespaces/{namespace}/services/{SERVICE}:{}/proxy/tunnel",
+        PORT.0
+    );
     let request = Request::get(url)
         .header(CONNECTION, "Upgrade")
         .header(UPGRADE, PROTOCOL)
@@ -235,7 +254,11 @@ async fn by_proxy(cluster: &Cluster, namespace: &str) -> Attempt<Box<dyn Bidirec
         let why = message.map_or_else(|| format!("status {status}"), str::to_owned);
         // The API server has the same status for a Service without endpoints as for an endpoint that refuses.
         let is_of_replica = status.is_server_error() && !why.starts_with("no endpoints available");
-        return Err(if is_of_replica { AttemptError::Lost(why) } else { AttemptError::Refused(why) });
+        return Err(if is_of_replica {
+            AttemptError::Lost(why)
+        } else {
+            AttemptError::Refused(why)
+        });
     }
     let upgraded = hyper::upgrade::on(answer).await.map_err(lost)?;
     Ok(Box::new(TokioIo::new(upgraded)))
@@ -243,11 +266,20 @@ async fn by_proxy(cluster: &Cluster, namespace: &str) -> Attempt<Box<dyn Bidirec
 
 /// A tunnel through a forwarded port of the first ready pod that responds.
 async fn by_port_forward(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Attempt {
-    let found: Vec<Pod> = list_typed(&cluster.client, namespace, CONTROL_PLANE_SELECTOR).await.map_err(lost)?;
+    let found: Vec<Pod> = list_typed(&cluster.client, namespace, CONTROL_PLANE_SELECTOR)
+        .await
+        .map_err(lost)?;
     let pods: &Api<Pod> = &Api::namespaced(cluster.client.clone(), namespace);
-    let ready = found.iter().filter(|pod| is_ready(pod)).filter_map(|pod| pod.metadata.name.as_deref());
+    let ready = found
+        .iter()
+        .filter(|pod| is_ready(pod))
+        .filter_map(|pod| pod.metadata.name.as_deref());
     let attempts = ready.map(|name| async move {
-        let stream = pods.portforward(name, &[PORT.1]).await.map_err(lost)?.take_stream(PORT.1);
+        let stream = pods
+            .portforward(name, &[PORT.1])
+            .await
+            .map_err(lost)?
+            .take_stream(PORT.1);
         let stream = stream.ok_or_else(|| AttemptError::Lost("the port wasn't forwarded".to_owned()))?;
         encrypt(Box::new(stream), tls).await
     });
@@ -266,13 +298,19 @@ pub(crate) fn is_ready(pod: &Pod) -> bool {
 }
 
 fn unreachable(namespace: &str, by_proxy: &str, by_port_forward: &str) -> Failure {
-    let failure = Failure::new(Exit::Undetermined, format!("the agent in namespace {namespace} can't be reached"))
-        .hint(format!("through its Service: {by_proxy}"))
-        .hint(format!("through its pod: {by_port_forward}"));
+    let failure = Failure::new(
+        Exit::Undetermined,
+        format!("the agent in namespace {namespace} can't be reached"),
+    )
+    .hint(format!("through its Service: {by_proxy}"))
+    .hint(format!("through its pod: {by_port_forward}"));
     if by_proxy.contains("forbidden") {
         return with_rbac_hint(failure, namespace);
     }
-    let pods = ShellCommand::new("kubectl get pods").namespace(namespace).words("-l").words(CONTROL_PLANE_SELECTOR);
+    let pods = ShellCommand::new("kubectl get pods")
+        .namespace(namespace)
+        .words("-l")
+        .words(CONTROL_PLANE_SELECTOR);
     failure.hint(format!("check its pods: {pods}"))
 }
 
@@ -281,7 +319,10 @@ fn client_certificate(config: &Config) -> Result<Option<Arc<dyn ResolvesClientCe
     let made = config.rustls_client_config().map_err(|error| {
         Failure::new(
             Exit::BadInput,
-            format!("the credentials of the kubeconfig can't be used: {}", error_chain(&error)),
+            format!(
+                "the credentials of the kubeconfig can't be used: {}",
+                error_chain(&error)
+            ),
         )
     })?;
     Ok(Some(made.client_auth_cert_resolver).filter(|resolver| resolver.has_certs()))
@@ -292,7 +333,10 @@ async fn identity(config: &Config, has_certificate: bool) -> Result<MetadataMap,
     let mut metadata = MetadataMap::new();
     let unreadable = |what: &str| Failure::new(Exit::BadInput, format!("{what} can't be sent: it is not plain text"));
     if !has_certificate && let Some(token) = authorization(config).await? {
-        let token = token.to_str().ok().and_then(|token| token.parse::<MetadataValue<_>>().ok());
+        let token = token
+            .to_str()
+            .ok()
+            .and_then(|token| token.parse::<MetadataValue<_>>().ok());
         let mut value = token.ok_or_else(|| unreadable("the token"))?;
         value.set_sensitive(true);
         metadata.insert("authorization", value);
@@ -309,9 +353,15 @@ async fn identity(config: &Config, has_certificate: bool) -> Result<MetadataMap,
 
 /// The kubeconfig's bearer token, whether inline, from a file or from an exec plugin.
 async fn authorization(config: &Config) -> Result<Option<HeaderValue>, Failure> {
-    let failed =
-        |why: String| Failure::new(Exit::Undetermined, format!("the kubeconfig's user can't be authenticated: {why}"));
-    let Some(layer) = config.auth_layer().map_err(|error| failed(error_chain(&error)))? else { return Ok(None) };
+    let failed = |why: String| {
+        Failure::new(
+            Exit::Undetermined,
+            format!("the kubeconfig's user can't be authenticated: {why}"),
+        )
+    };
+    let Some(layer) = config.auth_layer().map_err(|error| failed(error_chain(&error)))? else {
+        return Ok(None);
+    };
     let read = tower::service_fn(|request: Request<Body>| {
         let header = request.headers().get(AUTHORIZATION).cloned();
         std::future::ready(Ok::<_, tower::BoxError>(Response::new(header)))
@@ -351,10 +401,16 @@ fn connector(ca_pem: &str, certificate: Option<Arc<dyn ResolvesClientCert>>) -> 
 async fn encrypt(stream: Box<dyn Bidirectional>, tls: &TlsConnector) -> Attempt {
     let name = ServerName::try_from(SERVICE).map_err(|error| AttemptError::Untrusted(error.to_string()))?;
     tls.connect(name, stream).await.map_err(|error| {
-        if error.get_ref().is_some_and(|cause| cause.is::<tokio_rustls::rustls::Error>()) {
+        if error
+            .get_ref()
+            .is_some_and(|cause| cause.is::<tokio_rustls::rustls::Error>())
+        {
             AttemptError::Untrusted(error.to_string())
         } else {
-            AttemptError::Lost(format!("the connection closed before the agent responded ({})", error.kind()))
+            AttemptError::Lost(format!(
+                "the connection closed before the agent responded ({})",
+                error.kind()
+            ))
         }
     })
 }
@@ -371,12 +427,18 @@ mod tests {
              contexts: [{{name: c, context: {{cluster: k, user: u}}}}], users: [{{name: u, user: {user}}}]}}"
         );
         let kubeconfig = Kubeconfig::from_yaml(&text).unwrap();
-        Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await.unwrap()
+        Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default())
+            .await
+            .unwrap()
     }
 
     async fn sent(user: &str, has_certificate: bool) -> Vec<String> {
         let metadata = identity(&config(user).await, has_certificate).await.unwrap();
-        let mut lines: Vec<String> = metadata.into_headers().iter().map(|(k, v)| format!("{k}: {v:?}")).collect();
+        let mut lines: Vec<String> = metadata
+            .into_headers()
+            .iter()
+            .map(|(k, v)| format!("{k}: {v:?}"))
+            .collect();
         lines.sort();
         lines
     }
@@ -391,7 +453,10 @@ mod tests {
             encrypt(Box::new(ours), &connector("", None).unwrap()).await.map(drop)
         };
         assert!(matches!(handshake(b"").await, Err(AttemptError::Lost(_))));
-        assert!(matches!(handshake(b"HTTP/1.1 400 Bad Request").await, Err(AttemptError::Untrusted(_))));
+        assert!(matches!(
+            handshake(b"HTTP/1.1 400 Bad Request").await,
+            Err(AttemptError::Untrusted(_))
+        ));
     }
 
     #[tokio::test]
@@ -422,7 +487,11 @@ mod tests {
     async fn bearer_token_is_sent_only_without_client_certificate() {
         assert_eq!(sent("{token: t}", false).await, ["authorization: Sensitive"]);
         assert_eq!(sent("{token: t}", true).await, [""; 0]);
-        assert_eq!(sent("{username: u, password: p}", false).await, [""; 0], "a password is nobody else's business");
+        assert_eq!(
+            sent("{username: u, password: p}", false).await,
+            [""; 0],
+            "a password is nobody else's business"
+        );
         let exec = "{exec: {apiVersion: client.authentication.k8s.io/v1, command: sh, interactiveMode: Never, args: [-c, \
                     'echo \"{\\\"kind\\\":\\\"ExecCredential\\\",\\\"status\\\":{\\\"token\\\":\\\"x\\\"}}\"']}}";
         assert_eq!(sent(exec, false).await.len(), 1);

@@ -38,8 +38,16 @@ pub(crate) async fn offline_admission_matches_api_server_defaults_and_validation
     }
     println!("{stored} stored, {refused} refused");
     cluster.delete_namespace(NAMESPACE).await?;
-    ensure!(stored > 500 && refused > 500, "{stored} stored, {refused} refused: that is no test");
-    ensure!(differences.is_empty(), "{} differences:\n{}", differences.len(), differences.join("\n"));
+    ensure!(
+        stored > 500 && refused > 500,
+        "{stored} stored, {refused} refused: that is no test"
+    );
+    ensure!(
+        differences.is_empty(),
+        "{} differences:\n{}",
+        differences.len(),
+        differences.join("\n")
+    );
     Ok(())
 }
 
@@ -59,7 +67,16 @@ async fn create(client: &Client, manifest: &Value) -> anyhow::Result<Option<Valu
         "GatewayClass" => Api::all_with(client.clone(), &resource),
         _ => Api::namespaced_with(client.clone(), NAMESPACE, &resource),
     };
-    match api.create(&PostParams { dry_run: true, ..PostParams::default() }, &object).await {
+    match api
+        .create(
+            &PostParams {
+                dry_run: true,
+                ..PostParams::default()
+            },
+            &object,
+        )
+        .await
+    {
         Ok(mut object) => Ok(Some(object.data["spec"].take())),
         Err(kube::Error::Api(status)) if matches!(status.code, 400 | 422) => Ok(None),
         Err(error) => Err(error).with_context(|| manifest.to_string()),
@@ -71,7 +88,11 @@ pub(crate) fn read(manifest: &Value) -> Option<Value> {
     let text = |field: &str| manifest[field].as_str().unwrap_or_default();
     let definition = CrdSchema::of(text("apiVersion"), text("kind"))?;
     let mut object = json!({"metadata": manifest["metadata"], "spec": manifest["spec"]});
-    definition.admit(&mut object).faults.is_empty().then(|| object["spec"].take())
+    definition
+        .admit(&mut object)
+        .faults
+        .is_empty()
+        .then(|| object["spec"].take())
 }
 
 /// Every manifest there is, right and wrong, as an object of [`NAMESPACE`].
@@ -126,7 +147,11 @@ fn variations(value: &Value) -> Vec<Value> {
             all
         }
         Value::Array(items) => {
-            let mut all = vec![json!([]), json!({}), items.iter().chain(items.first()).cloned().collect()];
+            let mut all = vec![
+                json!([]),
+                json!({}),
+                items.iter().chain(items.first()).cloned().collect(),
+            ];
             for (index, item) in items.iter().enumerate() {
                 all.extend(variations(item).into_iter().map(|changed| {
                     let mut items = items.clone();
@@ -137,7 +162,14 @@ fn variations(value: &Value) -> Vec<Value> {
             all
         }
         Value::String(text) => {
-            vec![json!(""), json!("?!"), json!(text.to_uppercase()), json!(format!("{text}-x")), json!(7), Value::Null]
+            vec![
+                json!(""),
+                json!("?!"),
+                json!(text.to_uppercase()),
+                json!(format!("{text}-x")),
+                json!(7),
+                Value::Null,
+            ]
         }
         Value::Number(_) => vec![json!(-1), json!(0), json!(70_000), json!("80"), json!(1.5), Value::Null],
         Value::Bool(truth) => vec![json!(!truth), json!("true")],

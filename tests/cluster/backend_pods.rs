@@ -14,17 +14,41 @@ const NAMESPACE: &str = "backend-pods";
 
 /// The name of a backend, a change to the manifests of `echo`, and what `explain` prints for it.
 const CASES: [(&str, (&str, &str), [&str; 2]); 7] = [
-    ("selector", ("{selector: {app: selector}", "{selector: {app: wbe}"), ["`app=wbe`", "spec.selector of Service"]),
-    ("named", ("targetPort: 3000", "targetPort: web"), ["a port named \"web\"", "spec.ports[0].targetPort of Service"]),
-    ("unready", ("env:", "readinessProbe: {tcpSocket: {port: 1}}\n        env:"), ["readiness probe", "pod unready-"]),
-    ("crash", ("env: [", "env: [{name: HTTP_PORT, value: x}, "), ["exited with code", "kubectl logs crash-"]),
-    ("image", (":v1.5.1", ":missing\n        imagePullPolicy: Never"), ["can't pull the image", "pod image-"]),
+    (
+        "selector",
+        ("{selector: {app: selector}", "{selector: {app: wbe}"),
+        ["`app=wbe`", "spec.selector of Service"],
+    ),
+    (
+        "named",
+        ("targetPort: 3000", "targetPort: web"),
+        ["a port named \"web\"", "spec.ports[0].targetPort of Service"],
+    ),
+    (
+        "unready",
+        ("env:", "readinessProbe: {tcpSocket: {port: 1}}\n        env:"),
+        ["readiness probe", "pod unready-"],
+    ),
+    (
+        "crash",
+        ("env: [", "env: [{name: HTTP_PORT, value: x}, "),
+        ["exited with code", "kubectl logs crash-"],
+    ),
+    (
+        "image",
+        (":v1.5.1", ":missing\n        imagePullPolicy: Never"),
+        ["can't pull the image", "pod image-"],
+    ),
     (
         "pending",
         ("containers:", "nodeSelector: {pool: none}\n      containers:"),
         ["can't be scheduled", "pod pending-"],
     ),
-    ("zero", ("  template:", "  replicas: 0\n  template:"), ["is scaled to zero", "kubectl scale deployment/zero"]),
+    (
+        "zero",
+        ("  template:", "  replicas: 0\n  template:"),
+        ["is scaled to zero", "kubectl scale deployment/zero"],
+    ),
 ];
 
 pub(crate) async fn cause_of_a_service_without_ready_endpoints_is_named(cluster: Arc<Cluster>) -> anyhow::Result<()> {
@@ -41,7 +65,9 @@ async fn diagnose_all(cluster: &Cluster) -> anyhow::Result<()> {
     prints(admin, "explain gateway/edge", 0, &[", 1 healthy endpoint"]).await?;
 
     for (name, (from, to), _) in CASES {
-        let backend = echo(NAMESPACE).replace(": echo", &format!(": {name}")).replace(from, to);
+        let backend = echo(NAMESPACE)
+            .replace(": echo", &format!(": {name}"))
+            .replace(from, to);
         admin.apply(&[&backend, &route_to(name, name)]).await?;
     }
     for (name, _, texts) in CASES {
@@ -63,8 +89,25 @@ async fn diagnose_all(cluster: &Cluster) -> anyhow::Result<()> {
     prints(&user, "explain httproute/crash", 1, &["kubectl logs crash-"]).await?;
     let without_pods = r#"{"rules": [{"apiGroups": ["gateway.networking.k8s.io", ""], "verbs": ["get", "list"],
         "resources": ["gateways", "httproutes", "services"]}]}"#;
-    admin.run(&["patch", "role", "developer", "-n", NAMESPACE, "--type=merge", "-p", without_pods]).await?;
-    prints(&user, "explain httproute/crash", 1, &["EGX-2203", "you may not list pods in namespace"]).await
+    admin
+        .run(&[
+            "patch",
+            "role",
+            "developer",
+            "-n",
+            NAMESPACE,
+            "--type=merge",
+            "-p",
+            without_pods,
+        ])
+        .await?;
+    prints(
+        &user,
+        "explain httproute/crash",
+        1,
+        &["EGX-2203", "you may not list pods in namespace"],
+    )
+    .await
 }
 
 /// The Route `name` from `NAME.example.com` to `service`.
@@ -75,7 +118,11 @@ fn route_to(name: &str, service: &str) -> String {
 
 /// Waits until a command of the plugin exits with `code` and prints all `texts`.
 async fn prints(who: &Kubectl, command: &str, code: i32, texts: &[&str]) -> anyhow::Result<()> {
-    let words: Vec<&str> = ["gateway"].into_iter().chain(command.split(' ')).chain(["-n", NAMESPACE]).collect();
+    let words: Vec<&str> = ["gateway"]
+        .into_iter()
+        .chain(command.split(' '))
+        .chain(["-n", NAMESPACE])
+        .collect();
     wait::within(WAIT_TIMEOUT, command, async || {
         let printed = who.output(&words).await?;
         // Lines are wrapped, and the finding's code may be between two of them.
@@ -83,7 +130,13 @@ async fn prints(who: &Kubectl, command: &str, code: i32, texts: &[&str]) -> anyh
             printed.out.split_whitespace().partition(|it| it.starts_with("EGX-"));
         let all = [others, codes].concat().join(" ");
         let has_all = texts.iter().all(|text| all.contains(text));
-        ensure!(printed.code == code && has_all, "exit code {}:\n{}{}", printed.code, printed.out, printed.err);
+        ensure!(
+            printed.code == code && has_all,
+            "exit code {}:\n{}{}",
+            printed.code,
+            printed.out,
+            printed.err
+        );
         Ok(())
     })
     .await

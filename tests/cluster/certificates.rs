@@ -19,12 +19,20 @@ pub(crate) async fn certificate_rotation_under_load_fails_no_request(cluster: Ar
     let namespace = "rotation";
     let address = cluster.deploy_serving_route(namespace).await?;
     let load = Load::start_at(2, address, &home_request(namespace));
-    let before = cluster.kubectl.get(&["secret", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
+    let before = cluster
+        .kubectl
+        .get(&["secret", "envoy-gateway", "-n", CONTROL_PLANE])
+        .await?;
     let image = &cluster.image;
     // The ServiceAccount of the certgen Job has the required permissions.
-    let accounts = cluster.kubectl.run(&["get", "serviceaccounts", "-n", CONTROL_PLANE, "-o", "name"]).await?;
-    let account =
-        accounts.lines().find_map(|name| name.strip_prefix("serviceaccount/").filter(|name| name.ends_with("certgen")));
+    let accounts = cluster
+        .kubectl
+        .run(&["get", "serviceaccounts", "-n", CONTROL_PLANE, "-o", "name"])
+        .await?;
+    let account = accounts.lines().find_map(|name| {
+        name.strip_prefix("serviceaccount/")
+            .filter(|name| name.ends_with("certgen"))
+    });
     let account = account.unwrap_or("envoy-gateway");
     let job = format!(
         "apiVersion: batch/v1
@@ -61,17 +69,30 @@ spec:
         Ok(())
     })
     .await?;
-    let printed = cluster.kubectl.run(&["logs", "job/rotate", "-n", CONTROL_PLANE]).await?;
+    let printed = cluster
+        .kubectl
+        .run(&["logs", "job/rotate", "-n", CONTROL_PLANE])
+        .await?;
     print!("{}", indented(&printed));
     let job = cluster.kubectl.get(&["job", "rotate", "-n", CONTROL_PLANE]).await?;
-    ensure!(condition(&job, "Complete") == "True", "the Job failed: {}", job["status"]);
-    let after = cluster.kubectl.get(&["secret", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
+    ensure!(
+        condition(&job, "Complete") == "True",
+        "the Job failed: {}",
+        job["status"]
+    );
+    let after = cluster
+        .kubectl
+        .get(&["secret", "envoy-gateway", "-n", CONTROL_PLANE])
+        .await?;
     for key in ["tls.crt", "ca.crt"] {
         ensure!(before["data"][key] != after["data"][key], "{key} is the old one");
     }
     cluster.kubectl.apply(&[&route(namespace, "home", "after")]).await?;
     wait_for_version(address, namespace, "after", WAIT_TIMEOUT).await?;
     none_failed(load, "certificates replaced").await?;
-    cluster.kubectl.run(&["delete", "job", "rotate", "-n", CONTROL_PLANE]).await?;
+    cluster
+        .kubectl
+        .run(&["delete", "job", "rotate", "-n", CONTROL_PLANE])
+        .await?;
     cluster.delete_namespace(namespace).await
 }

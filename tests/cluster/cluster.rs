@@ -51,7 +51,13 @@ impl Cluster {
         let image = variable("AGENT_IMAGE")?;
         variable("KUBECONFIG")?;
         let processes = variable("GATEWAY_TEST_PROCESSES").ok().map(PathBuf::from);
-        Ok(Self { kubectl: Kubectl::default(), image, gateway_api_crds, suite, processes })
+        Ok(Self {
+            kubectl: Kubectl::default(),
+            image,
+            gateway_api_crds,
+            suite,
+            processes,
+        })
     }
 
     /// `kubectl gateway install` as the tests want it, with these words more.
@@ -60,13 +66,27 @@ impl Cluster {
         all.extend(["--gateway-api-crds", &self.gateway_api_crds]);
         all.extend(words);
         let printed = self.kubectl.output(&all).await?;
-        ensure!(printed.code == 0, "install exited with {}:\n{}{}", printed.code, printed.out, printed.err);
+        ensure!(
+            printed.code == 0,
+            "install exited with {}:\n{}{}",
+            printed.code,
+            printed.out,
+            printed.err
+        );
         Ok(printed)
     }
 
     /// Changes settings of the installation. It keeps the Gateway API CRDs, which take seconds to read and apply.
     pub(crate) async fn change_settings(&self, flags: &[&str]) -> anyhow::Result<()> {
-        let install = ["gateway", "install", "--yes", "--image", &self.image, "--gateway-api-crds", "none"];
+        let install = [
+            "gateway",
+            "install",
+            "--yes",
+            "--image",
+            &self.image,
+            "--gateway-api-crds",
+            "none",
+        ];
         self.kubectl.run(&[&install, flags].concat()).await.map(drop)
     }
 
@@ -82,9 +102,17 @@ impl Cluster {
     /// Where pods reach this program: from there it reaches their node.
     pub(crate) async fn own_address(&self) -> anyhow::Result<IpAddr> {
         let nodes = self.kubectl.list(&["nodes"]).await?;
-        let addresses = nodes.first().and_then(|node| node.pointer("/status/addresses")?.as_array());
-        let internal = addresses.into_iter().flatten().find(|address| address["type"] == "InternalIP");
-        let node: IpAddr = internal.and_then(|it| it["address"].as_str()).context("no node has an address")?.parse()?;
+        let addresses = nodes
+            .first()
+            .and_then(|node| node.pointer("/status/addresses")?.as_array());
+        let internal = addresses
+            .into_iter()
+            .flatten()
+            .find(|address| address["type"] == "InternalIP");
+        let node: IpAddr = internal
+            .and_then(|it| it["address"].as_str())
+            .context("no node has an address")?
+            .parse()?;
         // Nothing is sent: the system says which way it would go.
         let socket = UdpSocket::bind(if node.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).await?;
         socket.connect((node, 9)).await?;
@@ -93,26 +121,44 @@ impl Cluster {
 
     /// Applies the Gateway API CRDs as they are published.
     pub(crate) async fn apply_definitions(&self) -> anyhow::Result<()> {
-        let words = ["apply", "--server-side", "--force-conflicts", "-f", &self.gateway_api_crds];
+        let words = [
+            "apply",
+            "--server-side",
+            "--force-conflicts",
+            "-f",
+            &self.gateway_api_crds,
+        ];
         self.kubectl.run(&words).await.map(drop)
     }
 
     /// A namespace of one test, empty.
     pub(crate) async fn create_namespace(&self, name: &str) -> anyhow::Result<()> {
-        self.kubectl.apply(&[&format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}")]).await
+        self.kubectl
+            .apply(&[&format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}")])
+            .await
     }
 
     /// Removes the namespace of a test, without waiting for it.
     pub(crate) async fn delete_namespace(&self, namespace: &str) -> anyhow::Result<()> {
-        self.kubectl.run(&["delete", "namespace", namespace, "--wait=false", "--ignore-not-found"]).await.map(drop)
+        self.kubectl
+            .run(&["delete", "namespace", namespace, "--wait=false", "--ignore-not-found"])
+            .await
+            .map(drop)
     }
 
     /// A namespace with the Gateway `edge`, the backend `echo` and the HTTPRoute `home`, once requests are answered.
     /// Gives where.
     pub(crate) async fn deploy_serving_route(&self, namespace: &str) -> anyhow::Result<SocketAddr> {
         self.create_namespace(namespace).await?;
-        let documents = [class(CLASS), echo(namespace), gateway(namespace, "edge"), route(namespace, "home", "a")];
-        self.kubectl.apply(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+        let documents = [
+            class(CLASS),
+            echo(namespace),
+            gateway(namespace, "edge"),
+            route(namespace, "home", "a"),
+        ];
+        self.kubectl
+            .apply(&documents.iter().map(String::as_str).collect::<Vec<_>>())
+            .await?;
         self.echo_ready(namespace).await?;
         let address = self.address(namespace, "edge").await?;
         wait_for_200(address, &home_request(namespace)).await?;
@@ -121,13 +167,22 @@ impl Cluster {
 
     /// Waits for the backend `echo`. An earlier request would fail, and the plugin would report that failure.
     pub(crate) async fn echo_ready(&self, namespace: &str) -> anyhow::Result<()> {
-        let words = ["rollout", "status", "deployment/echo", "-n", namespace, "--timeout=120s"];
+        let words = [
+            "rollout",
+            "status",
+            "deployment/echo",
+            "-n",
+            namespace,
+            "--timeout=120s",
+        ];
         self.kubectl.run(&words).await.map(drop)
     }
 
     /// The directory with the process IDs and the containerd socket of the local cluster.
     pub(crate) fn local_processes(&self) -> anyhow::Result<&Path> {
-        self.processes.as_deref().context("this test signals processes, so it needs the local cluster")
+        self.processes
+            .as_deref()
+            .context("this test signals processes, so it needs the local cluster")
     }
 
     /// Where a Gateway takes HTTP, once it is programmed.
@@ -135,8 +190,15 @@ impl Cluster {
         let what = format!("an address of the Gateway {namespace}/{name}");
         wait::within(WAIT_TIMEOUT, &what, async || {
             let gateway = self.kubectl.get(&["gateway", name, "-n", namespace]).await?;
-            ensure!(condition(&gateway, "Programmed") == "True", "not programmed: {}", gateway["status"]);
-            let address = gateway.pointer("/status/addresses/0/value").and_then(Value::as_str).context("no address")?;
+            ensure!(
+                condition(&gateway, "Programmed") == "True",
+                "not programmed: {}",
+                gateway["status"]
+            );
+            let address = gateway
+                .pointer("/status/addresses/0/value")
+                .and_then(Value::as_str)
+                .context("no address")?;
             Ok(SocketAddr::new(address.parse().context("no IP address")?, 80))
         })
         .await
@@ -144,7 +206,14 @@ impl Cluster {
 
     /// Waits until the agents are as they should be.
     pub(crate) async fn agents_ready(&self) -> anyhow::Result<()> {
-        let words = ["rollout", "status", "deployment/envoy-gateway", "-n", CONTROL_PLANE, "--timeout=120s"];
+        let words = [
+            "rollout",
+            "status",
+            "deployment/envoy-gateway",
+            "-n",
+            CONTROL_PLANE,
+            "--timeout=120s",
+        ];
         self.kubectl.run(&words).await.map(drop)
     }
 
@@ -152,8 +221,12 @@ impl Cluster {
     pub(crate) async fn agents(&self) -> anyhow::Result<Vec<String>> {
         let words = ["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"];
         let pods = self.kubectl.list(&words).await?;
-        let running = pods.iter().filter(|pod| pod.pointer("/metadata/deletionTimestamp").is_none());
-        Ok(running.filter_map(|pod| Some(pod.pointer("/metadata/name")?.as_str()?.to_owned())).collect())
+        let running = pods
+            .iter()
+            .filter(|pod| pod.pointer("/metadata/deletionTimestamp").is_none());
+        Ok(running
+            .filter_map(|pod| Some(pod.pointer("/metadata/name")?.as_str()?.to_owned()))
+            .collect())
     }
 
     /// The only object of that kind that belongs to a Gateway, from the control plane's namespace.
@@ -162,7 +235,11 @@ impl Cluster {
             "gateway.envoyproxy.io/owning-gateway-namespace={namespace},gateway.envoyproxy.io/owning-gateway-name={name}"
         );
         let found = self.kubectl.list(&[kind, "-n", CONTROL_PLANE, "-l", &labels]).await?;
-        ensure!(found.len() == 1, "{} of the kind {kind} belong to {namespace}/{name}, not 1", found.len());
+        ensure!(
+            found.len() == 1,
+            "{} of the kind {kind} belong to {namespace}/{name}, not 1",
+            found.len()
+        );
         found.into_iter().next().context("none")
     }
 
@@ -171,7 +248,14 @@ impl Cluster {
         for words in [
             &["get", "pods", "-A", "-o", "wide"][..],
             &["get", "services,gateways,events", "-A"],
-            &["logs", "-n", CONTROL_PLANE, "deployment/envoy-gateway", "--tail=30", "--all-pods"],
+            &[
+                "logs",
+                "-n",
+                CONTROL_PLANE,
+                "deployment/envoy-gateway",
+                "--tail=30",
+                "--all-pods",
+            ],
         ] {
             if let Ok(printed) = self.kubectl.output(words).await {
                 println!("$ kubectl {}\n{}{}", words.join(" "), printed.out, printed.err);
@@ -188,8 +272,13 @@ pub(crate) fn home_request(namespace: &str) -> TestRequest {
 /// The status of a condition of an object, `""` where there is none.
 pub(crate) fn condition<'a>(object: &'a Value, wanted: &str) -> &'a str {
     let conditions = object.pointer("/status/conditions").and_then(Value::as_array);
-    let found = conditions.into_iter().flatten().find(|condition| condition["type"] == wanted);
-    found.and_then(|condition| condition["status"].as_str()).unwrap_or_default()
+    let found = conditions
+        .into_iter()
+        .flatten()
+        .find(|condition| condition["type"] == wanted);
+    found
+        .and_then(|condition| condition["status"].as_str())
+        .unwrap_or_default()
 }
 
 /// Waits for an answer with 200.
@@ -212,7 +301,11 @@ pub(crate) async fn wait_for_version(
     wait::within(limit, &format!("version {version}"), async || {
         let answer = home_request(namespace).send_to(address).await?;
         let found = answer.header("x-version").unwrap_or_default();
-        ensure!(answer.status == 200 && found == version, "{} with version {found}", answer.status);
+        ensure!(
+            answer.status == 200 && found == version,
+            "{} with version {found}",
+            answer.status
+        );
         Ok(())
     })
     .await

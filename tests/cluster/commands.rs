@@ -16,7 +16,11 @@ const COMMANDS: &[(&str, &str, bool)] = &[
     ("status", "HTTPRoute", true),
     ("status service", "echo", true),
     ("explain service/echo", "used by HTTPRoute team-b/home", true),
-    ("explain xds httproute/team-b/home/rule/0", "generated from HTTPRoute team-b/home", true),
+    (
+        "explain xds httproute/team-b/home/rule/0",
+        "generated from HTTPRoute team-b/home",
+        true,
+    ),
     ("proxies edge", "current", true),
     ("stats httproute/home --for 1s", "HTTPRoute team-b/home", true),
     ("config listener edge", "HTTP", true),
@@ -31,7 +35,11 @@ const COMMANDS: &[(&str, &str, bool)] = &[
     // The fleet's pods are in the namespace of the control plane.
     ("logs gateway/edge", "team-b.example.com", false),
     ("graph", "Service team-b/echo", true),
-    ("trace http://team-b.example.com/ --gateway team-b/edge", "HTTPRoute team-b/home", true),
+    (
+        "trace http://team-b.example.com/ --gateway team-b/edge",
+        "HTTPRoute team-b/home",
+        true,
+    ),
     ("check", "is the leader", false),
 ];
 
@@ -42,7 +50,11 @@ pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: 
     cluster.deploy_serving_route(other).await?;
     let (user, _kubeconfig) = namespace_user(&cluster, mine).await?;
     for (command, expected, is_theirs) in COMMANDS {
-        let words: Vec<&str> = ["gateway"].into_iter().chain(command.split(' ')).chain(["-n", mine]).collect();
+        let words: Vec<&str> = ["gateway"]
+            .into_iter()
+            .chain(command.split(' '))
+            .chain(["-n", mine])
+            .collect();
         // `check` is about the whole installation.
         let words = if *command == "check" { &words[..2] } else { &words[..] };
         // Proxies and statistics take a moment.
@@ -66,7 +78,11 @@ pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: 
             printed.out,
             printed.err
         );
-        ensure!(!printed.out.contains(other), "{command} tells them of others: {}", printed.out);
+        ensure!(
+            !printed.out.contains(other),
+            "{command} tells them of others: {}",
+            printed.out
+        );
         if *is_theirs {
             ensure!(
                 printed.out.contains(expected),
@@ -78,7 +94,10 @@ pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: 
     }
     let folder = tempfile::tempdir().context("a temporary folder")?;
     let bundle = folder.path().join("b.tar.gz").display().to_string();
-    cluster.kubectl.run(&["gateway", "bundle", "--with-proxies", "-o", &bundle]).await?;
+    cluster
+        .kubectl
+        .run(&["gateway", "bundle", "--with-proxies", "-o", &bundle])
+        .await?;
     for (command, expected) in [
         ("status -A", "team-c"),
         ("explain httproute/home -n team-b", "delivery"),
@@ -89,7 +108,11 @@ pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: 
         ("logs gateway/edge -n team-b", "httproute/team-b/home"),
         ("config bootstrap edge -n team-b", "ads_config"),
     ] {
-        let words = ["gateway"].into_iter().chain(command.split(' ')).chain(["--from", &bundle]).collect::<Vec<_>>();
+        let words = ["gateway"]
+            .into_iter()
+            .chain(command.split(' '))
+            .chain(["--from", &bundle])
+            .collect::<Vec<_>>();
         let printed = cluster.kubectl.output(&words).await?;
         ensure!(
             printed.out.contains(expected),
@@ -110,7 +133,10 @@ pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: 
     );
     for (who, sees_all) in [(&cluster.kubectl, true), (&user, false)] {
         let page = first_page(who).await?;
-        ensure!(page.contains(mine) && page.contains(other) == sees_all, "it is for who sees all: {sees_all}: {page}");
+        ensure!(
+            page.contains(mine) && page.contains(other) == sees_all,
+            "it is for who sees all: {sees_all}: {page}"
+        );
     }
     preview_requires_update_permission(&cluster, &user, mine).await?;
     unwritable_status_is_reported_stale(&cluster, &user, mine).await?;
@@ -133,16 +159,25 @@ async fn preview_requires_update_permission(cluster: &Cluster, user: &Kubectl, n
     let mistyped = route(namespace, "home", "one").replace("name: echo", "name: ecko");
     let warns = async |who: &Kubectl| {
         for command in ["diff", "analyze"] {
-            let printed =
-                who.output_with_stdin(&["gateway", command, "-f", "-", "--against", "cluster"], &mistyped).await?;
-            ensure!(printed.code == 1 && printed.out.contains("EGX-2201"), "{command}: {}{}", printed.out, printed.err);
+            let printed = who
+                .output_with_stdin(&["gateway", command, "-f", "-", "--against", "cluster"], &mistyped)
+                .await?;
+            ensure!(
+                printed.code == 1 && printed.out.contains("EGX-2201"),
+                "{command}: {}{}",
+                printed.out,
+                printed.err
+            );
         }
         Ok(())
     };
     warns(&cluster.kubectl).await?;
     ensure!(warns(user).await.is_err(), "who may only read is told, too");
     let writes = r#"[{"op": "add", "path": "/rules/0/verbs/-", "value": "update"}]"#;
-    cluster.kubectl.run(&["patch", "role/developer", "-n", namespace, "--type=json", "-p", writes]).await?;
+    cluster
+        .kubectl
+        .run(&["patch", "role/developer", "-n", namespace, "--type=json", "-p", writes])
+        .await?;
     wait::within(WAIT_TIMEOUT, "the new right to count", async || warns(user).await).await
 }
 
@@ -164,18 +199,43 @@ spec: {{policyName: no-status, validationActions: [Deny]}}"
     );
     cluster.kubectl.apply(&[&refusal]).await?;
     wait::within(WAIT_TIMEOUT, "statuses to be refused", async || {
-        let words = ["patch", "httproute/home", "-n", namespace, "--subresource=status", "--type=merge", "-p={}"];
-        ensure!(cluster.kubectl.output(&words).await?.err.contains("no-status"), "they are taken");
+        let words = [
+            "patch",
+            "httproute/home",
+            "-n",
+            namespace,
+            "--subresource=status",
+            "--type=merge",
+            "-p={}",
+        ];
+        ensure!(
+            cluster.kubectl.output(&words).await?.err.contains("no-status"),
+            "they are taken"
+        );
         Ok(())
     })
     .await?;
     cluster.kubectl.apply(&[&route(namespace, "home", "unseen")]).await?;
     let is_stale = async |wanted: bool| {
         let printed = user.output(&["gateway", "status", "httproute"]).await?;
-        ensure!(printed.out.contains("EGX-6104") == wanted, "{}{}", printed.out, printed.err);
+        ensure!(
+            printed.out.contains("EGX-6104") == wanted,
+            "{}{}",
+            printed.out,
+            printed.err
+        );
         Ok(())
     };
-    wait::within(WAIT_TIMEOUT, "the status to be called stale", async || is_stale(true).await).await?;
-    cluster.kubectl.output_with_stdin(&["delete", "-f", "-"], &refusal).await?;
-    wait::within(WAIT_TIMEOUT, "the status to be written after all", async || is_stale(false).await).await
+    wait::within(WAIT_TIMEOUT, "the status to be called stale", async || {
+        is_stale(true).await
+    })
+    .await?;
+    cluster
+        .kubectl
+        .output_with_stdin(&["delete", "-f", "-"], &refusal)
+        .await?;
+    wait::within(WAIT_TIMEOUT, "the status to be written after all", async || {
+        is_stale(false).await
+    })
+    .await
 }

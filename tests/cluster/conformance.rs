@@ -32,17 +32,32 @@ const CLASS: &str = "conformance";
 pub(crate) async fn conformance_subset_passes(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     cluster.kubectl.apply(&[&class(CLASS)]).await?;
     let output = Command::new(&cluster.suite)
-        .args(["-test.v", "-test.timeout=15m", &format!("-test.run=TestConformance/^({})$", TESTS.join("|"))])
-        .args([&format!("--gateway-class={CLASS}"), "--all-features", "--exempt-features=Mesh"])
-        .args(["--conformance-profiles=GATEWAY-HTTP", "--usable-address=172.30.0.200", "--unusable-address=10.0.0.1"])
+        .args([
+            "-test.v",
+            "-test.timeout=15m",
+            &format!("-test.run=TestConformance/^({})$", TESTS.join("|")),
+        ])
+        .args([
+            &format!("--gateway-class={CLASS}"),
+            "--all-features",
+            "--exempt-features=Mesh",
+        ])
+        .args([
+            "--conformance-profiles=GATEWAY-HTTP",
+            "--usable-address=172.30.0.200",
+            "--unusable-address=10.0.0.1",
+        ])
         .stdin(Stdio::null())
         .kill_on_drop(true)
         .output()
         .await
         .context("run the suite")?;
     let printed = String::from_utf8_lossy(&output.stdout);
-    let results: String =
-        printed.lines().filter(|line| line.starts_with("    --- ")).map(|line| format!("{line}\n")).collect();
+    let results: String = printed
+        .lines()
+        .filter(|line| line.starts_with("    --- "))
+        .map(|line| format!("{line}\n"))
+        .collect();
     print!("{}", indented(&results));
     let passed = results.matches("--- PASS").count();
     if !output.status.success() || passed != TESTS.len() {
@@ -51,5 +66,9 @@ pub(crate) async fn conformance_subset_passes(cluster: Arc<Cluster>) -> anyhow::
     }
     ensure!(passed == TESTS.len(), "{passed} of {} passed", TESTS.len());
     ensure!(output.status.success(), "the suite exited with {}", output.status);
-    cluster.kubectl.run(&["delete", "gatewayclass", CLASS, "--wait=false"]).await.map(drop)
+    cluster
+        .kubectl
+        .run(&["delete", "gatewayclass", CLASS, "--wait=false"])
+        .await
+        .map(drop)
 }

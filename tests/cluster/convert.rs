@@ -14,7 +14,10 @@ const NAMESPACE: &str = "converted";
 
 fn ingress(name: &str, url: &str, service: &str, annotations: &[&str]) -> String {
     let (host, path) = url.split_at(url.find('/').unwrap_or_default());
-    let annotations: String = annotations.iter().map(|it| format!("\n    nginx.ingress.kubernetes.io/{it}")).collect();
+    let annotations: String = annotations
+        .iter()
+        .map(|it| format!("\n    nginx.ingress.kubernetes.io/{it}"))
+        .collect();
     format!(
         "apiVersion: networking.k8s.io/v1
 kind: Ingress
@@ -71,27 +74,62 @@ pub(crate) async fn converted_ingresses_authenticate_rewrite_and_split_traffic(
             &echo(NAMESPACE),
             &beta,
             &start_authorizer(&cluster).await?,
-            &ingress("admin", "admin.example.com/", "echo", &[&auth_url, "auth-signin: https://login.example.com/"]),
-            &ingress("api", "shop.example.com/api(/|$)(.*)", "echo", &["rewrite-target: /v1/$2"]),
-            &ingress("beta", "shop.example.com/api(/|$)(.*)", "beta", &["canary: 'true'", "canary-by-header: X-Beta"]),
+            &ingress(
+                "admin",
+                "admin.example.com/",
+                "echo",
+                &[&auth_url, "auth-signin: https://login.example.com/"],
+            ),
+            &ingress(
+                "api",
+                "shop.example.com/api(/|$)(.*)",
+                "echo",
+                &["rewrite-target: /v1/$2"],
+            ),
+            &ingress(
+                "beta",
+                "shop.example.com/api(/|$)(.*)",
+                "beta",
+                &["canary: 'true'", "canary-by-header: X-Beta"],
+            ),
         ])
         .await?;
-    let manifests =
-        kubectl.run(&["gateway", "convert", "--gateway-namespace", NAMESPACE, "--gateway-class", CLASS]).await?;
-    ensure!(kubectl.list(&["gateways,httproutes", "-n", NAMESPACE]).await?.is_empty(), "convert changed the cluster");
+    let manifests = kubectl
+        .run(&[
+            "gateway",
+            "convert",
+            "--gateway-namespace",
+            NAMESPACE,
+            "--gateway-class",
+            CLASS,
+        ])
+        .await?;
+    ensure!(
+        kubectl
+            .list(&["gateways,httproutes", "-n", NAMESPACE])
+            .await?
+            .is_empty(),
+        "convert changed the cluster"
+    );
     kubectl.apply(&[&manifests]).await?;
     let address = cluster.address(NAMESPACE, "nginx").await?;
 
     let request = get("shop.example.com/API/cart?id=1");
     for (request, backend) in [(request.clone(), "echo"), (request.header("x-beta", "always"), "beta")] {
         let response = wait_for_200(address, &request).await?;
-        ensure!(response.backend() == backend && response.echoed("path") == "/v1/cart?id=1", "{response:?}");
+        ensure!(
+            response.backend() == backend && response.echoed("path") == "/v1/cart?id=1",
+            "{response:?}"
+        );
     }
     wait_for_200(address, &get("admin.example.com/users").header("cookie", "ann")).await?;
     wait::within(WAIT_TIMEOUT, "the redirect to the sign-in page", async || {
         let response = get("admin.example.com/users").send_to(address).await?;
         let sign_in = "https://login.example.com/?rd=http://admin.example.com/users";
-        ensure!(response.status == 302 && response.header("location") == Some(sign_in), "{response:?}");
+        ensure!(
+            response.status == 302 && response.header("location") == Some(sign_in),
+            "{response:?}"
+        );
         Ok(())
     })
     .await?;

@@ -14,7 +14,9 @@ pub(crate) async fn agent_starts_without_crds_and_serves_once_they_are_installed
 ) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     delete_definitions(&cluster).await?;
-    kubectl.run(&["rollout", "restart", "deployment/envoy-gateway", "-n", CONTROL_PLANE]).await?;
+    kubectl
+        .run(&["rollout", "restart", "deployment/envoy-gateway", "-n", CONTROL_PLANE])
+        .await?;
     cluster.agents_ready().await?;
     // An agent that exits without the CRDs would do so in this time.
     tokio::time::sleep(Duration::from_secs(3)).await;
@@ -30,10 +32,16 @@ pub(crate) async fn agent_starts_without_crds_and_serves_once_they_are_installed
             "jsonpath={.items[*].status.containerStatuses[0].restartCount}",
         ])
         .await?;
-    ensure!(restarts.split(' ').all(|count| count == "0"), "the agent was restarted: {restarts}");
+    ensure!(
+        restarts.split(' ').all(|count| count == "0"),
+        "the agent was restarted: {restarts}"
+    );
 
     cluster.apply_definitions().await?;
-    wait::within(WAIT_TIMEOUT, "a GatewayClass", async || kubectl.apply(&[&class(CLASS)]).await).await?;
+    wait::within(WAIT_TIMEOUT, "a GatewayClass", async || {
+        kubectl.apply(&[&class(CLASS)]).await
+    })
+    .await?;
     cluster.deploy_serving_route("definitions").await?;
     cluster.delete_namespace("definitions").await?;
     // Deleting the CRDs deleted the quickstart's objects.
@@ -58,7 +66,9 @@ pub(crate) async fn statuses_are_accepted_by_every_supported_crd_version(cluster
     let edge = gateway(namespace, "edge").replace("{name: http, protocol: HTTP, port: 80}", no_kinds);
     for version in ["1.2", "1.4", "1.6", "1.7"] {
         delete_definitions(&cluster).await?;
-        let file = cluster.gateway_api_crds.replace(".yaml", &format!("-standard-{version}.yaml"));
+        let file = cluster
+            .gateway_api_crds
+            .replace(".yaml", &format!("-standard-{version}.yaml"));
         kubectl.run(&["apply", "--server-side", "-f", &file]).await?;
         let objects = [class(CLASS), edge.clone(), route(namespace, "home", "a")];
         wait::within(WAIT_TIMEOUT, "the objects", async || {
@@ -73,15 +83,26 @@ pub(crate) async fn statuses_are_accepted_by_every_supported_crd_version(cluster
             // The standard channel has the field since 1.4.
             let features = class["status"]["supportedFeatures"].to_string();
             ensure!(version == "1.2" || features.contains("HTTPRouteRetryCodes"), "{class}");
-            ensure!(edge["status"]["listeners"][1]["supportedKinds"] == serde_json::json!([]), "{edge}");
-            ensure!(home["status"]["parents"][0]["conditions"][0]["status"] == "True", "{home}");
+            ensure!(
+                edge["status"]["listeners"][1]["supportedKinds"] == serde_json::json!([]),
+                "{edge}"
+            );
+            ensure!(
+                home["status"]["parents"][0]["conditions"][0]["status"] == "True",
+                "{home}"
+            );
             Ok(())
         })
         .await?;
     }
     delete_definitions(&cluster).await?;
     cluster.apply_definitions().await?;
-    wait::within(WAIT_TIMEOUT, "a GatewayClass", async || kubectl.apply(&[&class(CLASS)]).await).await?;
-    wait::within(WAIT_TIMEOUT, "the quick start", async || cluster.deploy_serving_route(namespace).await.map(drop))
-        .await
+    wait::within(WAIT_TIMEOUT, "a GatewayClass", async || {
+        kubectl.apply(&[&class(CLASS)]).await
+    })
+    .await?;
+    wait::within(WAIT_TIMEOUT, "the quick start", async || {
+        cluster.deploy_serving_route(namespace).await.map(drop)
+    })
+    .await
 }

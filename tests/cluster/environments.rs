@@ -22,9 +22,17 @@ async fn with_settings(cluster: &Cluster, namespace: &str, gateways: &[&str], sp
     let metadata = json!({"name": "own", "namespace": namespace});
     let proxy = json!({"apiVersion": "gateway.envoyproxy.io/v1alpha1", "kind": "EnvoyProxy", "metadata": metadata, "spec": spec});
     let reference = "\n  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: own}}";
-    let mut documents = vec![class(CLASS), proxy.to_string(), echo(namespace), route(namespace, "home", "a")];
+    let mut documents = vec![
+        class(CLASS),
+        proxy.to_string(),
+        echo(namespace),
+        route(namespace, "home", "a"),
+    ];
     documents.extend(gateways.iter().map(|name| gateway(namespace, name) + reference));
-    cluster.kubectl.apply(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+    cluster
+        .kubectl
+        .apply(&documents.iter().map(String::as_str).collect::<Vec<_>>())
+        .await?;
     cluster.echo_ready(namespace).await
 }
 
@@ -34,21 +42,29 @@ pub(crate) async fn every_ip_family_of_the_node_is_served(cluster: Arc<Cluster>)
     let nodes = cluster.kubectl.list(&["nodes"]).await?;
     let addresses = nodes[0]["status"]["addresses"].as_array().into_iter().flatten();
     let families = addresses.filter(|address| address["type"] == "InternalIP").count();
-    let spec = if families == 2 { json!({"ipFamily": "DualStack"}) } else { json!({}) };
+    let spec = if families == 2 {
+        json!({"ipFamily": "DualStack"})
+    } else {
+        json!({})
+    };
     with_settings(&cluster, namespace, &["edge"], &spec).await?;
     cluster.address(namespace, "edge").await?;
     let status = cluster.kubectl.get(&["gateway", "edge", "-n", namespace]).await?;
     let addresses = status["status"]["addresses"].as_array().context("no addresses")?;
-    ensure!(addresses.len() == families, "{families} families, and the addresses {addresses:?}");
+    ensure!(
+        addresses.len() == families,
+        "{families} families, and the addresses {addresses:?}"
+    );
     for address in addresses {
         let ip: IpAddr = address["value"].as_str().unwrap_or_default().parse()?;
         wait_for_200(SocketAddr::new(ip, 80), &home_request(namespace)).await?;
         println!("  served at {ip}");
     }
     let url = format!("http://{namespace}.example.com/");
-    for words in
-        [&["wait", "httproute/home", "-n", namespace][..], &["trace", &url, "--gateway", "families/edge", "--live"]]
-    {
+    for words in [
+        &["wait", "httproute/home", "-n", namespace][..],
+        &["trace", &url, "--gateway", "families/edge", "--live"],
+    ] {
         cluster.kubectl.run(&[&["gateway"], words].concat()).await?;
     }
     cluster.delete_namespace(namespace).await
@@ -82,32 +98,55 @@ pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forwa
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
     let (kubectl, folder) = (&cluster.kubectl, tempfile::tempdir()?);
-    let usual: Value =
-        serde_json::from_str(&kubectl.run(&["config", "view", "--raw", "--minify", "--flatten", "-o", "json"]).await?)?;
+    let usual: Value = serde_json::from_str(
+        &kubectl
+            .run(&["config", "view", "--raw", "--minify", "--flatten", "-o", "json"])
+            .await?,
+    )?;
     let status = async |kubeconfig: &Value, variables: &[(&str, &str)]| {
         let path = folder.path().join("kubeconfig");
         std::fs::write(&path, kubeconfig.to_string())?;
         let mut command = Command::new("kubectl-gateway");
-        command.args(["status", "-n", "quickstart", "--kubeconfig"]).arg(path).env("NO_PROXY", "").env("no_proxy", "");
+        command
+            .args(["status", "-n", "quickstart", "--kubeconfig"])
+            .arg(path)
+            .env("NO_PROXY", "")
+            .env("no_proxy", "");
         let output = command.envs(variables.iter().copied()).output().await?;
         let printed = String::from_utf8_lossy(&output.stderr).into_owned();
-        ensure!(!printed.contains("source: the cluster"), "the agent wasn't reached: {printed}");
+        ensure!(
+            !printed.contains("source: the cluster"),
+            "the agent wasn't reached: {printed}"
+        );
         anyhow::Ok((output.status.success(), printed))
     };
 
     let (proxy, tunnels) = http_proxy().await?;
     let mut with_proxy = usual.clone();
     with_proxy["clusters"][0]["cluster"]["proxy-url"] = json!(proxy);
-    let server: hyper::Uri = usual["clusters"][0]["cluster"]["server"].as_str().context("no server")?.parse()?;
-    let (host, is_remote) = (format!("{},", server.host().unwrap_or_default()), server.host() != Some("127.0.0.1"));
+    let server: hyper::Uri = usual["clusters"][0]["cluster"]["server"]
+        .as_str()
+        .context("no server")?
+        .parse()?;
+    let (host, is_remote) = (
+        format!("{},", server.host().unwrap_or_default()),
+        server.host() != Some("127.0.0.1"),
+    );
     for (kubeconfig, variables, is_proxied) in [
         (&with_proxy, &[("NO_PROXY", &*host)][..], true),
-        (&usual, &[("HTTPS_PROXY", &*proxy), ("NO_PROXY", "127.0.0.1")], is_remote),
+        (
+            &usual,
+            &[("HTTPS_PROXY", &*proxy), ("NO_PROXY", "127.0.0.1")],
+            is_remote,
+        ),
         (&usual, &[("HTTPS_PROXY", &*proxy), ("NO_PROXY", &*host)], false),
     ] {
         let (is_fine, printed) = status(kubeconfig, variables).await?;
         let tunnels = tunnels.swap(0, Ordering::SeqCst);
-        ensure!(is_fine && (tunnels > 0) == is_proxied, "{variables:?}: {tunnels} tunnels; {printed}");
+        ensure!(
+            is_fine && (tunnels > 0) == is_proxied,
+            "{variables:?}: {tunnels} tunnels; {printed}"
+        );
     }
 
     kubectl
@@ -121,7 +160,11 @@ pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forwa
             "--serviceaccount=quickstart:default",
         ])
         .await?;
-    let token = kubectl.run(&["create", "token", "default", "-n", "quickstart"]).await?.trim().to_owned();
+    let token = kubectl
+        .run(&["create", "token", "default", "-n", "quickstart"])
+        .await?
+        .trim()
+        .to_owned();
     let credential = json!({"status": {"token": token, "expirationTimestamp": "2999-01-01T00:00:00Z"}});
     let script = format!("echo run >>{}/runs; echo '{credential}'", folder.path().display());
     let mut with_plugin = usual.clone();
@@ -129,14 +172,19 @@ pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forwa
         json!({"exec": {"apiVersion": "client.authentication.k8s.io/v1", "command": "sh", "args": ["-c", script]}});
     let (is_fine, printed) = status(&with_plugin, &[]).await?;
     let runs = std::fs::read_to_string(folder.path().join("runs"))?.lines().count();
-    ensure!(is_fine && runs == 1, "the credential plugin ran {runs} times: {printed}");
+    ensure!(
+        is_fine && runs == 1,
+        "the credential plugin ran {runs} times: {printed}"
+    );
 
     // Behind an authenticating proxy, the agent is shown a token that the cluster doesn't know.
     let (is_fine, printed) = status(&usual, &[("KUBECTL_GATEWAY_AGENT_TOKEN", "of-a-proxy")]).await?;
     ensure!(!is_fine && printed.contains("--agent-token"), "{printed}");
     let (is_fine, printed) = status(&usual, &[("KUBECTL_GATEWAY_AGENT_TOKEN", &token)]).await?;
     ensure!(is_fine, "{printed}");
-    kubectl.run(&["delete", "rolebinding", "reader", "-n", "quickstart"]).await?;
+    kubectl
+        .run(&["delete", "rolebinding", "reader", "-n", "quickstart"])
+        .await?;
 
     let route_api_to = async |port: u16| {
         let patch = json!({"spec": {"ports": [{"port": 19010, "targetPort": port}]}}).to_string();
@@ -156,16 +204,29 @@ pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forwa
     route_api_to(19011).await?;
     wait::within(WAIT_TIMEOUT, "the changed port of the Service", async || {
         let selector = "--selector=kubernetes.io/service-name=envoy-gateway";
-        let words =
-            ["get", "endpointslices", "-n", CONTROL_PLANE, selector, "-o", "jsonpath={.items[*].ports[*].port}"];
+        let words = [
+            "get",
+            "endpointslices",
+            "-n",
+            CONTROL_PLANE,
+            selector,
+            "-o",
+            "jsonpath={.items[*].ports[*].port}",
+        ];
         let ports = kubectl.run(&words).await?;
-        ensure!(ports.contains("19011") && !ports.contains("19010"), "the endpoints have the ports {ports}");
+        ensure!(
+            ports.contains("19011") && !ports.contains("19010"),
+            "the endpoints have the ports {ports}"
+        );
         Ok(())
     })
     .await?;
     let started = Instant::now();
     let without_proxy = status(&usual, &[]).await;
-    println!("  answered through a port-forward after {:.1} s", started.elapsed().as_secs_f32());
+    println!(
+        "  answered through a port-forward after {:.1} s",
+        started.elapsed().as_secs_f32()
+    );
     route_api_to(19010).await?;
     let (is_fine, printed) = without_proxy?;
     ensure!(is_fine, "without the Service: {printed}");
@@ -177,15 +238,24 @@ pub(crate) async fn existing_service_account_and_kube_root_ca_can_be_referenced(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
     let (kubectl, namespace) = (&cluster.kubectl, "own-objects");
-    kubectl.run(&["create", "serviceaccount", "cloud-identity", "-n", CONTROL_PLANE]).await?;
-    let account = async || kubectl.get(&["serviceaccount", "cloud-identity", "-n", CONTROL_PLANE]).await;
+    kubectl
+        .run(&["create", "serviceaccount", "cloud-identity", "-n", CONTROL_PLANE])
+        .await?;
+    let account = async || {
+        kubectl
+            .get(&["serviceaccount", "cloud-identity", "-n", CONTROL_PLANE])
+            .await
+    };
     let before = account().await?;
     let provider = json!({"type": "Kubernetes", "kubernetes": {"envoyServiceAccount": {"name": "cloud-identity"}}});
     with_settings(&cluster, namespace, &["edge", "second"], &json!({"provider": provider})).await?;
     wait_for_200(cluster.address(namespace, "edge").await?, &home_request(namespace)).await?;
     cluster.address(namespace, "second").await?;
     let proxies = cluster.owned_by_gateway("deployment", namespace, "edge").await?;
-    ensure!(proxies["spec"]["template"]["spec"]["serviceAccountName"] == "cloud-identity", "{proxies}");
+    ensure!(
+        proxies["spec"]["template"]["spec"]["serviceAccountName"] == "cloud-identity",
+        "{proxies}"
+    );
 
     let policy = json!({
         "apiVersion": "gateway.networking.k8s.io/v1",
@@ -199,19 +269,29 @@ pub(crate) async fn existing_service_account_and_kube_root_ca_can_be_referenced(
     kubectl.apply(&[&policy.to_string()]).await?;
     wait::within(WAIT_TIMEOUT, "an accepted policy", async || {
         let policy = kubectl.get(&["backendtlspolicy", "echo", "-n", namespace]).await?;
-        let conditions = policy["status"]["ancestors"][0]["conditions"].as_array().context("no status")?;
-        ensure!(conditions.iter().all(|condition| condition["status"] == "True"), "{conditions:?}");
+        let conditions = policy["status"]["ancestors"][0]["conditions"]
+            .as_array()
+            .context("no status")?;
+        ensure!(
+            conditions.iter().all(|condition| condition["status"] == "True"),
+            "{conditions:?}"
+        );
         Ok(())
     })
     .await?;
 
     kubectl.run(&["delete", "gateways", "--all", "-n", namespace]).await?;
     wait::within(WAIT_TIMEOUT, "the proxies to be gone", async || {
-        ensure!(cluster.owned_by_gateway("deployment", namespace, "edge").await.is_err(), "they are still there");
+        ensure!(
+            cluster.owned_by_gateway("deployment", namespace, "edge").await.is_err(),
+            "they are still there"
+        );
         Ok(())
     })
     .await?;
     ensure!(account().await? == before, "the ServiceAccount was changed");
-    kubectl.run(&["delete", "serviceaccount", "cloud-identity", "-n", CONTROL_PLANE]).await?;
+    kubectl
+        .run(&["delete", "serviceaccount", "cloud-identity", "-n", CONTROL_PLANE])
+        .await?;
     cluster.delete_namespace(namespace).await
 }

@@ -25,7 +25,10 @@ pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: A
         .replace(&format!("[{NAMESPACE}."), &format!("[marked.{NAMESPACE}."))
         .replace("    backendRefs", &format!("    - {filter}\n    backendRefs"));
     kubectl.apply(&[&marked]).await?;
-    let place = server.address.map(|address| (address.ip(), address.port())).unwrap_or(([0, 0, 0, 0].into(), 0));
+    let place = server
+        .address
+        .map(|address| (address.ip(), address.port()))
+        .unwrap_or(([0, 0, 0, 0].into(), 0));
     let service = format!("{{ip: {{address: {}, port: {}}}}}", place.0, place.1);
     let kind = |kind: &str| format!("[{{group: example.com, version: v1, kind: {kind}}}]");
     cluster
@@ -36,8 +39,13 @@ pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: A
         ))
         .await?;
 
-    kubectl.apply(&[&definition("Mark", "marks"), &definition("Rule", "rules")]).await?;
-    let target = format!("targetRef: {{group: {}, kind: HTTPRoute, name: marked}}", "gateway.networking.k8s.io");
+    kubectl
+        .apply(&[&definition("Mark", "marks"), &definition("Rule", "rules")])
+        .await?;
+    let target = format!(
+        "targetRef: {{group: {}, kind: HTTPRoute, name: marked}}",
+        "gateway.networking.k8s.io"
+    );
     let objects = [object("Mark", "red", "colour: red"), object("Rule", "strict", &target)];
     wait::within(WAIT_TIMEOUT, "objects of new kinds", async || {
         kubectl.apply(&objects.each_ref().map(String::as_str)).await
@@ -48,16 +56,26 @@ pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: A
     wait::within(WAIT_TIMEOUT * 2, "what the server adds to requests", async || {
         let answer = request.send_to(address).await?;
         let seen = answer.seen_header("X-Route").unwrap_or_default();
-        ensure!(answer.status == 200 && seen == "red/strict", "{} with {seen:?}: {}", answer.status, answer.body);
+        ensure!(
+            answer.status == 200 && seen == "red/strict",
+            "{} with {seen:?}: {}",
+            answer.status,
+            answer.body
+        );
         Ok(())
     })
     .await?;
     let untouched = wait_for_200(address, &home_request(NAMESPACE)).await?;
-    ensure!(untouched.seen_header("X-Route").is_none(), "the server was asked about somebody else's route");
+    ensure!(
+        untouched.seen_header("X-Route").is_none(),
+        "the server was asked about somebody else's route"
+    );
 
     wait::within(WAIT_TIMEOUT, "the status of a policy", async || {
         let rule = kubectl.get(&["rules.example.com", "strict", "-n", NAMESPACE]).await?;
-        let accepted = rule.pointer("/status/ancestors/0/conditions/0/status").and_then(Value::as_str);
+        let accepted = rule
+            .pointer("/status/ancestors/0/conditions/0/status")
+            .and_then(Value::as_str);
         ensure!(accepted == Some("True"), "{}", rule["status"]);
         Ok(())
     })
@@ -72,7 +90,15 @@ pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: A
     })
     .await?;
     wait_for_200(address, &home_request(NAMESPACE)).await?;
-    kubectl.run(&["delete", "crd", "marks.example.com", "rules.example.com", "--wait=false"]).await?;
+    kubectl
+        .run(&[
+            "delete",
+            "crd",
+            "marks.example.com",
+            "rules.example.com",
+            "--wait=false",
+        ])
+        .await?;
     cluster.delete_namespace(NAMESPACE).await
 }
 
@@ -81,7 +107,10 @@ async fn extension_resources_are_explained_only_with_permission(cluster: &Cluste
     let taken = format!("httproute/{NAMESPACE}/marked/");
     for object in ["mark/red", "rules.example.com/strict"] {
         let printed = wait::within(WAIT_TIMEOUT, "an explanation without a but", async || {
-            let printed = cluster.kubectl.output(&["gateway", "explain", object, "-n", NAMESPACE]).await?;
+            let printed = cluster
+                .kubectl
+                .output(&["gateway", "explain", object, "-n", NAMESPACE])
+                .await?;
             ensure!(
                 printed.code == 0 && printed.out.contains(&taken),
                 "{}: {}{}",
@@ -94,10 +123,18 @@ async fn extension_resources_are_explained_only_with_permission(cluster: &Cluste
         print!("{}", indented(&printed.await?));
     }
     let listed = cluster.kubectl.run(&["gateway", "status", "-n", NAMESPACE]).await?;
-    ensure!(listed.lines().any(|row| row.starts_with("Rule ")), "the policy is in no list:\n{listed}");
+    ensure!(
+        listed.lines().any(|row| row.starts_with("Rule ")),
+        "the policy is in no list:\n{listed}"
+    );
     let (user, _kubeconfig) = namespace_user(cluster, NAMESPACE).await?;
     let refused = user.output(&["gateway", "explain", "mark/red"]).await?;
-    ensure!(refused.code == 3 && refused.err.contains("marks.example.com"), "{}{}", refused.out, refused.err);
+    ensure!(
+        refused.code == 3 && refused.err.contains("marks.example.com"),
+        "{}{}",
+        refused.out,
+        refused.err
+    );
     Ok(())
 }
 

@@ -35,7 +35,10 @@ pub(crate) async fn check_recognizes_envoy_gateway_and_a_lease_without_its_holde
 ) -> anyhow::Result<()> {
     cluster.create_namespace(NAMESPACE).await?;
     let tested = check_both(&cluster).await;
-    cluster.kubectl.run(&["delete", "deployments,services", "--all", "-n", NAMESPACE]).await?;
+    cluster
+        .kubectl
+        .run(&["delete", "deployments,services", "--all", "-n", NAMESPACE])
+        .await?;
     cluster.delete_namespace(NAMESPACE).await?;
     tested
 }
@@ -49,20 +52,31 @@ async fn check_both(cluster: &Cluster) -> anyhow::Result<()> {
     };
     cluster.kubectl.apply(&[ENVOY_GATEWAY]).await?;
     let checks = check().await?;
-    ensure!(checks.len() == 1 && checks[0].text.starts_with("Envoy Gateway v1.9.0 runs in"), "{checks:#?}");
+    ensure!(
+        checks.len() == 1 && checks[0].text.starts_with("Envoy Gateway v1.9.0 runs in"),
+        "{checks:#?}"
+    );
 
     let now = std::time::UNIX_EPOCH.elapsed()?.as_secs();
-    let renewed =
-        Timestamp::from_unix_seconds(now.try_into()?).context("no time")?.to_string().replace('Z', ".000000Z");
+    let renewed = Timestamp::from_unix_seconds(now.try_into()?)
+        .context("no time")?
+        .to_string()
+        .replace('Z', ".000000Z");
     let lease = format!(
         "apiVersion: coordination.k8s.io/v1
 kind: Lease
 metadata: {{name: 5b9825d2.gateway.envoyproxy.io, namespace: {NAMESPACE}}}
 spec: {{holderIdentity: envoy-gateway-gone_1, leaseDurationSeconds: 3600, renewTime: '{renewed}'}}"
     );
-    cluster.kubectl.apply(&[&ENVOY_GATEWAY.replace("by: Helm", &format!("by: {MANAGER}")), &lease]).await?;
+    cluster
+        .kubectl
+        .apply(&[&ENVOY_GATEWAY.replace("by: Helm", &format!("by: {MANAGER}")), &lease])
+        .await?;
     let checks = check().await?;
     let leader = checks.iter().find(|it| it.text.contains("envoy-gateway-gone"));
-    ensure!(leader.is_some_and(|it| it.state == CheckResultState::Doubtful), "{checks:#?}");
+    ensure!(
+        leader.is_some_and(|it| it.state == CheckResultState::Doubtful),
+        "{checks:#?}"
+    );
     Ok(())
 }

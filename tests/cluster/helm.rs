@@ -38,7 +38,16 @@ async fn exercise(cluster: &Cluster, values: &str, config: &str) -> anyhow::Resu
     let chart = gateway_tests::helm::chart().to_string_lossy().into_owned();
     let image = format!("image={}", cluster.image);
     kubectl.run(&["gateway", "uninstall", "--yes"]).await?;
-    helm(&["install", RELEASE, &chart, "--create-namespace", "--set", &image, "--wait"]).await?;
+    helm(&[
+        "install",
+        RELEASE,
+        &chart,
+        "--create-namespace",
+        "--set",
+        &image,
+        "--wait",
+    ])
+    .await?;
     let namespace = "helm";
     let address = cluster.deploy_serving_route(namespace).await?;
     let load = Load::start_at(2, address, &home_request(namespace));
@@ -53,9 +62,19 @@ async fn exercise(cluster: &Cluster, values: &str, config: &str) -> anyhow::Resu
     };
     let has_new_values = async |deployment: Value| {
         let pod = &deployment["spec"]["template"]["metadata"];
-        ensure!(deployment["spec"]["replicas"] == 2 && pod["labels"]["team"] == "edge", "{}", deployment["spec"]);
-        let config = kubectl.get(&["configmap", "envoy-gateway-config", "-n", CONTROL_PLANE]).await?;
-        ensure!(config["data"].to_string().contains("enableBackend: true"), "{}", config["data"]);
+        ensure!(
+            deployment["spec"]["replicas"] == 2 && pod["labels"]["team"] == "edge",
+            "{}",
+            deployment["spec"]
+        );
+        let config = kubectl
+            .get(&["configmap", "envoy-gateway-config", "-n", CONTROL_PLANE])
+            .await?;
+        ensure!(
+            config["data"].to_string().contains("enableBackend: true"),
+            "{}",
+            config["data"]
+        );
         anyhow::Ok(())
     };
 
@@ -65,7 +84,10 @@ async fn exercise(cluster: &Cluster, values: &str, config: &str) -> anyhow::Resu
     has_new_values(serves("upgraded", "Helm").await?).await?;
     let webhook = format!("mutatingwebhookconfiguration/envoy-gateway-topology-injector.{CONTROL_PLANE}");
     let webhook = kubectl.get(&[&webhook]).await?;
-    ensure!(webhook["webhooks"][0]["clientConfig"]["caBundle"].is_string(), "the webhook has no CA bundle");
+    ensure!(
+        webhook["webhooks"][0]["clientConfig"]["caBundle"].is_string(),
+        "the webhook has no CA bundle"
+    );
     wait::within(WAIT_TIMEOUT, "the plugin's check of the chart's objects", async || {
         let printed = kubectl.output(&["gateway", "check"]).await?;
         ensure!(
@@ -85,24 +107,45 @@ async fn exercise(cluster: &Cluster, values: &str, config: &str) -> anyhow::Resu
     );
 
     // The commands of docs/operating/helm.md, to the plugin and back.
-    let printed = kubectl.output(&["gateway", "upgrade", "--replace-crds", "--yes"]).await?;
+    let printed = kubectl
+        .output(&["gateway", "upgrade", "--replace-crds", "--yes"])
+        .await?;
     ensure!(
         printed.code == 0 && printed.err.contains("Helm (release eg)"),
         "upgrade exited with {}: {}",
         printed.code,
         printed.err
     );
-    kubectl.run(&["delete", "secret", "-n", CONTROL_PLANE, "-l", &format!("owner=helm,name={RELEASE}")]).await?;
+    kubectl
+        .run(&[
+            "delete",
+            "secret",
+            "-n",
+            CONTROL_PLANE,
+            "-l",
+            &format!("owner=helm,name={RELEASE}"),
+        ])
+        .await?;
     has_new_values(serves("plugin", "kubectl-gateway").await?).await?;
     export(cluster, values, config).await?;
     let config = format!("configFile={config}");
-    let adopt = ["--take-ownership", "--server-side=false", "-f", values, "--set-file", &config, "--wait"];
+    let adopt = [
+        "--take-ownership",
+        "--server-side=false",
+        "-f",
+        values,
+        "--set-file",
+        &config,
+        "--wait",
+    ];
     helm(&[&["upgrade", "--install", RELEASE, &chart][..], &adopt].concat()).await?;
     has_new_values(serves("chart", "Helm").await?).await?;
 
     helm(&["uninstall", RELEASE, "--wait"]).await?;
     ensure!(deployment(cluster).await.is_err(), "helm uninstall left the Deployment");
-    kubectl.run(&["get", "crd", "envoyproxies.gateway.envoyproxy.io"]).await?;
+    kubectl
+        .run(&["get", "crd", "envoyproxies.gateway.envoyproxy.io"])
+        .await?;
     kubectl.run(&["get", "httproute", "home", "-n", namespace]).await?;
     none_failed(load, "installed, upgraded, moved and uninstalled with Helm").await?;
     cluster.delete_namespace(namespace).await
@@ -117,9 +160,18 @@ pub(crate) async fn packaged_chart_creates_missing_crds_and_changes_no_installed
     let (values, config) = (file("shared.json"), file("shared.yaml"));
     export(&cluster, &values, &config).await?;
     let mut package = tokio::process::Command::new(gateway_tests::helm::chart().join("../../hack/package-chart.sh"));
-    package.arg(folder.path()).args([env!("CARGO_PKG_VERSION"), "registry.example.com/agent"]);
-    let packaged = package.env("GATEWAY_API_CRDS", &cluster.gateway_api_crds).output().await?;
-    ensure!(packaged.status.success(), "{}", String::from_utf8_lossy(&packaged.stderr));
+    package
+        .arg(folder.path())
+        .args([env!("CARGO_PKG_VERSION"), "registry.example.com/agent"]);
+    let packaged = package
+        .env("GATEWAY_API_CRDS", &cluster.gateway_api_crds)
+        .output()
+        .await?;
+    ensure!(
+        packaged.status.success(),
+        "{}",
+        String::from_utf8_lossy(&packaged.stderr)
+    );
 
     let result = install_packaged(&cluster, String::from_utf8_lossy(&packaged.stdout).trim()).await;
     helm(&["uninstall", RELEASE, "--ignore-not-found", "--wait"]).await?;
@@ -141,7 +193,9 @@ async fn install_packaged(cluster: &Cluster, chart: &str) -> anyhow::Result<()> 
     // Helm is the field manager, as if another chart had installed the CRDs. Then no conflict protects them.
     remove_all().await?;
     let standard = cluster.gateway_api_crds.replace(".yaml", "-standard-1.6.yaml");
-    kubectl.run(&["apply", "--server-side", "--field-manager=helm", "-f", &standard]).await?;
+    kubectl
+        .run(&["apply", "--server-side", "--field-manager=helm", "-f", &standard])
+        .await?;
     let before = gateway_api_definitions(cluster).await?;
     release("install").await?;
     helm(&["uninstall", RELEASE, "--wait"]).await?;
@@ -151,10 +205,21 @@ async fn install_packaged(cluster: &Cluster, chart: &str) -> anyhow::Result<()> 
     remove_all().await?;
     release("install").await?;
     let created = gateway_api_definitions(cluster).await?;
-    ensure!(created.len() > before.len() && created.iter().all(|it| it.contains("experimental")), "{created:#?}");
+    ensure!(
+        created.len() > before.len() && created.iter().all(|it| it.contains("experimental")),
+        "{created:#?}"
+    );
     release("upgrade").await?;
     helm(&["rollback", RELEASE, "--wait"]).await?;
-    kubectl.run(&["wait", "gatewayclass", CLASS, "--for=condition=Accepted", "--timeout=90s"]).await?;
+    kubectl
+        .run(&[
+            "wait",
+            "gatewayclass",
+            CLASS,
+            "--for=condition=Accepted",
+            "--timeout=90s",
+        ])
+        .await?;
     helm(&["uninstall", RELEASE, "--wait"]).await?;
     let after = gateway_api_definitions(cluster).await?;
     ensure!(after == created, "the CRDs were {created:#?}, and are {after:#?}");
@@ -165,20 +230,41 @@ async fn install_packaged(cluster: &Cluster, chart: &str) -> anyhow::Result<()> 
 async fn gateway_api_definitions(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
     let columns = r"custom-columns=:.metadata.name,:.metadata.uid,:.metadata.generation,:.metadata.annotations.gateway\.networking\.k8s\.io/channel";
     let all = cluster.kubectl.run(&["get", "crds", "-o", columns]).await?;
-    Ok(all.lines().filter(|line| line.contains("gateway.networking")).map(str::to_owned).collect())
+    Ok(all
+        .lines()
+        .filter(|line| line.contains("gateway.networking"))
+        .map(str::to_owned)
+        .collect())
 }
 
 async fn deployment(cluster: &Cluster) -> anyhow::Result<Value> {
-    cluster.kubectl.get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await
+    cluster
+        .kubectl
+        .get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE])
+        .await
 }
 
 /// Writes the installation's stored values and its configuration to files.
 async fn export(cluster: &Cluster, values: &str, config: &str) -> anyhow::Result<()> {
     for (object, field, path) in [
-        ("deployment/envoy-gateway", "jsonpath={.metadata.annotations.kubectl-gateway/values}", values),
-        ("configmap/envoy-gateway-config", r"jsonpath={.data.envoy-gateway\.yaml}", config),
+        (
+            "deployment/envoy-gateway",
+            "jsonpath={.metadata.annotations.kubectl-gateway/values}",
+            values,
+        ),
+        (
+            "configmap/envoy-gateway-config",
+            r"jsonpath={.data.envoy-gateway\.yaml}",
+            config,
+        ),
     ] {
-        std::fs::write(path, cluster.kubectl.run(&["get", object, "-n", CONTROL_PLANE, "-o", field]).await?)?;
+        std::fs::write(
+            path,
+            cluster
+                .kubectl
+                .run(&["get", object, "-n", CONTROL_PLANE, "-o", field])
+                .await?,
+        )?;
     }
     Ok(())
 }
@@ -186,7 +272,17 @@ async fn export(cluster: &Cluster, values: &str, config: &str) -> anyhow::Result
 /// Runs Helm in the control plane's namespace.
 async fn helm(words: &[&str]) -> anyhow::Result<()> {
     let mut command = tokio::process::Command::from(gateway_tests::helm::command());
-    let output = command.args(words).args(["-n", CONTROL_PLANE, "--timeout=90s"]).output().await.context("run helm")?;
-    ensure!(output.status.success(), "helm {}: {}", words.join(" "), String::from_utf8_lossy(&output.stderr));
+    let output = command
+        .args(words)
+        .args(["-n", CONTROL_PLANE, "--timeout=90s"])
+        .output()
+        .await
+        .context("run helm")?;
+    ensure!(
+        output.status.success(),
+        "helm {}: {}",
+        words.join(" "),
+        String::from_utf8_lossy(&output.stderr)
+    );
     Ok(())
 }

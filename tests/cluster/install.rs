@@ -10,18 +10,41 @@ use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class};
 /// `kubectl gateway install` shows what it does, and ends when the agent is ready.
 pub(crate) async fn install_returns_when_the_agent_is_ready(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let dry = cluster.install(&["--dry-run"]).await?;
-    ensure!(dry.out.contains("Deployment "), "a dry run lists no Deployment:\n{}", dry.out);
-    let printed = cluster.kubectl.output(&["get", "deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
-    ensure!(printed.code != 0, "a dry run has made a Deployment, or somebody else has");
+    ensure!(
+        dry.out.contains("Deployment "),
+        "a dry run lists no Deployment:\n{}",
+        dry.out
+    );
+    let printed = cluster
+        .kubectl
+        .output(&["get", "deployment", "envoy-gateway", "-n", CONTROL_PLANE])
+        .await?;
+    ensure!(
+        printed.code != 0,
+        "a dry run has made a Deployment, or somebody else has"
+    );
 
     let printed = cluster.install(&[]).await?;
     print!("{}", indented(&[printed.out, printed.err].concat()));
-    let deployment = cluster.kubectl.get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
-    ensure!(deployment["status"]["readyReplicas"] == 1, "installed, but not ready: {}", deployment["status"]);
-    let pods = cluster.kubectl.list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"]).await?;
+    let deployment = cluster
+        .kubectl
+        .get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE])
+        .await?;
+    ensure!(
+        deployment["status"]["readyReplicas"] == 1,
+        "installed, but not ready: {}",
+        deployment["status"]
+    );
+    let pods = cluster
+        .kubectl
+        .list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"])
+        .await?;
     for pod in &pods {
         let context = &pod["spec"]["containers"][0]["securityContext"];
-        ensure!(context["readOnlyRootFilesystem"] == true && context["runAsNonRoot"] == true, "{context}");
+        ensure!(
+            context["readOnlyRootFilesystem"] == true && context["runAsNonRoot"] == true,
+            "{context}"
+        );
     }
     Ok(())
 }
@@ -47,7 +70,13 @@ pub(crate) async fn quickstart_route_serves_and_is_reported_healthy(cluster: Arc
     .await?;
     let printed = cluster.kubectl.output(&["gateway", "status", "-n", namespace]).await?;
     println!("{}", indented(&printed.out));
-    ensure!(printed.code == 0, "status exited with {}:\n{}{}", printed.code, printed.out, printed.err);
+    ensure!(
+        printed.code == 0,
+        "status exited with {}:\n{}{}",
+        printed.code,
+        printed.out,
+        printed.err
+    );
     Ok(())
 }
 
@@ -65,21 +94,40 @@ pub(crate) async fn uninstall_keeps_what_the_user_owns(cluster: Arc<Cluster>) ->
     let printed = cluster.kubectl.output(&["gateway", "uninstall", "--yes"]).await?;
     print!("{}", indented(&[printed.out, printed.err].concat()));
     ensure!(printed.code == 0, "uninstall exited with {}", printed.code);
-    for object in ["deployment/envoy-gateway", "service/envoy-gateway", "serviceaccount/envoy-gateway"] {
+    for object in [
+        "deployment/envoy-gateway",
+        "service/envoy-gateway",
+        "serviceaccount/envoy-gateway",
+    ] {
         let printed = cluster.kubectl.output(&["get", object, "-n", CONTROL_PLANE]).await?;
         ensure!(printed.code != 0, "{object} is still there");
     }
-    let roles = cluster.kubectl.run(&["get", "clusterroles,clusterrolebindings", "-o", "name"]).await?;
+    let roles = cluster
+        .kubectl
+        .run(&["get", "clusterroles,clusterrolebindings", "-o", "name"])
+        .await?;
     ensure!(!roles.contains("envoy-gateway"), "roles are still there:\n{roles}");
     for kept in ["httproute/home", "gateway/edge"] {
         cluster.kubectl.run(&["get", kept, "-n", "quickstart"]).await?;
     }
 
     cluster.install(&[]).await?;
-    let printed = cluster.kubectl.output(&["gateway", "uninstall", "--yes", "--crds"]).await?;
-    ensure!(printed.code == 0, "uninstall --crds exited with {}: {}{}", printed.code, printed.out, printed.err);
+    let printed = cluster
+        .kubectl
+        .output(&["gateway", "uninstall", "--yes", "--crds"])
+        .await?;
+    ensure!(
+        printed.code == 0,
+        "uninstall --crds exited with {}: {}{}",
+        printed.code,
+        printed.out,
+        printed.err
+    );
     let definitions = cluster.kubectl.run(&["get", "crds", "-o", "name"]).await?;
-    ensure!(!definitions.contains("gateway.envoyproxy.io"), "definitions are still there:\n{definitions}");
+    ensure!(
+        !definitions.contains("gateway.envoyproxy.io"),
+        "definitions are still there:\n{definitions}"
+    );
     Ok(())
 }
 

@@ -28,7 +28,9 @@ pub(crate) struct KubectlOutput {
 impl Kubectl {
     /// With another kubeconfig than the administrator's.
     pub(crate) const fn with_kubeconfig(kubeconfig: std::path::PathBuf) -> Self {
-        Self { kubeconfig: Some(kubeconfig) }
+        Self {
+            kubeconfig: Some(kubeconfig),
+        }
     }
 
     /// Runs it, and returns its output and exit code.
@@ -39,7 +41,12 @@ impl Kubectl {
     /// Starts it; it ends when it is dropped.
     pub(crate) fn start(&self, words: &[&str]) -> anyhow::Result<Child> {
         let mut command = Command::new("kubectl");
-        command.args(words).kill_on_drop(true).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command
+            .args(words)
+            .kill_on_drop(true)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
         if let Some(kubeconfig) = &self.kubeconfig {
             command.env("KUBECONFIG", kubeconfig);
         }
@@ -91,7 +98,11 @@ impl Kubectl {
     /// The items of a list.
     pub(crate) async fn list(&self, words: &[&str]) -> anyhow::Result<Vec<Value>> {
         let mut list = self.get(words).await?;
-        Ok(list.get_mut("items").and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default())
+        Ok(list
+            .get_mut("items")
+            .and_then(Value::as_array_mut)
+            .map(std::mem::take)
+            .unwrap_or_default())
     }
 
     /// Applies documents.
@@ -99,7 +110,12 @@ impl Kubectl {
         // kubectl reads the whole input as JSON if it starts with a brace.
         let input = format!("---\n{}", documents.join("\n---\n"));
         let printed = self.output_with_stdin(&["apply", "-f", "-"], &input).await?;
-        ensure!(printed.code == 0, "kubectl apply exited with {}: {}", printed.code, printed.err);
+        ensure!(
+            printed.code == 0,
+            "kubectl apply exited with {}: {}",
+            printed.code,
+            printed.err
+        );
         Ok(())
     }
 }

@@ -48,68 +48,148 @@ use suite::{Test, cluster_test};
 fn tests() -> Vec<Test> {
     vec![
         cluster_test!("install", install::install_returns_when_the_agent_is_ready),
-        cluster_test!("applied", admission::offline_admission_matches_api_server_defaults_and_validation),
+        cluster_test!(
+            "applied",
+            admission::offline_admission_matches_api_server_defaults_and_validation
+        ),
         cluster_test!("served", xds_equality::xds_from_cluster_equals_xds_from_files),
         cluster_test!("quickstart", install::quickstart_route_serves_and_is_reported_healthy),
         cluster_test!("install_again", install::repeated_install_replaces_no_pod),
-        cluster_test!("namespace_user", access::namespace_user_sees_only_own_objects_and_cannot_install),
-        cluster_test!("every_command", commands::query_commands_respect_rbac_and_work_from_a_bundle),
+        cluster_test!(
+            "namespace_user",
+            access::namespace_user_sees_only_own_objects_and_cannot_install
+        ),
+        cluster_test!(
+            "every_command",
+            commands::query_commands_respect_rbac_and_work_from_a_bundle
+        ),
         cluster_test!("ip_families", environments::every_ip_family_of_the_node_is_served),
-        cluster_test!("kubeconfigs", environments::plugin_works_with_http_proxy_exec_credentials_and_port_forward),
-        cluster_test!("own_objects", environments::existing_service_account_and_kube_root_ca_can_be_referenced),
+        cluster_test!(
+            "kubeconfigs",
+            environments::plugin_works_with_http_proxy_exec_credentials_and_port_forward
+        ),
+        cluster_test!(
+            "own_objects",
+            environments::existing_service_account_and_kube_root_ca_can_be_referenced
+        ),
         cluster_test!("monitoring", monitoring::dashboards_have_data).long(),
         cluster_test!("night", transcript::troubleshooting_transcript_matches_real_output),
         Test::of_cases("mistakes", mistakes::marked_cases, |cluster, case| {
             Box::pin(mistakes::mistake_is_diagnosed_and_fixed(cluster, case))
         })
         .long(),
-        cluster_test!("backend_pods", backend_pods::cause_of_a_service_without_ready_endpoints_is_named).long(),
+        cluster_test!(
+            "backend_pods",
+            backend_pods::cause_of_a_service_without_ready_endpoints_is_named
+        )
+        .long(),
         cluster_test!(
             "other_control_plane",
             health_check::check_recognizes_envoy_gateway_and_a_lease_without_its_holder
         ),
-        cluster_test!("deployment_edited", drift::edited_proxy_deployment_is_reconciled_without_failed_requests),
-        cluster_test!("foreign_service", drift::foreign_service_with_conflicting_name_is_untouched_and_reported),
-        cluster_test!("rollout", rollout::proxies_that_do_not_start_are_reported_with_their_cause).long(),
+        cluster_test!(
+            "deployment_edited",
+            drift::edited_proxy_deployment_is_reconciled_without_failed_requests
+        ),
+        cluster_test!(
+            "foreign_service",
+            drift::foreign_service_with_conflicting_name_is_untouched_and_reported
+        ),
+        cluster_test!(
+            "rollout",
+            rollout::proxies_that_do_not_start_are_reported_with_their_cause
+        )
+        .long(),
         cluster_test!("merge_gateways", fleet::merged_gateways_share_one_fleet),
         cluster_test!("scaling", fleet::replica_count_is_left_to_the_hpa).long(),
-        cluster_test!("limits", rate_limit::rate_limit_service_is_deployed_enforces_limit_and_is_removed),
+        cluster_test!(
+            "limits",
+            rate_limit::rate_limit_service_is_deployed_enforces_limit_and_is_removed
+        ),
         cluster_test!("security", security::authentication_and_tenant_isolation_are_enforced),
-        cluster_test!("convert", convert::converted_ingresses_authenticate_rewrite_and_split_traffic),
-        cluster_test!("extension_server", extension_server::extension_resources_change_traffic_and_get_status),
-        cluster_test!("malformed", malformed::malformed_object_of_each_kind_is_logged_once_and_blocks_nothing),
-        cluster_test!("certificates", certificates::certificate_rotation_under_load_fails_no_request).long(),
-        cluster_test!("every_proxy", replicas::delivery::wait_returns_only_when_every_proxy_has_the_change)
-            .local_only(),
+        cluster_test!(
+            "convert",
+            convert::converted_ingresses_authenticate_rewrite_and_split_traffic
+        ),
+        cluster_test!(
+            "extension_server",
+            extension_server::extension_resources_change_traffic_and_get_status
+        ),
+        cluster_test!(
+            "malformed",
+            malformed::malformed_object_of_each_kind_is_logged_once_and_blocks_nothing
+        ),
+        cluster_test!(
+            "certificates",
+            certificates::certificate_rotation_under_load_fails_no_request
+        )
+        .long(),
+        cluster_test!(
+            "every_proxy",
+            replicas::delivery::wait_returns_only_when_every_proxy_has_the_change
+        )
+        .local_only(),
         cluster_test!(
             "every_proxy_external",
             replicas::delivery::wait_returns_only_when_every_proxy_of_running_replicas_has_the_change
         )
         .external_only(),
         cluster_test!("all_requests", replicas::requests::failures_at_any_proxy_are_shown).long(),
-        cluster_test!("replica_hangs", replicas::failover::plugin_queries_the_other_replica_when_one_hangs_or_dies)
-            .long()
-            .local_only(),
+        cluster_test!(
+            "replica_hangs",
+            replicas::failover::plugin_queries_the_other_replica_when_one_hangs_or_dies
+        )
+        .long()
+        .local_only(),
         cluster_test!("agent_killed", outage::killing_the_agent_repeatedly_fails_no_request).long(),
         cluster_test!("leader_killed", outage::second_replica_takes_over_when_leader_is_killed),
-        cluster_test!("api_server_stopped", outage::api_server_outage_fails_no_request).long().local_only(),
-        cluster_test!("without_agent", without_agent::route_without_an_agent_is_serving_only_with_port_forward).long(),
-        Test::of_cases("without_agent", without_agent::catalogue::case_names, |cluster, case| {
-            Box::pin(without_agent::catalogue::mistake_is_diagnosed(cluster, case))
-        })
+        cluster_test!("api_server_stopped", outage::api_server_outage_fails_no_request)
+            .long()
+            .local_only(),
+        cluster_test!(
+            "without_agent",
+            without_agent::route_without_an_agent_is_serving_only_with_port_forward
+        )
         .long(),
-        cluster_test!("without_agent", without_agent::catalogue::most_mistakes_were_admitted_and_analyze_reads_them)
-            .long(),
-        cluster_test!("without_agent", without_agent::agent_that_is_scaled_up_again_becomes_ready).long(),
+        Test::of_cases(
+            "without_agent",
+            without_agent::catalogue::case_names,
+            |cluster, case| Box::pin(without_agent::catalogue::mistake_is_diagnosed(cluster, case)),
+        )
+        .long(),
+        cluster_test!(
+            "without_agent",
+            without_agent::catalogue::most_mistakes_were_admitted_and_analyze_reads_them
+        )
+        .long(),
+        cluster_test!(
+            "without_agent",
+            without_agent::agent_that_is_scaled_up_again_becomes_ready
+        )
+        .long(),
         cluster_test!("conformance", conformance::conformance_subset_passes),
         cluster_test!(
             "namespace_mode",
             namespace_mode::xds_accepts_only_the_proxys_own_token_in_gateway_namespace_mode
         ),
-        cluster_test!("definitions", crds::agent_starts_without_crds_and_serves_once_they_are_installed),
-        cluster_test!("older_definitions", crds::statuses_are_accepted_by_every_supported_crd_version).long(),
-        cluster_test!("helm", helm::helm_install_upgrade_handover_and_uninstall_fail_no_request),
-        cluster_test!("packaged_chart", helm::packaged_chart_creates_missing_crds_and_changes_no_installed_one).long(),
+        cluster_test!(
+            "definitions",
+            crds::agent_starts_without_crds_and_serves_once_they_are_installed
+        ),
+        cluster_test!(
+            "older_definitions",
+            crds::statuses_are_accepted_by_every_supported_crd_version
+        )
+        .long(),
+        cluster_test!(
+            "helm",
+            helm::helm_install_upgrade_handover_and_uninstall_fail_no_request
+        ),
+        cluster_test!(
+            "packaged_chart",
+            helm::packaged_chart_creates_missing_crds_and_changes_no_installed_one
+        )
+        .long(),
         cluster_test!("take_over", take_over::take_over_and_restore_fail_no_request),
         cluster_test!("upgrade", upgrade::upgrade_from_a_release_keeps_quarantine_and_backup),
         cluster_test!("uninstall", install::uninstall_keeps_what_the_user_owns),
@@ -119,6 +199,9 @@ fn tests() -> Vec<Test> {
 fn main() -> anyhow::Result<ExitCode> {
     // Paths in the environment, such as KUBECONFIG, may be relative to the repository.
     std::env::set_current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))?;
-    let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
+    let arguments = Arguments {
+        test_threads: Some(1),
+        ..Arguments::from_args()
+    };
     Ok(libtest_mimic::run(&arguments, suite::trials(tests())?).exit_code())
 }

@@ -48,7 +48,11 @@ pub(crate) async fn mistake_is_diagnosed_and_fixed(cluster: Arc<Cluster>, case: 
     let mut places: Vec<(String, String)> = names.map(|(from, to)| (from.to_owned(), to.to_owned())).into();
     // An EndpointSlice of an earlier case may remain, so each backend has the same port in every case.
     for (index, (port, here)) in (0..).zip(&behind.ports) {
-        let there = if *port == 3999 { ports::CLOSED } else { ports::server(index) };
+        let there = if *port == 3999 {
+            ports::CLOSED
+        } else {
+            ports::server(index)
+        };
         if there != ports::CLOSED {
             forward(TcpListener::bind((own, there)).await?, *here);
         }
@@ -62,7 +66,10 @@ pub(crate) async fn mistake_is_diagnosed_and_fixed(cluster: Arc<Cluster>, case: 
     answer.says = answer.says.replace("shop/", "mistakes/");
     let tested = break_diagnose_and_fix(&cluster, &case).await;
     if is_last {
-        cluster.kubectl.run(&["delete", KINDS, "--all", "-n", "mistakes"]).await?;
+        cluster
+            .kubectl
+            .run(&["delete", KINDS, "--all", "-n", "mistakes"])
+            .await?;
         cluster.delete_namespace("mistakes").await?;
         cluster.delete_namespace("mistakes-edge").await?;
     }
@@ -82,7 +89,9 @@ fn forward(listener: TcpListener, port: u16) {
 
 /// Applies `manifests`. The cluster assigns the Services' addresses, and a selector would replace their endpoints.
 async fn apply(cluster: &Cluster, manifests: &str) -> anyhow::Result<()> {
-    let lines = manifests.lines().filter(|line| !line.starts_with("  clusterIP:") && !line.starts_with("  selector:"));
+    let lines = manifests
+        .lines()
+        .filter(|line| !line.starts_with("  clusterIP:") && !line.starts_with("  selector:"));
     cluster.kubectl.apply(&[&lines.collect::<Vec<_>>().join("\n")]).await
 }
 
@@ -91,7 +100,10 @@ async fn send(case: &MistakeCase, address: SocketAddr) -> usize {
     let mut succeeded = 0;
     for _ in 0..6 {
         succeeded += usize::from(
-            case.request_for("shop.example.com/cart").send_to(address).await.is_ok_and(|it| it.status < 400),
+            case.request_for("shop.example.com/cart")
+                .send_to(address)
+                .await
+                .is_ok_and(|it| it.status < 400),
         );
     }
     succeeded
@@ -100,7 +112,10 @@ async fn send(case: &MistakeCase, address: SocketAddr) -> usize {
 const EXPLAIN: [&str; 5] = ["gateway", "explain", "httproute/checkout", "-n", "mistakes"];
 
 async fn explain(cluster: &Cluster) -> anyhow::Result<Report> {
-    let printed = cluster.kubectl.output(&[&EXPLAIN[..], &["-o", "json"]].concat()).await?;
+    let printed = cluster
+        .kubectl
+        .output(&[&EXPLAIN[..], &["-o", "json"]].concat())
+        .await?;
     serde_json::from_str(&printed.out).with_context(|| printed.err)
 }
 
@@ -115,26 +130,40 @@ async fn serves(cluster: &Cluster, case: &MistakeCase, address: SocketAddr) -> a
 }
 
 async fn break_diagnose_and_fix(cluster: &Cluster, case: &MistakeCase) -> anyhow::Result<()> {
-    cluster.kubectl.run(&["delete", KINDS, "--all", "-n", "mistakes"]).await?;
+    cluster
+        .kubectl
+        .run(&["delete", KINDS, "--all", "-n", "mistakes"])
+        .await?;
     apply(cluster, &case.good).await?;
     let address = cluster.address("mistakes-edge", "edge").await?;
     serves(cluster, case, address).await.context("before the mistake")?;
     if case.good.contains("kind: BackendTLSPolicy") && !case.broken.contains("kind: BackendTLSPolicy") {
-        cluster.kubectl.run(&["delete", "backendtlspolicies", "--all", "-n", "mistakes"]).await?;
+        cluster
+            .kubectl
+            .run(&["delete", "backendtlspolicies", "--all", "-n", "mistakes"])
+            .await?;
     }
     apply(cluster, &case.broken).await?;
     let is_warning = case.head.answer.severity == "warning";
     wait::within(WAIT_TIMEOUT, "the mistake's effect", async || {
         let succeeded = send(case, address).await;
         ensure!(is_warning || succeeded == 0, "requests succeed");
-        if is_warning { case.check_report(&explain(cluster).await?).map_err(|why| anyhow!(why)) } else { Ok(()) }
+        if is_warning {
+            case.check_report(&explain(cluster).await?).map_err(|why| anyhow!(why))
+        } else {
+            Ok(())
+        }
     })
     .await?;
-    case.check_report(&explain(cluster).await?).map_err(|why| anyhow!(why))?;
+    case.check_report(&explain(cluster).await?)
+        .map_err(|why| anyhow!(why))?;
     match case.head.repair {
         Repair::ByHand => apply(cluster, &case.good).await?,
         Repair::AsPrinted => {
-            let printed = cluster.kubectl.output(&[&EXPLAIN[..], &["--fix=apply", "--yes"]].concat()).await?;
+            let printed = cluster
+                .kubectl
+                .output(&[&EXPLAIN[..], &["--fix=apply", "--yes"]].concat())
+                .await?;
             ensure!(
                 printed.code == 0 && (printed.err.contains("changed /") || printed.err.contains("created ")),
                 "{}",

@@ -72,11 +72,25 @@ spec:
     all_have_series(&prometheus, VALUES.iter().map(|query| (*query).to_owned()).collect()).await?;
 
     // Deleted objects and closed streams have metrics of their own. The proxy need not drain.
-    cluster.kubectl.run(&["delete", "gateway", "edge", "-n", namespace]).await?;
+    cluster
+        .kubectl
+        .run(&["delete", "gateway", "edge", "-n", namespace])
+        .await?;
     let proxies = format!("--selector=gateway.envoyproxy.io/owning-gateway-namespace={namespace}");
-    let delete = ["delete", "pods", "-n", CONTROL_PLANE, &proxies, "--now", "--wait=false", "--ignore-not-found"];
+    let delete = [
+        "delete",
+        "pods",
+        "-n",
+        CONTROL_PLANE,
+        &proxies,
+        "--now",
+        "--wait=false",
+        "--ignore-not-found",
+    ];
     cluster.kubectl.run(&delete).await?;
-    let upstream = UPSTREAM_DASHBOARD.iter().map(|(metric, labels)| selector(metric, labels));
+    let upstream = UPSTREAM_DASHBOARD
+        .iter()
+        .map(|(metric, labels)| selector(metric, labels));
     all_have_series(&prometheus, upstream.collect()).await?;
 
     wait::within(WAIT_TIMEOUT, "no alert about the agents", async || {
@@ -95,7 +109,14 @@ async fn forward_metrics(cluster: &Cluster) -> anyhow::Result<(Vec<SocketAddr>, 
     let (mut addresses, mut forwards) = (Vec::new(), Vec::new());
     for (index, pod) in (0..).zip(cluster.agents().await?) {
         let port = ports::server(index);
-        let words = ["port-forward", "-n", CONTROL_PLANE, "--address=127.0.0.1", &pod, &format!("{port}:19001")];
+        let words = [
+            "port-forward",
+            "-n",
+            CONTROL_PLANE,
+            "--address=127.0.0.1",
+            &pod,
+            &format!("{port}:19001"),
+        ];
         forwards.push(cluster.kubectl.start(&words)?);
         addresses.push(loopback(port));
     }
@@ -108,7 +129,10 @@ fn selector(metric: &str, labels: &[&str]) -> String {
         Some((name, value)) => format!(r#", {name}="{value}""#),
         None => format!(r#", {label}!="""#),
     };
-    format!(r#"{metric}{{namespace="{NAMESPACE}"{}}}"#, labels.iter().map(matcher).collect::<String>())
+    format!(
+        r#"{metric}{{namespace="{NAMESPACE}"{}}}"#,
+        labels.iter().map(matcher).collect::<String>()
+    )
 }
 
 async fn all_have_series(prometheus: &Prometheus, queries: Vec<String>) -> anyhow::Result<()> {

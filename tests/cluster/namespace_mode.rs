@@ -29,7 +29,9 @@ pub(crate) async fn xds_accepts_only_the_proxys_own_token_in_gateway_namespace_m
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
     let namespace = "beside";
-    cluster.change_settings(&["--namespace-mode", "GatewayNamespace"]).await?;
+    cluster
+        .change_settings(&["--namespace-mode", "GatewayNamespace"])
+        .await?;
     cluster.deploy_serving_route(namespace).await?;
     let labels = "gateway.envoyproxy.io/owning-gateway-name=edge";
     let pods = cluster.kubectl.list(&["pods", "-n", namespace, "-l", labels]).await?;
@@ -43,9 +45,14 @@ pub(crate) async fn xds_accepts_only_the_proxys_own_token_in_gateway_namespace_m
     ensure!(answer.is_ok(), "a proxy with its own token is refused: {answer:?}");
 
     let unbound = token(&cluster, namespace, &account, None).await?;
-    let backends = cluster.kubectl.list(&["pods", "-n", namespace, "-l", "app=echo"]).await?;
-    let backend =
-        backends.first().and_then(|pod| pod.pointer("/metadata/name")?.as_str()).context("no backend runs")?;
+    let backends = cluster
+        .kubectl
+        .list(&["pods", "-n", namespace, "-l", "app=echo"])
+        .await?;
+    let backend = backends
+        .first()
+        .and_then(|pod| pod.pointer("/metadata/name")?.as_str())
+        .context("no backend runs")?;
     let foreign = token(&cluster, namespace, "default", Some(backend)).await?;
     let forged = forge(&own);
     for (what, token) in [
@@ -65,7 +72,9 @@ pub(crate) async fn xds_accepts_only_the_proxys_own_token_in_gateway_namespace_m
     let answer = first_xds_response(&channel, &pod, "quickstart", Some(&own)).await;
     ensure!(answer.is_err(), "a proxy got the configuration of another Gateway");
     cluster.delete_namespace(namespace).await?;
-    cluster.change_settings(&["--namespace-mode", "ControllerNamespace"]).await
+    cluster
+        .change_settings(&["--namespace-mode", "ControllerNamespace"])
+        .await
 }
 
 /// A token of a service account as proxies have it, bound to a pod of it.
@@ -92,29 +101,54 @@ async fn first_xds_response(
     namespace: &str,
     token: Option<&str>,
 ) -> Result<String, Status> {
-    let node = Node { id: pod.to_owned(), cluster: format!("{namespace}/edge"), ..Node::default() };
+    let node = Node {
+        id: pod.to_owned(),
+        cluster: format!("{namespace}/edge"),
+        ..Node::default()
+    };
     let type_url = "type.googleapis.com/envoy.config.cluster.v3.Cluster".to_owned();
-    let first = DeltaDiscoveryRequest { node: Some(node), type_url, ..DeltaDiscoveryRequest::default() };
+    let first = DeltaDiscoveryRequest {
+        node: Some(node),
+        type_url,
+        ..DeltaDiscoveryRequest::default()
+    };
     // The stream stays open for the answer.
     let requests = tokio_stream::StreamExt::chain(tokio_stream::once(first), tokio_stream::pending());
     let mut request = Request::new(requests);
     if let Some(token) = token {
-        let value = format!("Bearer {token}").parse().map_err(|_| Status::internal("no header"))?;
+        let value = format!("Bearer {token}")
+            .parse()
+            .map_err(|_| Status::internal("no header"))?;
         request.metadata_mut().insert("authorization", value);
     }
     let mut client = AggregatedDiscoveryServiceClient::new(channel.clone()).max_decoding_message_size(64 << 20);
     let mut answers = client.delta_aggregated_resources(request).await?.into_inner();
-    let answer = answers.message().await?.ok_or_else(|| Status::unavailable("the stream ended"))?;
+    let answer = answers
+        .message()
+        .await?
+        .ok_or_else(|| Status::unavailable("the stream ended"))?;
     Ok(answer.type_url)
 }
 
 /// A connection to the control plane's xDS port that trusts its CA.
 async fn control_plane(cluster: &Cluster) -> anyhow::Result<Channel> {
-    let service = cluster.kubectl.get(&["service", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
-    let address = service.pointer("/spec/clusterIP").and_then(Value::as_str).context("no address")?;
+    let service = cluster
+        .kubectl
+        .get(&["service", "envoy-gateway", "-n", CONTROL_PLANE])
+        .await?;
+    let address = service
+        .pointer("/spec/clusterIP")
+        .and_then(Value::as_str)
+        .context("no address")?;
     let address = SocketAddr::new(address.parse()?, 18000);
-    let secret = cluster.kubectl.get(&["secret", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
-    let authority = secret.pointer("/data/ca.crt").and_then(Value::as_str).context("no authority")?;
+    let secret = cluster
+        .kubectl
+        .get(&["secret", "envoy-gateway", "-n", CONTROL_PLANE])
+        .await?;
+    let authority = secret
+        .pointer("/data/ca.crt")
+        .and_then(Value::as_str)
+        .context("no authority")?;
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(&STANDARD.decode(authority)?) {
         roots.add(certificate?)?;
@@ -134,5 +168,7 @@ async fn control_plane(cluster: &Cluster) -> anyhow::Result<Channel> {
             connector.connect(name, stream).await.map(TokioIo::new)
         }
     });
-    Ok(Endpoint::from_static("http://envoy-gateway").connect_with_connector(connect).await?)
+    Ok(Endpoint::from_static("http://envoy-gateway")
+        .connect_with_connector(connect)
+        .await?)
 }

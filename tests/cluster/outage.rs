@@ -30,7 +30,10 @@ pub(crate) async fn killing_the_agent_repeatedly_fails_no_request(cluster: Arc<C
         }
         // Every other time, a route changes while no agent runs.
         if kill % 2 == 0 {
-            cluster.kubectl.apply(&[&route(namespace, "home", &format!("v{kill}"))]).await?;
+            cluster
+                .kubectl
+                .apply(&[&route(namespace, "home", &format!("v{kill}"))])
+                .await?;
             wait_for_version(address, namespace, &format!("v{kill}"), WAIT_TIMEOUT).await?;
         } else {
             cluster.agents_ready().await?;
@@ -51,7 +54,10 @@ pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc
         let agents = cluster.agents().await?;
         ensure!(agents.len() == 2, "{} agents", agents.len());
         let leader = leader(&cluster).await?;
-        agents.into_iter().find(|agent| leader.starts_with(agent.as_str())).with_context(|| format!("{leader} leads"))
+        agents
+            .into_iter()
+            .find(|agent| leader.starts_with(agent.as_str()))
+            .with_context(|| format!("{leader} leads"))
     })
     .await?;
     cluster.kubectl.apply(&[&route(namespace, "home", "two")]).await?;
@@ -59,18 +65,33 @@ pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc
     // The proxy is connected to one of them, and the Service sends each question to either.
     for _ in 0..8 {
         wait::within(WAIT_TIMEOUT, "an answer for all proxies", async || {
-            cluster.kubectl.run(&["gateway", "proxies", "edge", "-n", namespace]).await
+            cluster
+                .kubectl
+                .run(&["gateway", "proxies", "edge", "-n", namespace])
+                .await
         })
         .await?;
-        cluster.kubectl.run(&["gateway", "explain", "httproute/home", "-n", namespace]).await?;
-        let journey = cluster.kubectl.run(&["gateway", "trace", "httproute/home", "-n", namespace]).await?;
-        ensure!(journey.contains("acknowledged"), "an agent doesn't know of the change: {journey}");
+        cluster
+            .kubectl
+            .run(&["gateway", "explain", "httproute/home", "-n", namespace])
+            .await?;
+        let journey = cluster
+            .kubectl
+            .run(&["gateway", "trace", "httproute/home", "-n", namespace])
+            .await?;
+        ensure!(
+            journey.contains("acknowledged"),
+            "an agent doesn't know of the change: {journey}"
+        );
     }
     kill_agent(&cluster, &before).await?;
     let killed = Instant::now();
     cluster.kubectl.apply(&[&route(namespace, "home", "after")]).await?;
     wait_for_version(address, namespace, "after", WAIT_TIMEOUT).await?;
-    println!("  a change was served {:.1} s after the leader was killed", killed.elapsed().as_secs_f32());
+    println!(
+        "  a change was served {:.1} s after the leader was killed",
+        killed.elapsed().as_secs_f32()
+    );
     wait::within(WAIT_TIMEOUT, "a status after the leader was killed", async || {
         let route = cluster.kubectl.get(&["httproute", "home", "-n", namespace]).await?;
         let observed = route.pointer("/status/parents/0/conditions/0/observedGeneration");
@@ -78,7 +99,10 @@ pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc
         Ok(())
     })
     .await?;
-    println!("  its status was written {:.1} s after it", killed.elapsed().as_secs_f32());
+    println!(
+        "  its status was written {:.1} s after it",
+        killed.elapsed().as_secs_f32()
+    );
     // The killed leader may still have written that status.
     wait::within(WAIT_TIMEOUT, "another leader", async || {
         let after = leader(&cluster).await?;
@@ -109,14 +133,26 @@ pub(crate) async fn api_server_outage_fails_no_request(cluster: Arc<Cluster>) ->
     .await?;
     let changed = Instant::now();
     wait_for_version(address, namespace, "after", WAIT_TIMEOUT).await?;
-    println!("  stopped for {OUTAGE:?}; caught up {:.1} s after a change", changed.elapsed().as_secs_f32());
+    println!(
+        "  stopped for {OUTAGE:?}; caught up {:.1} s after a change",
+        changed.elapsed().as_secs_f32()
+    );
     none_failed(load, "API server stopped").await?;
     cluster.delete_namespace(namespace).await
 }
 
 /// Deletes the pod without a grace period, as when its node is lost.
 async fn kill_agent(cluster: &Cluster, pod: &str) -> anyhow::Result<()> {
-    let words = ["delete", "pod", pod, "-n", CONTROL_PLANE, "--grace-period=0", "--force", "--ignore-not-found"];
+    let words = [
+        "delete",
+        "pod",
+        pod,
+        "-n",
+        CONTROL_PLANE,
+        "--grace-period=0",
+        "--force",
+        "--ignore-not-found",
+    ];
     cluster.kubectl.run(&words).await.map(drop)
 }
 
@@ -130,7 +166,13 @@ async fn leader(cluster: &Cluster) -> anyhow::Result<String> {
 pub(crate) async fn none_failed(load: Load, what: &str) -> anyhow::Result<()> {
     let tally = load.stop().await;
     println!("  {what}: {} of {} requests failed", tally.failed.len(), tally.total());
-    ensure!(tally.failed.is_empty(), "{} of {} failed: {:?}", tally.failed.len(), tally.total(), tally.failed.first());
+    ensure!(
+        tally.failed.is_empty(),
+        "{} of {} failed: {:?}",
+        tally.failed.len(),
+        tally.total(),
+        tally.failed.first()
+    );
     ensure!(tally.total() > 100, "only {} requests were sent", tally.total());
     Ok(())
 }

@@ -29,7 +29,10 @@ fn fleet(name: &str, mut spec: Value, kubernetes: Value) -> String {
     let metadata = json!({"name": name, "namespace": NAMESPACE});
     let proxy = json!({"apiVersion": "gateway.envoyproxy.io/v1alpha1", "kind": "EnvoyProxy", "metadata": metadata, "spec": spec});
     let reference = format!("{{parametersRef: {{group: gateway.envoyproxy.io, kind: EnvoyProxy, name: {name}}}}}");
-    format!("{proxy}\n---\n{}\n  infrastructure: {reference}", gateway(NAMESPACE, name))
+    format!(
+        "{proxy}\n---\n{}\n  infrastructure: {reference}",
+        gateway(NAMESPACE, name)
+    )
 }
 
 /// Waits until kubectl prints all of `expected`, and returns the output without line breaks.
@@ -37,7 +40,12 @@ async fn prints(cluster: &Cluster, words: &[&str], expected: &[&str]) -> anyhow:
     wait::within(WAIT_TIMEOUT, &format!("{expected:?} from {words:?}"), async || {
         let printed = cluster.kubectl.output(words).await?;
         let text = printed.out.split_whitespace().collect::<Vec<_>>().join(" ");
-        ensure!(expected.iter().all(|part| text.contains(part)), "{}{}", printed.out, printed.err);
+        ensure!(
+            expected.iter().all(|part| text.contains(part)),
+            "{}{}",
+            printed.out,
+            printed.err
+        );
         Ok(text)
     })
     .await
@@ -66,8 +74,18 @@ pub(crate) async fn proxies_that_do_not_start_are_reported_with_their_cause(
             deployment(json!({"pod": {"nodeSelector": {"pool": "none"}}})),
             &["Unschedulable", "pod.nodeSelector"],
         ),
-        ("quota", json!({}), deployment(limited.clone()), &["Deployment", "exceeded quota: rollout"]),
-        ("daemons", json!({}), json!({"envoyDaemonSet": limited}), &["DaemonSet", "exceeded quota: rollout"]),
+        (
+            "quota",
+            json!({}),
+            deployment(limited.clone()),
+            &["Deployment", "exceeded quota: rollout"],
+        ),
+        (
+            "daemons",
+            json!({}),
+            json!({"envoyDaemonSet": limited}),
+            &["DaemonSet", "exceeded quota: rollout"],
+        ),
         (
             "volume",
             json!({}),
@@ -82,39 +100,80 @@ pub(crate) async fn proxies_that_do_not_start_are_reported_with_their_cause(
         ),
     ];
     let serving = |settings| {
-        fleet("edge", json!({}), json!({"envoyServiceAccount": {"name": ACCOUNT}, "envoyDeployment": settings}))
+        fleet(
+            "edge",
+            json!({}),
+            json!({"envoyServiceAccount": {"name": ACCOUNT}, "envoyDeployment": settings}),
+        )
     };
     let labels = json!({"app.kubernetes.io/managed-by": "envoy-gateway"});
     let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": ACCOUNT, "namespace": CONTROL_PLANE, "labels": labels}});
     cluster.create_namespace(NAMESPACE).await?;
     let [priority, quota] = quota();
-    kubectl.apply(&[&priority, &quota, &account.to_string(), &class(CLASS), &serving(json!({}))]).await?;
+    kubectl
+        .apply(&[
+            &priority,
+            &quota,
+            &account.to_string(),
+            &class(CLASS),
+            &serving(json!({})),
+        ])
+        .await?;
     // A quota is enforced once it has a status.
     prints(
         &cluster,
-        &["get", "resourcequota", NAMESPACE, "-n", CONTROL_PLANE, "-o", "jsonpath={.status.used}"],
+        &[
+            "get",
+            "resourcequota",
+            NAMESPACE,
+            "-n",
+            CONTROL_PLANE,
+            "-o",
+            "jsonpath={.status.used}",
+        ],
         &["pods"],
     )
     .await?;
-    let fleets = cases.each_ref().map(|(name, spec, kubernetes, _)| fleet(name, spec.clone(), kubernetes.clone()));
+    let fleets = cases
+        .each_ref()
+        .map(|(name, spec, kubernetes, _)| fleet(name, spec.clone(), kubernetes.clone()));
     kubectl.apply(&fleets.each_ref().map(String::as_str)).await?;
 
     cluster.address(NAMESPACE, "edge").await?;
     let labelled = cluster.owned_by_gateway("serviceaccount", NAMESPACE, "edge").await?;
     ensure!(labelled["metadata"]["name"] == ACCOUNT, "{labelled}");
-    kubectl.apply(&[&serving(json!({"container": {"image": NO_IMAGE}}))]).await?;
+    kubectl
+        .apply(&[&serving(json!({"container": {"image": NO_IMAGE}}))])
+        .await?;
 
     for (name, _, _, expected) in cases {
-        let text =
-            prints(&cluster, &["gateway", "explain", &format!("gateway/{name}"), "-n", NAMESPACE], expected).await?;
+        let text = prints(
+            &cluster,
+            &["gateway", "explain", &format!("gateway/{name}"), "-n", NAMESPACE],
+            expected,
+        )
+        .await?;
         ensure!(!text.contains("xDS port"), "{text}");
     }
-    let conditions = |name| ["get", "gateway", name, "-n", NAMESPACE, "-o", "jsonpath={.status.conditions}"];
+    let conditions = |name| {
+        [
+            "get",
+            "gateway",
+            name,
+            "-n",
+            NAMESPACE,
+            "-o",
+            "jsonpath={.status.conditions}",
+        ]
+    };
     prints(&cluster, &conditions("image"), &["ImagePullBackOff", "container.image"]).await?;
     kubectl
         .run(
-            &[&["delete", "gateway", "-n", NAMESPACE][..], &["image", "node", "quota", "daemons", "volume", "crash"]]
-                .concat(),
+            &[
+                &["delete", "gateway", "-n", NAMESPACE][..],
+                &["image", "node", "quota", "daemons", "volume", "crash"],
+            ]
+            .concat(),
         )
         .await?;
 
@@ -125,23 +184,37 @@ pub(crate) async fn proxies_that_do_not_start_are_reported_with_their_cause(
         &["gateway", "proxies", "-n", NAMESPACE, "-o", "json"],
         &["gateway", "check"],
         &conditions("edge"),
-        &["get", "events", "-n", NAMESPACE, "--field-selector=reason=ProxyRolloutStuck,involvedObject.kind=EnvoyProxy"],
+        &[
+            "get",
+            "events",
+            "-n",
+            NAMESPACE,
+            "--field-selector=reason=ProxyRolloutStuck,involvedObject.kind=EnvoyProxy",
+        ],
     ] {
         prints(&cluster, words, &stuck).await?;
     }
     let series = r#"gateway_proxy_rollout_stuck{fleet="rollout/edge",reason="image_pull"} 1"#;
-    let metrics = format!("/api/v1/namespaces/{CONTROL_PLANE}/pods/{}:19001/proxy/metrics", cluster.agents().await?[0]);
+    let metrics = format!(
+        "/api/v1/namespaces/{CONTROL_PLANE}/pods/{}:19001/proxy/metrics",
+        cluster.agents().await?[0]
+    );
     prints(&cluster, &["get", "--raw", &metrics], &[series]).await?;
 
     // The API server refuses this Deployment, so no new pod exists.
     let resources = json!({"requests": {"cpu": "2"}, "limits": {"cpu": "1"}});
-    kubectl.apply(&[&serving(json!({"container": {"resources": resources}}))]).await?;
+    kubectl
+        .apply(&[&serving(json!({"container": {"resources": resources}}))])
+        .await?;
     prints(&cluster, &conditions("edge"), &["the rollout is stuck", "cpu limit"]).await?;
 
     kubectl.apply(&[&serving(json!({}))]).await?;
     wait::within(WAIT_TIMEOUT, "the rollout to be reported as finished", async || {
-        let reported =
-            [kubectl.run(&conditions("edge")).await?, kubectl.run(&["get", "--raw", &metrics]).await?].concat();
+        let reported = [
+            kubectl.run(&conditions("edge")).await?,
+            kubectl.run(&["get", "--raw", &metrics]).await?,
+        ]
+        .concat();
         ensure!(
             !reported.contains("is stuck") && !reported.contains("gateway_proxy_rollout_stuck{"),
             "it is still reported"
@@ -150,7 +223,9 @@ pub(crate) async fn proxies_that_do_not_start_are_reported_with_their_cause(
     })
     .await?;
     kubectl.run(&["delete", "gateway", "edge", "-n", NAMESPACE]).await?;
-    kubectl.run(&["delete", "resourcequota", NAMESPACE, "-n", CONTROL_PLANE]).await?;
+    kubectl
+        .run(&["delete", "resourcequota", NAMESPACE, "-n", CONTROL_PLANE])
+        .await?;
     kubectl.run(&["delete", "priorityclass", NAMESPACE]).await?;
     cluster.delete_namespace(NAMESPACE).await
 }

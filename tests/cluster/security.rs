@@ -26,7 +26,11 @@ pub(crate) async fn authentication_and_tenant_isolation_are_enforced(cluster: Ar
     responds(address, &guarded, 401).await?;
     let intruder = Load::start_at(1, address, &guarded);
     wait_for_200(address, &guarded.clone().header("x-api-key", "sesame")).await?;
-    for words in [&["explain", "httproute/login"][..], &["explain", "httproute/guarded"], &["status"]] {
+    for words in [
+        &["explain", "httproute/login"][..],
+        &["explain", "httproute/guarded"],
+        &["status"],
+    ] {
         reported(&cluster, words, 0, "").await?;
     }
 
@@ -60,10 +64,18 @@ spec:
     let page = get("login.tenant.example.com/");
     let redirect = responds(address, &page, 302).await?;
     let location = redirect.header("location").unwrap_or_default();
-    let state = location.split(['?', '&']).find_map(|part| part.strip_prefix("state=")).context("no state")?;
-    let callback = get(&format!("login.tenant.example.com/oauth2/callback?code=c&state={state}"));
+    let state = location
+        .split(['?', '&'])
+        .find_map(|part| part.strip_prefix("state="))
+        .context("no state")?;
+    let callback = get(&format!(
+        "login.tenant.example.com/oauth2/callback?code=c&state={state}"
+    ));
     let session = cookies(&responds(address, &callback.header("cookie", &cookies(&redirect)), 302).await?);
-    ensure!(session.contains("=gcm."), "the tokens aren't encrypted with AES-GCM: {session}");
+    ensure!(
+        session.contains("=gcm."),
+        "the tokens aren't encrypted with AES-GCM: {session}"
+    );
     wait_for_200(address, &page.header("cookie", &session)).await.map(drop)
 }
 
@@ -71,15 +83,33 @@ spec:
 async fn deleted_policy_causes_an_event_on_its_route(cluster: &Cluster, address: SocketAddr) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     let before = routes_unprotected(cluster).await?;
-    kubectl.run(&["delete", "securitypolicy", "keys", "-n", NAMESPACE]).await?;
+    kubectl
+        .run(&["delete", "securitypolicy", "keys", "-n", NAMESPACE])
+        .await?;
     wait_for_200(address, &get("guarded.tenant.example.com/")).await?;
     let route = kubectl.get(&["httproute", "guarded", "-n", NAMESPACE]).await?;
     wait::within(WAIT_TIMEOUT, "an Event on the route", async || {
-        let events =
-            kubectl.list(&["events", "-n", NAMESPACE, "--field-selector=reason=AuthenticationRemoved"]).await?;
-        let [event] = events.as_slice() else { anyhow::bail!("{events:?}") };
-        ensure!(event["type"] == "Warning" && event["involvedObject"]["uid"] == route["metadata"]["uid"], "{event}");
-        ensure!(event["message"].as_str().is_some_and(|text| text.contains("spec.apiKeyAuth")), "{event}");
+        let events = kubectl
+            .list(&[
+                "events",
+                "-n",
+                NAMESPACE,
+                "--field-selector=reason=AuthenticationRemoved",
+            ])
+            .await?;
+        let [event] = events.as_slice() else {
+            anyhow::bail!("{events:?}")
+        };
+        ensure!(
+            event["type"] == "Warning" && event["involvedObject"]["uid"] == route["metadata"]["uid"],
+            "{event}"
+        );
+        ensure!(
+            event["message"]
+                .as_str()
+                .is_some_and(|text| text.contains("spec.apiKeyAuth")),
+            "{event}"
+        );
         Ok(())
     })
     .await?;
@@ -93,7 +123,9 @@ async fn routes_unprotected(cluster: &Cluster) -> anyhow::Result<u64> {
     let agent = cluster.agents().await?.into_iter().next().context("no agent")?;
     let path = format!("/api/v1/namespaces/{CONTROL_PLANE}/pods/{agent}:19001/proxy/metrics");
     let metrics = cluster.kubectl.run(&["get", "--raw", &path]).await?;
-    let value = metrics.lines().find_map(|line| line.strip_prefix("gateway_route_authentication_removed_total "));
+    let value = metrics
+        .lines()
+        .find_map(|line| line.strip_prefix("gateway_route_authentication_removed_total "));
     Ok(value.context("no such metric")?.parse()?)
 }
 
@@ -111,10 +143,24 @@ spec:
     );
     cluster.kubectl.apply(&[&proxy]).await?;
     let parameters = json!({"parametersRef": {"group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": "own"}});
-    patch_gateway(cluster, json!({"op": "add", "path": "/spec/infrastructure", "value": parameters})).await?;
-    reported(cluster, &["explain", "gateway/edge"], 1, "pod.volumes[0].secret.secretName").await?;
+    patch_gateway(
+        cluster,
+        json!({"op": "add", "path": "/spec/infrastructure", "value": parameters}),
+    )
+    .await?;
+    reported(
+        cluster,
+        &["explain", "gateway/edge"],
+        1,
+        "pod.volumes[0].secret.secretName",
+    )
+    .await?;
     let after = cluster.owned_by_gateway("deployment", NAMESPACE, "edge").await?;
-    ensure!(after["spec"] == before["spec"], "the Deployment changed: {}", after["spec"]);
+    ensure!(
+        after["spec"] == before["spec"],
+        "the Deployment changed: {}",
+        after["spec"]
+    );
     patch_gateway(cluster, json!({"op": "remove", "path": "/spec/infrastructure"})).await
 }
 
@@ -123,12 +169,22 @@ async fn a_field_of_a_newer_gateway_api_fails_closed(cluster: &Cluster, address:
     let kubectl = &cluster.kubectl;
     let admin = get("admin.tenant.example.com/");
     let listener = json!({"name": "admin", "hostname": "admin.tenant.example.com", "protocol": "HTTP", "port": 80});
-    patch_gateway(cluster, json!({"op": "add", "path": "/spec/listeners/-", "value": listener})).await?;
-    kubectl.apply(&[&route(NAMESPACE, "admin", "admin").replace("[tenant.", "[admin.tenant.")]).await?;
+    patch_gateway(
+        cluster,
+        json!({"op": "add", "path": "/spec/listeners/-", "value": listener}),
+    )
+    .await?;
+    kubectl
+        .apply(&[&route(NAMESPACE, "admin", "admin").replace("[tenant.", "[admin.tenant.")])
+        .await?;
     wait_for_200(address, &admin).await?;
     let reference = json!({"group": "example.com", "kind": "Check", "name": "check"});
     let filters = json!({"requests": [{"type": "ExtensionRef", "extensionRef": reference}]});
-    patch_gateway(cluster, json!({"op": "add", "path": "/spec/listeners/1/filters", "value": filters})).await?;
+    patch_gateway(
+        cluster,
+        json!({"op": "add", "path": "/spec/listeners/1/filters", "value": filters}),
+    )
+    .await?;
     responds(address, &admin, 500).await?;
     reported(cluster, &["explain", "httproute/admin"], 1, "spec.listeners[1].filters").await?;
 
@@ -138,7 +194,11 @@ async fn a_field_of_a_newer_gateway_api_fails_closed(cluster: &Cluster, address:
 
 async fn patch_gateway(cluster: &Cluster, operation: serde_json::Value) -> anyhow::Result<()> {
     let patch = json!([operation]).to_string();
-    cluster.kubectl.run(&["patch", "gateway", "edge", "-n", NAMESPACE, "--type=json", "-p", &patch]).await.map(drop)
+    cluster
+        .kubectl
+        .run(&["patch", "gateway", "edge", "-n", NAMESPACE, "--type=json", "-p", &patch])
+        .await
+        .map(drop)
 }
 
 /// Waits for a response with this status.
@@ -154,7 +214,10 @@ async fn responds(address: SocketAddr, request: &TestRequest, status: u16) -> an
 /// Waits until the plugin exits with `code` and prints `text`.
 async fn reported(cluster: &Cluster, words: &[&str], code: i32, text: &str) -> anyhow::Result<()> {
     wait::within(WAIT_TIMEOUT, &words.join(" "), async || {
-        let printed = cluster.kubectl.output(&[&["gateway"], words, &["-n", NAMESPACE, "-o", "json"]].concat()).await?;
+        let printed = cluster
+            .kubectl
+            .output(&[&["gateway"], words, &["-n", NAMESPACE, "-o", "json"]].concat())
+            .await?;
         ensure!(
             printed.code == code && printed.out.contains(text),
             "exit code {}:\n{}{}",

@@ -62,7 +62,12 @@ enum Clusters {
 impl Test {
     /// The test of the function at `path`.
     pub(crate) fn of_function(name: &'static str, path: &'static str, start: fn(Arc<Cluster>) -> TestFuture) -> Self {
-        Self { name, body: Body::Function { path, start }, is_long: false, runs_in: Clusters::All }
+        Self {
+            name,
+            body: Body::Function { path, start },
+            is_long: false,
+            runs_in: Clusters::All,
+        }
     }
 
     /// One test for each of the `names`.
@@ -71,7 +76,12 @@ impl Test {
         names: fn() -> anyhow::Result<Vec<String>>,
         start: fn(Arc<Cluster>, Case) -> TestFuture,
     ) -> Self {
-        Self { name, body: Body::Cases { names, start }, is_long: false, runs_in: Clusters::All }
+        Self {
+            name,
+            body: Body::Cases { names, start },
+            is_long: false,
+            runs_in: Clusters::All,
+        }
     }
 
     /// It waits for rollouts, timeouts or scrapes. It may depend only on `install` and `quickstart`, and only tests
@@ -82,12 +92,18 @@ impl Test {
 
     /// It signals processes of the local cluster.
     pub(crate) fn local_only(self) -> Self {
-        Self { runs_in: Clusters::Local, ..self }
+        Self {
+            runs_in: Clusters::Local,
+            ..self
+        }
     }
 
     /// It is the part of a local test that works in an external cluster.
     pub(crate) fn external_only(self) -> Self {
-        Self { runs_in: Clusters::External, ..self }
+        Self {
+            runs_in: Clusters::External,
+            ..self
+        }
     }
 }
 
@@ -111,7 +127,10 @@ pub(crate) fn trials(tests: Vec<Test>) -> anyhow::Result<Vec<Trial>> {
             Body::Cases { names, start } => {
                 let names = names()?;
                 for name in &names {
-                    let case = Case { name: name.clone(), is_last: names.last() == Some(name) };
+                    let case = Case {
+                        name: name.clone(),
+                        is_last: names.last() == Some(name),
+                    };
                     let trial = Trial::test(format!("{prefix}::{name}"), move || run(|cluster| start(cluster, case)));
                     trials.push(trial.with_ignored_flag(!can_run));
                 }

@@ -20,7 +20,13 @@ const CA_CONFIG_MAP: &str = "envoy-gateway-ca";
 pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     let printed = kubectl.output(&["gateway", "uninstall", "--yes"]).await?;
-    ensure!(printed.code == 0, "uninstall exited with {}: {}{}", printed.code, printed.out, printed.err);
+    ensure!(
+        printed.code == 0,
+        "uninstall exited with {}: {}{}",
+        printed.code,
+        printed.out,
+        printed.err
+    );
     wait::within(WAIT_TIMEOUT, "nobody who controls", async || {
         ensure!(cluster.agents().await?.is_empty(), "agents still run");
         Ok(())
@@ -28,7 +34,16 @@ pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>)
     .await?;
     install_as_helm_release(&cluster).await?;
     // Envoy Gateway's own certgen doesn't make it.
-    kubectl.run(&["delete", "configmap", CA_CONFIG_MAP, "-n", CONTROL_PLANE, "--ignore-not-found"]).await?;
+    kubectl
+        .run(&[
+            "delete",
+            "configmap",
+            CA_CONFIG_MAP,
+            "-n",
+            CONTROL_PLANE,
+            "--ignore-not-found",
+        ])
+        .await?;
     cluster.agents_ready().await?;
 
     let namespace = "taken";
@@ -47,40 +62,85 @@ pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>)
     .await?;
     let intruder = Load::start_at(1, address, &guarded);
 
-    let refused = kubectl.output(&["gateway", "install", "--yes", "--image", &cluster.image]).await?;
-    ensure!(refused.code != 0, "install went over an Envoy Gateway without being told to");
+    let refused = kubectl
+        .output(&["gateway", "install", "--yes", "--image", &cluster.image])
+        .await?;
+    ensure!(
+        refused.code != 0,
+        "install went over an Envoy Gateway without being told to"
+    );
     // Objects that would fail closed are reported before anything is changed.
     accepted_by_envoy_gateway(&cluster, namespace).await?;
-    let blocked = kubectl.output(&["gateway", "install", "--take-over", "--yes", "--image", &cluster.image]).await?;
+    let blocked = kubectl
+        .output(&["gateway", "install", "--take-over", "--yes", "--image", &cluster.image])
+        .await?;
     let words = format!("BackendTrafficPolicy {namespace}/limit would fail closed");
     let text = blocked.err.split_whitespace().collect::<Vec<_>>().join(" ");
-    ensure!(blocked.code != 0 && text.contains(&words), "nobody was told what would be closed: {}", blocked.err);
-    kubectl.run(&["scale", "deployment", "envoy-gateway", "-n", CONTROL_PLANE, "--replicas=1"]).await?;
+    ensure!(
+        blocked.code != 0 && text.contains(&words),
+        "nobody was told what would be closed: {}",
+        blocked.err
+    );
+    kubectl
+        .run(&[
+            "scale",
+            "deployment",
+            "envoy-gateway",
+            "-n",
+            CONTROL_PLANE,
+            "--replicas=1",
+        ])
+        .await?;
     cluster.agents_ready().await?;
     let printed = cluster.install(&["--take-over", "--accept-differences"]).await?;
     print!("{}", indented(&[printed.out, printed.err].concat()));
-    kubectl.run(&["delete", "backendtrafficpolicy", "limit", "-n", namespace]).await?;
+    kubectl
+        .run(&["delete", "backendtrafficpolicy", "limit", "-n", namespace])
+        .await?;
     kubectl.apply(&[&route(namespace, "home", "ours")]).await?;
     wait_for_version(address, namespace, "ours", WAIT_TIMEOUT).await?;
     wait::within(WAIT_TIMEOUT, "a status of what was taken over", async || {
         let printed = kubectl.output(&["gateway", "status", "-n", namespace]).await?;
-        ensure!(printed.code == 0, "status exited with {}:\n{}{}", printed.code, printed.out, printed.err);
+        ensure!(
+            printed.code == 0,
+            "status exited with {}:\n{}{}",
+            printed.code,
+            printed.out,
+            printed.err
+        );
         Ok(())
     })
     .await?;
-    let owner = kubectl.get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
-    ensure!(owner["metadata"]["labels"]["app.kubernetes.io/managed-by"] != "Helm", "it is still Helm's");
+    let owner = kubectl
+        .get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE])
+        .await?;
+    ensure!(
+        owner["metadata"]["labels"]["app.kubernetes.io/managed-by"] != "Helm",
+        "it is still Helm's"
+    );
     let kept = kubectl.get(&["secret", "envoy", "-n", CONTROL_PLANE]).await?;
-    ensure!(kept["data"] == secret["data"], "the certificates of proxies were replaced");
+    ensure!(
+        kept["data"] == secret["data"],
+        "the certificates of proxies were replaced"
+    );
     let after = cluster.owned_by_gateway("deployment", namespace, "edge").await?;
-    ensure!(after["metadata"]["uid"] == before["metadata"]["uid"], "the fleet was made anew");
+    ensure!(
+        after["metadata"]["uid"] == before["metadata"]["uid"],
+        "the fleet was made anew"
+    );
 
     let printed = kubectl.output(&["gateway", "uninstall", "--restore", "--yes"]).await?;
     print!("{}", indented(&[printed.out.as_str(), &printed.err].concat()));
     ensure!(printed.code == 0, "the way back exited with {}", printed.code);
     cluster.agents_ready().await?;
-    let owner = kubectl.get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
-    ensure!(owner["metadata"]["labels"]["app.kubernetes.io/managed-by"] == "Helm", "{}", owner["metadata"]["labels"]);
+    let owner = kubectl
+        .get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE])
+        .await?;
+    ensure!(
+        owner["metadata"]["labels"]["app.kubernetes.io/managed-by"] == "Helm",
+        "{}",
+        owner["metadata"]["labels"]
+    );
     kubectl.apply(&[&route(namespace, "home", "theirs")]).await?;
     wait_for_version(address, namespace, "theirs", WAIT_TIMEOUT).await?;
     none_failed(load, "taken over and given back").await?;
@@ -88,16 +148,32 @@ pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>)
 
     // For the tests after this one the installation is ours again.
     cluster.install(&["--take-over"]).await?;
-    kubectl.output(&["delete", "secret", "envoy-gateway-before-take-over", "-n", CONTROL_PLANE]).await?;
+    kubectl
+        .output(&[
+            "delete",
+            "secret",
+            "envoy-gateway-before-take-over",
+            "-n",
+            CONTROL_PLANE,
+        ])
+        .await?;
     cluster.delete_namespace(namespace).await
 }
 
 /// Ends requests without the key; at no moment may one of them have passed.
 pub(crate) async fn all_refused(intruder: Load) -> anyhow::Result<()> {
     let tally = intruder.stop().await;
-    println!("  without the key: {} of {} requests refused", tally.failed.len(), tally.total());
+    println!(
+        "  without the key: {} of {} requests refused",
+        tally.failed.len(),
+        tally.total()
+    );
     let other = tally.failed.iter().find(|why| !why.starts_with("401: "));
-    ensure!(tally.succeeded.is_empty(), "requests passed without the key: {:?}", tally.succeeded);
+    ensure!(
+        tally.succeeded.is_empty(),
+        "requests passed without the key: {:?}",
+        tally.succeeded
+    );
     ensure!(other.is_none(), "not refused but {other:?}");
     ensure!(tally.total() > 100, "only {} requests were sent", tally.total());
     Ok(())
@@ -119,7 +195,16 @@ pub(crate) fn api_key_route(namespace: &str) -> String {
 /// that.
 async fn accepted_by_envoy_gateway(cluster: &Cluster, namespace: &str) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
-    kubectl.run(&["scale", "deployment", "envoy-gateway", "-n", CONTROL_PLANE, "--replicas=0"]).await?;
+    kubectl
+        .run(&[
+            "scale",
+            "deployment",
+            "envoy-gateway",
+            "-n",
+            CONTROL_PLANE,
+            "--replicas=0",
+        ])
+        .await?;
     wait::within(WAIT_TIMEOUT, "nobody who controls", async || {
         ensure!(cluster.agents().await?.is_empty(), "agents still run");
         Ok(())
@@ -138,7 +223,9 @@ async fn accepted_by_envoy_gateway(cluster: &Cluster, namespace: &str) -> anyhow
     });
     let status = json!({"status": {"ancestors": [ancestor]}}).to_string();
     let policy = ["patch", "backendtrafficpolicy", "limit", "-n", namespace];
-    kubectl.run(&[&policy[..], &["--subresource=status", "--type=merge", "-p", &status]].concat()).await?;
+    kubectl
+        .run(&[&policy[..], &["--subresource=status", "--type=merge", "-p", &status]].concat())
+        .await?;
     Ok(())
 }
 
@@ -154,7 +241,10 @@ fn limit(namespace: &str) -> String {
 
 /// Applies what an installation is made of as Helm would own it.
 async fn install_as_helm_release(cluster: &Cluster) -> anyhow::Result<()> {
-    let all = cluster.kubectl.run(&["gateway", "install", "-o", "json", "--image", &cluster.image]).await?;
+    let all = cluster
+        .kubectl
+        .run(&["gateway", "install", "-o", "json", "--image", &cluster.image])
+        .await?;
     let list: Value = serde_json::from_str(&all).context("what is installed, as JSON")?;
     let mut items = list["items"].as_array().cloned().context("no items")?;
     items.retain(|item| item["kind"] != "CustomResourceDefinition");

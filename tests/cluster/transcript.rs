@@ -24,9 +24,17 @@ struct Step<'p> {
 pub(crate) async fn troubleshooting_transcript_matches_real_output(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     cluster.deploy_serving_route("night").await?;
     for Step { command, expected } in steps(PAGE) {
-        let printed =
-            Command::new("sh").args(["-c", command]).env("LANG", "C.UTF-8").output().await.context("run sh")?;
-        let text = format!("{}{}", String::from_utf8_lossy(&printed.stdout), String::from_utf8_lossy(&printed.stderr));
+        let printed = Command::new("sh")
+            .args(["-c", command])
+            .env("LANG", "C.UTF-8")
+            .output()
+            .await
+            .context("run sh")?;
+        let text = format!(
+            "{}{}",
+            String::from_utf8_lossy(&printed.stdout),
+            String::from_utf8_lossy(&printed.stderr)
+        );
         println!("$ {command}\n{text}");
         for line in expected {
             ensure!(
@@ -45,7 +53,10 @@ fn steps(page: &str) -> Vec<Step<'_>> {
     for line in page.lines() {
         match (line.strip_prefix("```"), line.strip_prefix("$ ")) {
             (Some(language), _) => is_terminal = language == "console",
-            (None, Some(command)) if is_terminal => steps.push(Step { command, expected: Vec::new() }),
+            (None, Some(command)) if is_terminal => steps.push(Step {
+                command,
+                expected: Vec::new(),
+            }),
             (None, _) if is_terminal && !line.trim().is_empty() => {
                 steps.extend(steps.is_empty().then(Step::default));
                 steps.last_mut().into_iter().for_each(|step| step.expected.push(line));
@@ -62,7 +73,9 @@ fn line_matches(expected: &str, printed: &str) -> bool {
     let (printed, parts) = (words(printed), expected.split(WILDCARD).map(words).collect::<Vec<_>>());
     let mut rest = printed.as_str();
     for (index, part) in parts.iter().enumerate() {
-        let Some(at) = rest.find(part.as_str()).filter(|at| index > 0 || *at == 0) else { return false };
+        let Some(at) = rest.find(part.as_str()).filter(|at| index > 0 || *at == 0) else {
+            return false;
+        };
         rest = rest.get(at + part.len()..).unwrap_or_default();
     }
     parts.last().is_some_and(String::is_empty) || rest.is_empty()

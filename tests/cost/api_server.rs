@@ -37,12 +37,17 @@ impl ApiServer {
     /// Sends the watch event `event` for `object`.
     pub(crate) fn change(&self, event: &str, mut object: Value) {
         object["metadata"]["resourceVersion"] = (self.versions.fetch_add(1, Ordering::Relaxed) + 1).to_string().into();
-        let plural =
-            (object["kind"].as_str().unwrap().to_lowercase() + "s").replace("sss", "sses").replace("cys", "cies");
+        let plural = (object["kind"].as_str().unwrap().to_lowercase() + "s")
+            .replace("sss", "sses")
+            .replace("cys", "cies");
         let name = object["metadata"]["name"].as_str().unwrap().to_owned();
         let mut kinds = self.kinds.lock().unwrap();
         let kind = kinds.entry(plural).or_default();
-        kind.watches.retain(|watch| watch.send(Ok(format!("{}\n", json!({"type": event, "object": object})))).is_ok());
+        kind.watches.retain(|watch| {
+            watch
+                .send(Ok(format!("{}\n", json!({"type": event, "object": object}))))
+                .is_ok()
+        });
         if event == "DELETED" {
             kind.objects.remove(&name);
         } else {

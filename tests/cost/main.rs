@@ -1,7 +1,12 @@
 //! What one change allocates on its way from a watch event to xDS bytes, their ACK and the status write. It must not
 //! depend on the number of routes. This is a binary of its own because it counts every allocation of the process.
 
-#![expect(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test may fail")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::indexing_slicing,
+    clippy::panic,
+    reason = "a test may fail"
+)]
 
 mod api_server;
 mod proxy;
@@ -62,7 +67,11 @@ metadata: {name: limits, namespace: team}
 spec: {targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: r0}], circuitBreaker: {maxConnections: 7}}";
 
 fn object(text: &str) -> Value {
-    if text.starts_with('{') { serde_json::from_str(text).unwrap() } else { serde_yaml::from_str(text).unwrap() }
+    if text.starts_with('{') {
+        serde_json::from_str(text).unwrap()
+    } else {
+        serde_yaml::from_str(text).unwrap()
+    }
 }
 
 /// Moves an object to the namespace `team`, in which the changes happen.
@@ -82,9 +91,17 @@ fn namespace(name: &str, served: &str) -> Value {
 fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> SnapshotCache {
     let (stop, status_cache, metrics) = (CancellationToken::new(), StatusCache::default(), Metrics::default());
     let (snapshots, config) = (SnapshotCache::new(), Arc::new(Config::default()));
-    let settings = WatchSettings { file: Arc::default(), controller_namespace: "system".to_owned() };
-    let objects =
-        provider::start(server.client(), settings, status_cache.clone(), &Tasks::new(stop.clone()), stop.clone());
+    let settings = WatchSettings {
+        file: Arc::default(),
+        controller_namespace: "system".to_owned(),
+    };
+    let objects = provider::start(
+        server.client(),
+        settings,
+        status_cache.clone(),
+        &Tasks::new(stop.clone()),
+        stop.clone(),
+    );
     let ((translated, latest), (judge, verdicts)) = (watch::channel(None), mpsc::channel(1));
     let readers = TranslationOutputs {
         snapshots: snapshots.clone(),
@@ -107,15 +124,33 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> SnapshotCache {
     };
     let refusals = QuarantineInputs {
         verdicts,
-        remembered: QuarantineChannels { known: fixed(), held: watch::Sender::default() },
+        remembered: QuarantineChannels {
+            known: fixed(),
+            held: watch::Sender::default(),
+        },
     };
     tokio::spawn(proxy::follow(snapshots.follow(&FLEET.into()), Arc::clone(received)));
-    tokio::spawn(translation::run(objects, questions, refusals, Arc::clone(&config), readers, stop.clone()));
+    tokio::spawn(translation::run(
+        objects,
+        questions,
+        refusals,
+        Arc::clone(&config),
+        readers,
+        stop.clone(),
+    ));
     tokio::spawn(attribution::run(latest.clone(), Ledger::new(), judge, stop.clone()));
     let is_leader = watch::channel(true).1;
     tokio::spawn(
-        StatusWriter { client: server.client(), is_leader, config, latest, live: fixed(), status_cache, metrics }
-            .run(stop),
+        StatusWriter {
+            client: server.client(),
+            is_leader,
+            config,
+            latest,
+            live: fixed(),
+            status_cache,
+            metrics,
+        }
+        .run(stop),
     );
     snapshots
 }
@@ -131,17 +166,28 @@ async fn settle(description: &str, count: &AtomicUsize, least: usize) {
         tokio::task::spawn_blocking(|| ()).await.unwrap();
         let before = ALLOCATOR.stats().allocations;
         tokio::time::sleep(Duration::from_millis(50)).await;
-        if before == ALLOCATOR.stats().allocations { Ok(()) } else { Err(reached) }
+        if before == ALLOCATOR.stats().allocations {
+            Ok(())
+        } else {
+            Err(reached)
+        }
     };
-    wait::within(Duration::from_mins(5), description, is_idle).await.unwrap();
+    wait::within(Duration::from_mins(5), description, is_idle)
+        .await
+        .unwrap();
 }
 
 /// By kind of change, the allocations and their bytes; and the size of the route configuration.
 async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize) {
     let (server, received, ca) = (ApiServer::default(), Arc::default(), TestCa::new());
     let secret = || object(&certificates::secret("bench", "edge", &ca.certificate("example.com")));
-    let frame =
-        [object(BASE_OBJECTS[0]), object(GATEWAY), namespace("bench", "yes"), namespace("team", "yes"), secret()];
+    let frame = [
+        object(BASE_OBJECTS[0]),
+        object(GATEWAY),
+        namespace("bench", "yes"),
+        namespace("team", "yes"),
+        secret(),
+    ];
     let backends = [
         in_team_namespace(&service(0)),
         in_team_namespace(&endpoint_slice(0, 0)),
@@ -149,7 +195,12 @@ async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize)
         object(&endpoint_slice(1, 0)),
     ];
     let others = (1..routes).map(|index| object(&route(index, "v").replace(&format!(r#""s{index}""#), r#""s1""#)));
-    for object in frame.into_iter().chain(backends).chain(others).chain([in_team_namespace(&route(0, "v"))]) {
+    for object in frame
+        .into_iter()
+        .chain(backends)
+        .chain(others)
+        .chain([in_team_namespace(&route(0, "v"))])
+    {
         server.change("ADDED", object);
     }
     let snapshots = start(&server, &received);
@@ -162,7 +213,11 @@ async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize)
             ("edit", "MODIFIED", in_team_namespace(&route(0, &round.to_string()))),
             ("add", "ADDED", added.clone()),
             ("remove", "DELETED", added),
-            ("reorder", "MODIFIED", in_team_namespace(&route(0, "v").replace("PathPrefix", "Exact"))),
+            (
+                "reorder",
+                "MODIFIED",
+                in_team_namespace(&route(0, "v").replace("PathPrefix", "Exact")),
+            ),
             ("add a policy", "ADDED", object(POLICY)),
             ("remove a policy", "DELETED", object(POLICY)),
             ("endpoint", "MODIFIED", in_team_namespace(&endpoint_slice(0, round))),
@@ -180,22 +235,43 @@ async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize)
             *least = (least.0.min(used.allocations), least.1.min(used.bytes_allocated));
         }
     }
-    (costs, snapshots.get(FLEET).unwrap().table.of(ResourceType::Route).iter().map(|it| it.body.len()).sum())
+    (
+        costs,
+        snapshots
+            .get(FLEET)
+            .unwrap()
+            .table
+            .of(ResourceType::Route)
+            .iter()
+            .map(|it| it.body.len())
+            .sum(),
+    )
 }
 
 #[test]
 fn a_change_allocates_about_the_same_at_1000_and_20000_routes() {
-    let runtime =
-        || tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).enable_all().build().unwrap();
+    let runtime = || {
+        tokio::runtime::Builder::new_current_thread()
+            .max_blocking_threads(1)
+            .enable_all()
+            .build()
+            .unwrap()
+    };
     let (few, _) = runtime().block_on(costs(1_000));
     let (many, configuration) = runtime().block_on(costs(20_000));
     let table = format!("{few:?}\n{many:?}\nthe route configuration has {configuration} bytes");
     println!("{table}");
     for ((description, few), many) in few.iter().zip(many.values()) {
-        assert!(many.0 <= few.0 * 5 / 4 + TIMER_ALLOCATIONS, "allocations for: {description}\n{table}");
+        assert!(
+            many.0 <= few.0 * 5 / 4 + TIMER_ALLOCATIONS,
+            "allocations for: {description}\n{table}"
+        );
         // One copy of the route configuration, and lists of pointers to the routes.
-        let linear =
-            if ["endpoint", "certificate"].contains(description) { 0 } else { configuration * 3 / 2 } + 20_000 * 32;
+        let linear = if ["endpoint", "certificate"].contains(description) {
+            0
+        } else {
+            configuration * 3 / 2
+        } + 20_000 * 32;
         assert!(many.1 <= few.1 * 5 / 4 + linear, "bytes for: {description}\n{table}");
     }
 }

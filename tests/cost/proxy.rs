@@ -14,15 +14,25 @@ use gateway_shared::xds::table::{ResourceType, XdsResourceChange, XdsResources};
 /// Follows the snapshots, and adds the bytes that it is sent to `received`.
 pub(crate) async fn follow(mut follower: SnapshotWatch, received: Arc<AtomicUsize>) {
     let variant = XdsVariant::Delta;
-    let mut stream = XdsStream::new(StreamOptions { variant, ordered: true, hold_limit: Duration::from_secs(15) });
+    let mut stream = XdsStream::new(StreamOptions {
+        variant,
+        ordered: true,
+        hold_limit: Duration::from_secs(15),
+    });
     let mut table = Arc::new(XdsResources::default());
     while follower.changed().await.is_ok() {
-        let Some(snapshot) = follower.borrow_and_update().clone() else { continue };
+        let Some(snapshot) = follower.borrow_and_update().clone() else {
+            continue;
+        };
         let old = std::mem::replace(&mut table, Arc::clone(&snapshot.table));
         stream.on_snapshot(snapshot);
         for kind in ResourceType::ALL {
             let mut request = DeltaDiscoveryRequest::default();
-            for change in old.of(kind).changes(table.of(kind)).filter(|_| !kind.is_wildcard_by_default()) {
+            for change in old
+                .of(kind)
+                .changes(table.of(kind))
+                .filter(|_| !kind.is_wildcard_by_default())
+            {
                 match change {
                     XdsResourceChange::Updated(it) if old.of(kind).get(&it.name).is_some() => {}
                     XdsResourceChange::Updated(it) => request.resource_names_subscribe.push(it.name.to_string()),
@@ -34,10 +44,15 @@ pub(crate) async fn follow(mut follower: SnapshotWatch, received: Arc<AtomicUsiz
         while !stream.is_quiet() {
             // All that can be sent goes out before any ACK, so that routes have to wait for their clusters.
             for push in std::iter::from_fn(|| stream.poll(Instant::now())).collect::<Vec<_>>() {
-                let ack = DeltaDiscoveryRequest { response_nonce: push.nonce.clone(), ..Default::default() };
+                let ack = DeltaDiscoveryRequest {
+                    response_nonce: push.nonce.clone(),
+                    ..Default::default()
+                };
                 on_request(&mut stream, push.kind, &ack, Instant::now());
-                received
-                    .fetch_add(ResponseChunks::of(push, variant).unwrap().map(|it| it.len()).sum(), Ordering::Relaxed);
+                received.fetch_add(
+                    ResponseChunks::of(push, variant).unwrap().map(|it| it.len()).sum(),
+                    Ordering::Relaxed,
+                );
             }
         }
         assert_eq!(stream.poll(Instant::now()), None);

@@ -24,8 +24,9 @@ const BOB: &str = "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsiLCJ0eXAiOiJKV1QifQ.eyJpc3MiOi
 async fn expect_statuses(fixture: &GatewayFixture, requests: &[(TestRequest, u16)]) {
     for (request, wanted) in requests {
         // The first response after the route exists must already have the expected status.
-        let response =
-            fixture.wait_for_response(request, |response| response.status != 404 && response.status != 503).await;
+        let response = fixture
+            .wait_for_response(request, |response| response.status != 404 && response.status != 503)
+            .await;
         assert_eq!(response.status, *wanted, "{request:?}\n{:?}", fixture.nacks());
     }
 }
@@ -91,8 +92,16 @@ stringData: {ann: key-of-ann, bob: key-of-bob}
     .await;
     let response = fixture.wait_for_success(&password("Basic YW5uOnNlY3JldA==")).await;
     assert_eq!(response.seen_header("x-user").as_deref(), Some("ann"));
-    let response = fixture.wait_for_success(&get("key.example.com/").header("x-key", "key-of-ann")).await;
-    assert_eq!((response.seen_header("x-client").as_deref(), response.seen_header("x-key")), (Some("ann"), None));
+    let response = fixture
+        .wait_for_success(&get("key.example.com/").header("x-key", "key-of-ann"))
+        .await;
+    assert_eq!(
+        (
+            response.seen_header("x-client").as_deref(),
+            response.seen_header("x-key")
+        ),
+        (Some("ann"), None)
+    );
     let response = fixture.wait_for_success(&bearer("token.example.com/", ANN_TOKEN)).await;
     assert_eq!(response.seen_header("x-subject").as_deref(), Some("ann"));
 }
@@ -142,7 +151,11 @@ async fn http_ext_auth_csrf_and_cors_allow_or_deny_requests() {
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     let from = |origin: &str| get("origins.example.com/").header("origin", origin);
-    let preflight = |origin: &str| from(origin).method("OPTIONS").header("access-control-request-method", "GET");
+    let preflight = |origin: &str| {
+        from(origin)
+            .method("OPTIONS")
+            .header("access-control-request-method", "GET")
+    };
     expect_statuses(
         &fixture,
         &[
@@ -155,9 +168,14 @@ async fn http_ext_auth_csrf_and_cors_allow_or_deny_requests() {
     )
     .await;
     let allowed = fixture.wait_for_success(&preflight("https://a.example.com")).await;
-    assert_eq!(allowed.header("access-control-allow-origin"), Some("https://a.example.com"));
+    assert_eq!(
+        allowed.header("access-control-allow-origin"),
+        Some("https://a.example.com")
+    );
     assert_eq!(allowed.header("access-control-allow-methods"), Some("GET"));
-    let refused = fixture.wait_for_response(&preflight("https://evil.example"), |_| true).await;
+    let refused = fixture
+        .wait_for_response(&preflight("https://evil.example"), |_| true)
+        .await;
     assert_eq!(refused.header("access-control-allow-origin"), None);
 }
 
@@ -227,32 +245,78 @@ async fn oidc_login_refresh_and_logout_work_with_discovered_endpoints() {
         ),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
-    expect_statuses(&fixture, &[(get("token.example.com/"), 401), (bearer("token.example.com/", ANN_TOKEN), 200)])
-        .await;
+    expect_statuses(
+        &fixture,
+        &[
+            (get("token.example.com/"), 401),
+            (bearer("token.example.com/", ANN_TOKEN), 200),
+        ],
+    )
+    .await;
 
     let page = get("page.example.com/cart?x=1");
     // The route returns 500 until OIDC discovery has finished.
-    let redirect = fixture.wait_for_response(&page, |response| response.status != 500 && response.status != 404).await;
+    let redirect = fixture
+        .wait_for_response(&page, |response| response.status != 500 && response.status != 404)
+        .await;
     let location = redirect.header("location").unwrap_or_default();
-    assert!(location.starts_with(&format!("http://127.0.0.1:{provider}/auth?")), "{redirect:?}");
-    let state = location.split(['?', '&']).find_map(|part| part.strip_prefix("state=")).unwrap();
+    assert!(
+        location.starts_with(&format!("http://127.0.0.1:{provider}/auth?")),
+        "{redirect:?}"
+    );
+    let state = location
+        .split(['?', '&'])
+        .find_map(|part| part.strip_prefix("state="))
+        .unwrap();
     let back = get(&format!("page.example.com/oauth2/callback?code=c&state={state}"));
     let stranger = back.send(fixture.port).await.unwrap();
     assert_eq!(stranger.status, 401, "who was never sent there: {stranger:?}");
-    let logged_in = back.header("cookie", &cookies(&redirect)).send(fixture.port).await.unwrap();
-    assert_eq!((logged_in.status, logged_in.header("location")), (302, Some("http://page.example.com/cart?x=1")));
+    let logged_in = back
+        .header("cookie", &cookies(&redirect))
+        .send(fixture.port)
+        .await
+        .unwrap();
+    assert_eq!(
+        (logged_in.status, logged_in.header("location")),
+        (302, Some("http://page.example.com/cart?x=1"))
+    );
     let session = cookies(&logged_in);
-    assert_eq!(page.clone().header("cookie", &session).send(fixture.port).await.unwrap().status, 200, "{session}");
+    assert_eq!(
+        page.clone()
+            .header("cookie", &session)
+            .send(fixture.port)
+            .await
+            .unwrap()
+            .status,
+        200,
+        "{session}"
+    );
     let signature = format!("OauthHMAC-{}=", cookie_suffix(&redirect));
     let forged = session.replacen(&signature, &format!("{signature}A"), 1);
     // With a refresh token, Envoy would get new tokens instead of redirecting.
-    let forged: Vec<&str> = forged.split("; ").filter(|cookie| !cookie.starts_with("RefreshToken")).collect();
-    assert_eq!(page.clone().header("cookie", &forged.join("; ")).send(fixture.port).await.unwrap().status, 302);
+    let forged: Vec<&str> = forged
+        .split("; ")
+        .filter(|cookie| !cookie.starts_with("RefreshToken"))
+        .collect();
+    assert_eq!(
+        page.clone()
+            .header("cookie", &forged.join("; "))
+            .send(fixture.port)
+            .await
+            .unwrap()
+            .status,
+        302
+    );
 
     // Envoy refreshes expired tokens without a new login.
     let (later, refreshes) = wait::until("the expiry of the tokens", async || {
         let before = refreshed.load(Ordering::SeqCst);
-        let response = page.clone().header("cookie", &session).send(fixture.port).await.unwrap();
+        let response = page
+            .clone()
+            .header("cookie", &session)
+            .send(fixture.port)
+            .await
+            .unwrap();
         assert_eq!(response.status, 200, "{response:?}");
         match refreshed.load(Ordering::SeqCst) - before {
             0 => Err("no refresh"),
@@ -263,7 +327,11 @@ async fn oidc_login_refresh_and_logout_work_with_discovered_endpoints() {
     assert_eq!(refreshes, 1, "{later:?}");
     assert!(cookies(&later).contains(&signature), "{later:?}");
 
-    let logout = get("page.example.com/logout").header("cookie", &session).send(fixture.port).await.unwrap();
+    let logout = get("page.example.com/logout")
+        .header("cookie", &session)
+        .send(fixture.port)
+        .await
+        .unwrap();
     assert_eq!(logout.status, 302);
     assert!(cookies(&logout).contains(&format!("{signature}deleted")), "{logout:?}");
     assert_eq!(fixture.nacks(), Vec::<String>::new());
@@ -288,11 +356,18 @@ spec:
         above,
         route_with_security_policy("both", "  mergeType: StrategicMerge\n  cors: {allowOrigins: ['*']}"),
         route_with_security_policy("own", "  cors: {allowOrigins: ['*']}"),
-        http_route("none", "  hostnames: [none.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
+        http_route(
+            "none",
+            "  hostnames: [none.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+        ),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     for guarded in ["both.example.com/", "none.example.com/"] {
-        let asks = [(get(guarded), 401), (bearer(guarded, BOB), 403), (bearer(guarded, ANN_TOKEN), 200)];
+        let asks = [
+            (get(guarded), 401),
+            (bearer(guarded, BOB), 403),
+            (bearer(guarded, ANN_TOKEN), 200),
+        ];
         expect_statuses(&fixture, &asks).await;
     }
     expect_statuses(&fixture, &[(get("own.example.com/"), 200)]).await;
@@ -329,23 +404,42 @@ stringData: {ann: key-of-ann}
     fixture.wait_for_success(&password).await;
     let load = Load::start(6, fixture.port, &get("x.example.com/"));
     for _ in 0..3 {
-        for (guard, credential) in [(&by_key, &key), (&renamed, &password), (&by_key, &key), (&by_password, &password)]
-        {
+        for (guard, credential) in [
+            (&by_key, &key),
+            (&renamed, &password),
+            (&by_key, &key),
+            (&by_password, &password),
+        ] {
             // The 12 changes get more than 100 requests, however slow the clients are.
             let enough = load.finished() + 9;
             fixture.agent.write("guard.yaml", &[guard]);
             fixture.wait_for_success(credential).await;
-            wait::until(
-                "anonymous requests",
-                async || if load.finished() >= enough { Ok(()) } else { Err(load.finished()) },
-            )
+            wait::until("anonymous requests", async || {
+                if load.finished() >= enough {
+                    Ok(())
+                } else {
+                    Err(load.finished())
+                }
+            })
             .await;
         }
     }
     let tally = load.stop().await;
-    let others: Vec<&String> = tally.failed.iter().filter(|response| !response.starts_with("401")).collect();
-    println!("12 changes of the guard: {} requests, {} got in", tally.total(), tally.total() - tally.failed.len());
-    assert!(tally.succeeded.is_empty() && others.is_empty() && tally.total() > 100, "{:?} {others:?}", tally.succeeded);
+    let others: Vec<&String> = tally
+        .failed
+        .iter()
+        .filter(|response| !response.starts_with("401"))
+        .collect();
+    println!(
+        "12 changes of the guard: {} requests, {} got in",
+        tally.total(),
+        tally.total() - tally.failed.len()
+    );
+    assert!(
+        tally.succeeded.is_empty() && others.is_empty() && tally.total() > 100,
+        "{:?} {others:?}",
+        tally.succeeded
+    );
 }
 
 /// The Secret `shop/name` with these entries.
@@ -379,7 +473,9 @@ fn two_listeners() -> String {
         )
     });
     let listeners = format!("  allowedListeners: {all}\n  listeners:\n{a}{b}");
-    GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:\n", &listeners)
+    GATEWAY
+        .replace("port: 8080", "port: PORT")
+        .replace("  listeners:\n", &listeners)
 }
 
 /// A SecurityPolicy for one listener of the Gateway.
@@ -396,7 +492,11 @@ async fn merged_ext_auth_uses_the_parent_settings_of_each_listener() {
         security_policy_on_listener("a", &ext_auth(", path: /status/200")),
         security_policy_on_listener("b", &ext_auth(", path: /status/403")),
         http_route("both", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
-        policy("SecurityPolicy", "both", &format!("  mergeType: StrategicMerge\n{}", ext_auth(""))),
+        policy(
+            "SecurityPolicy",
+            "both",
+            &format!("  mergeType: StrategicMerge\n{}", ext_auth("")),
+        ),
         service("infra", "stock", &[("127.0.0.1", 1)]),
     ];
     let documents = documents.each_ref().map(String::as_str);
@@ -420,7 +520,11 @@ async fn path_deny_rule_matches_a_query_with_invalid_utf8() {
     let mut response: Vec<u8> = Vec::new();
     while !String::from_utf8_lossy(&response).contains("RBAC: access denied") {
         let read = tokio::time::timeout(WAIT_TIMEOUT, stream.read_buf(&mut response)).await;
-        assert!(matches!(read, Ok(Ok(1..))), "not denied: {}", String::from_utf8_lossy(&response));
+        assert!(
+            matches!(read, Ok(Ok(1..))),
+            "not denied: {}",
+            String::from_utf8_lossy(&response)
+        );
     }
 }
 
@@ -449,7 +553,12 @@ async fn jwt_providers_with_one_name_stay_separate_on_listeners_of_one_port() {
     let (a, b) = ("a.example.com/", "b.example.com/");
     expect_statuses(
         &fixture,
-        &[(get(a), 401), (bearer(a, ANN_TOKEN), 401), (get(b), 401), (bearer(b, ANN_TOKEN), 200)],
+        &[
+            (get(a), 401),
+            (bearer(a, ANN_TOKEN), 401),
+            (get(b), 401),
+            (bearer(b, ANN_TOKEN), 200),
+        ],
     )
     .await;
 }
@@ -478,9 +587,16 @@ spec:
         route_with_security_policy("set", &own)
             .replace("name: edge, namespace: infra", "kind: ListenerSet, name: more"),
     ];
-    fixture.agent.write("guards.yaml", &documents.each_ref().map(String::as_str));
+    fixture
+        .agent
+        .write("guards.yaml", &documents.each_ref().map(String::as_str));
     for url in ["a.example.com/", "set.example.com/"] {
-        let asks = [(get(url), 302), (bearer(url, "x"), 401), (bearer(url, BOB), 403), (bearer(url, ANN_TOKEN), 200)];
+        let asks = [
+            (get(url), 302),
+            (bearer(url, "x"), 401),
+            (bearer(url, BOB), 403),
+            (bearer(url, ANN_TOKEN), 200),
+        ];
         expect_statuses(&fixture, &asks).await;
     }
     assert_eq!(fixture.nacks(), Vec::<String>::new());
@@ -502,9 +618,15 @@ async fn ext_auth_and_oidc_redirects_work_with_a_response_override() {
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     fixture
-        .wait_for_response(&get("shut.example.com/"), |response| response.status == 403 && response.body == "sorry")
+        .wait_for_response(&get("shut.example.com/"), |response| {
+            response.status == 403 && response.body == "sorry"
+        })
         .await;
-    expect_statuses(&fixture, &[(get("away.example.com/"), 302), (get("login.example.com/"), 302)]).await;
+    expect_statuses(
+        &fixture,
+        &[(get("away.example.com/"), 302), (get("login.example.com/"), 302)],
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -523,15 +645,20 @@ spec:
   targetRefs: [{{group: '', kind: Service, name: {name}}}]
   validation: {{hostname: login.example.com, caCertificateRefs: [{{group: '', kind: ConfigMap, name: {name}}}]}}"
         );
-        let guard =
-            route_with_security_policy(name, &format!("  jwt: {{providers: [{{name: issuer, remoteJWKS: {keys}}}]}}"));
+        let guard = route_with_security_policy(
+            name,
+            &format!("  jwt: {{providers: [{{name: issuer, remoteJWKS: {keys}}}]}}"),
+        );
         let login = service("shop", name, &[("127.0.0.1", address.port())]);
         [trusted, guard, login, config_map("shop", name, authority)].join("\n---\n")
     });
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     expect_statuses(
         &fixture,
-        &[(bearer("ours.example.com/", ANN_TOKEN), 200), (bearer("theirs.example.com/", ANN_TOKEN), 401)],
+        &[
+            (bearer("ours.example.com/", ANN_TOKEN), 200),
+            (bearer("theirs.example.com/", ANN_TOKEN), 401),
+        ],
     )
     .await;
     assert_eq!(fixture.nacks(), Vec::<String>::new());
@@ -563,14 +690,26 @@ async fn oidc_session_of_one_provider_is_rejected_by_a_policy_for_another() {
     let fixture = GatewayFixture::start(&[LOGIN_SECRETS, &own, &other]).await;
     let redirect = fixture.wait_for_success(&get("own.example.com/")).await;
     let location = redirect.header("location").unwrap();
-    let state = location.split(['?', '&']).find_map(|part| part.strip_prefix("state=")).unwrap();
+    let state = location
+        .split(['?', '&'])
+        .find_map(|part| part.strip_prefix("state="))
+        .unwrap();
     let back = get(&format!("own.example.com/oauth2/callback?code=c&state={state}"));
-    let session = cookies(&fixture.wait_for_success(&back.header("cookie", &cookies(&redirect))).await);
-    let (own, other) =
-        (cookie_suffix(&redirect), cookie_suffix(&fixture.wait_for_success(&get("other.example.com/")).await));
+    let session = cookies(
+        &fixture
+            .wait_for_success(&back.header("cookie", &cookies(&redirect)))
+            .await,
+    );
+    let (own, other) = (
+        cookie_suffix(&redirect),
+        cookie_suffix(&fixture.wait_for_success(&get("other.example.com/")).await),
+    );
     assert_ne!(own, other, "policies from files must not share cookie names");
-    let stranger =
-        get("other.example.com/").header("cookie", &session.replace(&own, &other)).send(fixture.port).await.unwrap();
+    let stranger = get("other.example.com/")
+        .header("cookie", &session.replace(&own, &other))
+        .send(fixture.port)
+        .await
+        .unwrap();
     assert!(matches!(stranger.status, 302 | 401), "{stranger:?}");
     expect_statuses(&fixture, &[(get("own.example.com/").header("cookie", &session), 200)]).await;
 }
@@ -579,8 +718,10 @@ async fn oidc_session_of_one_provider_is_rejected_by_a_policy_for_another() {
 async fn new_proxies_get_the_jwks_cluster_before_the_listener_that_uses_it() {
     let program = envoy::binary();
     let keys = "{uri: 'http://login.shop/keys', backendRefs: [{name: login, port: 80}]}";
-    let guard =
-        route_with_security_policy("token", &format!("  jwt: {{providers: [{{name: issuer, remoteJWKS: {keys}}}]}}"));
+    let guard = route_with_security_policy(
+        "token",
+        &format!("  jwt: {{providers: [{{name: issuer, remoteJWKS: {keys}}}]}}"),
+    );
     let login = service("shop", "login", &[("127.0.0.1", provider(LOOPBACK).await.0)]);
     let mut fixture = GatewayFixture::start(&[&guard, &login]).await;
     let request = bearer("token.example.com/", ANN_TOKEN);
@@ -602,8 +743,18 @@ spec: {type: DynamicResolver}";
   - backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: anywhere}]";
     let fixture = GatewayFixture::start(&[anywhere, &http_route("out", rules)]).await;
     fixture.wait_for_success(&get("shop.example.com/cart")).await;
-    for host in ["localhost", "LOCALHOST", "127.0.0.1", "127.0.0.2", "0.0.0.0", "[::ffff:127.0.0.1]"] {
-        let response = get(&format!("{host}:{}/", fixture.stock.port)).send(fixture.port).await.unwrap();
+    for host in [
+        "localhost",
+        "LOCALHOST",
+        "127.0.0.1",
+        "127.0.0.2",
+        "0.0.0.0",
+        "[::ffff:127.0.0.1]",
+    ] {
+        let response = get(&format!("{host}:{}/", fixture.stock.port))
+            .send(fixture.port)
+            .await
+            .unwrap();
         assert!(matches!(response.status, 403 | 503), "{host}: {response:?}");
     }
     assert_eq!((fixture.stock.request_count(), fixture.nacks()), (0, Vec::new()));
@@ -612,7 +763,12 @@ spec: {type: DynamicResolver}";
 /// What the names of a policy's cookies end with, from its redirect to the provider.
 fn cookie_suffix(redirect: &gateway_tests::client::TestResponse) -> String {
     let cookies = cookies(redirect);
-    cookies.split("OauthNonce-").nth(1).and_then(|rest| rest.split(['=', '.']).next()).expect("a nonce").to_owned()
+    cookies
+        .split("OauthNonce-")
+        .nth(1)
+        .and_then(|rest| rest.split(['=', '.']).next())
+        .expect("a nonce")
+        .to_owned()
 }
 
 #[tokio::test]
@@ -625,9 +781,18 @@ async fn denied_client_address_gets_403_instead_of_an_oidc_redirect() {
     ])
     .await;
     let redirect = fixture.wait_for_success(&get("page.example.com/")).await;
-    let set: Vec<_> = redirect.headers.iter().filter(|(name, _)| name == "set-cookie").collect();
-    assert!(!set.is_empty() && set.iter().all(|(_, it)| it.contains("path=/oauth2/callback")), "{redirect:?}");
+    let set: Vec<_> = redirect
+        .headers
+        .iter()
+        .filter(|(name, _)| name == "set-cookie")
+        .collect();
+    assert!(
+        !set.is_empty() && set.iter().all(|(_, it)| it.contains("path=/oauth2/callback")),
+        "{redirect:?}"
+    );
     let address = gateway_tests::client::loopback(fixture.port);
-    let mut denied = gateway_tests::client::Connection::open_from([127, 0, 0, 5].into(), address).await.unwrap();
+    let mut denied = gateway_tests::client::Connection::open_from([127, 0, 0, 5].into(), address)
+        .await
+        .unwrap();
     assert_eq!(denied.send(&get("page.example.com/")).await.unwrap().status, 403);
 }

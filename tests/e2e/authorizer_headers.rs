@@ -19,11 +19,23 @@ pub(crate) async fn start_authorizer() -> String {
         let got = format!("{} {} {}", got("authorization"), got("x-group"), got("x-user"));
         response.insert("x-got", HeaderValue::from_str(&got).expect("a header value"));
         if uri.path().ends_with("/ann") {
-            for (name, value) in [("x-user", "ann"), ("x-group", "g1"), ("x-group", "g2"), ("authorization", "inner")] {
+            for (name, value) in [
+                ("x-user", "ann"),
+                ("x-group", "g1"),
+                ("x-group", "g2"),
+                ("authorization", "inner"),
+            ] {
                 response.append(name, HeaderValue::from_static(value));
             }
         }
-        (if uri.path().ends_with("/deny") { StatusCode::UNAUTHORIZED } else { StatusCode::OK }, response)
+        (
+            if uri.path().ends_with("/deny") {
+                StatusCode::UNAUTHORIZED
+            } else {
+                StatusCode::OK
+            },
+            response,
+        )
     };
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let port = listener.local_addr().expect("an address").port();
@@ -32,7 +44,10 @@ pub(crate) async fn start_authorizer() -> String {
 }
 
 fn forged(url: &str) -> TestRequest {
-    get(url).header("x-user", "bob").header("x-group", "admins").header("authorization", "outer")
+    get(url)
+        .header("x-user", "bob")
+        .header("x-group", "admins")
+        .header("authorization", "outer")
 }
 
 const LISTED: &str = "[X-User, x-group, Authorization, x-got, Host]";
@@ -49,13 +64,23 @@ async fn listed_headers_reach_the_backend_only_with_the_values_of_the_authorizer
         "{{type: ExternalAuth, externalAuth: {{protocol: HTTP, backendRef: {{name: auth, port: 80}}, \
          http: {{allowedHeaders: [X-Group], allowedResponseHeaders: {LISTED}}}}}}}"
     );
-    let route =
-        |name: &str, rule: &str| http_route(name, &format!("  hostnames: [{name}.example.com]\n  rules: [{{{rule}}}]"));
+    let route = |name: &str, rule: &str| {
+        http_route(
+            name,
+            &format!("  hostnames: [{name}.example.com]\n  rules: [{{{rule}}}]"),
+        )
+    };
     let documents = [
         start_authorizer().await,
         service("shop", "down", &[("127.0.0.1", ports::CLOSED)]),
-        route("rule", &format!("filters: [{filter}], backendRefs: [{{name: cart, port: 80}}]")),
-        route("backend", &format!("backendRefs: [{{name: cart, port: 80, filters: [{filter}]}}]")),
+        route(
+            "rule",
+            &format!("filters: [{filter}], backendRefs: [{{name: cart, port: 80}}]"),
+        ),
+        route(
+            "backend",
+            &format!("backendRefs: [{{name: cart, port: 80, filters: [{filter}]}}]"),
+        ),
         route("plain", "backendRefs: [{name: cart, port: 80}]"),
         route_with_security_policy("policy", &ext_auth("auth", "")),
         route_with_security_policy("open", &ext_auth("down", "failOpen: true")),
@@ -87,8 +112,17 @@ async fn recomputed_route_matches_only_the_header_of_the_authorizer() {
   - {backendRefs: [{name: cart, port: 80}]}";
     let recomputing = policy("SecurityPolicy", "home", &ext_auth("auth", "recomputeRoute: true"));
     let fixture = GatewayFixture::start(&[&start_authorizer().await, &http_route("home", rules), &recomputing]).await;
-    assert_eq!(fixture.wait_for_success(&get("shop.example.com/ann")).await.backend(), "stock");
-    assert_eq!(fixture.wait_for_success(&get("shop.example.com/").header("x-user", "ann")).await.backend(), "cart");
+    assert_eq!(
+        fixture.wait_for_success(&get("shop.example.com/ann")).await.backend(),
+        "stock"
+    );
+    assert_eq!(
+        fixture
+            .wait_for_success(&get("shop.example.com/").header("x-user", "ann"))
+            .await
+            .backend(),
+        "cart"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -99,7 +133,11 @@ async fn jwt_basic_auth_api_key_and_client_certificate_headers_never_have_the_va
              claimToHeaders: [{{claim: sub, header: {header}}}]}}"
         )
     };
-    let providers = format!("providers: [{}, {}]", provider("issuer", "x-user"), provider("partner", "x-group"));
+    let providers = format!(
+        "providers: [{}, {}]",
+        provider("issuer", "x-user"),
+        provider("partner", "x-group")
+    );
     let secrets = "
 apiVersion: v1
 kind: Secret
@@ -114,7 +152,10 @@ stringData: {ann: key-of-ann}";
         secrets.to_owned(),
         route_with_security_policy("token", &format!("  jwt: {{{providers}}}")),
         route_with_security_policy("optional", &format!("  jwt: {{optional: true, {providers}}}")),
-        route_with_security_policy("password", "  basicAuth: {users: {name: users}, forwardUsernameHeader: x-user}"),
+        route_with_security_policy(
+            "password",
+            "  basicAuth: {users: {name: users}, forwardUsernameHeader: x-user}",
+        ),
         route_with_security_policy(
             "key",
             "  apiKeyAuth: {credentialRefs: [{name: keys}], extractFrom: [{headers: [x-key]}], forwardClientIDHeader: x-user}",
@@ -128,12 +169,18 @@ stringData: {ann: key-of-ann}";
         ("token", ("authorization", bearer.as_str()), ["ann", "", ""]),
         ("optional", ("authorization", bearer.as_str()), ["ann", "", ""]),
         ("optional", ("x-other", "1"), ["", "", ""]),
-        ("password", ("authorization", "Basic YW5uOnNlY3JldA=="), ["ann", "admins", ""]),
+        (
+            "password",
+            ("authorization", "Basic YW5uOnNlY3JldA=="),
+            ["ann", "admins", ""],
+        ),
         ("key", ("x-key", "key-of-ann"), ["ann", "admins", ""]),
     ] {
         let request = get(&format!("{name}.example.com/")).header(credential.0, credential.1);
-        let request =
-            request.header("x-user", "bob").header("x-group", "admins").header("x-forwarded-client-cert", "Hash=1");
+        let request = request
+            .header("x-user", "bob")
+            .header("x-group", "admins")
+            .header("x-forwarded-client-cert", "Hash=1");
         let response = fixture.wait_for_success(&request).await;
         let seen =
             ["x-user", "x-group", "x-forwarded-client-cert"].map(|it| response.seen_header(it).unwrap_or_default());

@@ -10,7 +10,10 @@ use crate::GatewayFixture;
 use crate::authorizer_headers::start_authorizer;
 
 fn route(name: &str, rule: &str) -> String {
-    http_route(name, &format!("  hostnames: [{name}.example.com]\n  rules: [{{{rule}}}]"))
+    http_route(
+        name,
+        &format!("  hostnames: [{name}.example.com]\n  rules: [{{{rule}}}]"),
+    )
 }
 
 fn backend(name: &str, weight: u32, filters: &str) -> String {
@@ -30,7 +33,11 @@ async fn outcomes(fixture: &GatewayFixture, url: &str) -> BTreeMap<String, u32> 
     for _ in 0..120 {
         let response = get(url).send(fixture.port).await.expect("a response");
         let outcome = match response.status {
-            200 => format!("{} {}", response.backend(), response.echoed("path").as_str().unwrap_or_default()),
+            200 => format!(
+                "{} {}",
+                response.backend(),
+                response.echoed("path").as_str().unwrap_or_default()
+            ),
             status => status.to_string(),
         };
         *outcomes.entry(outcome).or_default() += 1;
@@ -43,14 +50,26 @@ async fn path_rewrite_on_a_backend_ref_applies_only_to_its_share() {
     let full = "{type: URLRewrite, urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: /full}}}";
     let regex = "urlRewrite: {path: {type: ReplaceRegexMatch, replaceRegexMatch: {pattern: 'a', substitution: 'o'}}}";
     let rule = |filters: &str, backends: &[String]| {
-        format!("matches: [{{path: {{value: /api/}}}}], filters: [{filters}], backendRefs: [{}]", backends.join(", "))
+        format!(
+            "matches: [{{path: {{value: /api/}}}}], filters: [{filters}], backendRefs: [{}]",
+            backends.join(", ")
+        )
     };
     let documents = [
         route_filter("regex", regex),
         route("one", &rule("", &[backend("cart", 1, &prefix("/"))])),
-        route("two", &rule("", &[backend("cart", 5, &prefix("/v2")), backend("stock", 1, "")])),
-        route("rule", &rule(&prefix("/v1"), &[backend("cart", 1, ""), backend("stock", 1, full)])),
-        route("regex", &rule("", &[backend("cart", 1, &filter_ref("regex")), backend("gone", 1, "")])),
+        route(
+            "two",
+            &rule("", &[backend("cart", 5, &prefix("/v2")), backend("stock", 1, "")]),
+        ),
+        route(
+            "rule",
+            &rule(&prefix("/v1"), &[backend("cart", 1, ""), backend("stock", 1, full)]),
+        ),
+        route(
+            "regex",
+            &rule("", &[backend("cart", 1, &filter_ref("regex")), backend("gone", 1, "")]),
+        ),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     for (name, wanted) in [
@@ -95,7 +114,11 @@ async fn external_auth_on_a_backend_ref_protects_only_that_backend(program: &Pat
         ("both.example.com/deny", ["401", "stock /deny"]),
         ("gone.example.com/a", ["500", "stock /a"]),
     ] {
-        assert_eq!(outcomes(&fixture, url).await.keys().collect::<Vec<_>>(), wanted, "{url}");
+        assert_eq!(
+            outcomes(&fixture, url).await.keys().collect::<Vec<_>>(),
+            wanted,
+            "{url}"
+        );
     }
 }
 

@@ -38,7 +38,10 @@ fn refs(backends: &[(&str, u32)]) -> String {
 
 /// The HTTPRoute `name` for the host `name.example.com`.
 fn route(name: &str, backends: &str) -> String {
-    http_route(name, &format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{backends}]}}]"))
+    http_route(
+        name,
+        &format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{backends}]}}]"),
+    )
 }
 
 /// The Gateway with one more listener, which is named after its protocol.
@@ -46,7 +49,9 @@ fn gateway_with_listener(protocol: &str, port: u16) -> String {
     let name = protocol.to_lowercase();
     let listener =
         format!("{{name: {name}, protocol: {protocol}, port: {port}, allowedRoutes: {{namespaces: {{from: All}}}}}}");
-    GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:\n", &format!("  listeners:\n  - {listener}\n"))
+    GATEWAY
+        .replace("port: 8080", "port: PORT")
+        .replace("  listeners:\n", &format!("  listeners:\n  - {listener}\n"))
 }
 
 /// How many of 80 requests succeed.
@@ -65,9 +70,17 @@ async fn backends_at_one_address_each_use_their_own_certificate_check() {
     let both = refs(&[("blue", 1), ("green", 3)]);
     let documents = [
         config_map("shop", "ours", &ours),
-        backend("blue", server.port, "tls: {sni: blue.internal, insecureSkipVerify: true}"),
+        backend(
+            "blue",
+            server.port,
+            "tls: {sni: blue.internal, insecureSkipVerify: true}",
+        ),
         backend("green", server.port, &format!("tls: {{sni: green.internal, {CA}}}")),
-        backend("standby", server.port, "fallback: true, tls: {sni: blue.internal, insecureSkipVerify: true}"),
+        backend(
+            "standby",
+            server.port,
+            "fallback: true, tls: {sni: blue.internal, insecureSkipVerify: true}",
+        ),
         route("split", &both),
         route("ranked", &refs(&[("standby", 1), ("green", 1)])),
         route_with_security_policy("checked", &format!("  extAuth: {{http: {{backendRefs: [{both}]}}}}")),
@@ -77,12 +90,22 @@ async fn backends_at_one_address_each_use_their_own_certificate_check() {
     let fixture = GatewayFixture::with_gateway(&gateway, &documents.each_ref().map(String::as_str)).await;
     fixture.wait_for_success(&get("split.example.com/")).await;
     // Only the quarter that goes to `blue` succeeds.
-    for (port, url) in [(fixture.port, "split.example.com/"), (fixture.port, "checked.example.com/"), (tcp, "any/")] {
-        get(url).send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
+    for (port, url) in [
+        (fixture.port, "split.example.com/"),
+        (fixture.port, "checked.example.com/"),
+        (tcp, "any/"),
+    ] {
+        get(url)
+            .send_until(port, |response| response.status == 200, || fixture.envoy.log())
+            .await;
         let count = successes(port, url).await;
         assert!((4..=40).contains(&count), "{url}: {count} of 80");
     }
-    assert_eq!(successes(fixture.port, "ranked.example.com/").await, 0, "the standby must not replace `green`");
+    assert_eq!(
+        successes(fixture.port, "ranked.example.com/").await,
+        0,
+        "the standby must not replace `green`"
+    );
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
@@ -114,17 +137,30 @@ async fn backend_keeps_its_protocol_and_server_name_check_beside_a_different_one
     assert_eq!(successes(fixture.port, "right.example.com/").await, 80);
     assert!(secure.request_count() > 0);
     // A service has one cluster, in which Envoy can't check the name.
-    assert_eq!(get("checked.example.com/").send(fixture.port).await.unwrap().status, 500);
+    assert_eq!(
+        get("checked.example.com/").send(fixture.port).await.unwrap().status,
+        500
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn weights_hold_and_no_request_fails_while_services_start_and_stop_sharing_an_endpoint() {
-    let servers = [EchoBackend::start("a").await, EchoBackend::start("b").await, EchoBackend::start("c").await];
+    let servers = [
+        EchoBackend::start("a").await,
+        EchoBackend::start("b").await,
+        EchoBackend::start("c").await,
+    ];
     let [a, b, c] = servers.each_ref().map(|server| ("127.0.0.1", server.port));
-    let rule = route("canary", "{name: canary, port: 80, weight: 1}, {name: stable, port: 80, weight: 9}");
+    let rule = route(
+        "canary",
+        "{name: canary, port: 80, weight: 1}, {name: stable, port: 80, weight: 9}",
+    );
     let fixture = GatewayFixture::start(&[&rule]).await;
     let set_endpoints = |canary: &[(&str, u16)], stable: &[(&str, u16)]| {
-        fixture.agent.write("pods.yaml", &[&service("shop", "canary", canary), &service("shop", "stable", stable)]);
+        fixture.agent.write(
+            "pods.yaml",
+            &[&service("shop", "canary", canary), &service("shop", "stable", stable)],
+        );
     };
     let request = get("canary.example.com/");
     // Waits until the servers get these percentages of 100 requests.
@@ -132,12 +168,18 @@ async fn weights_hold_and_no_request_fails_while_services_start_and_stop_sharing
         wait::until(&format!("the shares {wanted:?}"), async || {
             let mut counts = BTreeMap::from([("a".to_owned(), 0), ("b".to_owned(), 0), ("c".to_owned(), 0_usize)]);
             for _ in 0..100 {
-                *counts.entry(fixture.wait_for_success(&request).await.backend()).or_default() += 1;
+                *counts
+                    .entry(fixture.wait_for_success(&request).await.backend())
+                    .or_default() += 1;
             }
             let is_near = |(count, wanted): (&usize, usize)| {
                 count.abs_diff(wanted) <= wanted.min(15) && (*count > 0) == (wanted > 0)
             };
-            if counts.values().zip(wanted).all(is_near) { Ok(()) } else { Err(counts) }
+            if counts.values().zip(wanted).all(is_near) {
+                Ok(())
+            } else {
+                Err(counts)
+            }
         })
         .await;
     };
@@ -162,12 +204,20 @@ async fn weights_hold_and_no_request_fails_while_services_start_and_stop_sharing
 #[tokio::test]
 async fn udp_backends_at_one_address_keep_their_weights() {
     let udp = ports::UDP;
-    let (one, two) = (l4_routes::start_udp_backend("one").await, l4_routes::start_udp_backend("two").await);
+    let (one, two) = (
+        l4_routes::start_udp_backend("one").await,
+        l4_routes::start_udp_backend("two").await,
+    );
     let documents = [
         backend("first", one, "").replace("protocol: TCP", "protocol: UDP"),
         backend("second", one, "").replace("protocol: TCP", "protocol: UDP"),
         backend("other", two, "").replace("protocol: TCP", "protocol: UDP"),
-        l4_routes::route("UDPRoute", "udp", "", &refs(&[("first", 1), ("second", 18), ("other", 1)])),
+        l4_routes::route(
+            "UDPRoute",
+            "udp",
+            "",
+            &refs(&[("first", 1), ("second", 18), ("other", 1)]),
+        ),
     ];
     let gateway = gateway_with_listener("UDP", udp);
     let _fixture = GatewayFixture::with_gateway(&gateway, &documents.each_ref().map(String::as_str)).await;
@@ -191,11 +241,17 @@ async fn grpc_health_check_closes_only_rules_with_an_http1_backend_and_envoy_rej
         backend("calls", calls.port, ""),
         service("shop", "idle", &[]),
         on_gateway.replace("namespace: shop", "namespace: infra"),
-        file(&[&route("own", "{name: cart, port: 80}"), &policy("BackendTrafficPolicy", "own", GRPC_CHECK)]),
+        file(&[
+            &route("own", "{name: cart, port: 80}"),
+            &policy("BackendTrafficPolicy", "own", GRPC_CHECK),
+        ]),
         route("inherited", "{name: cart, port: 80}"),
         route("fine", &refs(&[("two", 1)])),
         route("partly", &format!("{}, {{name: idle, port: 80}}", refs(&[("two", 1)]))),
-        file(&[&route("checked", &refs(&[("two", 1)])), &policy("SecurityPolicy", "checked", of_service)]),
+        file(&[
+            &route("checked", &refs(&[("two", 1)])),
+            &policy("SecurityPolicy", "checked", of_service),
+        ]),
         l4_routes::route("TCPRoute", "tcp", "", &refs(&[("calls", 1)])),
     ];
     let gateway = gateway_with_listener("TCP", tcp);
@@ -209,7 +265,15 @@ async fn grpc_health_check_closes_only_rules_with_an_http1_backend_and_envoy_rej
         ("inherited", "BackendTrafficPolicy", "infra/edge"),
         ("checked", "SecurityPolicy", "shop/checked"),
     ] {
-        assert_eq!(get(&format!("{host}.example.com/")).send(fixture.port).await.unwrap().status, 500, "{host}");
+        assert_eq!(
+            get(&format!("{host}.example.com/"))
+                .send(fixture.port)
+                .await
+                .unwrap()
+                .status,
+            500,
+            "{host}"
+        );
         let status = fixture.agent.status(kind, name);
         assert!(status.to_string().contains("appProtocol"), "{status}");
         if host != "inherited" {

@@ -41,28 +41,57 @@ async fn backend_tls_needs_a_matching_hostname_and_ca_and_fails_closed_without_c
 
     // Open connections survive a change of the CA, so the cases that must fail come first.
     for (hostname, authority) in [("vault.internal", "theirs"), ("other.internal", "ours")] {
-        fixture.agent.write("policy.yaml", &[&backend_tls_policy(hostname, authority), &route]);
-        fixture.wait_for_response(&request, |response| response.status == 503).await;
-        fixture.agent.expect_status("BackendTLSPolicy", "shop/vault", accepted).await;
+        fixture
+            .agent
+            .write("policy.yaml", &[&backend_tls_policy(hostname, authority), &route]);
+        fixture
+            .wait_for_response(&request, |response| response.status == 503)
+            .await;
+        fixture
+            .agent
+            .expect_status("BackendTLSPolicy", "shop/vault", accepted)
+            .await;
     }
-    assert_eq!(backend.request_count(), 0, "nothing is sent to a backend that isn't trusted");
+    assert_eq!(
+        backend.request_count(),
+        0,
+        "nothing is sent to a backend that isn't trusted"
+    );
 
-    fixture.agent.write("policy.yaml", &[&backend_tls_policy("vault.internal", "ours"), &route]);
+    fixture
+        .agent
+        .write("policy.yaml", &[&backend_tls_policy("vault.internal", "ours"), &route]);
     let response = fixture.wait_for_success(&request).await;
     assert_eq!((response.status, response.backend().as_str()), (200, "vault"));
-    fixture.agent.expect_status("BackendTLSPolicy", "shop/vault", accepted).await;
+    fixture
+        .agent
+        .expect_status("BackendTLSPolicy", "shop/vault", accepted)
+        .await;
 
     // Without its CA the policy fails closed, and its status gives the reason.
-    fixture.agent.write("policy.yaml", &[&backend_tls_policy("vault.internal", "gone"), &route]);
-    fixture.wait_for_response(&request, |response| response.status == 500).await;
+    fixture
+        .agent
+        .write("policy.yaml", &[&backend_tls_policy("vault.internal", "gone"), &route]);
+    fixture
+        .wait_for_response(&request, |response| response.status == 500)
+        .await;
     let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: NoValidCACertificate}, \
                    {type: ResolvedRefs, status: 'False'}]}]";
-    fixture.agent.expect_status("BackendTLSPolicy", "shop/vault", refused).await;
+    fixture
+        .agent
+        .expect_status("BackendTLSPolicy", "shop/vault", refused)
+        .await;
     let served = backend.request_count();
     assert_eq!(request.send(fixture.port).await.unwrap().status, 500);
-    assert_eq!(backend.request_count(), served, "nothing is sent to a backend that isn't trusted");
+    assert_eq!(
+        backend.request_count(),
+        served,
+        "nothing is sent to a backend that isn't trusted"
+    );
 
-    fixture.agent.write("policy.yaml", &[&backend_tls_policy("vault.internal", "ours"), &route]);
+    fixture
+        .agent
+        .write("policy.yaml", &[&backend_tls_policy("vault.internal", "ours"), &route]);
     fixture.wait_for_success(&request).await;
     assert_eq!(fixture.nacks(), Vec::<String>::new());
 }
@@ -76,8 +105,10 @@ async fn gateway_presents_its_client_certificate_to_an_mtls_backend() {
     let trusted = config_map("shop", "ours", &authority);
     let shown = secret("infra", "client", &authority.certificate("edge.internal"));
     let plain = GATEWAY.replace("port: 8080", "port: PORT");
-    let showing =
-        plain.replace("  listeners:", "  tls: {backend: {clientCertificateRef: {name: client}}}\n  listeners:");
+    let showing = plain.replace(
+        "  listeners:",
+        "  tls: {backend: {clientCertificateRef: {name: client}}}\n  listeners:",
+    );
     let fixture = GatewayFixture::with_gateway(&showing, &[&service, &route, &policy, &trusted, &shown]).await;
     let response = fixture.wait_for_success(&get("shop.example.com/")).await;
     assert_eq!((response.status, response.backend().as_str()), (200, "vault"));
@@ -94,8 +125,12 @@ async fn subject_alt_names_replace_the_hostname_in_backend_validation() {
         assert_eq!(backend.request_count(), 0);
         let names =
             format!("{hostname}.internal, subjectAltNames: [{{type: Hostname, hostname: {alternative}.internal}}]");
-        fixture.agent.write("policy.yaml", &[&backend_tls_policy(&names, "ours"), &route]);
-        fixture.wait_for_response(&get("shop.example.com/"), |response| response.status == status).await;
+        fixture
+            .agent
+            .write("policy.yaml", &[&backend_tls_policy(&names, "ours"), &route]);
+        fixture
+            .wait_for_response(&get("shop.example.com/"), |response| response.status == status)
+            .await;
     }
 }
 
@@ -111,7 +146,9 @@ async fn start_with_client_certificate(
   listeners:
   - {{name: more, {listener}, allowedRoutes: {{namespaces: {{from: All}}}}}}"
     );
-    let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:", &listeners);
+    let gateway = GATEWAY
+        .replace("port: 8080", "port: PORT")
+        .replace("  listeners:", &listeners);
     let documents = [
         service,
         route,
@@ -122,7 +159,10 @@ async fn start_with_client_certificate(
     ];
     let fixture = GatewayFixture::with_gateway(&gateway, &documents).await;
     let served = async || fixture.agent.snapshots().get("infra/edge").ok_or_else(String::new);
-    assert_eq!(invariants::violations(&wait::until("a snapshot", served).await.table), [] as [&str; 0]);
+    assert_eq!(
+        invariants::violations(&wait::until("a snapshot", served).await.table),
+        [] as [&str; 0]
+    );
     fixture
 }
 
@@ -132,11 +172,15 @@ async fn gateway_presents_its_client_certificate_to_a_mirror_backend() {
     let backend = EchoBackend::start_tls("vault", &authority.certificate("vault.internal"), Some(&authority)).await;
     let [service, _] = vault_service_and_route(&backend);
     let mirror = "{type: RequestMirror, requestMirror: {backendRef: {name: vault, port: 80}}}";
-    let route =
-        http_route("cart", &format!("  rules: [{{filters: [{mirror}], backendRefs: [{{name: cart, port: 80}}]}}]"));
+    let route = http_route(
+        "cart",
+        &format!("  rules: [{{filters: [{mirror}], backendRefs: [{{name: cart, port: 80}}]}}]"),
+    );
     let fixture =
         start_with_client_certificate(&authority, &format!("protocol: HTTP, port: {port}"), &service, &route).await;
-    fixture.wait_for_response(&get("shop.example.com/"), |_| backend.request_count() > 0).await;
+    fixture
+        .wait_for_response(&get("shop.example.com/"), |_| backend.request_count() > 0)
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -144,7 +188,12 @@ async fn terminating_tls_route_presents_the_client_certificate_to_its_backend() 
     let (authority, port) = (TestCa::new(), ports::HTTPS);
     let backend = EchoBackend::start_tls("vault", &authority.certificate("vault.internal"), Some(&authority)).await;
     let [service, _] = vault_service_and_route(&backend);
-    let route = l4_routes::route("TLSRoute", "more", "  hostnames: [shop.example.com]", "{name: vault, port: 80}");
+    let route = l4_routes::route(
+        "TLSRoute",
+        "more",
+        "  hostnames: [shop.example.com]",
+        "{name: vault, port: 80}",
+    );
     let listener = format!("protocol: TLS, port: {port}, tls: {{mode: Terminate, certificateRefs: [{{name: web}}]}}");
     let _fixture = start_with_client_certificate(&authority, &listener, &service, &route).await;
     let request = async || get("shop.example.com/").over_tls(port, authority.client_config()).await;
@@ -158,7 +207,13 @@ async fn udp_route_with_backend_tls_serves_unencrypted_and_explain_says_so() {
     let route = l4_routes::route("UDPRoute", "more", "", "{name: vault, port: 80}");
     let listener = format!("protocol: UDP, port: {port}");
     let fixture = start_with_client_certificate(&TestCa::new(), &listener, &service, &route).await;
-    assert_eq!(wait::until("an answer", async || l4_routes::udp_response(port).await).await, "vault");
+    assert_eq!(
+        wait::until("an answer", async || l4_routes::udp_response(port).await).await,
+        "vault"
+    );
     let report = fixture.agent.explain("UDPRoute", "shop", "more").await.to_string();
-    assert!(report.contains("UDP traffic to Service shop/vault is unencrypted"), "{report}");
+    assert!(
+        report.contains("UDP traffic to Service shop/vault is unencrypted"),
+        "{report}"
+    );
 }

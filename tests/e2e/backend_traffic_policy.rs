@@ -24,14 +24,18 @@ async fn statuses<const N: usize>(port: u16, request: &TestRequest) -> [u16; N] 
 /// A request with a body of so many bytes, and the whole answer.
 async fn post(port: u16, host: &str, bytes: usize) -> String {
     let head = format!("POST / HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nContent-Length: {bytes}\r\n\r\n");
-    raw(port, &format!("{head}{}", "x".repeat(bytes))).await.expect("an answer")
+    raw(port, &format!("{head}{}", "x".repeat(bytes)))
+        .await
+        .expect("an answer")
 }
 
 #[tokio::test]
 async fn distinct_local_rate_limit_tracks_a_hundred_users_separately() {
     let rule = "{clientSelectors: [{headers: [{name: x-user, type: Distinct}]}], limit: {requests: 1, unit: Hour}}";
-    let limited =
-        route_with_traffic_policy("users", &format!("  rateLimit: {{type: Local, local: {{rules: [{rule}]}}}}"));
+    let limited = route_with_traffic_policy(
+        "users",
+        &format!("  rateLimit: {{type: Local, local: {{rules: [{rule}]}}}}"),
+    );
     let fixture = GatewayFixture::start(&[&limited]).await;
     fixture.wait_for_success(&get("users.example.com/")).await;
     for expected in [200, 429] {
@@ -53,7 +57,10 @@ spec:
   rateLimit: {local: {rules: [{limit: {requests: 2, unit: Day}}]}}
 ";
     let merged = |name, how: &str, rule: &str| {
-        route_with_traffic_policy(name, &format!("  mergeType: {how}\n  rateLimit: {{local: {{rules: [{rule}]}}}}"))
+        route_with_traffic_policy(
+            name,
+            &format!("  mergeType: {how}\n  rateLimit: {{local: {{rules: [{rule}]}}}}"),
+        )
     };
     // Its unit is shorter than the Gateway's.
     let for_ann = "{clientSelectors: [{headers: [{name: x-user, value: ann}]}], limit: {requests: 3, unit: Hour}}";
@@ -65,7 +72,9 @@ spec:
         merged("replaces", "JSONMerge", for_ann),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
-    get(READY).send_until(fixture.port, |response| response.status == 200, || fixture.envoy.log()).await;
+    get(READY)
+        .send_until(fixture.port, |response| response.status == 200, || fixture.envoy.log())
+        .await;
     for (request, expected) in [
         (get("adds.example.com/").header("x-user", "ann"), [200, 200, 200, 429]),
         (get("adds.example.com/"), [200, 200, 429, 429]),
@@ -130,7 +139,9 @@ spec:
     let documents = documents.each_ref().map(String::as_str);
     let fixture = GatewayFixture::with_gateway(&gateway, &documents).await;
     for port in [fixture.port, second] {
-        get(READY).send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
+        get(READY)
+            .send_until(port, |response| response.status == 200, || fixture.envoy.log())
+            .await;
         assert_eq!(
             statuses(port, &get("plain.example.com/")).await,
             [200, 200, 429],
@@ -140,17 +151,35 @@ spec:
     let port = fixture.port;
     let by = |url: &str, user: &str| get(url).header("x-user", user);
     assert_eq!(statuses(port, &by("ann.example.com/", "ann")).await, [200, 200, 429]);
-    assert_eq!(statuses(port, &by("ann.example.com/", "bob")).await, [200, 200, 200, 429]);
+    assert_eq!(
+        statuses(port, &by("ann.example.com/", "bob")).await,
+        [200, 200, 200, 429]
+    );
     assert_eq!(statuses(port, &by("others.example.com/", "ann")).await, [200, 200, 200]);
     assert_eq!(statuses(port, &by("others.example.com/", "bob")).await, [200, 429]);
-    assert_eq!(statuses(port, &get("ranges.example.com/")).await, [200, 429], "both rules about a range count");
-    assert_eq!(statuses(port, &get("watched.example.com/")).await, [200, 200, 200], "it only counts");
+    assert_eq!(
+        statuses(port, &get("ranges.example.com/")).await,
+        [200, 429],
+        "both rules about a range count"
+    );
+    assert_eq!(
+        statuses(port, &get("watched.example.com/")).await,
+        [200, 200, 200],
+        "it only counts"
+    );
     let put = |path: &str| get(&format!("parts.example.com{path}")).method("PUT");
     let first = put("/a/b?q=1").send(port).await.unwrap();
-    assert_eq!((first.status, first.header("x-ratelimit-remaining")), (200, Some("0")), "{first:?}");
-    for (request, status) in
-        [(put("/a?q=1"), 429), (put("/a?q=2"), 200), (put("/b?q=1"), 200), (get("parts.example.com/a?q=1"), 200)]
-    {
+    assert_eq!(
+        (first.status, first.header("x-ratelimit-remaining")),
+        (200, Some("0")),
+        "{first:?}"
+    );
+    for (request, status) in [
+        (put("/a?q=1"), 429),
+        (put("/a?q=2"), 200),
+        (put("/b?q=1"), 200),
+        (get("parts.example.com/a?q=1"), 200),
+    ] {
         assert_eq!(statuses(port, &request).await, [status], "{request:?}");
     }
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
@@ -179,7 +208,11 @@ async fn fault_injection_retries_circuit_breaker_and_admission_control_take_effe
             "both",
             "  hostnames: [both.example.com]\n  rules: [{timeouts: {request: 5s}, backendRefs: [{name: cart, port: 80}]}]",
         ),
-        policy("BackendTrafficPolicy", "both", "  retry: {numRetries: 1, retryOn: {httpStatusCodes: [503]}}"),
+        policy(
+            "BackendTrafficPolicy",
+            "both",
+            "  retry: {numRetries: 1, retryOn: {httpStatusCodes: [503]}}",
+        ),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     fixture.wait_for_success(&get(READY)).await;
@@ -194,18 +227,31 @@ async fn fault_injection_retries_circuit_breaker_and_admission_control_take_effe
     let started = Instant::now();
     assert_eq!(counted("late.example.com/").await, (200, 1));
     assert!(started.elapsed() >= Duration::from_millis(300));
-    assert_eq!(counted("again.example.com/status/503").await, (503, 3), "the first attempt and two more");
+    assert_eq!(
+        counted("again.example.com/status/503").await,
+        (503, 3),
+        "the first attempt and two more"
+    );
     assert_eq!(counted("again.example.com/status/500").await, (500, 1));
     assert_eq!(counted("both.example.com/status/503").await, (503, 2));
     assert_eq!(counted("both.example.com/delay/10000").await, (504, 1));
 
     // The backend holds the first request until the second one has its response.
     let first = tokio::spawn(async move { get("one.example.com/").send(port).await });
-    let (mut stream, _) = tokio::time::timeout(WAIT_TIMEOUT, held.accept()).await.unwrap().unwrap();
+    let (mut stream, _) = tokio::time::timeout(WAIT_TIMEOUT, held.accept())
+        .await
+        .unwrap()
+        .unwrap();
     stream.read_u8().await.unwrap();
     let second = get("one.example.com/").send(port).await.unwrap();
-    assert!(second.status == 503 && second.body.contains("overflow"), "the second one isn't sent: {second:?}");
-    stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await.unwrap();
+    assert!(
+        second.status == 503 && second.body.contains("overflow"),
+        "the second one isn't sent: {second:?}"
+    );
+    stream
+        .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
+        .await
+        .unwrap();
     assert_eq!(first.await.unwrap().unwrap().status, 200);
 
     let before = fixture.cart.request_count();
@@ -214,7 +260,10 @@ async fn fault_injection_retries_circuit_breaker_and_admission_control_take_effe
     }
     let reached = fixture.cart.request_count() - before;
     // Nine of ten are refused once it is clear that all fail.
-    assert!((10..100).contains(&reached), "{reached} of 200 requests reached a backend that fails them all");
+    assert!(
+        (10..100).contains(&reached),
+        "{reached} of 200 requests reached a backend that fails them all"
+    );
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
@@ -253,31 +302,60 @@ async fn compression_response_override_buffer_and_bandwidth_limits_take_effect()
             "  responseOverride: [{match: {statusCodes: [{type: Range, range: {start: 400, end: 599}}]}, response: {body: {inline: no}}}]",
         ),
         route_with_traffic_policy("whole", "  requestBuffer: {limit: 1Ki}"),
-        route_with_traffic_policy("slow", "  bandwidthLimit: {response: {limit: {value: 1Ki, unit: Second}}}"),
-        route_with_traffic_policy("narrow", "  bandwidthLimit: {request: {limit: {value: 60Ki, unit: Minute}}}"),
+        route_with_traffic_policy(
+            "slow",
+            "  bandwidthLimit: {response: {limit: {value: 1Ki, unit: Second}}}",
+        ),
+        route_with_traffic_policy(
+            "narrow",
+            "  bandwidthLimit: {request: {limit: {value: 60Ki, unit: Minute}}}",
+        ),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     fixture.wait_for_success(&get(READY)).await;
     let port = fixture.port;
 
-    for (accepted, encoding) in [("gzip", Some("gzip")), ("br", Some("br")), ("zstd", Some("zstd")), ("x-odd", None)] {
-        let response = get("small.example.com/").header("accept-encoding", accepted).send(port).await.unwrap();
-        assert_eq!((response.status, response.header("content-encoding")), (200, encoding), "{response:?}");
+    for (accepted, encoding) in [
+        ("gzip", Some("gzip")),
+        ("br", Some("br")),
+        ("zstd", Some("zstd")),
+        ("x-odd", None),
+    ] {
+        let response = get("small.example.com/")
+            .header("accept-encoding", accepted)
+            .send(port)
+            .await
+            .unwrap();
+        assert_eq!(
+            (response.status, response.header("content-encoding")),
+            (200, encoding),
+            "{response:?}"
+        );
     }
 
     let sorry = |path: &str| get(&format!("sorry.example.com{path}")).header("x-who", "ann");
     let response = sorry("/status/503").send(port).await.unwrap();
     assert_eq!((response.status, response.body.as_str()), (530, "sorry, ann"));
-    assert_eq!((response.header("content-type"), response.header("x-sorry")), (Some("text/plain"), Some("yes")));
+    assert_eq!(
+        (response.header("content-type"), response.header("x-sorry")),
+        (Some("text/plain"), Some("yes"))
+    );
     let response = sorry("/status/404").send(port).await.unwrap();
     assert_eq!((response.status, response.body.as_str()), (404, "gone"));
     let response = sorry("/status/511").send(port).await.unwrap();
-    assert_eq!((response.status, response.echoed("path").as_str()), (302, Some("/instead")), "{response:?}");
+    assert_eq!(
+        (response.status, response.echoed("path").as_str()),
+        (302, Some("/instead")),
+        "{response:?}"
+    );
     assert_eq!(sorry("/").send(port).await.unwrap().backend(), "cart");
     assert_eq!(statuses(port, &get("sent.example.com/")).await, [302]);
 
     let response = post(port, "whole.example.com", 500).await;
-    assert!(response.contains(" 200 OK\r\n") && response.contains(r#""bytes":500"#), "{response}");
+    assert!(
+        response.contains(" 200 OK\r\n") && response.contains(r#""bytes":500"#),
+        "{response}"
+    );
     let response = post(port, "whole.example.com", 5_000).await;
     assert!(response.starts_with("HTTP/1.1 413 "), "{response}");
 
@@ -285,7 +363,11 @@ async fn compression_response_override_buffer_and_bandwidth_limits_take_effect()
     let long = "x".repeat(3 * 1024);
     let least = Duration::from_secs(1);
     let started = Instant::now();
-    let response = get("slow.example.com/").header("x-long", &long).send(port).await.unwrap();
+    let response = get("slow.example.com/")
+        .header("x-long", &long)
+        .send(port)
+        .await
+        .unwrap();
     assert!(started.elapsed() > least, "the response took {:?}", started.elapsed());
     assert_eq!(response.seen_header("x-long"), Some(long));
     let started = Instant::now();
@@ -353,12 +435,18 @@ async fn websocket_and_connect_upgrades_work_only_where_allowed() {
     stream.read_exact(&mut echo).await.unwrap();
     assert_eq!(&echo, b"ping");
     let (_, response) = send_request_head(fixture.port, &upgrade("other")).await;
-    assert!(response.starts_with("HTTP/1.1 403 "), "only another protocol is allowed: {response}");
+    assert!(
+        response.starts_with("HTTP/1.1 403 "),
+        "only another protocol is allowed: {response}"
+    );
 
     let connect = "CONNECT tunnel.example.com:80 HTTP/1.1\r\nHost: tunnel.example.com:80\r\n\r\n";
     let (mut stream, response) = send_request_head(fixture.port, connect).await;
     assert!(response.starts_with("HTTP/1.1 200 "), "{response}");
-    stream.write_all(b"GET /through HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").await.unwrap();
+    stream
+        .write_all(b"GET /through HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+        .await
+        .unwrap();
     let mut response = String::new();
     stream.read_to_string(&mut response).await.unwrap();
     assert!(response.contains(r#""path":"/through""#), "{response}");

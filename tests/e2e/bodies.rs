@@ -26,7 +26,10 @@ async fn traffic_policy_limits_compresses_and_overrides_bodies() {
         route_with_traffic_policy("raised", &limit_only("1Mi")),
         policy("EnvoyExtensionPolicy", "raised", READS_BODY),
         route_with_traffic_policy("streamed", &limit_only("1Ki")),
-        route_with_traffic_policy("upgraded", &format!("{}\n  httpUpgrade: [{{type: example}}]", limit_only("1Ki"))),
+        route_with_traffic_policy(
+            "upgraded",
+            &format!("{}\n  httpUpgrade: [{{type: example}}]", limit_only("1Ki")),
+        ),
         route_with_traffic_policy("buffered", "  requestBuffer: {limit: 1Ki, mode: BufferAndLimit}"),
         route_with_traffic_policy("gzip", "  compressor: [{type: Gzip, gzip: {}}]"),
         route_with_traffic_policy(
@@ -52,28 +55,49 @@ async fn traffic_policy_limits_compresses_and_overrides_bodies() {
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     let of = |name: &str| get(&format!("{name}.example.com/"));
-    for name in ["default", "raised", "streamed", "upgraded", "buffered", "gzip", "huffman", "tuned", "sorry"] {
+    for name in [
+        "default", "raised", "streamed", "upgraded", "buffered", "gzip", "huffman", "tuned", "sorry",
+    ] {
         fixture.wait_for_success(&of(name)).await;
     }
 
     for (name, status) in [("default", 413), ("raised", 200), ("streamed", 200), ("buffered", 413)] {
         // Envoy may reset the connection while the client is still sending.
-        let response =
-            fixture.wait_for_response(&of(name).method("POST").body(LARGE), |response| response.status == status).await;
-        assert!(status == 413 || response.echoed("bytes") == LARGE, "{name}: {response:?}");
+        let response = fixture
+            .wait_for_response(&of(name).method("POST").body(LARGE), |response| {
+                response.status == status
+            })
+            .await;
+        assert!(
+            status == 413 || response.echoed("bytes") == LARGE,
+            "{name}: {response:?}"
+        );
     }
     // The backend ignores the upgrade. Envoy responds with 403 to one that the route doesn't allow.
-    for (name, protocol, status) in
-        [("streamed", "websocket", 200), ("upgraded", "example", 200), ("buffered", "websocket", 403)]
-    {
-        let response = of(name).header("connection", "Upgrade").header("upgrade", protocol).send(fixture.port).await;
+    for (name, protocol, status) in [
+        ("streamed", "websocket", 200),
+        ("upgraded", "example", 200),
+        ("buffered", "websocket", 403),
+    ] {
+        let response = of(name)
+            .header("connection", "Upgrade")
+            .header("upgrade", protocol)
+            .send(fixture.port)
+            .await;
         assert_eq!(response.unwrap().status, status, "{name}");
     }
 
     // The backend repeats the header. Huffman coding alone can't use the repetition.
     let mut sizes = Vec::new();
-    for (name, encoding) in [("gzip", "gzip"), ("huffman", "gzip"), ("tuned", "br"), ("tuned", "zstd")] {
-        let request = of(name).header("accept-encoding", encoding).header("x-long", &"abcdefgh".repeat(4000));
+    for (name, encoding) in [
+        ("gzip", "gzip"),
+        ("huffman", "gzip"),
+        ("tuned", "br"),
+        ("tuned", "zstd"),
+    ] {
+        let request = of(name)
+            .header("accept-encoding", encoding)
+            .header("x-long", &"abcdefgh".repeat(4000));
         let response = request.send(fixture.port).await.unwrap();
         assert_eq!(response.header("content-encoding"), Some(encoding), "{name}");
         sizes.push(response.body.chars().count());
@@ -81,10 +105,34 @@ async fn traffic_policy_limits_compresses_and_overrides_bodies() {
     assert!(sizes[1] > 4 * sizes[0], "{sizes:?}");
 
     let html = |path: &str| get(&format!("sorry.example.com{path}")).header("accept", "text/html,*/*");
-    assert_eq!(html("/status/404").header("x-language", "en").send(fixture.port).await.unwrap().body, "not found");
+    assert_eq!(
+        html("/status/404")
+            .header("x-language", "en")
+            .send(fixture.port)
+            .await
+            .unwrap()
+            .body,
+        "not found"
+    );
     assert_eq!(html("/status/404").send(fixture.port).await.unwrap().backend(), "cart");
-    assert_eq!(html("/").header("x-language", "en").send(fixture.port).await.unwrap().backend(), "cart");
-    assert_eq!(of("sorry").header("x-tea", "please").send(fixture.port).await.unwrap().status, 418);
+    assert_eq!(
+        html("/")
+            .header("x-language", "en")
+            .send(fixture.port)
+            .await
+            .unwrap()
+            .backend(),
+        "cart"
+    );
+    assert_eq!(
+        of("sorry")
+            .header("x-tea", "please")
+            .send(fixture.port)
+            .await
+            .unwrap()
+            .status,
+        418
+    );
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
@@ -98,21 +146,34 @@ async fn explain_names_the_limit_that_requests_exceed() {
     ];
     let host = StandaloneAgent::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
     let ask = get("uploads.example.com/");
-    ask.send_until(port, |response| response.status == 200, || host.log()).await;
+    ask.send_until(port, |response| response.status == 200, || host.log())
+        .await;
     let cookie = |bytes: usize| ask.clone().header("cookie", &"x".repeat(bytes));
     let expect_finding = async |request: TestRequest, [kind, namespace, name]: [&str; 3], parts: &[&str]| {
         wait::until("the finding", async || {
             // Envoy may reset the connection while the client is still sending.
             let _ = request.send(port).await;
-            let report = host.explain(kind, namespace, name).await.map_err(|error| format!("{error:#}"))?.to_string();
-            if parts.iter().all(|part| report.contains(part)) { Ok(()) } else { Err(report) }
+            let report = host
+                .explain(kind, namespace, name)
+                .await
+                .map_err(|error| format!("{error:#}"))?
+                .to_string();
+            if parts.iter().all(|part| report.contains(part)) {
+                Ok(())
+            } else {
+                Err(report)
+            }
         })
         .await;
     };
     let gateway = ["Gateway", "infra", "edge"];
 
-    expect_finding(cookie(70_000), gateway, &["EGX-5117", "60Ki (the default)", "maxRequestHeaderLimit", "120Ki"])
-        .await;
+    expect_finding(
+        cookie(70_000),
+        gateway,
+        &["EGX-5117", "60Ki (the default)", "maxRequestHeaderLimit", "120Ki"],
+    )
+    .await;
     expect_finding(
         ask.clone().method("POST").body(LARGE),
         ["HTTPRoute", "shop", "uploads"],
@@ -120,8 +181,16 @@ async fn explain_names_the_limit_that_requests_exceed() {
     )
     .await;
 
-    host.write("clients.yaml", &[&client_policy("headers: {maxRequestHeaderLimit: 2Ki}")]);
+    host.write(
+        "clients.yaml",
+        &[&client_policy("headers: {maxRequestHeaderLimit: 2Ki}")],
+    );
     for subject in [gateway, ["ClientTrafficPolicy", "infra", "clients"]] {
-        expect_finding(cookie(3000), subject, &["limit of 2Ki", "spec.headers.maxRequestHeaderLimit", "4Ki"]).await;
+        expect_finding(
+            cookie(3000),
+            subject,
+            &["limit of 2Ki", "spec.headers.maxRequestHeaderLimit", "4Ki"],
+        )
+        .await;
     }
 }

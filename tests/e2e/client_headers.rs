@@ -82,24 +82,37 @@ async fn http_listeners_apply_header_mutations_limits_and_connection_settings() 
     ];
     let (fixture, ports) = start_with_client_policies(HTTP, specs, &[]).await;
     for port in ports.into_iter().chain([fixture.port]) {
-        get(URL).send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
+        get(URL)
+            .send_until(port, |response| response.status == 200, || fixture.envoy.log())
+            .await;
     }
     let [mutating, large, small, proxied, jittered] = ports;
 
     let sent = MUTATED.iter().filter_map(|(name, sent, _)| Some((name, (*sent)?)));
-    let response = sent.fold(get(URL), |ask, (name, value)| ask.header(name, value)).send(mutating).await.unwrap();
+    let response = sent
+        .fold(get(URL), |ask, (name, value)| ask.header(name, value))
+        .send(mutating)
+        .await
+        .unwrap();
     for (name, _, seen) in MUTATED {
         assert_eq!(response.seen_header(name).as_deref(), seen, "{name}: {response:?}");
     }
     assert_eq!(response.header("content-type"), Some("text/plain"));
 
-    for (port, bytes, status) in
-        [(fixture.port, 70_000, 431), (large, 70_000, 200), (small, 1500, 200), (small, 2500, 431)]
-    {
+    for (port, bytes, status) in [
+        (fixture.port, 70_000, 431),
+        (large, 70_000, 200),
+        (small, 1500, 200),
+        (small, 2500, 431),
+    ] {
         // Envoy may reset the connection while the client is still sending.
         let ask = get(URL).header("cookie", &"x".repeat(bytes));
-        ask.send_until(port, |response| response.status == status, || format!("{bytes} bytes don't get {status}"))
-            .await;
+        ask.send_until(
+            port,
+            |response| response.status == status,
+            || format!("{bytes} bytes don't get {status}"),
+        )
+        .await;
     }
 
     for (destination, protocol) in [(443, "https"), (80, "http"), (81, "http")] {
@@ -108,7 +121,10 @@ async fn http_listeners_apply_header_mutations_limits_and_connection_settings() 
              GET / HTTP/1.1\r\nHost: shop.example.com\r\nConnection: close\r\n\r\n"
         );
         let response = raw(proxied, &request).await.unwrap();
-        assert!(response.contains(&format!(r#""x-forwarded-proto":["{protocol}"]"#)), "{destination}: {response}");
+        assert!(
+            response.contains(&format!(r#""x-forwarded-proto":["{protocol}"]"#)),
+            "{destination}: {response}"
+        );
     }
 
     let mut connections = JoinSet::new();
@@ -119,8 +135,14 @@ async fn http_listeners_apply_header_mutations_limits_and_connection_settings() 
         });
     }
     let lifetimes: Vec<Duration> = connections.join_all().await.into_iter().map(Result::unwrap).collect();
-    assert!(lifetimes.iter().all(|it| *it >= Duration::from_millis(950)), "{lifetimes:?}");
-    assert!(lifetimes.iter().any(|it| *it >= Duration::from_millis(1300)), "{lifetimes:?}");
+    assert!(
+        lifetimes.iter().all(|it| *it >= Duration::from_millis(950)),
+        "{lifetimes:?}"
+    );
+    assert!(
+        lifetimes.iter().any(|it| *it >= Duration::from_millis(1300)),
+        "{lifetimes:?}"
+    );
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
@@ -141,13 +163,22 @@ headers: {xForwardedClientCert: {mode: SanitizeSet, certDetailsToAdd: [Issuer]}}
     let response =
         async |port| wait::until("TLS", async || require_200(get(URL).over_tls(port, ann.clone()).await)).await;
 
-    let details = response(issuer).await.seen_header("x-forwarded-client-cert").unwrap_or_default();
-    assert!(details.contains("Issuer=") && details.contains("the authority of a test"), "{details}");
+    let details = response(issuer)
+        .await
+        .seen_header("x-forwarded-client-cert")
+        .unwrap_or_default();
+    assert!(
+        details.contains("Issuer=") && details.contains("the authority of a test"),
+        "{details}"
+    );
     assert_eq!(response(quic).await.header("alt-svc"), Some("h3=\":443\"; ma=86400"));
     assert_eq!(response(grouped).await.backend(), "cart");
     assert_eq!(response(named).await.backend(), "cart");
     let anonymous = get(URL).over_tls(named, authority.client_config()).await;
-    assert!(anonymous.is_err(), "EGX-2262 says that the certificate isn't optional: {anonymous:?}");
+    assert!(
+        anonymous.is_err(),
+        "EGX-2262 says that the certificate isn't optional: {anonymous:?}"
+    );
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
@@ -157,13 +188,20 @@ async fn rate_limited_response_has_retry_after_unless_disabled() {
     let gateway = GATEWAY.replace("port: 8080", "port: PORT");
     let fixture = GatewayFixture::configured("behavior: v1.10\n", &gateway, &[&limited]).await;
     let request = get("limited.example.com/");
-    let response = fixture.wait_for_response(&request, |response| response.status == 429).await;
+    let response = fixture
+        .wait_for_response(&request, |response| response.status == 429)
+        .await;
     let seconds = response.header("retry-after").and_then(|it| it.parse::<u32>().ok());
     assert!(seconds.is_some_and(|it| (1..=3600).contains(&it)), "{response:?}");
 
-    fixture.agent.write("clients.yaml", &[&client_policy("headers: {disableRetryAfterHeader: true}")]);
+    fixture.agent.write(
+        "clients.yaml",
+        &[&client_policy("headers: {disableRetryAfterHeader: true}")],
+    );
     fixture
-        .wait_for_response(&request, |response| response.status == 429 && response.header("retry-after").is_none())
+        .wait_for_response(&request, |response| {
+            response.status == 429 && response.header("retry-after").is_none()
+        })
         .await;
 }
 
@@ -174,18 +212,30 @@ fn traced_status(spec: &str, headers: &[String], name: &str, value: &str) -> Opt
   - matches: [{{headers: [{{name: {name}, value: '{value}'}}]}}]
     filters: [{{type: RequestRedirect, requestRedirect: {{hostname: other.example.com}}}}]"
     );
-    let decoded = decode::applied("trace", &file(&[GATEWAY, &client_policy(spec), &http_route("matched", &rule)]));
+    let decoded = decode::applied(
+        "trace",
+        &file(&[GATEWAY, &client_policy(spec), &http_route("matched", &rule)]),
+    );
     assert!(decoded.errors.is_empty(), "{:#?}", decoded.errors);
     let resources = decoded.objects.into_iter().map(|found| found.object).collect();
     let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
     let request = Request::parse("GET", "http://shop.example.com:8080/", headers, None).expect("a request");
-    trace(&ExplainContext::new(&outcome, &Sources::default(), None), &request, None).expect("one Gateway").answer.status
+    trace(
+        &ExplainContext::new(&outcome, &Sources::default(), None),
+        &request,
+        None,
+    )
+    .expect("one Gateway")
+    .answer
+    .status
 }
 
 #[test]
 fn trace_applies_early_header_mutations_and_the_header_size_limit() {
-    let sent: Vec<String> =
-        MUTATED.iter().filter_map(|(name, sent, _)| Some(format!("{name}: {}", (*sent)?))).collect();
+    let sent: Vec<String> = MUTATED
+        .iter()
+        .filter_map(|(name, sent, _)| Some(format!("{name}: {}", (*sent)?)))
+        .collect();
     for (name, value, status) in [
         ("x-list", "client", 404),
         ("x-new", "moved", 302),
@@ -198,7 +248,11 @@ fn trace_applies_early_header_mutations_and_the_header_size_limit() {
         ("x-id-1", "client", 404),
         ("x-id-a", "client", 302),
     ] {
-        assert_eq!(traced_status(MUTATIONS, &sent, name, value), Some(status), "{name}: {value}");
+        assert_eq!(
+            traced_status(MUTATIONS, &sent, name, value),
+            Some(status),
+            "{name}: {value}"
+        );
     }
 
     // Envoy sets its own headers after the mutations.
@@ -208,6 +262,12 @@ fn trace_applies_early_header_mutations_and_the_header_size_limit() {
     let by_port = "proxyProtocol: {optional: true, forwardProtoConfig: {httpsDestinationPorts: [8080]}}";
     assert_eq!(traced_status(by_port, &[], "x-forwarded-proto", "https"), Some(302));
     let cookie = [format!("cookie: {}", "x".repeat(2500))];
-    assert_eq!(traced_status("headers: {maxRequestHeaderLimit: 2Ki}", &cookie, "x-a", "a"), Some(431));
-    assert_eq!(traced_status("headers: {maxRequestHeaderLimit: 3Ki}", &cookie, "x-a", "a"), Some(404));
+    assert_eq!(
+        traced_status("headers: {maxRequestHeaderLimit: 2Ki}", &cookie, "x-a", "a"),
+        Some(431)
+    );
+    assert_eq!(
+        traced_status("headers: {maxRequestHeaderLimit: 3Ki}", &cookie, "x-a", "a"),
+        Some(404)
+    );
 }

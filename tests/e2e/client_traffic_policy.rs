@@ -51,7 +51,9 @@ spec:
             spec.trim().replace('\n', "\n  ")
         ));
     }
-    let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:\n", &listeners);
+    let gateway = GATEWAY
+        .replace("port: 8080", "port: PORT")
+        .replace("  listeners:\n", &listeners);
     let route = http_route(
         "all",
         "  rules:
@@ -63,7 +65,11 @@ spec:
         - {name: x-protocol, value: '%PROTOCOL%'}
     backendRefs: [{name: cart, port: 80}]",
     );
-    let all = policies.iter().map(String::as_str).chain([route.as_str()]).chain(documents.iter().copied());
+    let all = policies
+        .iter()
+        .map(String::as_str)
+        .chain([route.as_str()])
+        .chain(documents.iter().copied());
     let fixture = GatewayFixture::with_gateway(&gateway, &all.collect::<Vec<_>>()).await;
     (fixture, ports)
 }
@@ -83,21 +89,35 @@ async fn envoy_accepts_every_client_traffic_policy_field() {
     let specs: [&str; 4] = specs.try_into().expect("four specs");
     let (fixture, _) = start_with_client_policies(HTTPS, specs, &[&objects]).await;
     for (index, spec) in specs.iter().enumerate() {
-        let is_outdated =
-            ["enableProxyProtocol", "preserveXRequestID", "optional: true, ca"].iter().any(|old| spec.contains(old));
-        let warning = if is_outdated { ", {type: Warning, reason: DeprecatedField}" } else { "" };
+        let is_outdated = ["enableProxyProtocol", "preserveXRequestID", "optional: true, ca"]
+            .iter()
+            .any(|old| spec.contains(old));
+        let warning = if is_outdated {
+            ", {type: Warning, reason: DeprecatedField}"
+        } else {
+            ""
+        };
         let accepted = format!("ancestors: [{{conditions: [{{type: Accepted, status: 'True'}}{warning}]}}]");
-        fixture.agent.expect_status("ClientTrafficPolicy", &format!("infra/l{index}"), &accepted).await;
+        fixture
+            .agent
+            .expect_status("ClientTrafficPolicy", &format!("infra/l{index}"), &accepted)
+            .await;
     }
     wait::until("Envoy's word on all listeners", async || {
         let proxies = fixture.agent.ledger().read();
-        let listeners = proxies.iter().find_map(|proxy| proxy.types.get(&ResourceType::Listener));
+        let listeners = proxies
+            .iter()
+            .find_map(|proxy| proxy.types.get(&ResourceType::Listener));
         let has_answered = listeners.is_some_and(|it| {
             let sent = it.sent.as_ref().map(|sent| &sent.version);
             let taken = it.acknowledged.as_ref().map(|taken| &taken.version);
             it.rejected.is_some() || sent.is_some() && sent == taken && it.held.is_empty()
         });
-        if has_answered { Ok(()) } else { Err(format!("{proxies:?}")) }
+        if has_answered {
+            Ok(())
+        } else {
+            Err(format!("{proxies:?}"))
+        }
     })
     .await;
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
@@ -113,15 +133,31 @@ async fn client_ip_comes_from_xff_a_custom_header_or_proxy_protocol_as_configure
         "proxyProtocol: {optional: true}",
     ];
     let (fixture, [hops, ranges, named, proxied, either]) = start_with_client_policies(HTTP, specs, &[]).await;
-    let request = get(URL).header("x-forwarded-for", &format!("{CLIENT}, 198.51.100.2")).header("x-real-ip", CLIENT);
+    let request = get(URL)
+        .header("x-forwarded-for", &format!("{CLIENT}, 198.51.100.2"))
+        .header("x-real-ip", CLIENT);
     let unknown = "127.0.0.1";
-    for (port, client) in
-        [(fixture.port, unknown), (hops, CLIENT), (ranges, CLIENT), (named, CLIENT), (either, unknown)]
-    {
-        let response = request.send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
-        assert_eq!(response.seen_header("x-client").as_deref(), Some(client), "{response:?}");
+    for (port, client) in [
+        (fixture.port, unknown),
+        (hops, CLIENT),
+        (ranges, CLIENT),
+        (named, CLIENT),
+        (either, unknown),
+    ] {
+        let response = request
+            .send_until(port, |response| response.status == 200, || fixture.envoy.log())
+            .await;
+        assert_eq!(
+            response.seen_header("x-client").as_deref(),
+            Some(client),
+            "{response:?}"
+        );
     }
-    assert_eq!(get(URL).send(named).await.unwrap().status, 403, "nobody says who the client is");
+    assert_eq!(
+        get(URL).send(named).await.unwrap().status,
+        403,
+        "nobody says who the client is"
+    );
 
     for port in [proxied, either] {
         let response = wait::until("an answer by the PROXY protocol", async || {
@@ -129,9 +165,16 @@ async fn client_ip_comes_from_xff_a_custom_header_or_proxy_protocol_as_configure
             require_200(connection.map_err(|error| format!("{error:#}"))?.send(&request).await)
         })
         .await;
-        assert_eq!(response.seen_header("x-client").as_deref(), Some(CLIENT), "{response:?}");
+        assert_eq!(
+            response.seen_header("x-client").as_deref(),
+            Some(CLIENT),
+            "{response:?}"
+        );
     }
-    assert!(request.send(proxied).await.is_err(), "a connection without the header is closed");
+    assert!(
+        request.send(proxied).await.is_err(),
+        "a connection without the header is closed"
+    );
 }
 
 #[tokio::test]
@@ -153,14 +196,23 @@ headers: {{xForwardedClientCert: {{mode: SanitizeSet, certDetailsToAdd: [DNS]}}}
     let request = get(URL).header("x-forwarded-client-cert", "By=somebody");
     let (ann, bob) = (ours.certificate("ann.example.com"), ours.certificate("bob.example.com"));
     let (ann, bob) = (ours.client_with_certificate(&ann), ours.client_with_certificate(&bob));
-    for (port, client) in [(strict, &ann), (lenient, &ann), (lenient, &ours.client_config()), (named, &bob)] {
-        let response =
-            wait::until("a client that is let in", async || require_200(request.over_tls(port, client.clone()).await))
-                .await;
+    for (port, client) in [
+        (strict, &ann),
+        (lenient, &ann),
+        (lenient, &ours.client_config()),
+        (named, &bob),
+    ] {
+        let response = wait::until("a client that is let in", async || {
+            require_200(request.over_tls(port, client.clone()).await)
+        })
+        .await;
         let xfcc = response.seen_header("x-forwarded-client-cert");
         if port == strict {
             let xfcc = xfcc.unwrap_or_default();
-            assert!(xfcc.starts_with("Hash=") && xfcc.ends_with(";DNS=ann.example.com"), "{xfcc}");
+            assert!(
+                xfcc.starts_with("Hash=") && xfcc.ends_with(";DNS=ann.example.com"),
+                "{xfcc}"
+            );
         } else {
             assert_eq!(xfcc, None, "what a client says of its certificate isn't passed on");
         }
@@ -177,7 +229,10 @@ headers: {{xForwardedClientCert: {{mode: SanitizeSet, certDetailsToAdd: [DNS]}}}
         (unknown, ours.client_config(), "nobody knows whom to trust"),
     ] {
         let response = request.over_tls(port, client).await;
-        assert!(!response.as_ref().is_ok_and(|response| response.status == 200), "{why}: {response:?}");
+        assert!(
+            !response.as_ref().is_ok_and(|response| response.status == 200),
+            "{why}: {response:?}"
+        );
         assert!(port == unknown || response.is_err(), "{why}: {response:?}");
     }
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
@@ -192,18 +247,34 @@ fn key_hash(pair: &CertAndKey) -> String {
 #[tokio::test]
 async fn spki_and_certificate_hashes_admit_only_the_pinned_client() {
     let authority = TestCa::new();
-    let (ann, bob) = (authority.certificate("ann.example.com"), authority.certificate("bob.example.com"));
+    let (ann, bob) = (
+        authority.certificate("ann.example.com"),
+        authority.certificate("bob.example.com"),
+    );
     let hash = digest(&SHA256, pem::parse(&ann.certificate).unwrap().contents());
     let hash: String = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     let pinned = |pin| format!("tls: {{clientValidation: {{caCertificateRefs: [{{name: authority}}], {pin}}}}}");
-    let specs = [format!("spkiHashes: ['{}']", key_hash(&ann)), format!("certificateHashes: ['{hash}']")].map(pinned);
+    let specs = [
+        format!("spkiHashes: ['{}']", key_hash(&ann)),
+        format!("certificateHashes: ['{hash}']"),
+    ]
+    .map(pinned);
     let objects = referenced_objects(&authority, &[]);
     let (_fixture, ports) = start_with_client_policies(HTTPS, specs.each_ref().map(String::as_str), &[&objects]).await;
-    let (request, ann, bob) =
-        (get(URL), authority.client_with_certificate(&ann), authority.client_with_certificate(&bob));
+    let (request, ann, bob) = (
+        get(URL),
+        authority.client_with_certificate(&ann),
+        authority.client_with_certificate(&bob),
+    );
     for port in ports {
-        wait::until("the pinned client", async || require_200(request.over_tls(port, ann.clone()).await)).await;
-        assert!(request.over_tls(port, bob.clone()).await.is_err(), "a certificate of the same CA isn't enough");
+        wait::until("the pinned client", async || {
+            require_200(request.over_tls(port, ann.clone()).await)
+        })
+        .await;
+        assert!(
+            request.over_tls(port, bob.clone()).await.is_err(),
+            "a certificate of the same CA isn't enough"
+        );
     }
 }
 
@@ -213,7 +284,10 @@ async fn a_browser_is_served_over_http_3() {
     let authority = TestCa::new();
     let pair = authority.certificate("shop.example.com");
     let (_fixture, [port]) = start_with_client_policies(HTTPS, ["http3: {}"], &[&secret("infra", "shop", &pair)]).await;
-    wait::until("the listener", async || require_200(get(URL).over_tls(port, authority.client_config()).await)).await;
+    wait::until("the listener", async || {
+        require_200(get(URL).over_tls(port, authority.client_config()).await)
+    })
+    .await;
     let flags = [
         format!("--origin-to-force-quic-on=shop.example.com:{port}"),
         format!("--ignore-certificate-errors-spki-list={}", key_hash(&pair)),
@@ -240,13 +314,21 @@ async fn listeners_enforce_tls_version_limits_and_advertise_http3() {
     let request = get(URL);
     for (port, spoken, refused) in [(new, &TLS13, &TLS12), (old, &TLS12, &TLS13)] {
         let client = authority.client_with_version(spoken);
-        wait::until("TLS", async || require_200(request.over_tls(port, client.clone()).await)).await;
+        wait::until("TLS", async || {
+            require_200(request.over_tls(port, client.clone()).await)
+        })
+        .await;
         let response = request.over_tls(port, authority.client_with_version(refused)).await;
         assert!(response.is_err(), "{refused:?}: {response:?}");
     }
-    let response =
-        wait::until("HTTP/3", async || require_200(request.over_tls(quic, authority.client_config()).await)).await;
-    assert_eq!(response.header("alt-svc"), Some(format!("h3=\":{quic}\"; ma=86400").as_str()));
+    let response = wait::until("HTTP/3", async || {
+        require_200(request.over_tls(quic, authority.client_config()).await)
+    })
+    .await;
+    assert_eq!(
+        response.header("alt-svc"),
+        Some(format!("h3=\":{quic}\"; ma=86400").as_str())
+    );
 }
 
 #[tokio::test]
@@ -262,7 +344,9 @@ async fn client_policy_normalizes_or_rejects_headers_and_paths_as_configured() {
     let (fixture, [allows, drops, strict, unescapes, checked]) = start_with_client_policies(HTTP, specs, &[]).await;
     let request = |path: &str| get(&format!("shop.example.com{path}"));
     for port in [fixture.port, allows, drops, strict, unescapes, checked] {
-        request("/").send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
+        request("/")
+            .send_until(port, |response| response.status == 200, || fixture.envoy.log())
+            .await;
     }
     let odd = request("/").header("x_odd", "c").header("x-request-id", "one");
     assert_eq!(odd.send(fixture.port).await.unwrap().status, 400);
@@ -272,7 +356,10 @@ async fn client_policy_normalizes_or_rejects_headers_and_paths_as_configured() {
         (Some("c".into()), Some("one".into()))
     );
     let dropped = odd.send(drops).await.unwrap();
-    assert_eq!((dropped.seen_header("x_odd"), dropped.seen_header("x-early")), (None, Some("a".into())));
+    assert_eq!(
+        (dropped.seen_header("x_odd"), dropped.seen_header("x-early")),
+        (None, Some("a".into()))
+    );
     assert_eq!(dropped.header("x-late"), Some("b"));
     assert_ne!(dropped.seen_header("x-request-id"), Some("one".into()));
 
@@ -309,7 +396,9 @@ async fn client_timeouts_and_connection_limits_are_enforced() {
     let (fixture, ports) = start_with_client_policies(HTTP, specs, &[]).await;
     let request = get(URL);
     for port in ports {
-        request.send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
+        request
+            .send_until(port, |response| response.status == 200, || fixture.envoy.log())
+            .await;
     }
     let [headers, body, idle, silent, long, two, one] = ports;
     let half = "POST / HTTP/1.1\r\nHost: shop.example.com\r\n";
@@ -319,21 +408,31 @@ async fn client_timeouts_and_connection_limits_are_enforced() {
     assert!(response.starts_with("HTTP/1.1 408 "), "{response}");
     assert_eq!(raw(idle, "").await.unwrap(), "");
     for port in [silent, long] {
-        assert_eq!(get("shop.example.com/delay/10000").send(port).await.unwrap().status, 504);
+        assert_eq!(
+            get("shop.example.com/delay/10000").send(port).await.unwrap().status,
+            504
+        );
     }
 
     let mut connection = Connection::open(loopback(two)).await.unwrap();
     assert_eq!(connection.send(&request).await.unwrap().header("connection"), None);
-    assert_eq!(connection.send(&request).await.unwrap().header("connection"), Some("close"));
+    assert_eq!(
+        connection.send(&request).await.unwrap().header("connection"),
+        Some("close")
+    );
 
     let first = wait::until("the only connection", async || {
-        let mut connection = Connection::open(loopback(one)).await.map_err(|error| format!("{error:#}"))?;
+        let mut connection = Connection::open(loopback(one))
+            .await
+            .map_err(|error| format!("{error:#}"))?;
         require_200(connection.send(&request).await).map(|_| connection)
     })
     .await;
     assert!(request.send(one).await.is_err(), "there is one connection already");
     drop(first);
-    request.send_until(one, |response| response.status == 200, || fixture.envoy.log()).await;
+    request
+        .send_until(one, |response| response.status == 200, || fixture.envoy.log())
+        .await;
 }
 
 /// A backend that answers with the text of each request.
@@ -346,7 +445,10 @@ async fn echo_raw_requests(listener: TcpListener) {
                 break;
             }
         }
-        let head = format!("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n", text.len());
+        let head = format!(
+            "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n",
+            text.len()
+        );
         let _ = stream.write_all(&[head.as_bytes(), &text].concat()).await;
     }
 }
@@ -354,30 +456,52 @@ async fn echo_raw_requests(listener: TcpListener) {
 #[tokio::test]
 async fn http1_settings_enable_http10_header_case_and_trailers() {
     // A cluster that several listeners lead to has the settings of the first of them.
-    let specs = ["http1: {preserveHeaderCase: true, enableTrailers: true}", "http1: {http10: {useDefaultHost: true}}"];
+    let specs = [
+        "http1: {preserveHeaderCase: true, enableTrailers: true}",
+        "http1: {http10: {useDefaultHost: true}}",
+    ];
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mirrored = [
-        service("shop", "mirror", &[("127.0.0.1", listener.local_addr().unwrap().port())]),
+        service(
+            "shop",
+            "mirror",
+            &[("127.0.0.1", listener.local_addr().unwrap().port())],
+        ),
         http_route(
             "mirror",
             "  rules: [{matches: [{path: {value: /mirror}}], backendRefs: [{name: mirror, port: 80}]}]",
         ),
-        http_route("plain", "  rules: [{matches: [{path: {value: /plain}}], backendRefs: [{name: mirror, port: 80}]}]"),
+        http_route(
+            "plain",
+            "  rules: [{matches: [{path: {value: /plain}}], backendRefs: [{name: mirror, port: 80}]}]",
+        ),
         crate::policy("BackendTrafficPolicy", "plain", "  http1: {}"),
-        http_route("full", "  rules: [{matches: [{path: {value: /full}}], backendRefs: [{name: mirror, port: 80}]}]"),
-        crate::policy("BackendTrafficPolicy", "full", "  http1: {preserveHeaderCase: true, enableTrailers: true}"),
+        http_route(
+            "full",
+            "  rules: [{matches: [{path: {value: /full}}], backendRefs: [{name: mirror, port: 80}]}]",
+        ),
+        crate::policy(
+            "BackendTrafficPolicy",
+            "full",
+            "  http1: {preserveHeaderCase: true, enableTrailers: true}",
+        ),
     ];
     let (fixture, [exact, old]) =
         start_with_client_policies(HTTP, specs, &mirrored.each_ref().map(String::as_str)).await;
     tokio::spawn(echo_raw_requests(listener));
     for port in [fixture.port, old, exact] {
-        get(URL).send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
+        get(URL)
+            .send_until(port, |response| response.status == 200, || fixture.envoy.log())
+            .await;
     }
     let nameless = "GET / HTTP/1.0\r\n\r\n";
     let refused = raw(fixture.port, nameless).await.unwrap();
     assert!(refused.starts_with("HTTP/1.1 426 "), "{refused}");
     let response = raw(old, nameless).await.unwrap();
-    assert!(response.contains(" 200 OK\r\n") && response.contains(r#""host":"shop.example.com""#), "{response}");
+    assert!(
+        response.contains(" 200 OK\r\n") && response.contains(r#""host":"shop.example.com""#),
+        "{response}"
+    );
 
     let request = "POST /mirror HTTP/1.1\r\nHost: shop.example.com\r\nX-OdD: a\r\nConnection: close\r\n\
                    Transfer-Encoding: chunked\r\n\r\n1\r\nb\r\n0\r\nx-trailer: c\r\n\r\n";
@@ -398,7 +522,9 @@ async fn http1_settings_enable_http10_header_case_and_trailers() {
 async fn http2_settings(port: u16) -> std::io::Result<Vec<(u16, u32)>> {
     let mut stream = TcpStream::connect(loopback(port)).await?;
     // What each client begins with, and settings of its own: none.
-    stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await?;
+    stream
+        .write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0")
+        .await?;
     let mut head = [0; 9];
     stream.read_exact(&mut head).await?;
     let [_, _, length, ..] = head;

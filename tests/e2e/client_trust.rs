@@ -45,13 +45,17 @@ fn naming(url: &str, client: &str) -> TestRequest {
 }
 
 async fn send_from(peer: &str, port: u16, request: &TestRequest) -> TestResponse {
-    let mut connection = Connection::open_from(address(peer), loopback(port)).await.expect("a connection");
+    let mut connection = Connection::open_from(address(peer), loopback(port))
+        .await
+        .expect("a connection");
     connection.send(request).await.expect("a response")
 }
 
 async fn wait_until_serving(fixture: &GatewayFixture, ports: &[u16]) {
     for port in ports {
-        get(URL).send_until(*port, |response| response.status == 200, || fixture.envoy.log()).await;
+        get(URL)
+            .send_until(*port, |response| response.status == 200, || fixture.envoy.log())
+            .await;
     }
 }
 
@@ -79,10 +83,16 @@ async fn allow_lists_and_rate_limits_use_a_named_address_only_from_a_trusted_pro
         ("a peer in the ranges", ranges, BALANCER, true),
         ("a header", header, BALANCER, true),
     ] {
-        let status = send_from(peer, port, &naming("allowed.example.com/", NAMED)).await.status;
+        let status = send_from(peer, port, &naming("allowed.example.com/", NAMED))
+            .await
+            .status;
         assert_eq!(status, if is_trusted { 200 } else { 403 }, "{case}");
-        let first = send_from(peer, port, &naming("limited.example.com/", NAMED)).await.status;
-        let second = send_from(peer, port, &naming("limited.example.com/", "198.51.100.8")).await.status;
+        let first = send_from(peer, port, &naming("limited.example.com/", NAMED))
+            .await
+            .status;
+        let second = send_from(peer, port, &naming("limited.example.com/", "198.51.100.8"))
+            .await
+            .status;
         assert_eq!((first, second), (200, if is_trusted { 200 } else { 429 }), "{case}");
     }
 }
@@ -106,14 +116,29 @@ async fn client_cannot_set_envoy_headers_or_the_request_id_with_any_detection() 
         ("0 hops", no_hops, BALANCER, BALANCER, appended.as_str(), "http"),
         ("1 hop", one_hop, BALANCER, NAMED, &appended, "https"),
         ("a peer in the ranges", ranges, BALANCER, NAMED, &appended, "https"),
-        ("a peer outside the ranges", generating, STRANGER, STRANGER, &stranger, "https"),
+        (
+            "a peer outside the ranges",
+            generating,
+            STRANGER,
+            STRANGER,
+            &stranger,
+            "https",
+        ),
         ("a header", header, BALANCER, NAMED, NAMED, "https"),
     ] {
         let response = send_from(peer, port, &request).await;
         let seen =
             ["x-envoy-external-address", "x-forwarded-for", "x-forwarded-proto"].map(|it| response.seen_header(it));
-        assert_eq!(seen, [client, forwarded_for, proto].map(|it| Some(it.to_owned())), "{case}");
-        assert_eq!(response.seen_header("x-request-id").map(|id| id.len()), Some(36), "{case}: {response:?}");
+        assert_eq!(
+            seen,
+            [client, forwarded_for, proto].map(|it| Some(it.to_owned())),
+            "{case}"
+        );
+        assert_eq!(
+            response.seen_header("x-request-id").map(|id| id.len()),
+            Some(36),
+            "{case}: {response:?}"
+        );
         for name in INTERNAL_HEADERS {
             assert_eq!(response.seen_header(name), None, "{case}: {name}");
         }
@@ -128,11 +153,25 @@ async fn headers_that_a_policy_trusts_are_kept() {
     let (fixture, ports) = start_with_client_policies(ANY_HOST, [hops, ranges, behind_envoy], &[]).await;
     wait_until_serving(&fixture, &ports).await;
     let [hops, ranges, behind_envoy] = ports;
-    let request = get(URL).header("x-request-id", "mine").header("x-envoy-external-address", NAMED);
+    let request = get(URL)
+        .header("x-request-id", "mine")
+        .header("x-envoy-external-address", NAMED);
     for port in [hops, ranges] {
-        assert_eq!(send_from(BALANCER, port, &request).await.seen_header("x-request-id").as_deref(), Some("mine"));
+        assert_eq!(
+            send_from(BALANCER, port, &request)
+                .await
+                .seen_header("x-request-id")
+                .as_deref(),
+            Some("mine")
+        );
     }
-    assert_eq!(send_from(BALANCER, behind_envoy, &request).await.seen_header("x-client").as_deref(), Some(NAMED));
+    assert_eq!(
+        send_from(BALANCER, behind_envoy, &request)
+            .await
+            .seen_header("x-client")
+            .as_deref(),
+        Some(NAMED)
+    );
 }
 
 #[tokio::test]
@@ -148,10 +187,16 @@ async fn address_in_a_proxy_header_is_the_peer_of_client_ip_detection() {
         (ranges, "192.0.2.1", NAMED),
         (ranges, "203.0.113.1", "203.0.113.1"),
     ] {
-        let mut connection = Connection::open_with_proxy_header(address(peer), loopback(port)).await.unwrap();
+        let mut connection = Connection::open_with_proxy_header(address(peer), loopback(port))
+            .await
+            .unwrap();
         let response = connection.send(&naming(URL, NAMED)).await.unwrap();
         for name in ["x-client", "x-envoy-external-address"] {
-            assert_eq!(response.seen_header(name).as_deref(), Some(client), "{name}: {response:?}");
+            assert_eq!(
+                response.seen_header(name).as_deref(),
+                Some(client),
+                "{name}: {response:?}"
+            );
         }
     }
 }

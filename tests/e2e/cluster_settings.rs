@@ -42,7 +42,10 @@ fn route(name: &str, backend: &str) -> String {
 
 /// The same, with a BackendTrafficPolicy.
 fn route_with_traffic_policy(name: &str, backend: &str, setting: &str) -> String {
-    file(&[&route(name, backend), &policy("BackendTrafficPolicy", name, &format!("  {setting}"))])
+    file(&[
+        &route(name, backend),
+        &policy("BackendTrafficPolicy", name, &format!("  {setting}")),
+    ])
 }
 
 /// A BackendTrafficPolicy on the Service `shop/name`.
@@ -107,18 +110,38 @@ async fn backends_get_the_http_version_of_their_policy() {
     let direct = async || get("vault.internal/").over_tls(port, authority.client_config()).await;
     wait::until("the QUIC server's Envoy", direct).await;
     // `Always` comes first: `Auto` would avoid QUIC for a while if it failed because the listener wasn't ready.
-    for (name, protocol) in
-        [("always", "HTTP/3"), ("auto", "HTTP/3"), ("shared", "HTTP/3"), ("negotiated", "HTTP/2"), ("one", "HTTP/1.1")]
-    {
+    for (name, protocol) in [
+        ("always", "HTTP/3"),
+        ("auto", "HTTP/3"),
+        ("shared", "HTTP/3"),
+        ("negotiated", "HTTP/2"),
+        ("one", "HTTP/1.1"),
+    ] {
         let request = get(&format!("{name}.example.com/"));
         let response = fixture
-            .wait_for_response(&request, |response| response.seen_header("x-protocol").as_deref() == Some(protocol))
+            .wait_for_response(&request, |response| {
+                response.seen_header("x-protocol").as_deref() == Some(protocol)
+            })
             .await;
-        assert_eq!(response.header("alt-svc").is_none(), protocol == "HTTP/3", "{name}: {response:?}");
+        assert_eq!(
+            response.header("alt-svc").is_none(),
+            protocol == "HTTP/3",
+            "{name}: {response:?}"
+        );
     }
-    assert_eq!(fixture.wait_for_success(&get("plain.example.com/")).await.backend(), "stock");
-    let report = fixture.agent.explain("BackendTrafficPolicy", "shop", "plain").await.to_string();
-    assert!(report.contains("HTTP/3 is off for the cluster of Service shop/stock"), "{report}");
+    assert_eq!(
+        fixture.wait_for_success(&get("plain.example.com/")).await.backend(),
+        "stock"
+    );
+    let report = fixture
+        .agent
+        .explain("BackendTrafficPolicy", "shop", "plain")
+        .await
+        .to_string();
+    assert!(
+        report.contains("HTTP/3 is off for the cluster of Service shop/stock"),
+        "{report}"
+    );
     assert_eq!(fixture.nacks(), Vec::<String>::new());
 }
 
@@ -130,15 +153,22 @@ async fn health_checks_use_the_configured_protocol_and_authority() {
     let recorder = Router::new().fallback(move |request: Request| {
         let (uri, version) = (request.uri(), request.version());
         let is_grpc = uri.path().starts_with("/grpc.health");
-        let probed = if is_grpc { uri.host().unwrap_or_default() } else { uri.path() };
+        let probed = if is_grpc {
+            uri.host().unwrap_or_default()
+        } else {
+            uri.path()
+        };
         noted.lock().unwrap().insert(format!("{probed} {version:?}"));
         std::future::ready("well")
     });
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let recorder_port = listener.local_addr().unwrap().port();
     tokio::spawn(axum::serve(listener, recorder).into_future());
-    let (address, accepting) =
-        tls_terminator(recorder_port, authority.certificate("vault.internal").server_config(None)).await;
+    let (address, accepting) = tls_terminator(
+        recorder_port,
+        authority.certificate("vault.internal").server_config(None),
+    )
+    .await;
     tokio::spawn(accepting);
 
     let once = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -152,7 +182,11 @@ async fn health_checks_use_the_configured_protocol_and_authority() {
     let panicking = |name: &str, fails: bool| {
         let balancer = format!("{{type: RoundRobin, zoneAware: {{preferLocal: {{failTrafficOnPanic: {fails}}}}}}}");
         let check = "{active: {type: HTTP, http: {path: /status/500}}}";
-        route_with_traffic_policy(name, "failing", &format!("loadBalancer: {balancer}\n  healthCheck: {check}"))
+        route_with_traffic_policy(
+            name,
+            "failing",
+            &format!("loadBalancer: {balancer}\n  healthCheck: {check}"),
+        )
     };
     let documents = [
         config_map("shop", "ours", &authority),
@@ -183,7 +217,9 @@ async fn health_checks_use_the_configured_protocol_and_authority() {
     let probe = async {
         let (mut stream, _) = once.accept().await?;
         stream.read_u8().await?;
-        stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await?;
+        stream
+            .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
+            .await?;
         // A reset is a close, too.
         drop(stream.read_to_end(&mut Vec::new()).await);
         std::io::Result::Ok(())
@@ -200,12 +236,23 @@ async fn health_checks_use_the_configured_protocol_and_authority() {
     ];
     wait::until("all probes", async || {
         let seen = seen.lock().unwrap().clone();
-        if seen.iter().eq(expected) { Ok(()) } else { Err((seen, fixture.envoy.log())) }
+        if seen.iter().eq(expected) {
+            Ok(())
+        } else {
+            Err((seen, fixture.envoy.log()))
+        }
     })
     .await;
 
-    assert_eq!(fixture.wait_for_success(&get("lenient.example.com/")).await.backend(), "failing");
-    fixture.wait_for_response(&get("strict.example.com/"), |response| response.body == "no healthy upstream").await;
+    assert_eq!(
+        fixture.wait_for_success(&get("lenient.example.com/")).await.backend(),
+        "failing"
+    );
+    fixture
+        .wait_for_response(&get("strict.example.com/"), |response| {
+            response.body == "no healthy upstream"
+        })
+        .await;
     assert_eq!(fixture.nacks(), Vec::<String>::new());
 }
 
@@ -214,8 +261,11 @@ async fn envoy_exports_remaining_circuit_breaker_stats_when_enabled() {
     let metrics = "envoyProxy: {telemetry: {metrics: {enableCircuitBreakerRemainingStats: true}}}\n";
     let limited = route_with_traffic_policy("limited", "cart", "circuitBreaker: {maxParallelRequests: 7}");
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", ports::HTTP));
-    let agent =
-        Agent::start_with_config(metrics, &[&gateway, &service("shop", "cart", &[("127.0.0.1", 1)]), &limited]).await;
+    let agent = Agent::start_with_config(
+        metrics,
+        &[&gateway, &service("shop", "cart", &[("127.0.0.1", 1)]), &limited],
+    )
+    .await;
     let admin = ports::ENVOY_ADMIN;
     let options = BootstrapOptions {
         admin: AdminListener::Port(admin),

@@ -25,7 +25,11 @@ async fn explain_names_an_endpoint_that_refuses_connections_from_the_start_or_la
     let program = envoy::binary();
     let (port, dead) = (ports::HTTP, ports::CLOSED);
     // What runs by itself can die at once, with all its connections.
-    let cart_alone = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let cart_alone = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
+        .enable_all()
+        .build()
+        .unwrap();
     let cart = cart_alone.spawn(EchoBackend::start("cart")).await.unwrap();
     let stock = EchoBackend::start("stock").await;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
@@ -45,13 +49,22 @@ async fn explain_names_an_endpoint_that_refuses_connections_from_the_start_or_la
         ],
     );
     let status = async |path: &str, wanted: u16| {
-        get(path).send_until(port, |response| response.status == wanted, || host.log()).await;
+        get(path)
+            .send_until(port, |response| response.status == wanted, || host.log())
+            .await;
     };
     let check_verdict = async |route: &str, wanted: &str, address: u16| {
-        let report = host.explain("HTTPRoute", "shop", route).await.map_err(|error| format!("{error:#}"))?;
+        let report = host
+            .explain("HTTPRoute", "shop", route)
+            .await
+            .map_err(|error| format!("{error:#}"))?;
         let (verdict, finding) = warming_verdict_and_finding(&report);
         let named = finding.contains(&format!("127.0.0.1:{address}"));
-        if verdict == wanted && named == (address != 0) { Ok(()) } else { Err(report.to_string()) }
+        if verdict == wanted && named == (address != 0) {
+            Ok(())
+        } else {
+            Err(report.to_string())
+        }
     };
     let wait_for_verdict = async |route: &str, wanted: &str, address: u16| {
         wait::until(route, async || check_verdict(route, wanted, address).await).await;

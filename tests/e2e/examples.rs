@@ -57,17 +57,32 @@ struct Example {
 impl Example {
     async fn start(gateway: &str, documents: &[String]) -> Self {
         let (echo, port) = (EchoBackend::start("echo").await, ports::HTTP);
-        let base = [read("base/gateway.yaml"), read("base/echo.yaml"), endpoints("default", "echo", echo.port)];
+        let base = [
+            read("base/gateway.yaml"),
+            read("base/echo.yaml"),
+            endpoints("default", "echo", echo.port),
+        ];
         let listener = format!("port: {port}\n");
-        let all: Vec<String> = base.iter().chain(documents).map(|it| it.replace("port: 80\n", &listener)).collect();
+        let all: Vec<String> = base
+            .iter()
+            .chain(documents)
+            .map(|it| it.replace("port: 80\n", &listener))
+            .collect();
         let agent = Agent::start(&all.iter().map(String::as_str).collect::<Vec<_>>()).await;
         let envoy = Envoy::start(&envoy::binary(), gateway, agent.xds());
-        Self { agent, envoy, port, echo }
+        Self {
+            agent,
+            envoy,
+            port,
+            echo,
+        }
     }
 
     /// Repeats the request until the response has this status.
     async fn until(&self, request: &TestRequest, status: u16) -> TestResponse {
-        request.send_until(self.port, |response| response.status == status, || self.envoy.log()).await
+        request
+            .send_until(self.port, |response| response.status == status, || self.envoy.log())
+            .await
     }
 
     /// Sends the request once.
@@ -86,10 +101,15 @@ async fn tls_is_terminated_and_http_is_redirected() {
     assert!(read("tls/cert-manager.yaml").contains("secretName: www-tls\n"));
     let example = Example::start("default/secure", &documents).await;
     let request = get("www.example.com/cart");
-    assert_eq!(example.until(&request, 301).await.header("location"), Some("https://www.example.com/cart"));
-    wait::until("HTTPS", async || match request.over_tls(port, ca.client_config()).await {
-        Ok(response) if response.backend() == "echo" => Ok(()),
-        other => Err(other),
+    assert_eq!(
+        example.until(&request, 301).await.header("location"),
+        Some("https://www.example.com/cart")
+    );
+    wait::until("HTTPS", async || {
+        match request.over_tls(port, ca.client_config()).await {
+            Ok(response) if response.backend() == "echo" => Ok(()),
+            other => Err(other),
+        }
     })
     .await;
 }
@@ -97,10 +117,16 @@ async fn tls_is_terminated_and_http_is_redirected() {
 #[tokio::test]
 async fn a_canary_gets_its_share_and_all_requests_with_the_header() {
     let canary = EchoBackend::start("canary").await;
-    let documents =
-        [read("canary/backend.yaml"), read("canary/route.yaml"), endpoints("default", "echo-canary", canary.port)];
+    let documents = [
+        read("canary/backend.yaml"),
+        read("canary/route.yaml"),
+        endpoints("default", "echo-canary", canary.port),
+    ];
     let example = Example::start("default/demo", &documents).await;
-    let (plain, marked) = (get("canary.example.com/"), get("canary.example.com/").header("x-canary", "always"));
+    let (plain, marked) = (
+        get("canary.example.com/"),
+        get("canary.example.com/").header("x-canary", "always"),
+    );
     example.until(&plain, 200).await;
     example.until(&marked, 200).await;
     for _ in 0..10 {
@@ -118,22 +144,36 @@ async fn a_canary_gets_its_share_and_all_requests_with_the_header() {
 async fn only_the_listed_grpc_service_is_exposed() {
     let server = GrpcServices::start().await;
     // The test's server has other services than the example's image.
-    let route = read("grpc/route.yaml")
-        .replace("gateway_api_conformance.echo_basic.grpcecho.GrpcEcho", "envoy.service.auth.v3.Authorization");
-    let documents = [read("grpc/backend.yaml"), route, endpoints("default", "grpc-echo", server.port)];
+    let route = read("grpc/route.yaml").replace(
+        "gateway_api_conformance.echo_basic.grpcecho.GrpcEcho",
+        "envoy.service.auth.v3.Authorization",
+    );
+    let documents = [
+        read("grpc/backend.yaml"),
+        route,
+        endpoints("default", "grpc-echo", server.port),
+    ];
     let example = Example::start("default/demo", &documents).await;
     let endpoint = Endpoint::from_shared(format!("http://127.0.0.1:{}", example.port)).unwrap();
-    let channel = endpoint.origin("http://grpc.example.com".parse().unwrap()).connect_lazy();
+    let channel = endpoint
+        .origin("http://grpc.example.com".parse().unwrap())
+        .connect_lazy();
     let mut listed = AuthorizationClient::new(channel.clone());
     wait::until("a call", async || listed.check(CheckRequest::default()).await).await;
     let mut unlisted = ExternalProcessorClient::new(channel);
-    let result = unlisted.process(tokio_stream::iter([ProcessingRequest::default()])).await;
+    let result = unlisted
+        .process(tokio_stream::iter([ProcessingRequest::default()]))
+        .await;
     assert_eq!(result.err().map(|status| status.code()), Some(Code::Unimplemented));
 }
 
 /// Runs the JWT guide's script, and returns what it prints.
 fn run_issuer_script(verb: &str, key: &Path, arguments: &[&str]) -> String {
-    let output = Command::new(path("jwt-and-oidc/issuer.sh")).arg(verb).arg(key).args(arguments).output();
+    let output = Command::new(path("jwt-and-oidc/issuer.sh"))
+        .arg(verb)
+        .arg(key)
+        .args(arguments)
+        .output();
     let output = output.expect("the script starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
@@ -156,7 +196,14 @@ async fn a_jwt_route_fails_closed_without_keys_and_then_admits_one_team() {
         let token = run_issuer_script("token", &key, &[user, team]);
         get("api.example.com/").header("authorization", &format!("Bearer {token}"))
     };
-    assert_eq!(example.until(&bearer("ann", "shop"), 200).await.seen_header("x-user").as_deref(), Some("ann"));
+    assert_eq!(
+        example
+            .until(&bearer("ann", "shop"), 200)
+            .await
+            .seen_header("x-user")
+            .as_deref(),
+        Some("ann")
+    );
     assert_eq!(example.send(&bearer("bob", "sales")).await.status, 403);
     assert_eq!(example.send(&anonymous).await.status, 401);
 }
@@ -181,10 +228,23 @@ stringData: {hmac-secret: a key that signs the test cookies}";
     let redirect = example.until(&get("app.localhost/"), 302).await;
     let location = redirect.header("location").unwrap();
     assert!(location.starts_with(&format!("{url}/auth?")), "{location}");
-    let state = location.split(['?', '&']).find_map(|part| part.strip_prefix("state=")).unwrap();
+    let state = location
+        .split(['?', '&'])
+        .find_map(|part| part.strip_prefix("state="))
+        .unwrap();
     let callback = get(&format!("app.localhost/oauth2/callback?code=c&state={state}"));
-    let session = cookies(&example.until(&callback.header("cookie", &cookies(&redirect)), 302).await);
-    assert_eq!(example.until(&get("app.localhost/").header("cookie", &session), 200).await.backend(), "echo");
+    let session = cookies(
+        &example
+            .until(&callback.header("cookie", &cookies(&redirect)), 302)
+            .await,
+    );
+    assert_eq!(
+        example
+            .until(&get("app.localhost/").header("cookie", &session), 200)
+            .await
+            .backend(),
+        "echo"
+    );
 }
 
 #[tokio::test]
@@ -192,7 +252,14 @@ async fn rate_limit_example_limits_each_user_separately() {
     let example = Example::start("default/demo", &[read("rate-limits/route.yaml")]).await;
     example.until(&get("limited.example.com/"), 200).await;
     for (user, status) in [("ann", 200), ("ann", 200), ("ann", 200), ("ann", 429), ("bob", 200)] {
-        assert_eq!(example.send(&get("limited.example.com/").header("x-user", user)).await.status, status, "{user}");
+        assert_eq!(
+            example
+                .send(&get("limited.example.com/").header("x-user", user))
+                .await
+                .status,
+            status,
+            "{user}"
+        );
     }
 }
 
@@ -201,10 +268,15 @@ async fn a_slow_request_times_out_and_is_not_retried() {
     let example = Example::start("default/demo", &[read("timeouts-and-retries/route.yaml")]).await;
     example.until(&get("resilient.example.com/"), 200).await;
     let before = example.echo.request_count();
-    assert_eq!(example.send(&get("resilient.example.com/delay/10000")).await.status, 504);
-    let tries = wait::until("the request at the backend", async || match example.echo.request_count() - before {
-        0 => Err("none"),
-        tries => Ok(tries),
+    assert_eq!(
+        example.send(&get("resilient.example.com/delay/10000")).await.status,
+        504
+    );
+    let tries = wait::until("the request at the backend", async || {
+        match example.echo.request_count() - before {
+            0 => Err("none"),
+            tries => Ok(tries),
+        }
     })
     .await;
     assert_eq!(tries, 1);
@@ -218,8 +290,13 @@ async fn a_503_is_retried_twice_and_a_500_is_not() {
     example.until(&get("resilient.example.com/"), 200).await;
     for (status, tries) in [(503, 3), (500, 1)] {
         let before = example.echo.request_count();
-        let response = example.send(&get(&format!("resilient.example.com/status/{status}"))).await;
-        assert_eq!((response.status, example.echo.request_count() - before), (status, tries));
+        let response = example
+            .send(&get(&format!("resilient.example.com/status/{status}")))
+            .await;
+        assert_eq!(
+            (response.status, example.echo.request_count() - before),
+            (status, tries)
+        );
     }
 }
 
@@ -235,7 +312,13 @@ async fn multi_tenancy_example_limits_each_team_to_its_hostnames() {
     ];
     let example = Example::start("platform/shared", &documents).await;
     for team in ["team-a", "team-b"] {
-        assert_eq!(example.until(&get(&format!("www.{team}.example.com/")), 200).await.backend(), team);
+        assert_eq!(
+            example
+                .until(&get(&format!("www.{team}.example.com/")), 200)
+                .await
+                .backend(),
+            team
+        );
     }
     assert_eq!(example.send(&get("shop.team-a.example.com/")).await.status, 404);
     let status = example.agent.status("HTTPRoute", "team-b/wrong-hostname").to_string();
@@ -245,17 +328,37 @@ async fn multi_tenancy_example_limits_each_team_to_its_hostnames() {
 /// Runs the plugin on `examples/base` and `manifest`. Returns its exit code and its output.
 fn plugin(words: &[&str], manifest: &str) -> (Exit, String) {
     let mut words: Vec<OsString> = ["kubectl-gateway"].iter().chain(words).map(OsString::from).collect();
-    words.extend([OsString::from("-f"), path("base").into_os_string(), OsString::from("-f"), OsString::from("-")]);
+    words.extend([
+        OsString::from("-f"),
+        path("base").into_os_string(),
+        OsString::from("-f"),
+        OsString::from("-"),
+    ]);
     let (mut out, mut err) = (Vec::new(), Vec::new());
-    let exit = kubectl_gateway::run(words, &Environment::default(), &mut manifest.as_bytes(), &mut out, &mut err);
-    (exit, format!("{}{}", String::from_utf8_lossy(&out), String::from_utf8_lossy(&err)))
+    let exit = kubectl_gateway::run(
+        words,
+        &Environment::default(),
+        &mut manifest.as_bytes(),
+        &mut out,
+        &mut err,
+    );
+    (
+        exit,
+        format!("{}{}", String::from_utf8_lossy(&out), String::from_utf8_lossy(&err)),
+    )
 }
 
 #[test]
 fn ci_example_passes_analyze_and_trace_and_fails_after_a_mistake() {
     let (route, cases) = (read("checking-in-ci/route.yaml"), path("checking-in-ci/requests.yaml"));
-    let (analyze, trace) = (["analyze", "--fail-on", "warning"], ["trace", "--cases", cases.to_str().unwrap()]);
-    for (words, from, to) in [(analyze, "port: 3000", "port: 8080"), (trace, "value: /cart", "value: /")] {
+    let (analyze, trace) = (
+        ["analyze", "--fail-on", "warning"],
+        ["trace", "--cases", cases.to_str().unwrap()],
+    );
+    for (words, from, to) in [
+        (analyze, "port: 3000", "port: 8080"),
+        (trace, "value: /cart", "value: /"),
+    ] {
         let (exit, output) = plugin(&words, &route);
         assert_eq!(exit, Exit::Success, "{output}");
         let (exit, output) = plugin(&words, &route.replace(from, to));

@@ -60,8 +60,13 @@ async fn local_wasm_modules_share_a_vm_by_scope_and_lua_scripts_call_backends() 
         "ipFamily: PreferDualStack, wasmModules: [{{name: counter, source: {{local: {{path: '{}'}}}}}}]",
         file.display()
     ));
-    let counting =
-        |name, scope| route_with_policy(KIND, name, &format!("  wasm: [{{name: counter, vmSharingScope: {scope}}}]"));
+    let counting = |name, scope| {
+        route_with_policy(
+            KIND,
+            name,
+            &format!("  wasm: [{{name: counter, vmSharingScope: {scope}}}]"),
+        )
+    };
     let documents = [
         counting("one", "Namespace"),
         counting("two", "Namespace"),
@@ -77,7 +82,15 @@ async fn local_wasm_modules_share_a_vm_by_scope_and_lua_scripts_call_backends() 
         assert_eq!(response.header("x-count"), Some(count), "{name}");
     }
     for name in ["unlisted", "broken"] {
-        assert_eq!(get(&format!("{name}.example.com/")).send(fixture.port).await.unwrap().status, 500, "{name}");
+        assert_eq!(
+            get(&format!("{name}.example.com/"))
+                .send(fixture.port)
+                .await
+                .unwrap()
+                .status,
+            500,
+            "{name}"
+        );
     }
     assert_eq!(fixture.nacks(), Vec::<String>::new());
 }
@@ -111,19 +124,39 @@ metadata: {name: extensions, namespace: shop}
 spec:
   from: [{group: gateway.envoyproxy.io, kind: EnvoyExtensionPolicy, namespace: infra}]
   to: [{group: '', kind: Service}]";
-    let inherits = route_with_policy(KIND, "inherits", &format!("{CALLER}\n  mergeType: JSONMerge\n  backends: []"));
-    let documents = [route.as_str(), parent, &inherits, &route_with_policy(KIND, "denied", denied)];
+    let inherits = route_with_policy(
+        KIND,
+        "inherits",
+        &format!("{CALLER}\n  mergeType: JSONMerge\n  backends: []"),
+    );
+    let documents = [
+        route.as_str(),
+        parent,
+        &inherits,
+        &route_with_policy(KIND, "denied", denied),
+    ];
     let fixture = GatewayFixture::configured("behavior: v1.10\n", &gateway, &documents).await;
     expect_call(&fixture, "inherits").await;
     assert_eq!(get("denied.example.com/").send(fixture.port).await.unwrap().status, 500);
 
-    let listeners = || fixture.agent.snapshots().get("infra/edge").unwrap().table.of(Listener).clone();
+    let listeners = || {
+        fixture
+            .agent
+            .snapshots()
+            .get("infra/edge")
+            .unwrap()
+            .table
+            .of(Listener)
+            .clone()
+    };
     let before = listeners();
     for mark in ["first", "second"] {
         fixture.agent.write("policy.yaml", &[&script(mark)]);
         let is_first = |seen: String| seen == format!("{mark}1");
         fixture
-            .wait_for_response(&get("a.example.com/"), |response| response.seen_header("x-lua").is_some_and(is_first))
+            .wait_for_response(&get("a.example.com/"), |response| {
+                response.seen_header("x-lua").is_some_and(is_first)
+            })
             .await;
         let other = get("b.example.com/").send(fixture.port).await.unwrap();
         assert_eq!(other.seen_header("x-lua"), Some(format!("{mark}2")));

@@ -75,8 +75,14 @@ async fn every_extension_hook_affects_requests() {
             &(target("HTTPRoute", "checkout") + ", sectionName: x").replace("}, sectionName: x", ", sectionName: x}"),
         ),
         route_with_extension_filter("checkout"),
-        http_route("sum", &format!("  hostnames: [sum.example.com]\n  rules: [{{backendRefs: [{function}]}}]")),
-        http_route("far", "  hostnames: [far.example.com]\n  rules: [{backendRefs: [{name: far, port: 80}]}]"),
+        http_route(
+            "sum",
+            &format!("  hostnames: [sum.example.com]\n  rules: [{{backendRefs: [{function}]}}]"),
+        ),
+        http_route(
+            "far",
+            "  hostnames: [far.example.com]\n  rules: [{backendRefs: [{name: far, port: 80}]}]",
+        ),
     ];
     let fixture = start_with_config(&configuration(server.port(), hooks, false), &documents).await;
     // Whom the server has to move, and what it has to find.
@@ -88,51 +94,102 @@ async fn every_extension_hook_affects_requests() {
     let seen = ["x-route", "x-host", "via", "x-all"].map(|name| response.seen_header(name).unwrap_or_default());
     assert_eq!(seen, ["mark/one", "checkout.example.com", "extension-all", "all"]);
     let response = fixture.wait_for_success(&get("sum.example.com/")).await;
-    assert!(response.body.contains("stock"), "the server says where a function is: {response:?}");
+    assert!(
+        response.body.contains("stock"),
+        "the server says where a function is: {response:?}"
+    );
     let response = fixture.wait_for_success(&get("far.example.com/")).await;
-    assert_eq!(response.seen_header("x-route"), None, "nothing of the server is on this route");
+    assert_eq!(
+        response.seen_header("x-route"),
+        None,
+        "nothing of the server is on this route"
+    );
     assert_eq!(fixture.nacks(), Vec::<String>::new());
 
     let accepted = |status| format!("ancestors: [{{conditions: [{{type: Accepted, status: '{status}'}}]}}]");
-    fixture.agent.expect_status("Rule", "infra/all", &accepted("True")).await;
+    fixture
+        .agent
+        .expect_status("Rule", "infra/all", &accepted("True"))
+        .await;
     fixture.agent.expect_status("Rule", "shop/one", &accepted("True")).await;
-    fixture.agent.expect_status("Rule", "shop/none", &accepted("False")).await;
+    fixture
+        .agent
+        .expect_status("Rule", "shop/none", &accepted("False"))
+        .await;
 }
 
 #[tokio::test]
 async fn route_that_needs_an_unreachable_extension_server_fails_closed_until_it_is_up() {
     let port = ports::server(0);
-    let documents = [object("Mark", "shop", "mark", ""), route_with_extension_filter("checkout"), plain_route("other")];
+    let documents = [
+        object("Mark", "shop", "mark", ""),
+        route_with_extension_filter("checkout"),
+        plain_route("other"),
+    ];
     let fixture = start_with_config(&configuration(port, "Route", false), &documents).await;
     let request = get("checkout.example.com/");
     assert_eq!(fixture.wait_for_success(&get("other.example.com/")).await.status, 200);
-    assert_eq!(fixture.wait_for_response(&request, |response| response.status != 404).await.status, 500);
+    assert_eq!(
+        fixture
+            .wait_for_response(&request, |response| response.status != 404)
+            .await
+            .status,
+        500
+    );
     let refused = "parents: [{conditions: [{type: Accepted, status: 'False'}, {type: ResolvedRefs, status: 'True'}]}]";
     fixture.agent.expect_status("HTTPRoute", "shop/checkout", refused).await;
 
     let server = ExtensionServer::start(([127, 0, 0, 1], port).into(), ServerMode::Modifies).await;
-    assert_eq!(fixture.wait_for_success(&request).await.seen_header("x-route").as_deref(), Some("mark/"));
+    assert_eq!(
+        fixture
+            .wait_for_success(&request)
+            .await
+            .seen_header("x-route")
+            .as_deref(),
+        Some("mark/")
+    );
     // Cached hook results still apply, and a new route fails closed.
     server.set_mode(ServerMode::ReturnsError);
-    fixture.agent.write("more.yaml", &[&route_with_extension_filter("late")]);
+    fixture
+        .agent
+        .write("more.yaml", &[&route_with_extension_filter("late")]);
     assert_eq!(
-        fixture.wait_for_response(&get("late.example.com/"), |response| response.status != 404).await.status,
+        fixture
+            .wait_for_response(&get("late.example.com/"), |response| response.status != 404)
+            .await
+            .status,
         500
     );
-    assert_eq!(fixture.wait_for_success(&request).await.seen_header("x-route").as_deref(), Some("mark/"));
+    assert_eq!(
+        fixture
+            .wait_for_success(&request)
+            .await
+            .seen_header("x-route")
+            .as_deref(),
+        Some("mark/")
+    );
 }
 
 /// With `failOpen`, a route serves while the server is in this mood, and gets its changes afterwards.
 async fn assert_fails_open(mood: ServerMode) {
     let server = ExtensionServer::start(LOCAL.into(), mood).await;
     let hooks = "Route, VirtualHost, HTTPListener, Cluster, Endpoints, Translation";
-    let documents = [object("Mark", "shop", "mark", ""), route_with_extension_filter("checkout")];
+    let documents = [
+        object("Mark", "shop", "mark", ""),
+        route_with_extension_filter("checkout"),
+    ];
     let fixture = start_with_config(&configuration(server.port(), hooks, true), &documents).await;
     let response = fixture.wait_for_success(&get("checkout.example.com/")).await;
-    assert_eq!((response.status, response.seen_header("x-route")), (200, None), "{mood:?}");
+    assert_eq!(
+        (response.status, response.seen_header("x-route")),
+        (200, None),
+        "{mood:?}"
+    );
     server.set_mode(ServerMode::Modifies);
     fixture
-        .wait_for_response(&get("checkout.example.com/"), |response| response.seen_header("x-route").is_some())
+        .wait_for_response(&get("checkout.example.com/"), |response| {
+            response.seen_header("x-route").is_some()
+        })
         .await;
     assert_eq!(fixture.nacks(), Vec::<String>::new());
 }
@@ -158,19 +215,41 @@ async fn failing_virtual_host_hook_keeps_the_last_good_snapshot() {
     let documents = [plain_route("checkout")];
     let fixture = start_with_config(&configuration(server.port(), "VirtualHost", false), &documents).await;
     let (request, late) = (get("checkout.example.com/"), get("late.example.com/"));
-    assert_eq!(fixture.wait_for_success(&request).await.seen_header("x-host").as_deref(), Some("checkout.example.com"));
+    assert_eq!(
+        fixture
+            .wait_for_success(&request)
+            .await
+            .seen_header("x-host")
+            .as_deref(),
+        Some("checkout.example.com")
+    );
     for mood in [ServerMode::ReturnsError, ServerMode::ReturnsGarbage, ServerMode::Hangs] {
         server.set_mode(mood);
         drop(server.take_calls());
         fixture.agent.write("more.yaml", &[&plain_route("late")]);
-        wait::until("a question", async || if server.take_calls().is_empty() { Err(mood) } else { Ok(()) }).await;
+        wait::until("a question", async || {
+            if server.take_calls().is_empty() {
+                Err(mood)
+            } else {
+                Ok(())
+            }
+        })
+        .await;
         let response = fixture.wait_for_success(&request).await;
-        assert_eq!(response.seen_header("x-host").as_deref(), Some("checkout.example.com"), "{mood:?}");
+        assert_eq!(
+            response.seen_header("x-host").as_deref(),
+            Some("checkout.example.com"),
+            "{mood:?}"
+        );
         assert_eq!(late.send(fixture.port).await.unwrap().status, 404, "{mood:?}");
         if mood == ServerMode::ReturnsError {
             wait::until("an explanation", async || {
                 let explained = fixture.agent.explain("HTTPRoute", "shop", "late").await.to_string();
-                if explained.contains("no licence") { Ok(()) } else { Err(explained) }
+                if explained.contains("no licence") {
+                    Ok(())
+                } else {
+                    Err(explained)
+                }
             })
             .await;
         }
@@ -178,7 +257,10 @@ async fn failing_virtual_host_hook_keeps_the_last_good_snapshot() {
     }
     server.set_mode(ServerMode::Modifies);
     fixture.agent.write("more.yaml", &[&plain_route("late")]);
-    assert_eq!(fixture.wait_for_success(&late).await.seen_header("x-host").as_deref(), Some("late.example.com"));
+    assert_eq!(
+        fixture.wait_for_success(&late).await.seen_header("x-host").as_deref(),
+        Some("late.example.com")
+    );
 }
 
 /// The Gateway with an HTTPS listener for `NAME.example.com` for each name and certificateRef, all on one port.
@@ -190,7 +272,10 @@ fn https_gateway(listeners: &[(&str, &str)]) -> String {
              tls: {{certificateRefs: [{{group: example.com, kind: Hosted, {reference}}}]}}}}"
         )
     };
-    let class = GATEWAY.split("---").find(|document| document.contains("kind: GatewayClass")).unwrap_or_default();
+    let class = GATEWAY
+        .split("---")
+        .find(|document| document.contains("kind: GatewayClass"))
+        .unwrap_or_default();
     format!(
         "{class}\n---\napiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {{name: edge, namespace: infra}}\n\
          spec: {{gatewayClassName: eg, listeners: [{}]}}",
@@ -205,13 +290,19 @@ fn hosted_certificate(authority: &TestCa, namespace: &str, name: &str, secret: &
         "Hosted",
         namespace,
         name,
-        &format!("name: {secret}, certificate: {:?}, key: {:?}", pair.certificate, pair.key),
+        &format!(
+            "name: {secret}, certificate: {:?}, key: {:?}",
+            pair.certificate, pair.key
+        ),
     )
 }
 
 #[tokio::test]
 async fn secret_hook_provides_a_listener_certificate_and_unresolved_listeners_fail_closed() {
-    let (server, authority) = (ExtensionServer::start(LOCAL.into(), ServerMode::Modifies).await, TestCa::new());
+    let (server, authority) = (
+        ExtensionServer::start(LOCAL.into(), ServerMode::Modifies).await,
+        TestCa::new(),
+    );
     let gateway = https_gateway(&[
         ("good", "name: good"),
         ("refused", "name: refused"),
@@ -228,37 +319,70 @@ async fn secret_hook_provides_a_listener_certificate_and_unresolved_listeners_fa
     ];
     let configuration = configuration(server.port(), "Secret, HTTPListener", false);
     let fixture = GatewayFixture::configured(&configuration, &gateway, &documents.each_ref().map(String::as_str)).await;
-    let request =
-        async |name: &str| get(&format!("{name}.example.com/")).over_tls(fixture.port, authority.client_config()).await;
+    let request = async |name: &str| {
+        get(&format!("{name}.example.com/"))
+            .over_tls(fixture.port, authority.client_config())
+            .await
+    };
     assert_eq!(wait::until("TLS", async || request("good").await).await.status, 200);
     for name in ["refused", "same", "foreign", "missing"] {
         assert!(request(name).await.is_err(), "{name}");
     }
     assert_eq!(fixture.nacks(), Vec::<String>::new());
-    let mut calls: Vec<String> = server.take_calls().into_iter().filter(|it| it.starts_with("certificate")).collect();
+    let mut calls: Vec<String> = server
+        .take_calls()
+        .into_iter()
+        .filter(|it| it.starts_with("certificate"))
+        .collect();
     calls.sort();
     let call = |name: &str| format!("certificate infra/edge {name} {} {name}.example.com", fixture.port);
     assert_eq!(calls, ["good", "refused", "same"].map(call));
     let explained = async |kind, name| fixture.agent.explain(kind, "infra", name).await.to_string();
     let (gateway, refused) = (explained("Gateway", "edge").await, explained("hosted", "refused").await);
-    for text in ["Hosted infra/refused: NotIssued", "has the name one", "ReferenceGrant", "no Hosted infra/missing"] {
+    for text in [
+        "Hosted infra/refused: NotIssued",
+        "has the name one",
+        "ReferenceGrant",
+        "no Hosted infra/missing",
+    ] {
         assert!(gateway.contains(text), "{text}: {gateway}");
     }
-    assert!(refused.contains("Gateway infra/edge") && refused.contains("NotIssued"), "{refused}");
+    assert!(
+        refused.contains("Gateway infra/edge") && refused.contains("NotIssued"),
+        "{refused}"
+    );
 }
 
 #[tokio::test]
 async fn listener_with_an_unreachable_fail_open_secret_hook_is_served_only_once_the_server_is_up() {
     let (port, authority) = (ports::server(0), TestCa::new());
-    let documents = [hosted_certificate(&authority, "infra", "good", "one"), plain_route("good")];
-    let (configuration, gateway) = (configuration(port, "Secret", true), https_gateway(&[("good", "name: good")]));
+    let documents = [
+        hosted_certificate(&authority, "infra", "good", "one"),
+        plain_route("good"),
+    ];
+    let (configuration, gateway) = (
+        configuration(port, "Secret", true),
+        https_gateway(&[("good", "name: good")]),
+    );
     let fixture = GatewayFixture::configured(&configuration, &gateway, &documents.each_ref().map(String::as_str)).await;
-    let snapshot = wait::until("a snapshot", async || fixture.agent.snapshots().get("infra/edge").ok_or("none")).await;
+    let snapshot = wait::until("a snapshot", async || {
+        fixture.agent.snapshots().get("infra/edge").ok_or("none")
+    })
+    .await;
     assert_eq!(
-        snapshot.table.of(ResourceType::Listener).iter().filter(|it| it.name.starts_with("infra/edge")).count(),
+        snapshot
+            .table
+            .of(ResourceType::Listener)
+            .iter()
+            .filter(|it| it.name.starts_with("infra/edge"))
+            .count(),
         0
     );
-    let request = async || get("good.example.com/").over_tls(fixture.port, authority.client_config()).await;
+    let request = async || {
+        get("good.example.com/")
+            .over_tls(fixture.port, authority.client_config())
+            .await
+    };
     assert!(request().await.is_err());
 
     let _server = ExtensionServer::start(([127, 0, 0, 1], port).into(), ServerMode::Modifies).await;

@@ -27,10 +27,20 @@ async fn valid_lua_script_runs_and_an_invalid_one_fails_closed() {
     let fixture = GatewayFixture::with_route(ROUTE).await;
     fixture.agent.write("policy.yaml", &[&extension_policy(script)]);
     let request = get("shop.example.com/");
-    fixture.wait_for_response(&request, |response| response.seen_header("x-lua").as_deref() == Some("1")).await;
+    fixture
+        .wait_for_response(&request, |response| {
+            response.seen_header("x-lua").as_deref() == Some("1")
+        })
+        .await;
     let broken = "lua: [{type: Inline, inline: 'function envoy_on_request(handle) handle:nothing() end'}]";
     fixture.agent.write("policy.yaml", &[&extension_policy(broken)]);
-    assert_eq!(fixture.wait_for_response(&request, |response| response.status != 200).await.status, 500);
+    assert_eq!(
+        fixture
+            .wait_for_response(&request, |response| response.status != 200)
+            .await
+            .status,
+        500
+    );
 }
 
 #[tokio::test]
@@ -60,18 +70,29 @@ spec:
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     let response = fixture.wait_for_success(&get("shop.example.com/")).await;
-    assert_eq!((response.seen_header("x-good").as_deref(), response.seen_header("x-bad")), (Some("1"), None));
+    assert_eq!(
+        (response.seen_header("x-good").as_deref(), response.seen_header("x-bad")),
+        (Some("1"), None)
+    );
     let programmed =
         |status| format!("ancestors: [{{conditions: [{{type: Accepted}}, {{type: Programmed, status: '{status}'}}]}}]");
-    fixture.agent.expect_status("EnvoyPatchPolicy", "infra/good", &programmed("True")).await;
-    fixture.agent.expect_status("EnvoyPatchPolicy", "infra/bad", &programmed("False")).await;
+    fixture
+        .agent
+        .expect_status("EnvoyPatchPolicy", "infra/good", &programmed("True"))
+        .await;
+    fixture
+        .agent
+        .expect_status("EnvoyPatchPolicy", "infra/bad", &programmed("False"))
+        .await;
 }
 
 #[tokio::test]
 async fn registered_dynamic_module_runs_and_an_unregistered_one_fails_closed() {
     let folder = tempfile::tempdir().unwrap();
-    let (source, library) =
-        (concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/dynamic_module.c"), folder.path().join("libmark.so"));
+    let (source, library) = (
+        concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/dynamic_module.c"),
+        folder.path().join("libmark.so"),
+    );
     assert!(
         std::process::Command::new("cc")
             .args(["-shared", "-fPIC", source, "-o"])
@@ -89,12 +110,25 @@ async fn registered_dynamic_module_runs_and_an_unregistered_one_fails_closed() {
             &format!("  dynamicModule: [{{name: {name}, filterName: stamp}}]"),
         )
     };
-    let fixture =
-        GatewayFixture::with_gateway(&gateway, &[&with("mark"), &with("other"), &http_route("checkout", ROUTE)]).await;
+    let fixture = GatewayFixture::with_gateway(
+        &gateway,
+        &[&with("mark"), &with("other"), &http_route("checkout", ROUTE)],
+    )
+    .await;
     assert_eq!(
-        fixture.wait_for_success(&get("mark.example.com/")).await.seen_header("x-module").as_deref(),
+        fixture
+            .wait_for_success(&get("mark.example.com/"))
+            .await
+            .seen_header("x-module")
+            .as_deref(),
         Some("stamp")
     );
-    assert_eq!(fixture.wait_for_success(&get("shop.example.com/")).await.seen_header("x-module"), None);
+    assert_eq!(
+        fixture
+            .wait_for_success(&get("shop.example.com/"))
+            .await
+            .seen_header("x-module"),
+        None
+    );
     assert_eq!(get("other.example.com/").send(fixture.port).await.unwrap().status, 500);
 }

@@ -21,16 +21,28 @@ const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 /// Fails the test unless there is a rate limit service to run.
 fn require_service() {
-    let found = std::env::var_os("RATELIMIT_BINARY").map(PathBuf::from).is_some_and(|program| program.is_file());
-    assert!(found, "there is no rate limit service; run `export RATELIMIT_BINARY=$(hack/get-ratelimit.sh)`");
+    let found = std::env::var_os("RATELIMIT_BINARY")
+        .map(PathBuf::from)
+        .is_some_and(|program| program.is_file());
+    assert!(
+        found,
+        "there is no rate limit service; run `export RATELIMIT_BINARY=$(hack/get-ratelimit.sh)`"
+    );
 }
 
 /// A Redis that keeps nothing. It is killed when this is dropped.
 fn redis(folder: &Path, words: &[&str]) -> Child {
     let common = ["--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
     let mut redis = Command::new("redis-server");
-    redis.current_dir(folder).args(words).args(common).stdout(Stdio::null()).kill_on_drop(true);
-    redis.spawn().expect("redis-server runs; hack/get-ratelimit.sh installs it")
+    redis
+        .current_dir(folder)
+        .args(words)
+        .args(common)
+        .stdout(Stdio::null())
+        .kill_on_drop(true);
+    redis
+        .spawn()
+        .expect("redis-server runs; hack/get-ratelimit.sh installs it")
 }
 
 /// The `redis` settings of the configuration file, and the processes that they refer to.
@@ -45,7 +57,11 @@ async fn forms(folder: &Path) -> (String, Vec<RedisSetup>) {
     let (ours, theirs) = (authority.certificate("ratelimit"), authority.certificate("localhost"));
     let [encrypted, member, bus, master, sentinel] = [1, 2, 3, 4, 5].map(ports::server);
     let own = authority.ca_pem();
-    for (name, content) in [("ca.crt", &own), ("tls.crt", &theirs.certificate), ("tls.key", &theirs.key)] {
+    for (name, content) in [
+        ("ca.crt", &own),
+        ("tls.crt", &theirs.certificate),
+        ("tls.key", &theirs.key),
+    ] {
         std::fs::write(folder.join(name), content).expect("the file can be written");
     }
     let indented: String = own.lines().map(|line| format!("    {line}\n")).collect();
@@ -54,20 +70,52 @@ async fn forms(folder: &Path) -> (String, Vec<RedisSetup>) {
         secret("envoy-gateway-system", "redis", &ours)
     );
     let port = |port: u16| port.to_string();
-    let by_tls =
-        ["--port", "0", "--tls-port", &port(encrypted), "--requirepass", "secret", "--tls-cert-file", "tls.crt"];
+    let by_tls = [
+        "--port",
+        "0",
+        "--tls-port",
+        &port(encrypted),
+        "--requirepass",
+        "secret",
+        "--tls-cert-file",
+        "tls.crt",
+    ];
     let files = ["--tls-key-file", "tls.key", "--tls-ca-cert-file", "ca.crt"];
     let encrypted = redis(folder, &[&by_tls[..], &files].concat());
 
     // Left to itself its members talk on a port 10,000 higher, which there may not be.
-    let alone = ["--cluster-enabled", "yes", "--cluster-port", &port(bus), "--requirepass", "secret"];
+    let alone = [
+        "--cluster-enabled",
+        "yes",
+        "--cluster-port",
+        &port(bus),
+        "--requirepass",
+        "secret",
+    ];
     let of_cluster = redis(folder, &[&["--port", &port(member)], &alone[..]].concat());
-    let slots = ["-p", &port(member), "-a", "secret", "cluster", "addslotsrange", "0", "16383"];
+    let slots = [
+        "-p",
+        &port(member),
+        "-a",
+        "secret",
+        "cluster",
+        "addslotsrange",
+        "0",
+        "16383",
+    ];
     wait::until("a cluster", async || {
-        let output = Command::new("redis-cli").args(slots).output().await.expect("redis-cli runs");
+        let output = Command::new("redis-cli")
+            .args(slots)
+            .output()
+            .await
+            .expect("redis-cli runs");
         // A busy slot means that an earlier attempt has assigned the slots.
         let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
-        if stdout.contains("OK") || stdout.contains("busy") { Ok(()) } else { Err(stdout) }
+        if stdout.contains("OK") || stdout.contains("busy") {
+            Ok(())
+        } else {
+            Err(stdout)
+        }
     })
     .await;
 
@@ -79,13 +127,19 @@ async fn forms(folder: &Path) -> (String, Vec<RedisSetup>) {
         redis(folder, &["--port", &port(master), "--requirepass", "secret"]),
         redis(folder, &["sentinel.conf", "--sentinel"]),
     ];
-    let form = |config: String, running| RedisSetup { config, _running: running };
+    let form = |config: String, running| RedisSetup {
+        config,
+        _running: running,
+    };
     let forms = vec![
         form(
             "urlRef: {secretKeyRef: {name: redis, key: url}}, tls: {certificateRef: {name: redis}}".to_owned(),
             vec![encrypted],
         ),
-        form(format!("url: 'redis://:secret@127.0.0.1:{member},localhost:{member}'"), vec![of_cluster]),
+        form(
+            format!("url: 'redis://:secret@127.0.0.1:{member},localhost:{member}'"),
+            vec![of_cluster],
+        ),
         form(format!("url: 'shop,redis://:secret@127.0.0.1:{sentinel}'"), of_sentinel),
     ];
     (secret, forms)
@@ -138,7 +192,10 @@ async fn global_rate_limits_are_enforced_with_each_kind_of_redis_setup() {
             "kind: HTTPRoute, name: shared}]",
             "kind: HTTPRoute, name: shared}, {group: gateway.networking.k8s.io, kind: HTTPRoute, name: sharing}]",
         ),
-        http_route("sharing", "  hostnames: [sharing.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
+        http_route(
+            "sharing",
+            "  hostnames: [sharing.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+        ),
         secret,
         "apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: ClientTrafficPolicy
@@ -152,7 +209,9 @@ spec:
     let each = |user: &str| get("each.example.com/").header("x-user", user);
 
     // The route fails closed until a rate limit service is configured.
-    each("ann").send_until(port, |response| response.status == 500, || host.log()).await;
+    each("ann")
+        .send_until(port, |response| response.status == 500, || host.log())
+        .await;
 
     let mut redis = redis(folder.path(), &["--port", &redis_port.to_string()]);
     let text = std::fs::read_to_string(host.configuration()).unwrap();
@@ -161,30 +220,65 @@ spec:
         let text = format!("{text}rateLimit: {{backend: {{type: Redis, redis: {{{redis}}}}}, timeout: 10s{more}}}\n");
         std::fs::write(host.configuration(), text).unwrap();
     };
-    let accepted_configs = || host.log().matches("the rate limit service accepted its configuration").count();
+    let accepted_configs = || {
+        host.log()
+            .matches("the rate limit service accepted its configuration")
+            .count()
+    };
     // Only a 429 shows that Envoy reaches the service, and the service its Redis: requests may fail open.
     let has_its_limits = async |before: usize| {
-        let accepted_configs = async || if accepted_configs() > before { Ok(()) } else { Err(host.log()) };
+        let accepted_configs = async || {
+            if accepted_configs() > before {
+                Ok(())
+            } else {
+                Err(host.log())
+            }
+        };
         wait::until("the limits", accepted_configs).await;
-        each(&format!("probe-{before}")).send_until(port, |response| response.status == 429, || host.log()).await;
+        each(&format!("probe-{before}"))
+            .send_until(port, |response| response.status == 429, || host.log())
+            .await;
     };
     let plain = format!("url: '127.0.0.1:{redis_port}'");
     configure(&plain, "");
     has_its_limits(0).await;
 
-    assert_eq!(response_statuses(port, &each("ann"), 3).await, [200, 200, 429], "{}", host.log());
+    assert_eq!(
+        response_statuses(port, &each("ann"), 3).await,
+        [200, 200, 429],
+        "{}",
+        host.log()
+    );
     let denied = each("ann").send(port).await.unwrap();
     let seconds = denied.header("retry-after").and_then(|it| it.parse::<u32>().ok());
-    assert!(seconds.is_some_and(|it| (1..=365 * 24 * 3600).contains(&it)), "{denied:?}");
-    assert_eq!(response_statuses(port, &each("bob"), 1).await, [200], "everybody for themselves");
-    assert_eq!(response_statuses(port, &get("dear.example.com/"), 3).await, [200, 200, 429], "each costs two");
+    assert!(
+        seconds.is_some_and(|it| (1..=365 * 24 * 3600).contains(&it)),
+        "{denied:?}"
+    );
+    assert_eq!(
+        response_statuses(port, &each("bob"), 1).await,
+        [200],
+        "everybody for themselves"
+    );
+    assert_eq!(
+        response_statuses(port, &get("dear.example.com/"), 3).await,
+        [200, 200, 429],
+        "each costs two"
+    );
     assert_eq!(
         response_statuses(port, &get("ranges.example.com/"), 2).await,
         [200, 429],
         "both rules about a range count"
     );
-    assert_eq!(response_statuses(port, &get("watched.example.com/"), 3).await, [200, 200, 200], "it only counts");
-    assert_eq!(response_statuses(port, &get("shared.example.com/"), 2).await, [200, 200]);
+    assert_eq!(
+        response_statuses(port, &get("watched.example.com/"), 3).await,
+        [200, 200, 200],
+        "it only counts"
+    );
+    assert_eq!(
+        response_statuses(port, &get("shared.example.com/"), 2).await,
+        [200, 200]
+    );
     assert_eq!(
         response_statuses(port, &get("sharing.example.com/"), 2).await,
         [200, 429],
@@ -192,7 +286,10 @@ spec:
     );
 
     // A circuit breaker that allows no call to the service leaves every request undecided.
-    configure(&plain, ", failClosed: true, serviceSettings: {circuitBreaker: {maxParallelRequests: 0}}");
+    configure(
+        &plain,
+        ", failClosed: true, serviceSettings: {circuitBreaker: {maxParallelRequests: 0}}",
+    );
     let is_cut_off = async || match response_statuses(port, &each("ann"), 1).await.as_slice() {
         [500] if accepted_configs() > 1 => Ok(()),
         other => Err(format!("{other:?}\n{}", host.log())),
@@ -200,26 +297,40 @@ spec:
     wait::until("the circuit breaker", is_cut_off).await;
     assert_eq!(response_statuses(port, &each("eve"), 3).await, [500; 3]);
     configure(&plain, "");
-    each("ann").send_until(port, |response| response.status == 429, || host.log()).await;
+    each("ann")
+        .send_until(port, |response| response.status == 429, || host.log())
+        .await;
 
     // Without Redis, requests pass unless `failClosed` is set.
     redis.kill().await.unwrap();
-    each("ann").send_until(port, |response| response.status == 200, || host.log()).await;
+    each("ann")
+        .send_until(port, |response| response.status == 200, || host.log())
+        .await;
 
     for (index, RedisSetup { config, .. }) in forms.iter().enumerate() {
         let before = accepted_configs();
         configure(config, ", failClosed: true");
         has_its_limits(before).await;
         let user = each(&format!("user-{index}"));
-        assert_eq!(response_statuses(port, &user, 3).await, [200, 200, 429], "{config}\n{}", host.log());
+        assert_eq!(
+            response_statuses(port, &user, 3).await,
+            [200, 200, 429],
+            "{config}\n{}",
+            host.log()
+        );
     }
 
     // The rate limit service doesn't start without Redis, and `explain` reports the consequence.
     for (more, status, fails) in [("", 200, false), (", failClosed: true", 500, true)] {
         configure(&plain, more);
         wait::until("the finding for the stopped service", async || {
-            each("ann").send_until(port, |response| response.status == status, || host.log()).await;
-            let report = host.explain("HTTPRoute", "shop", "each").await.map_err(|error| format!("{error:#}"))?;
+            each("ann")
+                .send_until(port, |response| response.status == status, || host.log())
+                .await;
+            let report = host
+                .explain("HTTPRoute", "shop", "each")
+                .await
+                .map_err(|error| format!("{error:#}"))?;
             let warming = report.pointer("/layers/4").cloned().unwrap_or_default();
             // A reload of the agent can lose entries of the request log, which makes "yes" unknown.
             let is_reported = (warming["verdict"] == "no") == fails && warming.to_string().contains("EGX-5106");
@@ -242,27 +353,37 @@ async fn explain_reports_a_redis_outage_on_the_route_and_the_policy() {
     let host = StandaloneAgent::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
     let page = get("page.example.com/");
     // The Route fails closed until a rate limit service is configured.
-    page.send_until(port, |response| response.status == 500, || host.log()).await;
+    page.send_until(port, |response| response.status == 500, || host.log())
+        .await;
     let text = std::fs::read_to_string(host.configuration()).unwrap();
 
-    for (fail_closed, status, severity, consequence) in
-        [(false, 200, Severity::Warning, "aren't rate limited"), (true, 500, Severity::Error, "got 500")]
-    {
+    for (fail_closed, status, severity, consequence) in [
+        (false, 200, Severity::Warning, "aren't rate limited"),
+        (true, 500, Severity::Error, "got 500"),
+    ] {
         // With a new port, only the service that has the new configuration can respond with 429.
         let redis_port = ports::server(u16::from(fail_closed)).to_string();
         let mut redis = redis(folder.path(), &["--port", &redis_port]);
         let backend = format!("{{type: Redis, redis: {{url: '127.0.0.1:{redis_port}'}}}}");
         let limits = format!("rateLimit: {{backend: {backend}, timeout: 100ms, failClosed: {fail_closed}}}");
         std::fs::write(host.configuration(), format!("{text}{limits}\n")).unwrap();
-        page.send_until(port, |response| response.status == 429, || host.log()).await;
+        page.send_until(port, |response| response.status == 429, || host.log())
+            .await;
 
         redis.kill().await.unwrap();
-        wait::until(&format!("the finding with failClosed: {fail_closed}"), async || -> anyhow::Result<()> {
-            let statuses = response_statuses(port, &page, 6).await;
-            anyhow::ensure!(statuses == [status; 6], "expected {status}, got {statuses:?}\n{}", host.log());
-            let words = ["rate limit service", "Redis", consequence];
-            ensure_finding_on_route_and_policy(&host, "BackendTrafficPolicy", "EGX-5106", severity, &words).await
-        })
+        wait::until(
+            &format!("the finding with failClosed: {fail_closed}"),
+            async || -> anyhow::Result<()> {
+                let statuses = response_statuses(port, &page, 6).await;
+                anyhow::ensure!(
+                    statuses == [status; 6],
+                    "expected {status}, got {statuses:?}\n{}",
+                    host.log()
+                );
+                let words = ["rate limit service", "Redis", consequence];
+                ensure_finding_on_route_and_policy(&host, "BackendTrafficPolicy", "EGX-5106", severity, &words).await
+            },
+        )
         .await;
     }
 }

@@ -32,14 +32,27 @@ spec:
 /// A client of `calls.example.com`.
 fn channel(port: u16) -> Channel {
     let endpoint = Endpoint::from_shared(format!("http://127.0.0.1:{port}")).expect("a URL");
-    endpoint.origin("http://calls.example.com".parse().expect("a URL")).connect_lazy()
+    endpoint
+        .origin("http://calls.example.com".parse().expect("a URL"))
+        .connect_lazy()
 }
 
 /// Shows the processor a request with this header.
 fn request_with_header(header: &str) -> ProcessingRequest {
-    let headers = HeaderMap { headers: vec![HeaderValue { key: header.to_owned(), ..HeaderValue::default() }] };
-    let headers = HttpHeaders { headers: Some(headers), ..HttpHeaders::default() };
-    ProcessingRequest { request: Some(Shown::RequestHeaders(headers)), ..ProcessingRequest::default() }
+    let headers = HeaderMap {
+        headers: vec![HeaderValue {
+            key: header.to_owned(),
+            ..HeaderValue::default()
+        }],
+    };
+    let headers = HttpHeaders {
+        headers: Some(headers),
+        ..HttpHeaders::default()
+    };
+    ProcessingRequest {
+        request: Some(Shown::RequestHeaders(headers)),
+        ..ProcessingRequest::default()
+    }
 }
 
 #[tokio::test]
@@ -60,7 +73,11 @@ async fn grpc_route_forwards_calls_streams_and_trailers_and_mirrors_calls() {
     }
     assert_eq!(calls.call_count() - before, 5);
     wait::until("the copies", async || {
-        if copies.call_count() >= calls.call_count() { Ok(()) } else { Err(copies.call_count()) }
+        if copies.call_count() >= calls.call_count() {
+            Ok(())
+        } else {
+            Err(copies.call_count())
+        }
     })
     .await;
 
@@ -101,7 +118,11 @@ async fn grpc_ext_auth_and_ext_proc_apply_and_follow_fail_open_when_down() {
     let pass = |url: &str| get(url).header("x-pass", "yes");
     for url in ["decided.example.com/", "lenient.example.com/"] {
         let response = fixture.wait_for_success(&pass(url)).await;
-        assert_eq!(response.seen_header("x-decided").as_deref(), Some("shop"), "{response:?}");
+        assert_eq!(
+            response.seen_header("x-decided").as_deref(),
+            Some("shop"),
+            "{response:?}"
+        );
         let refused = get(url).send(fixture.port).await.unwrap();
         assert_eq!(
             (refused.status, refused.header("x-why"), refused.body.as_str()),
@@ -111,10 +132,16 @@ async fn grpc_ext_auth_and_ext_proc_apply_and_follow_fail_open_when_down() {
     for url in ["processed.example.com/", "passing.example.com/"] {
         let response = fixture.wait_for_success(&get(url)).await;
         assert_eq!(
-            (response.seen_header("x-processed").as_deref(), response.header("x-processed")),
+            (
+                response.seen_header("x-processed").as_deref(),
+                response.header("x-processed")
+            ),
             (Some("yes"), Some("yes"))
         );
-        assert_eq!(get(url).header("x-stop", "1").send(fixture.port).await.unwrap().status, 418);
+        assert_eq!(
+            get(url).header("x-stop", "1").send(fixture.port).await.unwrap().status,
+            418
+        );
     }
 
     // With the services down, only the routes with `failOpen` forward requests.
@@ -126,10 +153,16 @@ async fn grpc_ext_auth_and_ext_proc_apply_and_follow_fail_open_when_down() {
         (get("passing.example.com/"), 200),
     ] {
         // What is under way when it ends may still be answered.
-        fixture.wait_for_response(&request, |response| response.status == status).await;
+        fixture
+            .wait_for_response(&request, |response| response.status == status)
+            .await;
         let served = fixture.cart.request_count();
         assert_eq!(request.send(fixture.port).await.unwrap().status, status, "{request:?}");
-        assert_eq!(fixture.cart.request_count() - served, usize::from(status == 200), "{request:?}");
+        assert_eq!(
+            fixture.cart.request_count() - served,
+            usize::from(status == 200),
+            "{request:?}"
+        );
     }
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }

@@ -29,7 +29,10 @@ fn fake_envoy(directory: &Path, script: &str) -> PathBuf {
 fn config(directory: &Path, envoy: PathBuf, grace: Duration) -> HostConfig {
     HostConfig {
         state_dir: directory.join("state"),
-        envoy: EnvoyBinary { path: envoy, version: "1.39.0".to_owned() },
+        envoy: EnvoyBinary {
+            path: envoy,
+            version: "1.39.0".to_owned(),
+        },
         guard_program: PathBuf::from(env!("CARGO_BIN_EXE_agent_under_test")),
         grace,
     }
@@ -50,7 +53,11 @@ fn proxy(log_level: &str) -> HostProxy {
 }
 
 fn desired(proxies: Vec<HostProxy>) -> DesiredFleets {
-    DesiredFleets { proxies, unknown: BTreeSet::new(), complete: true }
+    DesiredFleets {
+        proxies,
+        unknown: BTreeSet::new(),
+        complete: true,
+    }
 }
 
 /// The processes of the only fleet, once the status is as `wanted`.
@@ -60,11 +67,19 @@ async fn wait_for_pids(host: &Host, wanted: impl Fn(&HostStatus) -> bool) -> Vec
         if wanted(&status) { Ok(status) } else { Err(status) }
     })
     .await;
-    status.fleets.values().flat_map(|fleet| fleet.values()).filter_map(|instance| instance.state.pid).collect()
+    status
+        .fleets
+        .values()
+        .flat_map(|fleet| fleet.values())
+        .filter_map(|instance| instance.state.pid)
+        .collect()
 }
 
 fn has_running_envoy(status: &HostStatus) -> bool {
-    status.fleets.get(KEY).is_some_and(|fleet| fleet.values().any(|instance| instance.state.pid.is_some()))
+    status
+        .fleets
+        .get(KEY)
+        .is_some_and(|fleet| fleet.values().any(|instance| instance.state.pid.is_some()))
 }
 
 fn is_alive(pid: u32) -> bool {
@@ -73,7 +88,11 @@ fn is_alive(pid: u32) -> bool {
 }
 
 async fn wait_for_exit(pid: u32) {
-    wait::until("Envoy's exit", async || if is_alive(pid) { Err("it runs") } else { Ok(()) }).await;
+    wait::until(
+        "Envoy's exit",
+        async || if is_alive(pid) { Err("it runs") } else { Ok(()) },
+    )
+    .await;
 }
 
 /// Drops the runtime without a shutdown. To the guard processes, this looks like a killed agent.
@@ -82,13 +101,21 @@ fn kill_agent(runtime: tokio::runtime::Runtime) {
 }
 
 fn runtime() -> tokio::runtime::Runtime {
-    tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap()
+    tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
+        .enable_all()
+        .build()
+        .unwrap()
 }
 
 #[test]
 fn an_envoy_outlives_a_killed_agent_and_the_next_one_takes_it_over() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), Duration::from_secs(30));
+    let config = config(
+        directory.path(),
+        fake_envoy(directory.path(), "exec sleep 600"),
+        Duration::from_secs(30),
+    );
 
     let first = runtime();
     let before = first.block_on(async {
@@ -112,7 +139,11 @@ fn an_envoy_outlives_a_killed_agent_and_the_next_one_takes_it_over() {
 #[test]
 fn without_an_agent_an_envoy_ends_after_its_grace_period() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), SHORT_GRACE);
+    let config = config(
+        directory.path(),
+        fake_envoy(directory.path(), "exec sleep 600"),
+        SHORT_GRACE,
+    );
     let agent = runtime();
     let pid = agent.block_on(async {
         let host = Host::start(config).unwrap();
@@ -128,7 +159,11 @@ fn without_an_agent_an_envoy_ends_after_its_grace_period() {
 #[test]
 fn envoys_keep_running_until_the_desired_state_is_complete() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), SHORT_GRACE);
+    let config = config(
+        directory.path(),
+        fake_envoy(directory.path(), "exec sleep 600"),
+        SHORT_GRACE,
+    );
     let first = runtime();
     let pid = first.block_on(async {
         let host = Host::start(config.clone()).unwrap();
@@ -138,7 +173,10 @@ fn envoys_keep_running_until_the_desired_state_is_complete() {
     kill_agent(first);
     runtime().block_on(async {
         let host = Host::start(config).unwrap();
-        host.apply(DesiredFleets { complete: false, ..desired(Vec::new()) });
+        host.apply(DesiredFleets {
+            complete: false,
+            ..desired(Vec::new())
+        });
         // Only time shows that the guard, a real process, doesn't count its grace period.
         tokio::time::sleep(SHORT_GRACE + Duration::from_secs(2)).await;
         assert!(is_alive(pid), "a file was broken when the agent started");
@@ -150,14 +188,24 @@ fn envoys_keep_running_until_the_desired_state_is_complete() {
 #[test]
 fn envoy_exits_with_its_guard_process_and_is_restarted() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), Duration::from_secs(30));
+    let config = config(
+        directory.path(),
+        fake_envoy(directory.path(), "exec sleep 600"),
+        Duration::from_secs(30),
+    );
     runtime().block_on(async {
         let host = Host::start(config.clone()).unwrap();
         host.apply(desired(vec![proxy("warn")]));
         let pid = wait_for_pids(&host, has_running_envoy).await[0];
         let lock = find(&config.state_dir, "guard.lock").unwrap();
         let guard = std::fs::read_to_string(lock).unwrap();
-        assert!(std::process::Command::new("kill").args(["-9", guard.trim()]).status().unwrap().success());
+        assert!(
+            std::process::Command::new("kill")
+                .args(["-9", guard.trim()])
+                .status()
+                .unwrap()
+                .success()
+        );
         wait_for_exit(pid).await;
         let again = wait_for_pids(&host, |status| {
             status
@@ -177,13 +225,23 @@ fn find(under: &Path, name: &str) -> Option<PathBuf> {
         .ok()?
         .flatten()
         .map(|entry| entry.path())
-        .find_map(|path| if path.is_dir() { find(&path, name) } else { (path.file_name()? == name).then_some(path) })
+        .find_map(|path| {
+            if path.is_dir() {
+                find(&path, name)
+            } else {
+                (path.file_name()? == name).then_some(path)
+            }
+        })
 }
 
 #[test]
 fn crashing_envoy_is_restarted_with_backoff_and_its_exit_code_is_reported() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), fake_envoy(directory.path(), "exit 3"), Duration::from_secs(30));
+    let config = config(
+        directory.path(),
+        fake_envoy(directory.path(), "exit 3"),
+        Duration::from_secs(30),
+    );
     runtime().block_on(async {
         let host = Host::start(config).unwrap();
         host.apply(desired(vec![proxy("warn")]));
@@ -191,7 +249,11 @@ fn crashing_envoy_is_restarted_with_backoff_and_its_exit_code_is_reported() {
             status.fleets.values().flat_map(|fleet| fleet.values()).any(|instance| {
                 instance.state.restarts >= 2
                     && instance.state.phase == Phase::BackingOff
-                    && instance.state.last_exit.as_ref().is_some_and(|why| why.contains("exit code 3"))
+                    && instance
+                        .state
+                        .last_exit
+                        .as_ref()
+                        .is_some_and(|why| why.contains("exit code 3"))
             })
         })
         .await;
@@ -202,10 +264,17 @@ fn crashing_envoy_is_restarted_with_backoff_and_its_exit_code_is_reported() {
 #[test]
 fn second_agent_on_the_same_state_directory_fails_to_start() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), Duration::from_secs(30));
+    let config = config(
+        directory.path(),
+        fake_envoy(directory.path(), "exec sleep 600"),
+        Duration::from_secs(30),
+    );
     runtime().block_on(async {
         let host = Host::start(config.clone()).unwrap();
-        let error = Host::start(config).err().map(|error| error.to_string()).unwrap_or_default();
+        let error = Host::start(config)
+            .err()
+            .map(|error| error.to_string())
+            .unwrap_or_default();
         assert!(error.contains("--state-dir"), "{error}");
         host.shut_down().await;
     });
@@ -222,7 +291,10 @@ fn a_real_envoy_becomes_ready_is_replaced_and_stops() {
         ..proxy(level)
     };
     let ready = |status: &HostStatus| {
-        status.fleets.get(KEY).is_some_and(|fleet| fleet.len() == 1 && fleet.values().all(|instance| instance.ready))
+        status
+            .fleets
+            .get(KEY)
+            .is_some_and(|fleet| fleet.len() == 1 && fleet.values().all(|instance| instance.ready))
     };
     runtime().block_on(async {
         let host = Host::start(config).unwrap();
@@ -231,7 +303,11 @@ fn a_real_envoy_becomes_ready_is_replaced_and_stops() {
         host.apply(desired(vec![of("info")]));
         let second = wait_for_pids(&host, |status| {
             ready(status)
-                && status.fleets.values().flat_map(|fleet| fleet.values()).all(|it| it.state.pid != Some(first[0]))
+                && status
+                    .fleets
+                    .values()
+                    .flat_map(|fleet| fleet.values())
+                    .all(|it| it.state.pid != Some(first[0]))
         })
         .await;
         assert!(!is_alive(first[0]) && is_alive(second[0]));

@@ -15,7 +15,10 @@ async fn redirect_filter_sets_the_status_scheme_host_and_path() {
       requestRedirect: {scheme: https, hostname: new.example.com, statusCode: 301, path: {type: ReplacePrefixMatch, replacePrefixMatch: /new}}";
     let fixture = GatewayFixture::with_route(rules).await;
     let response = fixture.wait_for_success(&get("x/old/page?a=b")).await;
-    assert_eq!((response.status, response.header("location")), (301, Some("https://new.example.com/new/page?a=b")));
+    assert_eq!(
+        (response.status, response.header("location")),
+        (301, Some("https://new.example.com/new/page?a=b"))
+    );
 }
 
 #[tokio::test]
@@ -43,7 +46,10 @@ async fn url_rewrite_changes_the_host_and_path_that_the_backend_sees() {
     }
     let response = fixture.wait_for_success(&get("shop.example.com/prefix")).await;
     assert_eq!(response.echoed("host"), "cart.internal");
-    assert_eq!(response.seen_header("x-forwarded-host").as_deref(), Some("shop.example.com"));
+    assert_eq!(
+        response.seen_header("x-forwarded-host").as_deref(),
+        Some("shop.example.com")
+    );
 }
 
 #[tokio::test]
@@ -55,12 +61,18 @@ async fn header_modifiers_change_request_and_response_headers() {
     - {type: ResponseHeaderModifier, responseHeaderModifier: {set: [{name: x-answered, value: 'yes'}], remove: [content-type]}}
     backendRefs: [{name: cart, port: 80}]";
     let fixture = GatewayFixture::with_route(rules).await;
-    let request = get("x/").header("x-set", "client").header("x-add", "a").header("x-gone", "secret");
+    let request = get("x/")
+        .header("x-set", "client")
+        .header("x-add", "a")
+        .header("x-gone", "secret");
     let response = fixture.wait_for_success(&request).await;
     assert_eq!(response.seen_header("x-set").as_deref(), Some("s"));
     assert_eq!(response.seen_header("x-add").as_deref(), Some("a,b"));
     assert_eq!(response.seen_header("x-gone"), None);
-    assert_eq!((response.header("x-answered"), response.header("content-type")), (Some("yes"), None));
+    assert_eq!(
+        (response.header("x-answered"), response.header("content-type")),
+        (Some("yes"), None)
+    );
 }
 
 #[tokio::test]
@@ -92,10 +104,16 @@ async fn envoy_responds_to_a_cors_preflight_from_an_allowed_origin() {
     fixture.wait_for_success(&get("x/")).await;
     let before = fixture.cart.request_count();
     let preflight = |origin: &str| {
-        get("x/").method("OPTIONS").header("origin", origin).header("access-control-request-method", "GET")
+        get("x/")
+            .method("OPTIONS")
+            .header("origin", origin)
+            .header("access-control-request-method", "GET")
     };
     let response = fixture.wait_for_success(&preflight("https://app.example.com")).await;
-    assert_eq!(response.header("access-control-allow-origin"), Some("https://app.example.com"));
+    assert_eq!(
+        response.header("access-control-allow-origin"),
+        Some("https://app.example.com")
+    );
     assert_eq!(fixture.cart.request_count(), before, "the backend was asked");
     let response = fixture.wait_for_success(&preflight("https://app.example.org")).await;
     assert_eq!(response.header("access-control-allow-origin"), None);

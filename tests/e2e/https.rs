@@ -29,10 +29,14 @@ spec:
   - {{name: help, protocol: HTTPS, port: {port}, hostname: help.example.com, tls: {{certificateRefs: [{{name: help}}]}}, allowedRoutes: {{namespaces: {{from: All}}}}}}
 "
     );
-    let shop =
-        http_route("shop", "  hostnames: [shop.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let help =
-        http_route("help", "  hostnames: [help.example.com]\n  rules: [{backendRefs: [{name: stock, port: 80}]}]");
+    let shop = http_route(
+        "shop",
+        "  hostnames: [shop.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+    );
+    let help = http_route(
+        "help",
+        "  hostnames: [help.example.com]\n  rules: [{backendRefs: [{name: stock, port: 80}]}]",
+    );
     let fixture = GatewayFixture::with_gateway(&gateway, &[&shop, &help]).await;
     let secrets = |authority: &TestCa| {
         ["shop", "help"].map(|name| secret("infra", name, &authority.certificate(&format!("{name}.example.com"))))
@@ -45,12 +49,19 @@ spec:
         let response = wait::until(url, async || get(url).over_tls(port, authority.client_config()).await).await;
         assert_eq!((response.status, response.backend().as_str()), (200, backend), "{url}");
     }
-    assert!(get("other.example.com/").over_tls(port, authority.client_config()).await.is_err());
+    assert!(
+        get("other.example.com/")
+            .over_tls(port, authority.client_config())
+            .await
+            .is_err()
+    );
 
     // Certificates from another CA replace them without a restart.
     let next = TestCa::new();
     let [first, second] = secrets(&next);
     fixture.agent.write("secrets.yaml", &[&first, &second]);
-    wait::until("the new certificate", async || get("shop.example.com/").over_tls(port, next.client_config()).await)
-        .await;
+    wait::until("the new certificate", async || {
+        get("shop.example.com/").over_tls(port, next.client_config()).await
+    })
+    .await;
 }

@@ -41,14 +41,25 @@ async fn invalid_format_string_in_a_header_fails_only_its_own_rule() {
     let fixture = GatewayFixture::start(&[&http_route("checkout", &spec)]).await;
     let neighbour = get("x/");
     for (index, (value, good)) in FORMATS.iter().enumerate() {
-        let status = fixture.status_once_serving(&neighbour, &get(&format!("x/{index}"))).await;
+        let status = fixture
+            .status_once_serving(&neighbour, &get(&format!("x/{index}")))
+            .await;
         assert_eq!(status, if *good { 200 } else { 500 }, "{value}");
     }
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
     let status = fixture.agent.status("HTTPRoute", "shop/checkout");
-    let conditions = status.pointer("/parents/0/conditions").and_then(serde_json::Value::as_array);
-    let partly = conditions.into_iter().flatten().find(|condition| condition["type"] == "PartiallyInvalid");
-    assert_eq!(partly.map(|condition| &condition["reason"]), Some(&"UnsupportedValue".into()), "{status:#}");
+    let conditions = status
+        .pointer("/parents/0/conditions")
+        .and_then(serde_json::Value::as_array);
+    let partly = conditions
+        .into_iter()
+        .flatten()
+        .find(|condition| condition["type"] == "PartiallyInvalid");
+    assert_eq!(
+        partly.map(|condition| &condition["reason"]),
+        Some(&"UnsupportedValue".into()),
+        "{status:#}"
+    );
 }
 
 #[tokio::test]
@@ -77,7 +88,9 @@ spec: {{directResponse: {{statusCode: 200, body: {{type: Inline, inline: '{value
     let fixture = GatewayFixture::start(&[&filters.join("---"), &http_route("checkout", &spec)]).await;
     let neighbour = get("x/");
     for (index, (value, good)) in FORMATS.iter().enumerate() {
-        let status = fixture.status_once_serving(&neighbour, &get(&format!("x/{index}"))).await;
+        let status = fixture
+            .status_once_serving(&neighbour, &get(&format!("x/{index}")))
+            .await;
         assert_eq!(status, if *good { 200 } else { 500 }, "{value}");
     }
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
@@ -114,6 +127,10 @@ async fn random_regexes_and_format_strings_cause_no_nack() {
     let good = http_route("good", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let documents: Vec<&str> = odd.iter().map(String::as_str).chain([good.as_str()]).collect();
     let fixture = GatewayFixture::start(&documents).await;
-    assert_eq!(fixture.wait_for_success(&get("x/")).await.backend(), "cart", "seed {SEED}");
+    assert_eq!(
+        fixture.wait_for_success(&get("x/")).await.backend(),
+        "cart",
+        "seed {SEED}"
+    );
     assert_eq!(fixture.nacks(), [] as [&str; 0], "seed {SEED}");
 }

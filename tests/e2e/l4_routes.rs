@@ -41,12 +41,19 @@ pub(crate) async fn start_udp_backend(name: &'static str) -> u16 {
 
 /// Sends a datagram from a new socket, and returns the response. It fails at once while the port is closed.
 pub(crate) async fn udp_response(port: u16) -> Result<String, String> {
-    let socket = UdpSocket::bind("127.0.0.1:0").await.map_err(|error| error.to_string())?;
-    socket.connect(loopback(port)).await.map_err(|error| error.to_string())?;
+    let socket = UdpSocket::bind("127.0.0.1:0")
+        .await
+        .map_err(|error| error.to_string())?;
+    socket
+        .connect(loopback(port))
+        .await
+        .map_err(|error| error.to_string())?;
     socket.send(b"?").await.map_err(|error| error.to_string())?;
     let mut response = vec![0; 64];
     let read = tokio::time::timeout(wait::WAIT_TIMEOUT, socket.recv(&mut response)).await;
-    let length = read.map_err(|_| "no answer".to_owned())?.map_err(|error| error.to_string())?;
+    let length = read
+        .map_err(|_| "no answer".to_owned())?
+        .map_err(|error| error.to_string())?;
     response.truncate(length);
     Ok(String::from_utf8_lossy(&response).into_owned())
 }
@@ -74,16 +81,38 @@ async fn tcp_and_udp_routes_follow_weights_and_tls_routes_follow_the_tls_mode() 
         service("shop", "vault", &[("127.0.0.1", vault.port)]),
         service("shop", "one", &[("127.0.0.1", one)]).replace("protocol: TCP", "protocol: UDP"),
         service("shop", "two", &[("127.0.0.1", two)]).replace("protocol: TCP", "protocol: UDP"),
-        route("TCPRoute", "tcp", "", "{name: cart, port: 80, weight: 4}, {name: stock, port: 80, weight: 1}"),
-        route("UDPRoute", "udp", "", "{name: one, port: 80, weight: 4}, {name: two, port: 80, weight: 1}"),
-        route("TLSRoute", "through", "  hostnames: [vault.example.com]", "{name: vault, port: 80}"),
-        route("TLSRoute", "ended", "  hostnames: [shop.example.com]", "{name: cart, port: 80}"),
+        route(
+            "TCPRoute",
+            "tcp",
+            "",
+            "{name: cart, port: 80, weight: 4}, {name: stock, port: 80, weight: 1}",
+        ),
+        route(
+            "UDPRoute",
+            "udp",
+            "",
+            "{name: one, port: 80, weight: 4}, {name: two, port: 80, weight: 1}",
+        ),
+        route(
+            "TLSRoute",
+            "through",
+            "  hostnames: [vault.example.com]",
+            "{name: vault, port: 80}",
+        ),
+        route(
+            "TLSRoute",
+            "ended",
+            "  hostnames: [shop.example.com]",
+            "{name: cart, port: 80}",
+        ),
     ];
     let documents = documents.each_ref().map(String::as_str);
     let fixture = GatewayFixture::with_gateway(&gateway, &documents).await;
 
     let request = get("any.example.com/");
-    request.send_until(tcp, |response| response.status == 200, || fixture.envoy.log()).await;
+    request
+        .send_until(tcp, |response| response.status == 200, || fixture.envoy.log())
+        .await;
     let (mut over_tcp, mut over_udp) = (BTreeMap::new(), BTreeMap::new());
     wait::until("datagrams", async || udp_response(udp).await).await;
     for _ in 0..200 {
@@ -91,18 +120,28 @@ async fn tcp_and_udp_routes_follow_weights_and_tls_routes_follow_the_tls_mode() 
         *over_udp.entry(udp_response(udp).await.unwrap()).or_insert(0) += 1;
     }
     // 40 are expected of the second one, with a standard deviation of six.
-    assert!((15..=65).contains(&over_tcp["stock"]) && over_tcp.len() == 2, "{over_tcp:?}");
-    assert!((15..=65).contains(&over_udp["two"]) && over_udp.len() == 2, "{over_udp:?}");
+    assert!(
+        (15..=65).contains(&over_tcp["stock"]) && over_tcp.len() == 2,
+        "{over_tcp:?}"
+    );
+    assert!(
+        (15..=65).contains(&over_udp["two"]) && over_udp.len() == 2,
+        "{over_udp:?}"
+    );
 
     // Passed through, the client sees the backend's certificate; ended, that of the Gateway.
-    for (url, port, authority, backend) in
-        [("vault.example.com/", through, &theirs, "vault"), ("shop.example.com/", ended, &ours, "cart")]
-    {
+    for (url, port, authority, backend) in [
+        ("vault.example.com/", through, &theirs, "vault"),
+        ("shop.example.com/", ended, &ours, "cart"),
+    ] {
         let response = wait::until(url, async || get(url).over_tls(port, authority.client_config()).await).await;
         assert_eq!((response.status, response.backend().as_str()), (200, backend), "{url}");
     }
     assert!(
-        get("other.example.com/").over_tls(through, theirs.client_config()).await.is_err(),
+        get("other.example.com/")
+            .over_tls(through, theirs.client_config())
+            .await
+            .is_err(),
         "no route has that name"
     );
     assert_eq!(fixture.nacks(), [] as [&str; 0]);

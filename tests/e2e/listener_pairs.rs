@@ -34,15 +34,22 @@ fn client_policy(namespace: &str, target: &str, spec: &str) -> String {
 /// The Gateway with more `listeners`, and with `more` in its spec.
 fn gateway(more: &str, listeners: &[String]) -> String {
     let listeners: Vec<String> = listeners.iter().map(|it| format!("  - {{{it}, {ALL}}}\n")).collect();
-    let spec =
-        format!("  {more}\n  allowedListeners: {{namespaces: {{from: All}}}}\n  listeners:\n{}", listeners.concat());
-    GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:\n", &spec)
+    let spec = format!(
+        "  {more}\n  allowedListeners: {{namespaces: {{from: All}}}}\n  listeners:\n{}",
+        listeners.concat()
+    );
+    GATEWAY
+        .replace("port: 8080", "port: PORT")
+        .replace("  listeners:\n", &spec)
 }
 
 fn self_signed(algorithm: &'static SignatureAlgorithm) -> CertAndKey {
     let key = KeyPair::generate_for(algorithm).expect("a key");
     let params = CertificateParams::new(vec!["other.example.com".to_owned()]).expect("a name");
-    CertAndKey { certificate: params.self_signed(&key).expect("a certificate").pem(), key: key.serialize_pem() }
+    CertAndKey {
+        certificate: params.self_signed(&key).expect("a certificate").pem(),
+        key: key.serialize_pem(),
+    }
 }
 
 #[tokio::test]
@@ -53,7 +60,11 @@ async fn frontend_validation_of_a_gateway_holds_against_a_tenant_policy() {
 
 #[tokio::test]
 async fn client_validation_of_a_gateway_policy_holds_against_a_tenant_policy() {
-    let policy = client_policy("infra", "kind: Gateway, name: edge", &format!("tls: {{clientValidation: {{{CA}}}}}"));
+    let policy = client_policy(
+        "infra",
+        "kind: Gateway, name: edge",
+        &format!("tls: {{clientValidation: {{{CA}}}}}"),
+    );
     assert_validation_holds("", Some(policy)).await;
 }
 
@@ -85,7 +96,12 @@ async fn assert_validation_holds(more: &str, gateway_policy: Option<String>) {
             200,
             format!("{{type: Accepted}}, {overridden}"),
         ),
-        ("c", "{clientValidation: {mode: Request}}".to_owned(), 200, format!("{{type: Accepted}}, {overridden}")),
+        (
+            "c",
+            "{clientValidation: {mode: Request}}".to_owned(),
+            200,
+            format!("{{type: Accepted}}, {overridden}"),
+        ),
         (
             "d",
             format!("{{clientValidation: {{{CA}}}}}"),
@@ -94,7 +110,10 @@ async fn assert_validation_holds(more: &str, gateway_policy: Option<String>) {
         ),
     ] {
         let spec = format!("tls: {tls}, headers: {{lateResponseHeaders: {{set: [{{name: x-mark, value: {mark}}}]}}}}");
-        fixture.agent.write("tenant.yaml", &[&client_policy("shop", "kind: ListenerSet, name: own", &spec)]);
+        fixture.agent.write(
+            "tenant.yaml",
+            &[&client_policy("shop", "kind: ListenerSet, name: own", &spec)],
+        );
         wait::until(&tls, async || match get(URL).over_tls(port, trusted.clone()).await {
             Ok(response) if response.status == status && response.header("x-mark") == Some(mark) => Ok(()),
             other => Err(other),
@@ -105,7 +124,10 @@ async fn assert_validation_holds(more: &str, gateway_policy: Option<String>) {
             assert!(response.is_err(), "{tls}: {response:?}");
         }
         let expected = format!("ancestors: [{{conditions: [{conditions}]}}]");
-        fixture.agent.expect_status("ClientTrafficPolicy", "shop/clients", &expected).await;
+        fixture
+            .agent
+            .expect_status("ClientTrafficPolicy", "shop/clients", &expected)
+            .await;
     }
 }
 
@@ -118,9 +140,17 @@ async fn grpc_web_works_on_the_second_listener_of_a_port() {
         ["www", "grpc"].map(|name| format!("name: {name}, protocol: HTTP, port: PORT, hostname: {name}.example.com"));
     let backend = service("shop", "calls", &[("127.0.0.1", calls.port)]);
     let fixture = GatewayFixture::with_gateway(&gateway("", &listeners), &[route, &backend]).await;
-    let request = get("grpc.example.com/a.B/C").method("POST").header("content-type", "application/grpc-web+proto");
-    let response = fixture.wait_for_response(&request, |it| it.header("grpc-status") == Some("12")).await;
-    assert_eq!(response.header("content-type"), Some("application/grpc-web+proto"), "{response:?}");
+    let request = get("grpc.example.com/a.B/C")
+        .method("POST")
+        .header("content-type", "application/grpc-web+proto");
+    let response = fixture
+        .wait_for_response(&request, |it| it.header("grpc-status") == Some("12"))
+        .await;
+    assert_eq!(
+        response.header("content-type"),
+        Some("application/grpc-web+proto"),
+        "{response:?}"
+    );
 }
 
 /// TCP serves, nothing is rejected, and HTTP/3 is advertised exactly where a QUIC listener exists.
@@ -131,13 +161,21 @@ async fn http3_with_each_tls_setting_loads_or_stays_off_with_a_warning(program: 
     // The listener's second certificate, the policy's settings, and whether HTTP/3 is on with the oldest and the default Envoy.
     let cases: [_; 10] = [
         ("", "tls: {fingerprints: [JA3, JA4]}".to_owned(), [true, true]),
-        ("", "proxyProtocol: {optional: true}, tcpKeepalive: {probes: 3}".to_owned(), [true, true]),
+        (
+            "",
+            "proxyProtocol: {optional: true}, tcpKeepalive: {probes: 3}".to_owned(),
+            [true, true],
+        ),
         (
             "",
             "connection: {connectionLimit: {value: 50}}, timeout: {tcp: {tlsHandshakeTimeout: 9s}}".to_owned(),
             [true, true],
         ),
-        ("", "tls: {maxVersion: '1.2', session: {resumption: {stateless: {}, stateful: {}}}}".to_owned(), [true, true]),
+        (
+            "",
+            "tls: {maxVersion: '1.2', session: {resumption: {stateless: {}, stateful: {}}}}".to_owned(),
+            [true, true],
+        ),
         ("", validation("RequireAndVerify"), [false, true]),
         ("", validation("VerifyIfGiven"), [false, true]),
         ("", validation("RequireAny"), [false, true]),
@@ -157,7 +195,10 @@ async fn http3_with_each_tls_setting_loads_or_stays_off_with_a_warning(program: 
         secret("infra", "p384", &self_signed(&rcgen::PKCS_ECDSA_P384_SHA384)),
     ];
     for (port, (second, spec, _)) in ports.iter().zip(&cases) {
-        listeners.push(format!("name: l{port}, port: {port}, {}", HTTPS.replace("shop}", &format!("shop}}{second}"))));
+        listeners.push(format!(
+            "name: l{port}, port: {port}, {}",
+            HTTPS.replace("shop}", &format!("shop}}{second}"))
+        ));
         let target = format!("kind: Gateway, name: edge, sectionName: l{port}");
         let policy = client_policy("infra", &target, &format!("http3: {{}}, {spec}"));
         documents.push(policy.replace("name: clients", &format!("name: l{port}")));
@@ -168,13 +209,31 @@ async fn http3_with_each_tls_setting_loads_or_stays_off_with_a_warning(program: 
     fixture.restart_envoy(program);
     let client = authority.client_with_certificate(&authority.certificate("ann.example.com"));
     for (port, (_, spec, [on_oldest, on_default])) in ports.into_iter().zip(&cases) {
-        let is_on = if program == envoy::oldest() { *on_oldest } else { *on_default };
-        let response = wait::until(spec, async || require_200(get(URL).over_tls(port, client.clone()).await)).await;
+        let is_on = if program == envoy::oldest() {
+            *on_oldest
+        } else {
+            *on_default
+        };
+        let response = wait::until(spec, async || {
+            require_200(get(URL).over_tls(port, client.clone()).await)
+        })
+        .await;
         assert_eq!(response.header("alt-svc").is_some(), is_on, "{spec}");
-        assert_eq!(UdpSocket::bind(loopback(port)).is_err(), is_on || port == shared, "{spec}");
+        assert_eq!(
+            UdpSocket::bind(loopback(port)).is_err(),
+            is_on || port == shared,
+            "{spec}"
+        );
         let name = format!("l{port}");
-        let status = fixture.agent.status("ClientTrafficPolicy", &format!("infra/{name}")).to_string();
-        let explained = fixture.agent.explain("ClientTrafficPolicy", "infra", &name).await.to_string();
+        let status = fixture
+            .agent
+            .status("ClientTrafficPolicy", &format!("infra/{name}"))
+            .to_string();
+        let explained = fixture
+            .agent
+            .explain("ClientTrafficPolicy", "infra", &name)
+            .await
+            .to_string();
         for text in [status, explained] {
             assert_eq!(text.contains("HTTP/3 is disabled"), !is_on, "{spec}: {text}");
         }
@@ -193,7 +252,10 @@ async fn late_headers_apply_once_to_replaced_and_other_responses(program: &Path)
         let rule = format!("{{filters: [{filter}], backendRefs: [{{name: cart, port: 80}}]}}");
         http_route(
             name,
-            &format!("  rules: [{{matches: [{{path: {{value: /{name}}}}}], {}]", rule.trim_start_matches('{')),
+            &format!(
+                "  rules: [{{matches: [{{path: {{value: /{name}}}}}], {}]",
+                rule.trim_start_matches('{')
+            ),
         )
     };
     let replace = |status: u16| {
@@ -217,14 +279,25 @@ async fn late_headers_apply_once_to_replaced_and_other_responses(program: &Path)
     for (path, status) in [("", 200), ("replaced", 503), ("local", 418), ("both", 503)] {
         let is_expected =
             |it: &gateway_tests::client::TestResponse| it.status == status && (status != 503 || it.body == "soon");
-        let response = get(&format!("{URL}{path}")).send_until(port, is_expected, || fixture.envoy.log()).await;
+        let response = get(&format!("{URL}{path}"))
+            .send_until(port, is_expected, || fixture.envoy.log())
+            .await;
         let values = |name: &str| -> Vec<&str> {
-            response.headers.iter().filter(|(key, _)| key == name).map(|(_, value)| value.as_str()).collect()
+            response
+                .headers
+                .iter()
+                .filter(|(key, _)| key == name)
+                .map(|(_, value)| value.as_str())
+                .collect()
         };
         for name in ["x-set", "x-add", "x-absent"] {
             assert_eq!(values(name), ["late"], "/{path} {name}");
         }
-        assert_eq!([values("x-own"), values("x-route")].concat(), [] as [&str; 0], "/{path}");
+        assert_eq!(
+            [values("x-own"), values("x-route")].concat(),
+            [] as [&str; 0],
+            "/{path}"
+        );
     }
 }
 
@@ -241,10 +314,13 @@ async fn one_large_header_passes_over_http2_up_to_the_limit(program: &Path) {
     let (mut fixture, ports) = start_with_client_policies(HTTP, specs, &[]).await;
     fixture.restart_envoy(program);
     for port in ports {
-        get(&format!("{URL}ok")).send_until(port, |it| it.status == 200, || fixture.envoy.log()).await;
+        get(&format!("{URL}ok"))
+            .send_until(port, |it| it.status == 200, || fixture.envoy.log())
+            .await;
         let stream = TokioIo::new(TcpStream::connect(loopback(port)).await.expect("a connection"));
-        let (mut sender, connection) =
-            hyper::client::conn::http2::handshake(TokioExecutor::new(), stream).await.expect("a handshake");
+        let (mut sender, connection) = hyper::client::conn::http2::handshake(TokioExecutor::new(), stream)
+            .await
+            .expect("a handshake");
         tokio::spawn(connection);
         let request = hyper::Request::get(format!("http://{URL}ok"))
             .header("x-large", &value)

@@ -10,9 +10,10 @@ use crate::GatewayFixture;
 
 #[tokio::test]
 async fn listener_set_serves_on_its_own_port_and_on_a_port_of_the_gateway() {
-    let gateway = GATEWAY
-        .replace("port: 8080", "port: PORT")
-        .replace("  gatewayClassName: eg\n", "  gatewayClassName: eg\n  allowedListeners: {namespaces: {from: All}}\n");
+    let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace(
+        "  gatewayClassName: eg\n",
+        "  gatewayClassName: eg\n  allowedListeners: {namespaces: {from: All}}\n",
+    );
     let fixture = GatewayFixture::with_gateway(&gateway, &[]).await;
     let own = ports::listener(0);
     let set = format!(
@@ -35,9 +36,13 @@ spec:
         fixture.port
     );
     fixture.agent.write("set.yaml", &[&set]);
-    assert_eq!(fixture.wait_for_success(&get("shop.example.com/")).await.backend(), "cart");
-    let response =
-        get("any.example.org/").send_until(own, |response| response.status < 400, || fixture.envoy.log()).await;
+    assert_eq!(
+        fixture.wait_for_success(&get("shop.example.com/")).await.backend(),
+        "cart"
+    );
+    let response = get("any.example.org/")
+        .send_until(own, |response| response.status < 400, || fixture.envoy.log())
+        .await;
     assert_eq!(response.backend(), "cart");
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
@@ -55,7 +60,10 @@ async fn listener_set_shares_an_https_port_with_the_gateway() {
     };
     let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace(
         "  listeners:\n",
-        &format!("  allowedListeners: {{namespaces: {{from: All}}}}\n  listeners:\n  {}\n", https("www")),
+        &format!(
+            "  allowedListeners: {{namespaces: {{from: All}}}}\n  listeners:\n  {}\n",
+            https("www")
+        ),
     );
     let objects = format!(
         "

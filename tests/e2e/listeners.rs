@@ -58,7 +58,10 @@ async fn listeners_with_overlapping_hostnames_serve_every_host_without_a_nack() 
   - {{name: dev, protocol: HTTP, port: PORT, hostname: '*.dev.example.com', {ALL}}}"
     ));
     let names = "  hostnames: [test.dev.example.com, shop.example.com, example.org]\n";
-    let route = http_route("checkout", &format!("{names}  rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]"));
+    let route = http_route(
+        "checkout",
+        &format!("{names}  rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]"),
+    );
     let fixture = GatewayFixture::with_gateway(&gateway, &[&route]).await;
     for host in ["test.dev.example.com/", "shop.example.com/", "example.org/"] {
         assert_eq!(fixture.wait_for_success(&get(host)).await.backend(), "cart", "{host}");
@@ -80,7 +83,10 @@ async fn https_and_tls_listeners_with_duplicate_sni_matches_cause_no_nack() {
     let through = |name| layer4_route("TLSRoute", name, "twice", "  hostnames: [a.example.org]", "stock");
     let fixture = GatewayFixture::with_gateway(&gateway, &[&web, &route, &through("a"), &through("b")]).await;
     let request = get("shop.example.net/");
-    let response = wait::until("HTTPS", async || request.over_tls(port, authority.client_config()).await).await;
+    let response = wait::until("HTTPS", async || {
+        request.over_tls(port, authority.client_config()).await
+    })
+    .await;
     assert_eq!(response.backend(), "cart");
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
@@ -98,10 +104,14 @@ async fn terminating_tls_listener_with_a_tcp_route_negotiates_no_alpn() {
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     let config = Arc::new(config);
     let protocol = wait::until("the TLS handshake", async || {
-        let stream = TcpStream::connect(("127.0.0.1", port)).await.map_err(|error| error.to_string())?;
+        let stream = TcpStream::connect(("127.0.0.1", port))
+            .await
+            .map_err(|error| error.to_string())?;
         let name = ServerName::try_from("shop.example.net").map_err(|error| error.to_string())?;
         let stream = TlsConnector::from(Arc::clone(&config)).connect(name, stream).await;
-        stream.map(|stream| stream.get_ref().1.alpn_protocol().map(<[u8]>::to_vec)).map_err(|error| error.to_string())
+        stream
+            .map(|stream| stream.get_ref().1.alpn_protocol().map(<[u8]>::to_vec))
+            .map_err(|error| error.to_string())
     })
     .await;
     assert_eq!(protocol, None, "a client would speak HTTP/2 to whatever is behind");
@@ -113,7 +123,9 @@ async fn over_http2(authority: &TestCa, port: u16, name: &str, host: &str) -> an
     let mut config = (*authority.client_config()).clone();
     config.alpn_protocols = vec![b"h2".to_vec()];
     let stream = TcpStream::connect(("127.0.0.1", port)).await?;
-    let stream = TlsConnector::from(Arc::new(config)).connect(ServerName::try_from(name.to_owned())?, stream).await?;
+    let stream = TlsConnector::from(Arc::new(config))
+        .connect(ServerName::try_from(name.to_owned())?, stream)
+        .await?;
     let (mut sender, connection) = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await?;
     tokio::spawn(connection);
     let request = hyper::Request::get(format!("https://{host}:{port}/")).body(String::new())?;
@@ -142,8 +154,10 @@ async fn only_http2_requests_for_the_host_of_an_unprotected_listener_get_421() {
         ("a.example.com", "example.net", 404, 404),
     ] {
         let request = get(&format!("{host}/"));
-        let response =
-            wait::until(name, async || request.over_tls_with_sni(name, port, authority.client_config()).await).await;
+        let response = wait::until(name, async || {
+            request.over_tls_with_sni(name, port, authority.client_config()).await
+        })
+        .await;
         let statuses = (response.status, over_http2(&authority, port, name, host).await.unwrap());
         assert_eq!(statuses, (http1, http2), "{host} on a connection for {name}");
     }
@@ -166,7 +180,9 @@ spec:
     let web = secret("infra", "web", &authority.certificate("a.example.com"));
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let _fixture = GatewayFixture::with_gateway(&gateway(&listener), &[&web, &route, policy]).await;
-    let response =
-        wait::until("TLS", async || get("a.example.com/").over_tls(port, authority.client_config()).await).await;
+    let response = wait::until("TLS", async || {
+        get("a.example.com/").over_tls(port, authority.client_config()).await
+    })
+    .await;
     assert_eq!(response.status, 200);
 }

@@ -17,16 +17,22 @@ use crate::{GatewayFixture, policy};
 /// A route to these backends, and its BackendTrafficPolicy.
 fn route_with_traffic_policy(name: &str, backends: &str, policy_spec: &str) -> String {
     let spec = format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{backends}]}}]");
-    format!("{}---{}", http_route(name, &spec), policy("BackendTrafficPolicy", name, policy_spec))
+    format!(
+        "{}---{}",
+        http_route(name, &spec),
+        policy("BackendTrafficPolicy", name, policy_spec)
+    )
 }
 
 /// The Service `shop/name` with an endpoint on each port of loopback, each in a zone.
 fn service_with_zones(name: &str, endpoints: &[(u16, &str)]) -> String {
     let addresses: Vec<_> = endpoints.iter().map(|(port, _)| ("127.0.0.1", *port)).collect();
-    endpoints.iter().fold(service("shop", name, &addresses), |text, (port, zone)| {
-        let end = format!("port: {port}, protocol: TCP}}]\nendpoints: [{{");
-        text.replace(&end, &format!("{end}zone: {zone}, "))
-    })
+    endpoints
+        .iter()
+        .fold(service("shop", name, &addresses), |text, (port, zone)| {
+            let end = format!("port: {port}, protocol: TCP}}]\nendpoints: [{{");
+            text.replace(&end, &format!("{end}zone: {zone}, "))
+        })
 }
 
 /// How many of so many answers came from each backend.
@@ -42,7 +48,9 @@ async fn shares(port: u16, request: &TestRequest, times: usize) -> BTreeMap<Stri
 
 /// A backend that fails every request.
 async fn start_failing_backend() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
+    let listener = TcpListener::bind("127.0.0.1:0")
+        .await
+        .expect("loopback has a free port");
     let port = listener.local_addr().expect("a bound socket has an address").port();
     let app = Router::new().fallback(async || StatusCode::INTERNAL_SERVER_ERROR);
     tokio::spawn(async move { axum::serve(listener, app).await });
@@ -79,18 +87,31 @@ async fn consistent_hash_keeps_a_client_on_one_backend_and_respects_weights() {
             let request = get(host).header("x-user", &format!("user-{user}"));
             let backend = request.send(fixture.port).await.unwrap().backend();
             for _ in 0..3 {
-                assert_eq!(request.send(fixture.port).await.unwrap().backend(), backend, "{host} {user}");
+                assert_eq!(
+                    request.send(fixture.port).await.unwrap().backend(),
+                    backend,
+                    "{host} {user}"
+                );
             }
             *shares.entry(backend).or_default() += 1;
         }
         // Ten are expected of `cart`, with a standard deviation of three.
         let cart = shares.get("cart").copied().unwrap_or_default();
-        assert!((1..=25).contains(&cart) && shares.get("stock") == Some(&(200 - cart)), "{host}: {shares:?}");
+        assert!(
+            (1..=25).contains(&cart) && shares.get("stock") == Some(&(200 - cart)),
+            "{host}: {shares:?}"
+        );
     }
     let first = fixture.wait_for_success(&get("cookie.example.com/")).await;
-    let cookie = first.header("set-cookie").and_then(|cookie| cookie.split(';').next()).unwrap();
+    let cookie = first
+        .header("set-cookie")
+        .and_then(|cookie| cookie.split(';').next())
+        .unwrap();
     let again = get("cookie.example.com/").header("cookie", cookie);
-    assert_eq!(shares(fixture.port, &again, 20).await, BTreeMap::from([(first.backend(), 20)]));
+    assert_eq!(
+        shares(fixture.port, &again, 20).await,
+        BTreeMap::from([(first.backend(), 20)])
+    );
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
@@ -168,19 +189,35 @@ spec:
 "
         .to_owned(),
     ];
-    fixture.agent.write("all.yaml", &documents.each_ref().map(String::as_str));
+    fixture
+        .agent
+        .write("all.yaml", &documents.each_ref().map(String::as_str));
     let port = fixture.port;
 
     let named = get("named.example.com/").header("x-endpoint", &format!("127.0.0.1:{stock}"));
     fixture.wait_for_success(&named).await;
-    assert_eq!(shares(port, &named, 10).await, BTreeMap::from([("stock".to_owned(), 10)]));
-    for (host, wanted) in [("checked", "stock"), ("drained", "stock"), ("spared", "stock"), ("unspared", "cart")] {
+    assert_eq!(
+        shares(port, &named, 10).await,
+        BTreeMap::from([("stock".to_owned(), 10)])
+    );
+    for (host, wanted) in [
+        ("checked", "stock"),
+        ("drained", "stock"),
+        ("spared", "stock"),
+        ("unspared", "cart"),
+    ] {
         let request = get(&format!("{host}.example.com/"));
         fixture.wait_for_success(&request).await;
-        assert_eq!(shares(port, &request, 10).await, BTreeMap::from([(wanted.to_owned(), 10)]), "{host}");
+        assert_eq!(
+            shares(port, &request, 10).await,
+            BTreeMap::from([(wanted.to_owned(), 10)]),
+            "{host}"
+        );
     }
     let ejected = get("ejected.example.com/");
-    fixture.wait_for_response(&ejected, |response| response.status == 500).await;
+    fixture
+        .wait_for_response(&ejected, |response| response.status == 500)
+        .await;
     fixture.wait_for_success(&ejected).await;
     assert_eq!(
         shares(port, &ejected, 10).await,
@@ -200,27 +237,39 @@ spec:
 #[tokio::test]
 async fn slow_start_gives_a_new_endpoint_its_full_share_only_after_the_window() {
     const WINDOW: Duration = Duration::from_secs(5);
-    let balancer = format!("  loadBalancer: {{type: RoundRobin, slowStart: {{window: {}s}}}}", WINDOW.as_secs());
+    let balancer = format!(
+        "  loadBalancer: {{type: RoundRobin, slowStart: {{window: {}s}}}}",
+        WINDOW.as_secs()
+    );
     let route = route_with_traffic_policy("eased", "{name: new, port: 80}", &balancer);
     let fixture = GatewayFixture::start(&[]).await;
     let port = fixture.port;
     let old = ("127.0.0.1", fixture.cart.port);
     let new = ("127.0.0.1", fixture.stock.port);
     let eased = get("eased.example.com/");
-    fixture.agent.write("all.yaml", &[&service("shop", "new", &[old]), &route]);
+    fixture
+        .agent
+        .write("all.yaml", &[&service("shop", "new", &[old]), &route]);
     assert_eq!(fixture.wait_for_success(&eased).await.backend(), "cart");
     tokio::time::sleep(WINDOW).await;
 
     // An endpoint that comes late gets a tenth of its share at first.
     let written = Instant::now();
-    fixture.agent.write("all.yaml", &[&service("shop", "new", &[old, new]), &route]);
-    fixture.wait_for_response(&eased, |response| response.backend() == "stock").await;
+    fixture
+        .agent
+        .write("all.yaml", &[&service("shop", "new", &[old, new]), &route]);
+    fixture
+        .wait_for_response(&eased, |response| response.backend() == "stock")
+        .await;
     let came = Instant::now();
     let early = shares(port, &eased, 50).await;
     // Its weight grows with time, so a slow machine sees a larger share. The margin is 8 requests.
     let age = written.elapsed().clamp(WINDOW / 4, WINDOW).as_millis();
     let most = usize::try_from(8 + 50 * age / (age + WINDOW.as_millis())).unwrap();
-    assert!(early.get("stock").is_none_or(|stock| *stock <= most), "more than {most}: {early:?}");
+    assert!(
+        early.get("stock").is_none_or(|stock| *stock <= most),
+        "more than {most}: {early:?}"
+    );
     tokio::time::sleep(WINDOW.saturating_sub(came.elapsed())).await;
     let late = shares(port, &eased, 50).await;
     assert!((20..=30).contains(&late["stock"]), "{late:?}");
@@ -247,13 +296,25 @@ async fn prefer_local_sends_requests_to_the_zone_of_the_proxy() {
             &format!("  loadBalancer: {{type: RoundRobin, zoneAware: {{{near}}}}}"),
         ),
     ];
-    fixture.agent.write("all.yaml", &documents.each_ref().map(String::as_str));
+    fixture
+        .agent
+        .write("all.yaml", &documents.each_ref().map(String::as_str));
     fixture.envoy.stop();
     // The new Envoy must get the zones before its first request.
-    fixture.agent.expect_status("HTTPRoute", "shop/near", "parents: [{}]").await;
+    fixture
+        .agent
+        .expect_status("HTTPRoute", "shop/near", "parents: [{}]")
+        .await;
     fixture.envoy = Envoy::start_in_zone(&program, "infra/edge", fixture.agent.xds(), "b");
     fixture.wait_for_success(&get("near.example.com/")).await;
-    assert_eq!(shares(fixture.port, &get("near.example.com/"), 40).await, BTreeMap::from([("stock".to_owned(), 40)]));
-    assert_eq!(shares(fixture.port, &get("any.example.com/"), 40).await.len(), 2, "nobody asked for the nearest there");
+    assert_eq!(
+        shares(fixture.port, &get("near.example.com/"), 40).await,
+        BTreeMap::from([("stock".to_owned(), 40)])
+    );
+    assert_eq!(
+        shares(fixture.port, &get("any.example.com/"), 40).await.len(),
+        2,
+        "nobody asked for the nearest there"
+    );
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }

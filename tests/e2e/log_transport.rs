@@ -31,7 +31,9 @@ async fn start_with_envoy_proxy(spec: &str, cart: &EchoBackend) -> (StandaloneAg
         &envoy::binary(),
         &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)]), &route],
     );
-    get("x/").send_until(port, |response| response.status == 200, || host.log()).await;
+    get("x/")
+        .send_until(port, |response| response.status == 200, || host.log())
+        .await;
     (host, port)
 }
 
@@ -58,10 +60,15 @@ async fn request_log_calls_to_a_frozen_agent_time_out_and_leave_the_xds_cluster_
     .await;
     assert!(!report.contains(LOG_CLUSTER), "{report}");
 
-    let agent = host.agent_id().and_then(|id| Pid::from_raw(id.cast_signed())).expect("the agent runs");
+    let agent = host
+        .agent_id()
+        .and_then(|id| Pid::from_raw(id.cast_signed()))
+        .expect("the agent runs");
     kill_process(agent, Signal::STOP).expect("the agent can be stopped");
     wait_for_counter(&host, &format!("cluster.{LOG_CLUSTER}.upstream_rq_timeout"), 3).await;
-    let xds_calls = stat(&host.state(), "cluster.xds_cluster.upstream_rq_total").await.expect("a counter");
+    let xds_calls = stat(&host.state(), "cluster.xds_cluster.upstream_rq_total")
+        .await
+        .expect("a counter");
     host.kill_agent();
     host.start_agent();
     assert_eq!(xds_calls, 1, "only the ADS stream");
@@ -73,10 +80,18 @@ async fn request_log_calls_to_a_frozen_agent_time_out_and_leave_the_xds_cluster_
 async fn request_log_uses_the_xds_cluster_if_the_bootstrap_overrides_it() {
     let cart = EchoBackend::start("cart").await;
     let patch = "{op: replace, path: /static_resources/clusters/0/connect_timeout, value: 3s}";
-    let (host, _) =
-        start_with_envoy_proxy(&format!("bootstrap: {{type: JSONPatch, jsonPatches: [{patch}]}}"), &cart).await;
+    let (host, _) = start_with_envoy_proxy(
+        &format!("bootstrap: {{type: JSONPatch, jsonPatches: [{patch}]}}"),
+        &cart,
+    )
+    .await;
     wait_for_counter(&host, "cluster.xds_cluster.upstream_rq_200", 2).await;
-    assert_eq!(stat(&host.state(), &format!("cluster.{LOG_CLUSTER}.membership_total")).await.ok(), Some(0));
+    assert_eq!(
+        stat(&host.state(), &format!("cluster.{LOG_CLUSTER}.membership_total"))
+            .await
+            .ok(),
+        Some(0)
+    );
 }
 
 /// The Gateway with a random selection of listeners, and policies that change their filters. The ports are for HTTP,
@@ -95,13 +110,23 @@ fn random_gateway(dice: &mut SeededRng, [http, https, tcp, udp]: [u16; 4], round
         format!("name: tcp, protocol: TCP, port: {tcp}"),
     ];
     let chosen = all.iter().zip(has).filter(|(_, has)| *has);
-    let listeners: Vec<String> =
-        chosen.map(|(it, _)| format!("  - {{{it}, allowedRoutes: {{namespaces: {{from: All}}}}}}\n")).collect();
-    let listeners = format!("  listeners:\n  - {{name: udp, protocol: UDP, port: {udp}}}\n{}#", listeners.concat());
+    let listeners: Vec<String> = chosen
+        .map(|(it, _)| format!("  - {{{it}, allowedRoutes: {{namespaces: {{from: All}}}}}}\n"))
+        .collect();
+    let listeners = format!(
+        "  listeners:\n  - {{name: udp, protocol: UDP, port: {udp}}}\n{}#",
+        listeners.concat()
+    );
     let mut text = GATEWAY.replace("  listeners:\n", &listeners);
     for (kind, spec) in [
-        ("ClientTrafficPolicy", format!("connection: {{bufferLimit: {}Ki}}", 32 + round)),
-        ("SecurityPolicy", format!("cors: {{allowOrigins: ['https://{round}.test']}}")),
+        (
+            "ClientTrafficPolicy",
+            format!("connection: {{bufferLimit: {}Ki}}", 32 + round),
+        ),
+        (
+            "SecurityPolicy",
+            format!("cors: {{allowOrigins: ['https://{round}.test']}}"),
+        ),
     ] {
         if dice.below(2) == 0 {
             text += &format!(
@@ -115,7 +140,11 @@ fn random_gateway(dice: &mut SeededRng, [http, https, tcp, udp]: [u16; 4], round
 
 /// The agent's log without Envoy's access log.
 fn problems(host: &StandaloneAgent) -> String {
-    host.log().lines().filter(|line| !line.contains(" INFO ")).collect::<Vec<_>>().join("\n")
+    host.log()
+        .lines()
+        .filter(|line| !line.contains(" INFO "))
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// Changes listeners and restarts the agent under traffic. `CHURN_ROUNDS` makes the run longer.
@@ -145,9 +174,15 @@ async fn survives_listener_churn(program: &Path, seed: u64) {
         host.write("gateway.yaml", &[&gateway]);
         wait::until(&format!("the listeners of round {round}"), async || {
             let tls = async |url: &str| get(url).over_tls(https, authority.client_config()).await;
-            let answers =
-                [get("x/").send(http).await, tls("a.test/").await, tls("b.test/").await, get("x/").send(tcp).await];
-            let serves = answers.each_ref().map(|it| it.as_ref().is_ok_and(|response| response.status == 200));
+            let answers = [
+                get("x/").send(http).await,
+                tls("a.test/").await,
+                tls("b.test/").await,
+                get("x/").send(tcp).await,
+            ];
+            let serves = answers
+                .each_ref()
+                .map(|it| it.as_ref().is_ok_and(|response| response.status == 200));
             let warming = stat(&host.state(), "listener_manager.total_listeners_warming").await?;
             anyhow::ensure!(
                 serves == has && warming == 0,
@@ -158,11 +193,18 @@ async fn survives_listener_churn(program: &Path, seed: u64) {
         })
         .await;
         let running = process_id(&host.state()).await.expect("Envoy runs");
-        assert_eq!(running, *envoy.get_or_insert(running), "Envoy restarted in round {round}\n{}", problems(&host));
+        assert_eq!(
+            running,
+            *envoy.get_or_insert(running),
+            "Envoy restarted in round {round}\n{}",
+            problems(&host)
+        );
         if round % 5 == 4 {
             // Envoy destroys the listeners that have drained, and with the last one its token buckets.
-            for gauge in ["listener_manager.total_listeners_draining", "listener_manager.total_filter_chains_draining"]
-            {
+            for gauge in [
+                "listener_manager.total_listeners_draining",
+                "listener_manager.total_filter_chains_draining",
+            ] {
                 wait::until(gauge, async || match stat(&host.state(), gauge).await {
                     Ok(0) => Ok(()),
                     other => Err((other, problems(&host))),

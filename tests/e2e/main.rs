@@ -126,10 +126,20 @@ impl GatewayFixture {
             service("shop", "cart", &[("127.0.0.1", cart.port)]),
             service("shop", "stock", &[("127.0.0.1", stock.port)]),
         ];
-        let all: Vec<&str> = base.iter().map(String::as_str).chain(documents.iter().copied()).collect();
+        let all: Vec<&str> = base
+            .iter()
+            .map(String::as_str)
+            .chain(documents.iter().copied())
+            .collect();
         let agent = Agent::start_with_config(more, &all).await;
         let envoy = Envoy::start(&program, "infra/edge", agent.xds());
-        Self { agent, envoy, port, cart, stock }
+        Self {
+            agent,
+            envoy,
+            port,
+            cart,
+            stock,
+        }
     }
 
     /// With one HTTPRoute `shop/checkout` of this specification.
@@ -161,7 +171,10 @@ impl GatewayFixture {
     fn nacks(&self) -> Vec<String> {
         let proxies = self.agent.ledger().read();
         let types = proxies.iter().flat_map(|proxy| proxy.types.values());
-        types.filter_map(|of_type| of_type.rejected.as_ref()).map(|rejection| rejection.text.clone()).collect()
+        types
+            .filter_map(|of_type| of_type.rejected.as_ref())
+            .map(|rejection| rejection.text.clone())
+            .collect()
     }
 
     /// The status, once Envoy serves this question with another question.
@@ -174,8 +187,9 @@ impl GatewayFixture {
 /// The Gateway for [`GatewayFixture::with_gateway`], and an EnvoyProxy of its own with this `spec`.
 fn gateway_with_envoy_proxy(spec: &str) -> String {
     let reference = "  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: edge}}";
-    let gateway =
-        GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:", &format!("{reference}\n  listeners:"));
+    let gateway = GATEWAY
+        .replace("port: 8080", "port: PORT")
+        .replace("  listeners:", &format!("{reference}\n  listeners:"));
     format!(
         "{gateway}
 ---

@@ -60,11 +60,15 @@ spec: {mergeGateways: true}
         ("www.example.com/", shared, "stock"),
         ("www.example.org/", own, "stock"),
     ] {
-        let response = get(url).send_until(port, |response| response.status == 200, || envoy.log()).await;
+        let response = get(url)
+            .send_until(port, |response| response.status == 200, || envoy.log())
+            .await;
         assert_eq!(response.backend(), backend, "{url}");
     }
     assert_eq!(get("example.net/").send(shared).await.unwrap().status, 404);
     for name in ["shop/edge", "other/edge", "other/own"] {
-        agent.expect_status("Gateway", name, "conditions: [{type: Accepted, status: 'True'}]").await;
+        agent
+            .expect_status("Gateway", name, "conditions: [{type: Accepted, status: 'True'}]")
+            .await;
     }
 }

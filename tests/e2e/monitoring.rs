@@ -19,9 +19,11 @@ async fn series(prometheus: &Prometheus, query: &str) -> Series {
 
 /// Waits until exactly these alerts are pending or firing.
 async fn expect_alerts(prometheus: &Prometheus, expected: &[&str]) {
-    wait::until(&format!("the alerts {expected:?}"), async || match prometheus.alerts().await {
-        Ok(alerts) if alerts == expected => Ok(()),
-        other => Err(other),
+    wait::until(&format!("the alerts {expected:?}"), async || {
+        match prometheus.alerts().await {
+            Ok(alerts) if alerts == expected => Ok(()),
+            other => Err(other),
+        }
     })
     .await;
 }
@@ -37,11 +39,17 @@ fn every_alert_is_tested_and_documented() {
     let read = |file: &str| std::fs::read_to_string(shipped().join(file)).unwrap();
     let (rules, tests) = (read("alerts.yaml"), read("alerts.test.yaml"));
     let page = read("../../docs/operating/monitoring.md");
-    let alerts: Vec<&str> = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
+    let alerts: Vec<&str> = rules
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix("- alert: "))
+        .collect();
     assert!(!alerts.is_empty());
     for alert in alerts {
         assert!(tests.contains(&format!("alertname: {alert}\n")), "{alert} has no test");
-        assert!(page.contains(&format!("### {alert}\n")), "{alert} has no section in monitoring.md");
+        assert!(
+            page.contains(&format!("### {alert}\n")),
+            "{alert} has no section in monitoring.md"
+        );
     }
 }
 
@@ -74,10 +82,20 @@ async fn a_nack_and_a_stopped_agent_raise_their_alerts() {
     expect_alerts(&prometheus, &[]).await;
 
     // Envoy rejects a route configuration that has a domain twice.
-    fixture.agent.write("patch.yaml", &[&virtual_host_patch("shop.example.com")]);
-    series(&prometheus, r#"ALERTS{alertname="GatewayConfigurationRejected", alertstate="firing"}"#).await;
+    fixture
+        .agent
+        .write("patch.yaml", &[&virtual_host_patch("shop.example.com")]);
+    series(
+        &prometheus,
+        r#"ALERTS{alertname="GatewayConfigurationRejected", alertstate="firing"}"#,
+    )
+    .await;
     series(&prometheus, r#"xds_nack_total{typeURL=~".*RouteConfiguration"} > 0"#).await;
-    expect_alerts(&prometheus, &["GatewayConfigurationRejected", "GatewayObjectQuarantined"]).await;
+    expect_alerts(
+        &prometheus,
+        &["GatewayConfigurationRejected", "GatewayObjectQuarantined"],
+    )
+    .await;
 
     fixture.agent.remove("patch.yaml");
     expect_alerts(&prometheus, &["GatewayConfigurationRejected"]).await;
@@ -92,7 +110,9 @@ async fn a_listener_certificate_alerts_before_and_after_it_expires() {
         "  listeners:\n  - {{name: https, protocol: HTTPS, port: {}, tls: {{certificateRefs: [{{name: shop}}]}}}}",
         ports::HTTPS
     );
-    let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:", &listener);
+    let gateway = GATEWAY
+        .replace("port: 8080", "port: PORT")
+        .replace("  listeners:", &listener);
     let route = http_route("shop", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let (fixture, authority) = (GatewayFixture::with_gateway(&gateway, &[&route]).await, TestCa::new());
     let prometheus = Prometheus::start(&[fixture.agent.metrics()]).unwrap();
@@ -104,10 +124,16 @@ async fn a_listener_certificate_alerts_before_and_after_it_expires() {
     assert_eq!(series(&prometheus, query).await.value(), expiry.as_secs() as f64);
     expect_alerts(&prometheus, &["GatewayListenerCertificateExpiring"]).await;
 
-    fixture.agent.write("secret.yaml", &[&secret("infra", "shop", &authority.expired("shop.example.com"))]);
+    fixture.agent.write(
+        "secret.yaml",
+        &[&secret("infra", "shop", &authority.expired("shop.example.com"))],
+    );
     expect_alerts(&prometheus, &["GatewayListenerCertificateInvalid"]).await;
 
-    fixture.agent.write("secret.yaml", &[&secret("infra", "shop", &authority.certificate("shop.example.com"))]);
+    fixture.agent.write(
+        "secret.yaml",
+        &[&secret("infra", "shop", &authority.certificate("shop.example.com"))],
+    );
     series(&prometheus, &format!("{query} > {}", expiry.as_secs())).await;
     expect_alerts(&prometheus, &[]).await;
 }

@@ -15,7 +15,11 @@ use crate::GatewayFixture;
 async fn nack_message_is_recorded_and_the_previous_configuration_keeps_serving() {
     let fixture = GatewayFixture::with_route("  rules: [{backendRefs: [{name: cart, port: 80}]}]").await;
     fixture.wait_for_success(&get("x/")).await;
-    let good = fixture.agent.snapshots().get("infra/edge").map(|snapshot| Arc::clone(&snapshot.table));
+    let good = fixture
+        .agent
+        .snapshots()
+        .get("infra/edge")
+        .map(|snapshot| Arc::clone(&snapshot.table));
     let good = good.unwrap_or_default();
 
     // No translation of ours gives two virtual hosts with one domain, so the table is broken by hand.
@@ -24,22 +28,39 @@ async fn nack_message_is_recorded_and_the_previous_configuration_keeps_serving()
     let route = route.unwrap_or_else(|| Arc::new(Resource::new("", Vec::new())));
     let mut configuration = RouteConfiguration::decode(&*route.body).unwrap_or_default();
     configuration.virtual_hosts.extend(configuration.virtual_hosts.clone());
-    broken.of_mut(ResourceType::Route).insert(Arc::new(Resource::new(&*route.name, configuration.encode_to_vec())));
+    broken
+        .of_mut(ResourceType::Route)
+        .insert(Arc::new(Resource::new(&*route.name, configuration.encode_to_vec())));
     let key = Arc::from("infra/edge");
-    fixture.agent.snapshots().publish(&key, Arc::new(broken), SystemTime::now());
+    fixture
+        .agent
+        .snapshots()
+        .publish(&key, Arc::new(broken), SystemTime::now());
 
     let rejection = || {
         let proxies = fixture.agent.ledger().read();
-        let routes = proxies.iter().find_map(|proxy| proxy.types.get(&ResourceType::Route).cloned());
+        let routes = proxies
+            .iter()
+            .find_map(|proxy| proxy.types.get(&ResourceType::Route).cloned());
         routes.and_then(|routes| routes.rejected)
     };
     let text = wait::until("the rejection", async || rejection().map(|it| it.text).ok_or("none")).await;
-    assert_eq!(text, format!("Only a single wildcard domain is permitted in route {}", route.name));
-    let named: Vec<_> = rejection().into_iter().flat_map(|it| it.resources).map(|it| it.name.to_string()).collect();
+    assert_eq!(
+        text,
+        format!("Only a single wildcard domain is permitted in route {}", route.name)
+    );
+    let named: Vec<_> = rejection()
+        .into_iter()
+        .flat_map(|it| it.resources)
+        .map(|it| it.name.to_string())
+        .collect();
     assert_eq!(named, [route.name.to_string()]);
     assert_eq!(fixture.wait_for_success(&get("x/")).await.backend(), "cart");
     let report = fixture.agent.explain("HTTPRoute", "shop", "checkout").await;
-    assert!(report.to_string().contains(&text), "the explanation has Envoy's words: {report:#}");
+    assert!(
+        report.to_string().contains(&text),
+        "the explanation has Envoy's words: {report:#}"
+    );
 
     fixture.agent.snapshots().publish(&key, good, SystemTime::now());
     wait::until("the repair", async || match rejection() {

@@ -55,12 +55,28 @@ async fn log_in(fixture: &GatewayFixture, host: &str, callback: &str) -> String 
     let page = format!("{host}/cart");
     let redirect = fixture.wait_for_success(&get(&page)).await;
     let location = redirect.header("location").unwrap();
-    let state = location.split(['?', '&']).find_map(|part| part.strip_prefix("state=")).unwrap();
+    let state = location
+        .split(['?', '&'])
+        .find_map(|part| part.strip_prefix("state="))
+        .unwrap();
     let back = get(&format!("{host}{callback}code=c&state={state}")).header("cookie", &stored_cookies(&redirect));
     let logged_in = fixture.wait_for_success(&back).await;
-    assert_eq!(logged_in.header("location"), Some(&*format!("http://{page}")), "{logged_in:?}");
+    assert_eq!(
+        logged_in.header("location"),
+        Some(&*format!("http://{page}")),
+        "{logged_in:?}"
+    );
     let session = stored_cookies(&logged_in);
-    assert_eq!(get(&page).header("cookie", &session).send(fixture.port).await.unwrap().status, 200, "{host}");
+    assert_eq!(
+        get(&page)
+            .header("cookie", &session)
+            .send(fixture.port)
+            .await
+            .unwrap()
+            .status,
+        200,
+        "{host}"
+    );
     session
 }
 
@@ -69,9 +85,19 @@ async fn oidc_login_and_logout_work_when_their_urls_have_a_query_or_fragment() {
     let port = token_endpoint(ANN_TOKEN).await;
     // The route's name, the redirect URL, the callback that a browser requests, and the logout path.
     let cases = [
-        ("query", "http://query.example.com/back?tenant=a", "/back?tenant=a&", "/out?tenant=a"),
+        (
+            "query",
+            "http://query.example.com/back?tenant=a",
+            "/back?tenant=a&",
+            "/out?tenant=a",
+        ),
         ("fragment", "http://fragment.example.com/back#top", "/back?", "/out#top"),
-        ("operator", "http://%REQ(x-host?:authority)%/a%%20b?next=%%2F", "/a%20b?next=%2F&", "/out"),
+        (
+            "operator",
+            "http://%REQ(x-host?:authority)%/a%%20b?next=%%2F",
+            "/a%20b?next=%2F&",
+            "/out",
+        ),
     ];
     let mut documents = vec![LOGIN_SECRETS.to_owned()];
     for (name, url, _, logout) in cases {
@@ -82,7 +108,11 @@ async fn oidc_login_and_logout_work_when_their_urls_have_a_query_or_fragment() {
     for (name, _, callback, _) in cases {
         let host = format!("{name}.example.com");
         let session = log_in(&fixture, &host, callback).await;
-        let logout = get(&format!("{host}/out?tenant=a")).header("cookie", &session).send(fixture.port).await.unwrap();
+        let logout = get(&format!("{host}/out?tenant=a"))
+            .header("cookie", &session)
+            .send(fixture.port)
+            .await
+            .unwrap();
         assert_eq!(logout.status, 302, "{name}");
         assert!(stored_cookies(&logout).contains("=deleted"), "{name}: {logout:?}");
     }
@@ -94,7 +124,9 @@ async fn oidc_login_with_a_token_larger_than_a_cookie_completes_by_default() {
     let spec = oidc(token_endpoint(&token).await, "forwardAccessToken: true");
     let fixture = GatewayFixture::start(&[LOGIN_SECRETS, &route_with_security_policy("page", &spec)]).await;
     let session = log_in(&fixture, "page.example.com", "/oauth2/callback?").await;
-    let response = fixture.wait_for_success(&get("page.example.com/").header("cookie", &session)).await;
+    let response = fixture
+        .wait_for_success(&get("page.example.com/").header("cookie", &session))
+        .await;
     assert_eq!(response.seen_header("authorization"), Some(format!("Bearer {token}")));
 }
 
@@ -112,24 +144,50 @@ async fn jwt_is_verified_with_every_spelling_of_the_bearer_scheme() {
         ("login-listed", login + &jwt(true, &listed), 302),
     ];
     let mut documents = vec![LOGIN_SECRETS.to_owned()];
-    documents.extend(routes.iter().map(|(name, spec, _)| route_with_security_policy(name, spec)));
+    documents.extend(
+        routes
+            .iter()
+            .map(|(name, spec, _)| route_with_security_policy(name, spec)),
+    );
     let fixture = GatewayFixture::start(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await;
-    fixture.wait_for_success(&get(&format!("alone.example.com/?access_token={ANN_TOKEN}"))).await;
+    fixture
+        .wait_for_success(&get(&format!("alone.example.com/?access_token={ANN_TOKEN}")))
+        .await;
     for (name, _, without_token) in routes {
         let send = async |value: &str| {
-            get(&format!("{name}.example.com/")).header("authorization", value).send(fixture.port).await.unwrap()
+            get(&format!("{name}.example.com/"))
+                .header("authorization", value)
+                .send(fixture.port)
+                .await
+                .unwrap()
         };
         for capitals in 0..64 {
             let mut scheme = String::new();
             for (index, letter) in "bearer".chars().enumerate() {
-                scheme.push(if (capitals >> index) & 1 == 1 { letter.to_ascii_uppercase() } else { letter });
+                scheme.push(if (capitals >> index) & 1 == 1 {
+                    letter.to_ascii_uppercase()
+                } else {
+                    letter
+                });
             }
             let valid = send(&format!("{scheme} {ANN_TOKEN}")).await;
             assert_eq!(valid.status, 200, "{name} {scheme}");
-            assert_eq!(valid.seen_header("x-subject").as_deref(), Some("ann"), "{name} {scheme}");
-            assert_eq!(send(&format!("{scheme} {ANN_TOKEN}x")).await.status, 401, "{name} {scheme}");
+            assert_eq!(
+                valid.seen_header("x-subject").as_deref(),
+                Some("ann"),
+                "{name} {scheme}"
+            );
+            assert_eq!(
+                send(&format!("{scheme} {ANN_TOKEN}x")).await.status,
+                401,
+                "{name} {scheme}"
+            );
         }
-        for other in [format!("Other {ANN_TOKEN}"), "Digest realm=\"Server one\"".to_owned(), "bearer".to_owned()] {
+        for other in [
+            format!("Other {ANN_TOKEN}"),
+            "Digest realm=\"Server one\"".to_owned(),
+            "bearer".to_owned(),
+        ] {
             assert_eq!(send(&other).await.status, without_token, "{name} {other}");
         }
     }

@@ -22,7 +22,11 @@ pub(crate) async fn ensure_finding_on_route_and_policy(
     severity: Severity,
     words: &[&str],
 ) -> anyhow::Result<()> {
-    let verdict = if severity == Severity::Error { Verdict::No } else { Verdict::Yes };
+    let verdict = if severity == Severity::Error {
+        Verdict::No
+    } else {
+        Verdict::Yes
+    };
     for kind in ["HTTPRoute", policy] {
         let json = host.explain(kind, "shop", "page").await?;
         let report: Report = serde_json::from_value(json.clone())?;
@@ -56,16 +60,24 @@ async fn explain_reports_an_oidc_token_endpoint_outage_on_the_route_and_the_poli
     ];
     let host = StandaloneAgent::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
     let page = get("page.example.com/");
-    page.send_until(port, |response| response.status == 302, || host.log()).await;
+    page.send_until(port, |response| response.status == 302, || host.log())
+        .await;
     wait::until("the finding for the token endpoint", async || -> anyhow::Result<()> {
         // As in a browser, a redirect precedes each callback.
         for _ in 0..6 {
             let redirect = page.send(port).await?;
             let location = redirect.header("location").unwrap_or_default();
-            let state = location.split(['?', '&']).find_map(|part| part.strip_prefix("state=")).unwrap_or_default();
+            let state = location
+                .split(['?', '&'])
+                .find_map(|part| part.strip_prefix("state="))
+                .unwrap_or_default();
             let callback = get(&format!("page.example.com/oauth2/callback?code=c&state={state}"));
             let response = callback.header("cookie", &cookies(&redirect)).send(port).await?;
-            anyhow::ensure!(!state.is_empty() && response.status == 401, "{redirect:?}\n{response:?}\n{}", host.log());
+            anyhow::ensure!(
+                !state.is_empty() && response.status == 401,
+                "{redirect:?}\n{response:?}\n{}",
+                host.log()
+            );
         }
         let words = ["OIDC provider", token_endpoint.as_str(), "got 401"];
         ensure_finding_on_route_and_policy(&host, "SecurityPolicy", "EGX-5114", Severity::Error, &words).await

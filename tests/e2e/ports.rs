@@ -24,18 +24,32 @@ async fn port_in_use_is_reported_and_served_once_it_is_free() {
     let fixture = GatewayFixture::with_gateway(&gateway, &[&route]).await;
     wait::until("a rejection", async || {
         let proxies = fixture.agent.ledger().read();
-        let listeners = proxies.iter().find_map(|proxy| proxy.types.get(&ResourceType::Listener));
-        listeners.and_then(|it| it.rejected.as_ref()).map(|_| ()).ok_or_else(|| format!("{proxies:?}"))
+        let listeners = proxies
+            .iter()
+            .find_map(|proxy| proxy.types.get(&ResourceType::Listener));
+        listeners
+            .and_then(|it| it.rejected.as_ref())
+            .map(|_| ())
+            .ok_or_else(|| format!("{proxies:?}"))
     })
     .await;
     let report = fixture.agent.explain("HTTPRoute", "shop", "checkout").await.to_string();
-    assert!(report.contains("EGX-4104") && report.contains(&format!(":{port}")), "{report}");
+    assert!(
+        report.contains("EGX-4104") && report.contains(&format!(":{port}")),
+        "{report}"
+    );
 
     drop(holder);
-    get("x/").send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
+    get("x/")
+        .send_until(port, |response| response.status == 200, || fixture.envoy.log())
+        .await;
     wait::until("no finding", async || {
         let report = fixture.agent.explain("HTTPRoute", "shop", "checkout").await.to_string();
-        if report.contains("EGX-4104") { Err(report) } else { Ok(()) }
+        if report.contains("EGX-4104") {
+            Err(report)
+        } else {
+            Ok(())
+        }
     })
     .await;
 }
@@ -58,7 +72,9 @@ spec: {{gatewayClassName: eg, listeners: [{{name: http, protocol: HTTP, port: {p
     let service = service("shop", "cart", &[("127.0.0.1", cart.port)]);
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let mut host = StandaloneAgent::start(AGENT, &program, &[&gateway, &service, &route]);
-    get("x/").send_until(port, |response| response.status == 200, || host.log()).await;
+    get("x/")
+        .send_until(port, |response| response.status == 200, || host.log())
+        .await;
     let load = Load::start(2, port, &get("x/"));
     host.write("other.yaml", &[&other]);
     for restart in [false, true] {
@@ -67,7 +83,10 @@ spec: {{gatewayClassName: eg, listeners: [{{name: http, protocol: HTTP, port: {p
             host.start_agent();
         }
         wait::until("an explanation that names the port", async || {
-            let report = host.explain("Gateway", "infra", "another").await.map_err(|error| format!("{error:#}"))?;
+            let report = host
+                .explain("Gateway", "infra", "another")
+                .await
+                .map_err(|error| format!("{error:#}"))?;
             let snapshot = report.pointer("/layers/2").map(ToString::to_string).unwrap_or_default();
             let named = snapshot.contains(&format!("tcp/{port} ")) && snapshot.contains("infra/edge");
             if named { Ok(()) } else { Err(snapshot) }
@@ -77,7 +96,11 @@ spec: {{gatewayClassName: eg, listeners: [{{name: http, protocol: HTTP, port: {p
         wait_for_more_responses(&load, 200).await;
     }
     let tally = load.stop().await;
-    assert!(tally.failed.is_empty(), "who has the port keeps it: {:?}", tally.failed.first());
+    assert!(
+        tally.failed.is_empty(),
+        "who has the port keeps it: {:?}",
+        tally.failed.first()
+    );
 }
 
 /// Envoy refuses a listener whose address another one has, even if that one moves in the same change.
@@ -104,7 +127,9 @@ spec:
         );
         fixture.agent.write("gateway.yaml", &[&gateway]);
         for (port, backend) in [(a, "cart"), (b, "stock")] {
-            get("x/").send_until(port, |response| response.backend() == backend, || fixture.envoy.log()).await;
+            get("x/")
+                .send_until(port, |response| response.backend() == backend, || fixture.envoy.log())
+                .await;
         }
         assert_eq!(fixture.nacks(), [] as [&str; 0]);
     }

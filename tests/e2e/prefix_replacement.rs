@@ -9,13 +9,20 @@ const PREFIXES: [&str; 3] = ["/foo", "/foo/", "/"];
 const REPLACEMENTS: [&str; 4] = ["/xyz", "/xyz/", "/", ""];
 
 /// A path below the prefix, and the result of replacing the prefix with `/xyz` and with nothing.
-const PATHS: [(&str, &str, &str); 4] =
-    [("/bar", "/xyz/bar", "/bar"), ("/bar/?a=b", "/xyz/bar/?a=b", "/bar/?a=b"), ("", "/xyz", "/"), ("/", "/xyz/", "/")];
+const PATHS: [(&str, &str, &str); 4] = [
+    ("/bar", "/xyz/bar", "/bar"),
+    ("/bar/?a=b", "/xyz/bar/?a=b", "/bar/?a=b"),
+    ("", "/xyz", "/"),
+    ("/", "/xyz/", "/"),
+];
 
 /// Each prefix and replacement, with the value of the `x-case` header that selects its rule.
 fn combinations() -> impl Iterator<Item = (&'static str, &'static str, String)> {
     PREFIXES.into_iter().enumerate().flat_map(|(p, prefix)| {
-        REPLACEMENTS.into_iter().enumerate().map(move |(r, replacement)| (prefix, replacement, format!("{p}{r}")))
+        REPLACEMENTS
+            .into_iter()
+            .enumerate()
+            .map(move |(r, replacement)| (prefix, replacement, format!("{p}{r}")))
     })
 }
 
@@ -36,7 +43,12 @@ fn route(host: &str, kind: &str, filter: &str, rest: &str) -> String {
 
 #[tokio::test]
 async fn replace_prefix_match_ignores_trailing_slashes_in_rewrites_and_redirects() {
-    let rewrites = route("rewrite", "URLRewrite", "urlRewrite", "    backendRefs: [{name: cart, port: 80}]");
+    let rewrites = route(
+        "rewrite",
+        "URLRewrite",
+        "urlRewrite",
+        "    backendRefs: [{name: cart, port: 80}]",
+    );
     let redirects = route("redirect", "RequestRedirect", "requestRedirect", "");
     let fixture = GatewayFixture::start(&[&rewrites, &redirects]).await;
     for (prefix, replacement, name) in combinations() {

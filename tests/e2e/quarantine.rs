@@ -20,7 +20,10 @@ fn routes(version: &str) -> String {
             "{{type: ResponseHeaderModifier, responseHeaderModifier: {{set: [{{name: x-version, value: {version}}}]}}}}"
         );
         let rule = format!("{{filters: [{filter}], backendRefs: [{{name: cart, port: 80}}]}}");
-        http_route(&format!("r{number}"), &format!("  hostnames: [r{number}.example.com]\n  rules: [{rule}]"))
+        http_route(
+            &format!("r{number}"),
+            &format!("  hostnames: [r{number}.example.com]\n  rules: [{rule}]"),
+        )
     };
     (0..ROUTES).map(route).collect::<Vec<_>>().join("---\n")
 }
@@ -57,21 +60,38 @@ async fn nacked_patch_is_quarantined_and_other_routes_keep_updating() {
     let before = fixture.agent.status("HTTPRoute", "shop/r7");
 
     // Envoy rejects a route configuration that has a domain twice.
-    fixture.agent.write("patch.yaml", &[&virtual_host_patch("r7.example.com")]);
+    fixture
+        .agent
+        .write("patch.yaml", &[&virtual_host_patch("r7.example.com")]);
     let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
-    fixture.agent.expect_status("EnvoyPatchPolicy", "infra/by-hand", refused).await;
+    fixture
+        .agent
+        .expect_status("EnvoyPatchPolicy", "infra/by-hand", refused)
+        .await;
     let message = fixture.agent.status("EnvoyPatchPolicy", "infra/by-hand").to_string();
-    assert!(message.contains("rejected by Envoy: ") && message.contains("r7.example.com"), "{message}");
+    assert!(
+        message.contains("rejected by Envoy: ") && message.contains("r7.example.com"),
+        "{message}"
+    );
 
     fixture.agent.write("routes.yaml", &[&routes("b")]);
-    fixture.wait_for_response(&request, |response| response.header("x-version") == Some("b")).await;
+    fixture
+        .wait_for_response(&request, |response| response.header("x-version") == Some("b"))
+        .await;
     wait::until("the end of the rejection", async || match fixture.nacks().as_slice() {
         [] => Ok(()),
         all => Err(all.to_vec()),
     })
     .await;
-    fixture.agent.expect_status("EnvoyPatchPolicy", "infra/by-hand", refused).await;
-    assert_eq!(fixture.agent.status("HTTPRoute", "shop/r7"), before, "nobody else hears of it");
+    fixture
+        .agent
+        .expect_status("EnvoyPatchPolicy", "infra/by-hand", refused)
+        .await;
+    assert_eq!(
+        fixture.agent.status("HTTPRoute", "shop/r7"),
+        before,
+        "nobody else hears of it"
+    );
 
     // Among others that come with it, it is found, too.
     let new = |number| {
@@ -86,17 +106,27 @@ async fn nacked_patch_is_quarantined_and_other_routes_keep_updating() {
     fixture.agent.write("together.yaml", &all);
     for number in 0..5 {
         let response = fixture
-            .wait_for_response(&get(&format!("n{number}.example.com/")), |response| response.status != 404)
+            .wait_for_response(&get(&format!("n{number}.example.com/")), |response| {
+                response.status != 404
+            })
             .await;
         assert_eq!(response.status, 200);
     }
-    fixture.agent.expect_status("EnvoyPatchPolicy", "infra/by-hand", refused).await;
+    fixture
+        .agent
+        .expect_status("EnvoyPatchPolicy", "infra/by-hand", refused)
+        .await;
     fixture.agent.remove("together.yaml");
 
     // A change of the object ends its quarantine.
-    fixture.agent.write("patch.yaml", &[&virtual_host_patch("by-hand.example.com")]);
+    fixture
+        .agent
+        .write("patch.yaml", &[&virtual_host_patch("by-hand.example.com")]);
     assert_eq!(
-        fixture.wait_for_response(&get("by-hand.example.com/"), |response| response.status != 404).await.status,
+        fixture
+            .wait_for_response(&get("by-hand.example.com/"), |response| response.status != 404)
+            .await
+            .status,
         418
     );
 }
@@ -109,17 +139,32 @@ async fn quarantine_survives_an_agent_restart() {
     let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let agent = env!("CARGO_BIN_EXE_agent_under_test");
-    let mut host =
-        StandaloneAgent::start(agent, &program, &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)])]);
+    let mut host = StandaloneAgent::start(
+        agent,
+        &program,
+        &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)])],
+    );
     let request = get("r7.example.com/");
     let serves = async |host: &StandaloneAgent, version: &str| {
-        request.send_until(port, |response| response.header("x-version") == Some(version), || host.log()).await;
+        request
+            .send_until(
+                port,
+                |response| response.header("x-version") == Some(version),
+                || host.log(),
+            )
+            .await;
     };
     let refused = async |host: &StandaloneAgent| {
         wait::until("the refusal", async || {
-            let report =
-                host.explain("EnvoyPatchPolicy", "infra", "by-hand").await.map_err(|error| format!("{error:#}"))?;
-            if report.to_string().contains("rejected by Envoy: ") { Ok(()) } else { Err(report.to_string()) }
+            let report = host
+                .explain("EnvoyPatchPolicy", "infra", "by-hand")
+                .await
+                .map_err(|error| format!("{error:#}"))?;
+            if report.to_string().contains("rejected by Envoy: ") {
+                Ok(())
+            } else {
+                Err(report.to_string())
+            }
         })
         .await;
     };
@@ -135,7 +180,9 @@ async fn quarantine_survives_an_agent_restart() {
     refused(&host).await;
 
     host.write("patch.yaml", &[&virtual_host_patch("by-hand.example.com")]);
-    get("by-hand.example.com/").send_until(port, |response| response.status == 418, || host.log()).await;
+    get("by-hand.example.com/")
+        .send_until(port, |response| response.status == 418, || host.log())
+        .await;
 
     // The agent also finds a rejected object that was written while it was down.
     host.kill_agent();

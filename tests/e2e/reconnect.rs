@@ -31,7 +31,11 @@ use tokio::net::TcpListener;
 /// What an agent makes of these objects.
 async fn translate_to_xds(documents: &[&str]) -> XdsResources {
     let agent = Agent::start(documents).await;
-    agent.snapshots().get("infra/edge").map(|snapshot| XdsResources::clone(&snapshot.table)).unwrap_or_default()
+    agent
+        .snapshots()
+        .get("infra/edge")
+        .map(|snapshot| XdsResources::clone(&snapshot.table))
+        .unwrap_or_default()
 }
 
 /// The same with other clusters and listeners, on the same endpoints, secrets and routes. Listeners say so: they answer
@@ -40,8 +44,13 @@ fn with_changed_clusters_and_listeners(table: &XdsResources, server: &str, secon
     let mut edited = table.clone();
     for resource in table.of(ResourceType::Cluster).iter() {
         let mut cluster = Cluster::decode(&*resource.body).unwrap_or_default();
-        cluster.connect_timeout = Some(WireDuration { seconds, ..WireDuration::default() });
-        edited.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new(&*resource.name, cluster.encode_to_vec())));
+        cluster.connect_timeout = Some(WireDuration {
+            seconds,
+            ..WireDuration::default()
+        });
+        edited
+            .of_mut(ResourceType::Cluster)
+            .insert(Arc::new(Resource::new(&*resource.name, cluster.encode_to_vec())));
     }
     let rename = |filter: &mut Filter| {
         if let Some(ConfigType::TypedConfig(any)) = &mut filter.config_type {
@@ -52,9 +61,13 @@ fn with_changed_clusters_and_listeners(table: &XdsResources, server: &str, secon
     };
     for resource in table.of(ResourceType::Listener).iter() {
         let mut listener = Listener::decode(&*resource.body).unwrap_or_default();
-        listener.filter_chains.iter_mut().chain(&mut listener.default_filter_chain).for_each(|chain| {
-            chain.filters.iter_mut().for_each(rename);
-        });
+        listener
+            .filter_chains
+            .iter_mut()
+            .chain(&mut listener.default_filter_chain)
+            .for_each(|chain| {
+                chain.filters.iter_mut().for_each(rename);
+            });
         edited
             .of_mut(ResourceType::Listener)
             .insert(Arc::new(Resource::new(&*resource.name, listener.encode_to_vec())));
@@ -68,11 +81,17 @@ fn without_endpoint_timeout(table: &XdsResources) -> XdsResources {
     let mut changed = 0;
     for resource in table.of(ResourceType::Cluster).iter() {
         let mut cluster = Cluster::decode(&*resource.body).expect("it is a cluster");
-        let Some(source) = cluster.eds_cluster_config.as_mut().and_then(|eds| eds.eds_config.as_mut()) else {
+        let Some(source) = cluster
+            .eds_cluster_config
+            .as_mut()
+            .and_then(|eds| eds.eds_config.as_mut())
+        else {
             continue;
         };
         source.initial_fetch_timeout = Some(WireDuration::default());
-        edited.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new(&*resource.name, cluster.encode_to_vec())));
+        edited
+            .of_mut(ResourceType::Cluster)
+            .insert(Arc::new(Resource::new(&*resource.name, cluster.encode_to_vec())));
         changed += 1;
     }
     assert!(changed > 0, "no cluster uses EDS");
@@ -82,11 +101,29 @@ fn without_endpoint_timeout(table: &XdsResources) -> XdsResources {
 /// The only proxy, once it acknowledged all it is served.
 async fn wait_until_acked(server: &TestXdsServer) -> NodeDelivery {
     wait::until("a proxy that has all", async || {
-        let proxy = server.ledger.read().into_iter().next().ok_or_else(|| "nobody is connected".to_owned())?;
-        let required_types =
-            [ResourceType::Cluster, ResourceType::Endpoints, ResourceType::Listener, ResourceType::Route];
-        let has = |kind| proxy.types.get(kind).is_some_and(|it| it.acknowledged.is_some() && it.held.is_empty());
-        if required_types.iter().all(has) { Ok(proxy) } else { Err(format!("{proxy:?}")) }
+        let proxy = server
+            .ledger
+            .read()
+            .into_iter()
+            .next()
+            .ok_or_else(|| "nobody is connected".to_owned())?;
+        let required_types = [
+            ResourceType::Cluster,
+            ResourceType::Endpoints,
+            ResourceType::Listener,
+            ResourceType::Route,
+        ];
+        let has = |kind| {
+            proxy
+                .types
+                .get(kind)
+                .is_some_and(|it| it.acknowledged.is_some() && it.held.is_empty())
+        };
+        if required_types.iter().all(has) {
+            Ok(proxy)
+        } else {
+            Err(format!("{proxy:?}"))
+        }
     })
     .await
 }
@@ -94,9 +131,16 @@ async fn wait_until_acked(server: &TestXdsServer) -> NodeDelivery {
 #[tokio::test]
 async fn clusters_changed_during_a_disconnect_get_their_endpoints_again_and_finish_warming() {
     let program = envoy::binary();
-    let (cart, authority, port, xds) = (EchoBackend::start("cart").await, TestCa::new(), ports::HTTPS, ports::XDS);
+    let (cart, authority, port, xds) = (
+        EchoBackend::start("cart").await,
+        TestCa::new(),
+        ports::HTTPS,
+        ports::XDS,
+    );
     let tls = "protocol: HTTPS, hostname: shop.example.com, tls: {certificateRefs: [{name: shop}]}";
-    let gateway = GATEWAY.replace("protocol: HTTP", tls).replace("port: 8080", &format!("port: {port}"));
+    let gateway = GATEWAY
+        .replace("protocol: HTTP", tls)
+        .replace("port: 8080", &format!("port: {port}"));
     let table = translate_to_xds(&[
         &gateway,
         &secret("infra", "shop", &authority.certificate("shop.example.com")),
@@ -116,9 +160,11 @@ async fn clusters_changed_during_a_disconnect_get_their_endpoints_again_and_fini
     let mut server = start("server-0", 10).await;
     let envoy = Envoy::start(&program, "infra/edge", loopback(xds));
     let answers_as = async |name: &str| {
-        wait::until(name, async || match get("shop.example.com/").over_tls(port, authority.client_config()).await {
-            Ok(response) if response.status == 200 && response.header("server") == Some(name) => Ok(()),
-            other => Err(format!("{other:?}\n{}", envoy.log())),
+        wait::until(name, async || {
+            match get("shop.example.com/").over_tls(port, authority.client_config()).await {
+                Ok(response) if response.status == 200 && response.header("server") == Some(name) => Ok(()),
+                other => Err(format!("{other:?}\n{}", envoy.log())),
+            }
         })
         .await;
     };
@@ -139,7 +185,10 @@ async fn clusters_changed_during_a_disconnect_get_their_endpoints_again_and_fini
 async fn envoy_without_xds_server(reconnect_seconds: Option<u32>) -> (Envoy, TcpListener) {
     let socket = TcpListener::bind(loopback(0)).await.expect("loopback has a free port");
     let port = socket.local_addr().expect("a bound socket has an address").port();
-    let options = BootstrapOptions { reconnect_seconds, ..BootstrapOptions::standalone("127.0.0.1", port) };
+    let options = BootstrapOptions {
+        reconnect_seconds,
+        ..BootstrapOptions::standalone("127.0.0.1", port)
+    };
     (Envoy::start_with(&envoy::binary(), "infra/edge", &options), socket)
 }
 
@@ -168,10 +217,17 @@ async fn proxy_with_the_backoff_of_a_cluster_retries_more_often_than_by_default_
     }
     // The default backoff grows to 30 s, so about 7 attempts are expected.
     let default_attempts = default_attempts.load(Ordering::SeqCst);
-    assert!(default_attempts < 14, "{default_attempts} attempts by default, beside {gaps:?}");
+    assert!(
+        default_attempts < 14,
+        "{default_attempts} attempts by default, beside {gaps:?}"
+    );
     // From the sixth attempt on, the backoff is at its cap.
     let capped = &gaps[6..];
-    let spread = capped.iter().max().unwrap().saturating_sub(*capped.iter().min().unwrap());
+    let spread = capped
+        .iter()
+        .max()
+        .unwrap()
+        .saturating_sub(*capped.iter().min().unwrap());
     assert!(spread > Duration::from_millis(100), "no jitter: {gaps:?}");
 }
 
@@ -185,9 +241,16 @@ async fn xds_streams_end_at_max_connection_age_without_failing_requests() {
         &http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
     ])
     .await;
-    let options = XdsOptions { max_connection_age: Duration::from_millis(500), ..XdsOptions::default() };
-    let server =
-        TestXdsServer::start(loopback(xds), with_changed_clusters_and_listeners(&table, "server-0", 10), options).await;
+    let options = XdsOptions {
+        max_connection_age: Duration::from_millis(500),
+        ..XdsOptions::default()
+    };
+    let server = TestXdsServer::start(
+        loopback(xds),
+        with_changed_clusters_and_listeners(&table, "server-0", 10),
+        options,
+    )
+    .await;
     let envoy = Envoy::start(&program, "infra/edge", loopback(xds));
     let answers_as = async |name: &str| {
         let holds = |response: &TestResponse| response.status == 200 && response.header("server") == Some(name);
@@ -207,7 +270,11 @@ async fn xds_streams_end_at_max_connection_age_without_failing_requests() {
         answers_as(&name).await;
     }
     let tally = load.stop().await;
-    println!("4 streams grew old: {} of {} requests failed", tally.failed.len(), tally.total());
+    println!(
+        "4 streams grew old: {} of {} requests failed",
+        tally.failed.len(),
+        tally.total()
+    );
     assert!(tally.failed.is_empty(), "{:?}", tally.failed.first());
 }
 
@@ -216,11 +283,22 @@ fn with_secret_timeout(table: &XdsResources, timeout: Option<WireDuration>) -> X
     let mut edited = table.clone();
     for resource in table.of(ResourceType::Listener).iter() {
         let mut listener = Listener::decode(&*resource.body).unwrap_or_default();
-        for socket in listener.filter_chains.iter_mut().filter_map(|chain| chain.transport_socket.as_mut()) {
-            let Some(transport_socket::ConfigType::TypedConfig(any)) = &mut socket.config_type else { continue };
+        for socket in listener
+            .filter_chains
+            .iter_mut()
+            .filter_map(|chain| chain.transport_socket.as_mut())
+        {
+            let Some(transport_socket::ConfigType::TypedConfig(any)) = &mut socket.config_type else {
+                continue;
+            };
             let mut tls = DownstreamTlsContext::decode(&*any.value).unwrap_or_default();
-            let secrets = tls.common_tls_context.iter_mut().flat_map(|it| &mut it.tls_certificate_sds_secret_configs);
-            secrets.filter_map(|it| it.sds_config.as_mut()).for_each(|source| source.initial_fetch_timeout = timeout);
+            let secrets = tls
+                .common_tls_context
+                .iter_mut()
+                .flat_map(|it| &mut it.tls_certificate_sds_secret_configs);
+            secrets
+                .filter_map(|it| it.sds_config.as_mut())
+                .for_each(|source| source.initial_fetch_timeout = timeout);
             any.value = tls.encode_to_vec();
         }
         edited
@@ -244,7 +322,10 @@ spec:
   - {{name: http, port: {plain}, protocol: HTTP, allowedRoutes: {{namespaces: {{from: All}}}}}}
   - {{name: https, port: {secure}, protocol: HTTPS, allowedRoutes: {{namespaces: {{from: All}}}}, tls: {{certificateRefs: [{{name: shop}}]}}}}"
     );
-    let class = GATEWAY.split("---").find(|document| document.contains("kind: GatewayClass")).unwrap();
+    let class = GATEWAY
+        .split("---")
+        .find(|document| document.contains("kind: GatewayClass"))
+        .unwrap();
     let objects = [
         class,
         &gateway,
@@ -253,7 +334,11 @@ spec:
         &http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
     ];
     let complete = translate_to_xds(&objects).await;
-    let listener = complete.of(ResourceType::Listener).iter().find(|it| it.name.contains("https")).unwrap();
+    let listener = complete
+        .of(ResourceType::Listener)
+        .iter()
+        .find(|it| it.name.contains("https"))
+        .unwrap();
     let patch = format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: EnvoyPatchPolicy
@@ -275,16 +360,25 @@ spec:
     let server = TestXdsServer::start(loopback(xds), without_secret, XdsOptions::default()).await;
     let envoy = Envoy::start(&envoy::binary(), "infra/edge", loopback(xds));
     // Envoy waits 15 s for the secret before it listens.
-    let serving = wait::within(Duration::from_secs(15) + WAIT_TIMEOUT, "the plain listener", async || {
-        match get("shop.example.com/").send(plain).await {
+    let serving = wait::within(
+        Duration::from_secs(15) + WAIT_TIMEOUT,
+        "the plain listener",
+        async || match get("shop.example.com/").send(plain).await {
             Ok(response) if response.status == 200 => Ok(()),
             other => Err(format!("{other:?}\n{}", envoy.log())),
-        }
-    });
+        },
+    );
     serving.await.unwrap();
-    let request = async || get("shop.example.com/").over_tls(secure, authority.client_config()).await;
+    let request = async || {
+        get("shop.example.com/")
+            .over_tls(secure, authority.client_config())
+            .await
+    };
     assert!(request().await.is_err(), "TLS without a certificate");
-    assert!(get("shop.example.com/").send(secure).await.is_err(), "plain text on the TLS port");
+    assert!(
+        get("shop.example.com/").send(secure).await.is_err(),
+        "plain text on the TLS port"
+    );
 
     server.publish(complete);
     assert_eq!(wait::until("TLS", request).await.status, 200);
@@ -293,10 +387,17 @@ spec:
 /// Versions of Envoy Gateway differ in this timeout, so a take-over, or the way back, changes it under running proxies.
 #[tokio::test]
 async fn tls_keeps_serving_when_the_next_xds_server_changes_the_sds_fetch_timeout() {
-    let (cart, authority, port, xds) = (EchoBackend::start("cart").await, TestCa::new(), ports::HTTPS, ports::XDS);
+    let (cart, authority, port, xds) = (
+        EchoBackend::start("cart").await,
+        TestCa::new(),
+        ports::HTTPS,
+        ports::XDS,
+    );
     let tls = "protocol: HTTPS, hostname: shop.example.com, tls: {certificateRefs: [{name: shop}]}";
     let table = translate_to_xds(&[
-        &GATEWAY.replace("protocol: HTTP", tls).replace("port: 8080", &format!("port: {port}")),
+        &GATEWAY
+            .replace("protocol: HTTP", tls)
+            .replace("port: 8080", &format!("port: {port}")),
         &secret("infra", "shop", &authority.certificate("shop.example.com")),
         &service("shop", "cart", &[("127.0.0.1", cart.port)]),
         &http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
@@ -316,7 +417,11 @@ async fn tls_keeps_serving_when_the_next_xds_server_changes_the_sds_fetch_timeou
         // Every request must succeed. A listener that waits for its secret in vain never answers, or has no certificate.
         wait::until(&format!("the listener of {name}"), async || {
             let response = request().await.unwrap();
-            if response.header("server") == Some(name) { Ok(()) } else { Err(envoy.log()) }
+            if response.header("server") == Some(name) {
+                Ok(())
+            } else {
+                Err(envoy.log())
+            }
         })
         .await;
     }

@@ -46,18 +46,30 @@ async fn start_registry(root: &Path, port: u16) -> anyhow::Result<Child> {
     std::fs::write(root.join("users"), USERS)?;
     std::fs::write(root.join("config.yaml"), serde_yaml::to_string(&config)?)?;
     let mut command = Command::new("docker-registry");
-    command.arg("serve").arg(root.join("config.yaml")).stdout(Stdio::null()).stderr(Stdio::null());
+    command
+        .arg("serve")
+        .arg(root.join("config.yaml"))
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
     Ok(command.kill_on_drop(true).spawn()?)
 }
 
 /// Sends one request of a push, and returns the `Location` of its response.
 async fn send(method: &str, url: &str, kind: &str, body: Vec<u8>) -> anyhow::Result<String> {
-    let request = hyper::Request::builder().method(method).uri(url).header("content-type", kind);
+    let request = hyper::Request::builder()
+        .method(method)
+        .uri(url)
+        .header("content-type", kind);
     let request = request.header("authorization", format!("Basic {}", STANDARD.encode(LOGIN)));
     let client = Client::builder(TokioExecutor::new()).build_http();
     let response = client.request(request.body(Full::new(Bytes::from(body)))?).await?;
     anyhow::ensure!(response.status().is_success(), "{method} {url}: {}", response.status());
-    Ok(response.headers().get("location").and_then(|it| it.to_str().ok()).unwrap_or_default().to_owned())
+    Ok(response
+        .headers()
+        .get("location")
+        .and_then(|it| it.to_str().ok())
+        .unwrap_or_default()
+        .to_owned())
 }
 
 async fn push(port: u16, module: &[u8]) -> anyhow::Result<()> {
@@ -65,7 +77,13 @@ async fn push(port: u16, module: &[u8]) -> anyhow::Result<()> {
     let blob = async |kind: &str, content: Vec<u8>| {
         let (digest, size) = (format!("sha256:{}", sha256(&content)), content.len());
         let upload = send("POST", &format!("{base}/blobs/uploads/"), "text/plain", Vec::new()).await?;
-        send("PUT", &format!("{upload}&digest={digest}"), "application/octet-stream", content).await?;
+        send(
+            "PUT",
+            &format!("{upload}&digest={digest}"),
+            "application/octet-stream",
+            content,
+        )
+        .await?;
         anyhow::Ok(json!({"mediaType": kind, "digest": digest, "size": size}))
     };
     let kind = "application/vnd.oci.image.manifest.v1+json";
@@ -75,7 +93,14 @@ async fn push(port: u16, module: &[u8]) -> anyhow::Result<()> {
         "config": blob("application/vnd.oci.image.config.v1+json", b"{}".to_vec()).await?,
         "layers": [blob("application/vnd.oci.image.layer.v1.tar+gzip", layer(module)).await?],
     });
-    send("PUT", &format!("{base}/manifests/v1"), kind, manifest.to_string().into_bytes()).await.map(drop)
+    send(
+        "PUT",
+        &format!("{base}/manifests/v1"),
+        kind,
+        manifest.to_string().into_bytes(),
+    )
+    .await
+    .map(drop)
 }
 
 #[tokio::test]
@@ -97,10 +122,15 @@ async fn wasm_image_from_a_real_registry_runs_and_pull_errors_are_in_the_status(
         pull_secret("login", port, LOGIN),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
-    fixture.wait_for_response(&get("good.example.com/"), |response| response.header("x-guard") == Some("real")).await;
-    for (name, message) in
-        [("shop/tag", "MANIFEST_UNKNOWN: manifest unknown"), ("shop/anybody", "UNAUTHORIZED: authentication required")]
-    {
+    fixture
+        .wait_for_response(&get("good.example.com/"), |response| {
+            response.header("x-guard") == Some("real")
+        })
+        .await;
+    for (name, message) in [
+        ("shop/tag", "MANIFEST_UNKNOWN: manifest unknown"),
+        ("shop/anybody", "UNAUTHORIZED: authentication required"),
+    ] {
         wait::until(message, async || {
             let status = fixture.agent.status("EnvoyExtensionPolicy", name).to_string();
             if status.contains(message) { Ok(()) } else { Err(status) }

@@ -43,7 +43,10 @@ struct Provider {
 
 impl Provider {
     async fn start(port: u16, agent: &Agent) -> Self {
-        let provider = Self { xds: agent.xds(), state: Arc::default() };
+        let provider = Self {
+            xds: agent.xds(),
+            state: Arc::default(),
+        };
         let listener = TcpListener::bind(("127.0.0.1", port)).await.expect("the port is free");
         let service = EnvoyGatewayRemoteInfrastructureProviderServer::new(provider.clone());
         let server = tonic::transport::Server::builder().add_service(service);
@@ -71,7 +74,9 @@ impl Provider {
 }
 
 fn fleet(infra: Option<Infra>) -> ProxyInfra {
-    infra.and_then(|infra| infra.proxy).expect("a request describes a fleet")
+    infra
+        .and_then(|infra| infra.proxy)
+        .expect("a request describes a fleet")
 }
 
 #[tonic::async_trait]
@@ -154,17 +159,32 @@ async fn remote_provider_creates_updates_and_deletes_proxies_after_an_outage() {
     provider.expect_calls(&["delete rate limit", "update infra/edge"]).await;
     let sent = provider.state().fleets["infra/edge"].0.clone();
     let port = &sent.listeners[0].ports[0];
-    assert_eq!((port.protocol.as_str(), port.service_port, port.container_port), ("HTTP", first.into(), first.into()));
-    assert_eq!(sent.metadata.unwrap().labels["gateway.envoyproxy.io/owning-gateway-name"], "edge");
+    assert_eq!(
+        (port.protocol.as_str(), port.service_port, port.container_port),
+        ("HTTP", first.into(), first.into())
+    );
+    assert_eq!(
+        sent.metadata.unwrap().labels["gateway.envoyproxy.io/owning-gateway-name"],
+        "edge"
+    );
 
     // A new route reaches Envoy over xDS, without a call to the provider.
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    agent.write("route.yaml", &[&route, &service("shop", "cart", &[("127.0.0.1", cart.port)])]);
+    agent.write(
+        "route.yaml",
+        &[&route, &service("shop", "cart", &[("127.0.0.1", cart.port)])],
+    );
     assert_eq!(
-        get("x/").send_until(first, |response| response.status == 200, || provider.log()).await.backend(),
+        get("x/")
+            .send_until(first, |response| response.status == 200, || provider.log())
+            .await
+            .backend(),
         "cart"
     );
-    assert_eq!(verdict_with(&agent, "a remote infrastructure provider manages this proxy").await, "unknown");
+    assert_eq!(
+        verdict_with(&agent, "a remote infrastructure provider manages this proxy").await,
+        "unknown"
+    );
     assert_eq!(provider.state().calls.len(), 2);
 
     // A refused update shows although the proxy is connected, and is retried.
@@ -172,15 +192,32 @@ async fn remote_provider_creates_updates_and_deletes_proxies_after_an_outage() {
     agent.write("objects.yaml", &[&gateway(second)]);
     assert_eq!(verdict_with(&agent, &format!("{FAILED}: no quota")).await, "unknown");
     provider.state().refuses = false;
-    provider.expect_calls(&["delete rate limit", "update infra/edge", "update infra/edge"]).await;
-    assert_eq!(provider.state().fleets["infra/edge"].0.listeners[0].ports[0].service_port, i32::from(second));
-    get("x/").send_until(second, |response| response.status == 200, || provider.log()).await;
+    provider
+        .expect_calls(&["delete rate limit", "update infra/edge", "update infra/edge"])
+        .await;
+    assert_eq!(
+        provider.state().fleets["infra/edge"].0.listeners[0].ports[0].service_port,
+        i32::from(second)
+    );
+    get("x/")
+        .send_until(second, |response| response.status == 200, || provider.log())
+        .await;
 
     let (class, _) = GATEWAY.split_once("---").unwrap();
     agent.write("objects.yaml", &[class]);
-    provider.expect_calls(&["delete infra/edge", "delete rate limit", "update infra/edge", "update infra/edge"]).await;
+    provider
+        .expect_calls(&[
+            "delete infra/edge",
+            "delete rate limit",
+            "update infra/edge",
+            "update infra/edge",
+        ])
+        .await;
     assert!(provider.state().fleets.is_empty());
-    wait::until("the end of Envoy", async || get("x/").send(second).await.err().ok_or("it responds")).await;
+    wait::until("the end of Envoy", async || {
+        get("x/").send(second).await.err().ok_or("it responds")
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -16,7 +16,9 @@ use tokio::net::TcpListener;
 use crate::{GatewayFixture, policy, route_with_policy};
 
 async fn listener() -> (TcpListener, u16) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
+    let listener = TcpListener::bind("127.0.0.1:0")
+        .await
+        .expect("loopback has a free port");
     let port = listener.local_addr().expect("a bound socket has an address").port();
     (listener, port)
 }
@@ -34,11 +36,23 @@ async fn a_rule_retries_after_a_reset_unless_the_request_may_have_had_an_effect(
     let rules = "  rules:
   - {retry: {attempts: 2, codes: [500]}, backendRefs: [{name: cart, port: 80}]}
   - {retry: {attempts: 2, codes: [500]}, matches: [{path: {value: /reset}}], backendRefs: [{name: resets, port: 80}]}";
-    let fixture =
-        GatewayFixture::start(&[&service("shop", "resets", &[("127.0.0.1", port)]), &http_route("a", rules)]).await;
-    assert_eq!(fixture.wait_for_success(&get("a/")).await.seen_header("x-envoy-retry-on"), None);
+    let fixture = GatewayFixture::start(&[
+        &service("shop", "resets", &[("127.0.0.1", port)]),
+        &http_route("a", rules),
+    ])
+    .await;
+    assert_eq!(
+        fixture
+            .wait_for_success(&get("a/"))
+            .await
+            .seen_header("x-envoy-retry-on"),
+        None
+    );
     for (method, wanted) in [("GET", 3), ("PUT", 3), ("POST", 1)] {
-        assert_eq!(get("a/reset").method(method).send(fixture.port).await.unwrap().status, 503);
+        assert_eq!(
+            get("a/reset").method(method).send(fixture.port).await.unwrap().status,
+            503
+        );
         assert_eq!(tries.swap(0, Ordering::SeqCst), wanted, "{method}");
     }
 }
@@ -48,10 +62,13 @@ async fn a_redirect_to_https_drops_the_port_of_the_request() {
     let rules = "  hostnames: [a.example.com, '*.example.net']
   rules: [{filters: [{type: RequestRedirect, requestRedirect: {scheme: https}}]}]";
     let fixture = GatewayFixture::with_route(rules).await;
-    for (host, wanted) in
-        [("a.example.com", "https://a.example.com/x"), ("b.example.net", "https://b.example.net:443/x")]
-    {
-        let response = fixture.wait_for_success(&get(&format!("{host}:{}/x", fixture.port))).await;
+    for (host, wanted) in [
+        ("a.example.com", "https://a.example.com/x"),
+        ("b.example.net", "https://b.example.net:443/x"),
+    ] {
+        let response = fixture
+            .wait_for_success(&get(&format!("{host}:{}/x", fixture.port)))
+            .await;
         assert_eq!(response.header("location"), Some(wanted));
     }
 }
@@ -60,9 +77,17 @@ async fn a_redirect_to_https_drops_the_port_of_the_request() {
 async fn a_websocket_without_endpoints_gets_503() {
     let route = http_route("chat", "  rules: [{backendRefs: [{name: idle, port: 80}]}]");
     let fixture = GatewayFixture::start(&[&service("shop", "idle", &[]), &route]).await;
-    let upgrade = get("chat/").header("connection", "Upgrade").header("upgrade", "websocket");
+    let upgrade = get("chat/")
+        .header("connection", "Upgrade")
+        .header("upgrade", "websocket");
     for request in [get("chat/"), upgrade] {
-        assert_eq!(fixture.wait_for_response(&request, |response| response.status != 404).await.status, 503);
+        assert_eq!(
+            fixture
+                .wait_for_response(&request, |response| response.status != 404)
+                .await
+                .status,
+            503
+        );
     }
 }
 
@@ -77,7 +102,10 @@ async fn a_backend_that_only_speaks_http2_passes_its_health_check() {
     });
     let backend =
         service("shop", "h2", &[("127.0.0.1", port)]).replacen("protocol: TCP", "appProtocol: kubernetes.io/h2c", 1);
-    let route = http_route("a", "  hostnames: [a]\n  rules: [{backendRefs: [{name: h2, port: 80}]}]");
+    let route = http_route(
+        "a",
+        "  hostnames: [a]\n  rules: [{backendRefs: [{name: h2, port: 80}]}]",
+    );
     let checks = "  healthCheck: {panicThreshold: 0, active: {type: HTTP, timeout: 30s, http: {path: /}}}";
     let fixture = GatewayFixture::start(&[&backend, &route, &policy("BackendTrafficPolicy", "a", checks)]).await;
     assert_eq!(fixture.wait_for_success(&get("a/")).await.status, 200);
@@ -108,21 +136,31 @@ async fn each_route_has_its_own_order_and_options_of_compressors() {
 async fn all_address_selectors_of_a_rate_limit_rule_must_match() {
     let limited = |name, selectors: &str| {
         let rule = format!("{{clientSelectors: [{selectors}], limit: {{requests: 1, unit: Hour}}}}");
-        route_with_policy("BackendTrafficPolicy", name, &format!("  rateLimit: {{local: {{rules: [{rule}]}}}}"))
+        route_with_policy(
+            "BackendTrafficPolicy",
+            name,
+            &format!("  rateLimit: {{local: {{rules: [{rule}]}}}}"),
+        )
     };
-    let (each, not_eight) =
-        ("{sourceCIDR: {type: Distinct, value: 127.0.0.0/24}}", "{sourceCIDR: {value: 127.0.0.8/32, invert: true}}");
+    let (each, not_eight) = (
+        "{sourceCIDR: {type: Distinct, value: 127.0.0.0/24}}",
+        "{sourceCIDR: {value: 127.0.0.8/32, invert: true}}",
+    );
     let documents = [
         limited("a", &format!("{each}, {not_eight}")),
         limited("b", &format!("{not_eight}, {each}")),
-        limited("never", "{sourceCIDR: {value: 10.0.0.0/8}}, {sourceCIDR: {value: 11.0.0.0/8}}"),
+        limited(
+            "never",
+            "{sourceCIDR: {value: 10.0.0.0/8}}, {sourceCIDR: {value: 11.0.0.0/8}}",
+        ),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     fixture.wait_for_success(&get("a.example.com/")).await;
     for name in ["a", "b"] {
         for (client, wanted) in [(2, [200, 429]), (3, [200, 429]), (8, [200, 200])] {
-            let mut connection =
-                Connection::open_from([127, 0, 0, client].into(), loopback(fixture.port)).await.unwrap();
+            let mut connection = Connection::open_from([127, 0, 0, client].into(), loopback(fixture.port))
+                .await
+                .unwrap();
             for wanted in wanted {
                 let response = connection.send(&get(&format!("{name}.example.com/"))).await.unwrap();
                 assert_eq!(response.status, wanted, "{name} from .{client}");
@@ -130,7 +168,10 @@ async fn all_address_selectors_of_a_rate_limit_rule_must_match() {
         }
     }
     let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
-    fixture.agent.expect_status("BackendTrafficPolicy", "shop/never", refused).await;
+    fixture
+        .agent
+        .expect_status("BackendTrafficPolicy", "shop/never", refused)
+        .await;
 }
 
 #[tokio::test]
@@ -150,7 +191,9 @@ spec: {{fallback: true, endpoints: [{{ip: {{address: 127.0.0.1, port: {}}}}}]}}"
     let documents = [gateway, backend, service("shop", "idle", &[]), http_route("a", refs)];
     let (agent, envoy) = (env!("CARGO_BIN_EXE_agent_under_test"), gateway_tests::envoy::binary());
     let host = gateway_tests::host::StandaloneAgent::start(agent, &envoy, &documents.each_ref().map(String::as_str));
-    get("a/").send_until(port, |response| response.status == 200, || host.log()).await;
+    get("a/")
+        .send_until(port, |response| response.status == 200, || host.log())
+        .await;
     for _ in 0..20 {
         assert_eq!(get("a/").send(port).await.unwrap().backend(), "spare");
     }

@@ -12,7 +12,10 @@ use gateway_tests::wait;
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 fn route_to(backend: &str) -> String {
-    http_route("checkout", &format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]"))
+    http_route(
+        "checkout",
+        &format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]"),
+    )
 }
 
 /// Waits until `count` more requests of `load` have succeeded.
@@ -29,7 +32,10 @@ pub(crate) async fn wait_for_more_responses(load: &Load, count: usize) {
 pub(crate) async fn wait_until_explained_as_serving(host: &StandaloneAgent, namespace: &str, route: &str) {
     wait::until(&format!("the verdict yes for {route}"), async || {
         let report = host.explain("HTTPRoute", namespace, route).await?;
-        anyhow::ensure!(report.get("verdict").is_some_and(|verdict| verdict == "yes"), "{report}");
+        anyhow::ensure!(
+            report.get("verdict").is_some_and(|verdict| verdict == "yes"),
+            "{report}"
+        );
         Ok(())
     })
     .await;
@@ -45,7 +51,10 @@ pub(crate) async fn wait_past_the_removal_delay(host: &StandaloneAgent) {
         })
         .await;
     };
-    host.write("marker.yaml", &[&http_route("marker", "").replace("name: edge", "name: nowhere")]);
+    host.write(
+        "marker.yaml",
+        &[&http_route("marker", "").replace("name: edge", "name: nowhere")],
+    );
     wait_for_marker(true).await;
     std::fs::remove_file(host.objects().join("marker.yaml")).expect("the file is there");
     wait_for_marker(false).await;
@@ -57,12 +66,16 @@ async fn killing_and_restarting_the_agent_loses_no_request() {
     let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
     let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
-    let services =
-        [service("shop", "cart", &[("127.0.0.1", cart.port)]), service("shop", "stock", &[("127.0.0.1", stock.port)])];
+    let services = [
+        service("shop", "cart", &[("127.0.0.1", cart.port)]),
+        service("shop", "stock", &[("127.0.0.1", stock.port)]),
+    ];
     let mut host = StandaloneAgent::start(AGENT, &program, &[&gateway, &services[0], &services[1]]);
     host.write("checkout.yaml", &[&route_to("cart")]);
     let answered_by = async |host: &StandaloneAgent, backend: &str| {
-        get("x/").send_until(port, |response| response.backend() == backend, || host.log()).await;
+        get("x/")
+            .send_until(port, |response| response.backend() == backend, || host.log())
+            .await;
     };
     answered_by(&host, "cart").await;
 
@@ -84,7 +97,13 @@ async fn killing_and_restarting_the_agent_loses_no_request() {
         tally.total(),
         tally.succeeded
     );
-    assert!(tally.failed.is_empty(), "{} of {}: {:?}", tally.failed.len(), tally.total(), tally.failed.first());
+    assert!(
+        tally.failed.is_empty(),
+        "{} of {}: {:?}",
+        tally.failed.len(),
+        tally.total(),
+        tally.failed.first()
+    );
 }
 
 /// Requests are answered all the time, so nothing is broken: until its proxies are back, the agent doesn't know.
@@ -96,7 +115,11 @@ async fn restarted_agent_never_reports_a_serving_route_as_broken() {
     let mut host = StandaloneAgent::start(
         AGENT,
         &program,
-        &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)]), &route_to("cart")],
+        &[
+            &gateway,
+            &service("shop", "cart", &[("127.0.0.1", cart.port)]),
+            &route_to("cart"),
+        ],
     );
     // The first round is the fleet's own beginning.
     for round in 0..4 {
@@ -106,10 +129,21 @@ async fn restarted_agent_never_reports_a_serving_route_as_broken() {
         }
         let mut seen = Vec::new();
         wait::until("that it serves", async || {
-            let report = host.explain("HTTPRoute", "shop", "checkout").await.map_err(|error| format!("{error:#}"))?;
-            let verdict = report.get("verdict").and_then(serde_json::Value::as_str).unwrap_or_default().to_owned();
+            let report = host
+                .explain("HTTPRoute", "shop", "checkout")
+                .await
+                .map_err(|error| format!("{error:#}"))?;
+            let verdict = report
+                .get("verdict")
+                .and_then(serde_json::Value::as_str)
+                .unwrap_or_default()
+                .to_owned();
             seen.push((verdict.clone(), report.to_string()));
-            if verdict == "yes" { Ok(()) } else { Err(report.to_string()) }
+            if verdict == "yes" {
+                Ok(())
+            } else {
+                Err(report.to_string())
+            }
         })
         .await;
         let broken = seen.iter().find(|(verdict, _)| verdict == "no");
@@ -124,10 +158,15 @@ async fn files_broken_while_the_agent_is_down_keep_their_last_valid_objects() {
     let cart = EchoBackend::start("cart").await;
     let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
-    let mut host =
-        StandaloneAgent::start(AGENT, &program, &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)])]);
-    let guarded =
-        http_route("guarded", "  hostnames: [guarded.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    let mut host = StandaloneAgent::start(
+        AGENT,
+        &program,
+        &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)])],
+    );
+    let guarded = http_route(
+        "guarded",
+        "  hostnames: [guarded.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+    );
     let policy = "
 apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: SecurityPolicy
@@ -140,23 +179,41 @@ spec:
     host.write("guarded.yaml", &[&guarded]);
     host.write("policy.yaml", &[policy]);
     let (open, closed) = (get("x/"), get("guarded.example.com/"));
-    open.send_until(port, |response| response.status == 200, || host.log()).await;
-    closed.send_until(port, |response| response.status == 403, || host.log()).await;
+    open.send_until(port, |response| response.status == 200, || host.log())
+        .await;
+    closed
+        .send_until(port, |response| response.status == 403, || host.log())
+        .await;
     host.kill_agent();
     host.write("policy.yaml", &[&policy.replace("Deny}", "Deny")]);
     host.write("checkout.yaml", &[&route_to("cart").replace("]}]", "]")]);
     let (open_load, closed_load) = (Load::start(1, port, &open), Load::start(1, port, &closed));
     host.start_agent();
     wait::until("that the agent has read the files", async || {
-        let report = host.explain("SecurityPolicy", "shop", "guard").await.map_err(|error| format!("{error:#}"))?;
-        if report.to_string().contains("not YAML") { Ok(()) } else { Err(report.to_string()) }
+        let report = host
+            .explain("SecurityPolicy", "shop", "guard")
+            .await
+            .map_err(|error| format!("{error:#}"))?;
+        if report.to_string().contains("not YAML") {
+            Ok(())
+        } else {
+            Err(report.to_string())
+        }
     })
     .await;
     wait_past_the_removal_delay(&host).await;
     // Once Envoy has this route, it has the configuration of the restarted agent.
     let redirect = "{filters: [{type: RequestRedirect, requestRedirect: {scheme: https}}]}";
-    host.write("new.yaml", &[&http_route("new", &format!("  hostnames: [new.example.com]\n  rules: [{redirect}]"))]);
-    get("new.example.com/").send_until(port, |response| response.status == 302, || host.log()).await;
+    host.write(
+        "new.yaml",
+        &[&http_route(
+            "new",
+            &format!("  hostnames: [new.example.com]\n  rules: [{redirect}]"),
+        )],
+    );
+    get("new.example.com/")
+        .send_until(port, |response| response.status == 302, || host.log())
+        .await;
     assert_eq!(closed.send(port).await.unwrap().status, 403);
     assert_eq!(open.send(port).await.unwrap().status, 200);
     let (open, closed) = (open_load.stop().await, closed_load.stop().await);
@@ -176,9 +233,15 @@ async fn graceful_agent_shutdown_stops_its_envoys() {
     let host = StandaloneAgent::start(
         AGENT,
         &program,
-        &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)]), &route_to("cart")],
+        &[
+            &gateway,
+            &service("shop", "cart", &[("127.0.0.1", cart.port)]),
+            &route_to("cart"),
+        ],
     );
-    get("x/").send_until(port, |response| response.status == 200, || host.log()).await;
+    get("x/")
+        .send_until(port, |response| response.status == 200, || host.log())
+        .await;
     drop(host);
     wait::until("nobody on the port", async || match get("x/").send(port).await {
         Err(_) => Ok(()),

@@ -15,7 +15,10 @@ use crate::{GatewayFixture, policy};
 
 /// The HTTPRoute `name` for the host `name`, with one rule.
 fn route(name: &str, filters: &str, backends: &str) -> String {
-    http_route(name, &format!("  hostnames: [{name}]\n  rules: [{{filters: [{filters}], backendRefs: [{backends}]}}]"))
+    http_route(
+        name,
+        &format!("  hostnames: [{name}]\n  rules: [{{filters: [{filters}], backendRefs: [{backends}]}}]"),
+    )
 }
 
 /// The Backend `name` for port 80 of `service`.
@@ -36,7 +39,10 @@ fn backend_ref(name: &str) -> String {
 async fn requests_go_to_the_first_priority_that_has_healthy_endpoints() {
     let ranked = |refs: &[(&str, u32)]| {
         let one = |(name, rank): &(&str, u32)| {
-            format!("{{name: {name}, port: 80, filters: [{}]}}", filter_ref(&format!("p{rank}")))
+            format!(
+                "{{name: {name}, port: 80, filters: [{}]}}",
+                filter_ref(&format!("p{rank}"))
+            )
         };
         refs.iter().map(one).collect::<Vec<_>>().join(", ")
     };
@@ -52,8 +58,16 @@ async fn requests_go_to_the_first_priority_that_has_healthy_endpoints() {
         route("empty", "", &ranked(&[("idle", 0), ("cart", 128), ("stock", 5)])),
         route("standby", "", &ranked(&[("cart", 0), ("idle", 5)])),
         route("failing", "", &ranked(&[("dead", 0), ("cart", 128), ("stock", 5)])),
-        policy("BackendTrafficPolicy", "failing", "  healthCheck: {active: {type: TCP, timeout: 30s, tcp: {}}}"),
-        route("fallback", "", &format!("{cart}, {}, {}", backend_ref("spare"), backend_ref("asleep"))),
+        policy(
+            "BackendTrafficPolicy",
+            "failing",
+            "  healthCheck: {active: {type: TCP, timeout: 30s, tcp: {}}}",
+        ),
+        route(
+            "fallback",
+            "",
+            &format!("{cart}, {}, {}", backend_ref("spare"), backend_ref("asleep")),
+        ),
         route("overridden", "", &format!("{preferred}, {}", ranked(&[("cart", 1)]))),
         route("fast", "", &backend_ref("fast")),
     ];
@@ -68,22 +82,42 @@ async fn requests_go_to_the_first_priority_that_has_healthy_endpoints() {
         ("overridden", "stock"),
     ] {
         let request = get(&format!("{host}/"));
-        fixture.wait_for_response(&request, |response| response.backend() == wanted).await;
+        fixture
+            .wait_for_response(&request, |response| response.backend() == wanted)
+            .await;
         for _ in 0..12 {
             assert_eq!(request.send(fixture.port).await.unwrap().backend(), wanted, "{host}");
         }
     }
     let response = fixture.wait_for_success(&get("fast/")).await;
-    assert_eq!((response.backend().as_str(), response.echoed("http2")), ("stock", json!(true)));
+    assert_eq!(
+        (response.backend().as_str(), response.echoed("http2")),
+        ("stock", json!(true))
+    );
     // The Backend follows the endpoints of its Service.
     fixture.agent.write(
         "late.yaml",
-        &[&service("shop", "late", &[]), &backend("late", "late", ""), &route("late", "", &backend_ref("late"))],
+        &[
+            &service("shop", "late", &[]),
+            &backend("late", "late", ""),
+            &route("late", "", &backend_ref("late")),
+        ],
     );
-    fixture.wait_for_response(&get("late/"), |response| response.status == 503).await;
+    fixture
+        .wait_for_response(&get("late/"), |response| response.status == 503)
+        .await;
     let late = service("shop", "late", &[("127.0.0.1", fixture.cart.port)]);
-    fixture.agent.write("late.yaml", &[&late, &backend("late", "late", ""), &route("late", "", &backend_ref("late"))]);
-    fixture.wait_for_response(&get("late/"), |response| response.backend() == "cart").await;
+    fixture.agent.write(
+        "late.yaml",
+        &[
+            &late,
+            &backend("late", "late", ""),
+            &route("late", "", &backend_ref("late")),
+        ],
+    );
+    fixture
+        .wait_for_response(&get("late/"), |response| response.backend() == "cart")
+        .await;
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
@@ -93,15 +127,33 @@ async fn grpc_json_transcoder_converts_json_requests_to_grpc_calls() {
     let transcoder = |name: &str, map: &str, more: &str| {
         let source = format!("protoDescriptor: {{valueRef: {{group: '', kind: ConfigMap, name: {map}}}}}");
         let filter = route_filter(name, &format!("grpcJSONTranscoder: {{{source}{more}}}"));
-        format!("{filter}---{}", route(name, &filter_ref(name), "{name: calls, port: 80}"))
+        format!(
+            "{filter}---{}",
+            route(name, &filter_ref(name), "{name: calls, port: 80}")
+        )
     };
     let options = ", ignoreUnknownQueryParameters: true, convertGRPCStatus: true, \
                    printOptions: {addWhitespace: true, alwaysPrintPrimitiveFields: true, preserveProtoFieldNames: true}";
     let documents = [
         service("shop", "calls", &[("127.0.0.1", calls.port)]),
-        config_map("get", "binaryData", "api.pb", &authorization(&[(GET, "/v1/check/{note}")], &[])),
-        config_map("post", "data", "proto-descriptor", &authorization(&[(POST, "/v1/check"), (BODY, "*")], &[])),
-        config_map("bad", "binaryData", "api.pb", &authorization(&[(GET, "/v1/{note")], &[])),
+        config_map(
+            "get",
+            "binaryData",
+            "api.pb",
+            &authorization(&[(GET, "/v1/check/{note}")], &[]),
+        ),
+        config_map(
+            "post",
+            "data",
+            "proto-descriptor",
+            &authorization(&[(POST, "/v1/check"), (BODY, "*")], &[]),
+        ),
+        config_map(
+            "bad",
+            "binaryData",
+            "api.pb",
+            &authorization(&[(GET, "/v1/{note")], &[]),
+        ),
         transcoder("plain", "get", ""),
         transcoder("options", "get", options),
         transcoder("post", "post", ""),
@@ -123,7 +175,11 @@ async fn grpc_json_transcoder_converts_json_requests_to_grpc_calls() {
     );
     assert_eq!(fixture.cart.request_count(), 0);
     let response = fixture.wait_for_success(&get("options/v1/check/a?unknown=1")).await;
-    assert_eq!((response.echoed("denied_response"), response.echoed("unset")), (denied, json!("")), "{response:?}");
+    assert_eq!(
+        (response.echoed("denied_response"), response.echoed("unset")),
+        (denied, json!("")),
+        "{response:?}"
+    );
     assert!(response.body.contains('\n'), "{response:?}");
     let not_json = get("post/v1/check").method("POST").body(3);
     assert_eq!(not_json.send(fixture.port).await.unwrap().status, 400);
@@ -145,24 +201,47 @@ async fn mirror_hostname_applies_only_to_mirrored_requests() {
                 head.push(byte);
             }
             drop(sender.send(String::from_utf8_lossy(&head).into_owned()));
-            drop(stream.write_all(b"HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n").await);
+            drop(
+                stream
+                    .write_all(b"HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n")
+                    .await,
+            );
         }
     });
     let mirror = "{type: RequestMirror, requestMirror: {backendRef: {name: copies, port: 80}}}";
     let documents = [
         service("shop", "copies", &[("127.0.0.1", port)]),
-        route_filter("literal", "requestMirror: {hostname: {type: Literal, literal: copy.example.com}}"),
+        route_filter(
+            "literal",
+            "requestMirror: {hostname: {type: Literal, literal: copy.example.com}}",
+        ),
         route_filter("backend", "requestMirror: {hostname: {type: Backend}}"),
-        route("literal", &format!("{}, {mirror}", filter_ref("literal")), "{name: cart, port: 80}"),
-        route("backend", &format!("{mirror}, {}", filter_ref("backend")), "{name: cart, port: 80}"),
+        route(
+            "literal",
+            &format!("{}, {mirror}", filter_ref("literal")),
+            "{name: cart, port: 80}",
+        ),
+        route(
+            "backend",
+            &format!("{mirror}, {}", filter_ref("backend")),
+            "{name: cart, port: 80}",
+        ),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
-    for (host, wanted) in [("literal", "copy.example.com"), ("backend", "copies.shop.svc.cluster.local")] {
+    for (host, wanted) in [
+        ("literal", "copy.example.com"),
+        ("backend", "copies.shop.svc.cluster.local"),
+    ] {
         let request = get(&format!("{host}/{host}"));
         let copy = wait::until("a copy", async || {
-            assert_eq!(fixture.wait_for_success(&request).await.seen_header("host").as_deref(), Some(host));
+            assert_eq!(
+                fixture.wait_for_success(&request).await.seen_header("host").as_deref(),
+                Some(host)
+            );
             let mut arrived = std::iter::from_fn(|| copies.try_recv().ok());
-            arrived.find(|head| head.starts_with(&format!("GET /{host} "))).ok_or("none yet")
+            arrived
+                .find(|head| head.starts_with(&format!("GET /{host} ")))
+                .ok_or("none yet")
         })
         .await;
         assert!(copy.contains(&format!("\r\nhost: {wanted}\r\n")), "{copy}");
@@ -188,12 +267,22 @@ async fn header_and_match_filters_after_a_direct_response_apply_to_it() {
         after("missing", &filter_ref("gone")),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
-    assert_eq!(fixture.wait_for_success(&get("header/")).await.header("x-page"), Some("static"));
+    assert_eq!(
+        fixture.wait_for_success(&get("header/")).await.header("x-page"),
+        Some("static")
+    );
     // Envoy skips CORS where it responds itself, in any order of the filters.
-    let preflight = get("cors/").method("OPTIONS").header("access-control-request-method", "GET");
+    let preflight = get("cors/")
+        .method("OPTIONS")
+        .header("access-control-request-method", "GET");
     for request in [get("cors/"), preflight] {
-        let response = fixture.wait_for_success(&request.header("origin", "https://app.example.com")).await;
-        assert_eq!((response.status, response.header("access-control-allow-origin")), (203, None));
+        let response = fixture
+            .wait_for_success(&request.header("origin", "https://app.example.com"))
+            .await;
+        assert_eq!(
+            (response.status, response.header("access-control-allow-origin")),
+            (203, None)
+        );
     }
     for (request, status) in [
         (get("mirror/"), 203),
@@ -205,7 +294,10 @@ async fn header_and_match_filters_after_a_direct_response_apply_to_it() {
         assert_eq!(request.send(fixture.port).await.unwrap().status, status, "{request:?}");
     }
     let unresolved = "parents: [{conditions: [{type: Accepted}, {type: ResolvedRefs, status: 'False'}]}]";
-    fixture.agent.expect_status("HTTPRoute", "shop/missing", unresolved).await;
+    fixture
+        .agent
+        .expect_status("HTTPRoute", "shop/missing", unresolved)
+        .await;
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
@@ -216,7 +308,12 @@ async fn transcoded_response_is_compressed_like_any_other() {
     let gzip = "  compressor: [{type: Gzip, gzip: {}}]";
     let documents = [
         service("shop", "calls", &[("127.0.0.1", calls.port)]),
-        config_map("get", "binaryData", "api.pb", &authorization(&[(GET, "/v1/check/{note}")], &[])),
+        config_map(
+            "get",
+            "binaryData",
+            "api.pb",
+            &authorization(&[(GET, "/v1/check/{note}")], &[]),
+        ),
         route_filter("json", &format!("grpcJSONTranscoder: {{{source}}}")),
         route("json", &filter_ref("json"), "{name: calls, port: 80}"),
         route("plain", "", "{name: cart, port: 80}"),
@@ -225,10 +322,16 @@ async fn transcoded_response_is_compressed_like_any_other() {
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     for url in ["json/v1/check/a", "plain/"] {
-        let response = fixture.wait_for_success(&get(url).header("accept-encoding", "gzip")).await;
+        let response = fixture
+            .wait_for_success(&get(url).header("accept-encoding", "gzip"))
+            .await;
         let headers = [response.header("content-type"), response.header("content-encoding")];
         assert_eq!(headers, [Some("application/json"), Some("gzip")], "{url}");
-        assert_eq!(fixture.wait_for_success(&get(url)).await.header("content-encoding"), None, "{url}");
+        assert_eq!(
+            fixture.wait_for_success(&get(url)).await.header("content-encoding"),
+            None,
+            "{url}"
+        );
     }
 }
 
@@ -240,7 +343,10 @@ async fn broken_rule_takes_only_the_requests_that_its_filters_match() {
         ("after", format!("filters: [{beta}, {gone}]")),
         ("secret", format!("filters: [{}, {beta}]", filter_ref("secret"))),
         ("twice", format!("filters: [{gamma}, {beta}]")),
-        ("session", format!("filters: [{beta}], sessionPersistence: {{cookie: {{path: '/a;b'}}}}")),
+        (
+            "session",
+            format!("filters: [{beta}], sessionPersistence: {{cookie: {{path: '/a;b'}}}}"),
+        ),
     ];
     let mut documents = vec![
         route_filter("beta", "matches: [{cookies: [{name: beta, value: '1'}]}]"),
@@ -249,8 +355,10 @@ async fn broken_rule_takes_only_the_requests_that_its_filters_match() {
     ];
     let to_cart = "backendRefs: [{name: cart, port: 80}]";
     for (name, rule) in &rules {
-        documents
-            .push(http_route(name, &format!("  hostnames: [{name}]\n  rules: [{{{rule}, {to_cart}}}, {{{to_cart}}}]")));
+        documents.push(http_route(
+            name,
+            &format!("  hostnames: [{name}]\n  rules: [{{{rule}, {to_cart}}}, {{{to_cart}}}]"),
+        ));
     }
     // The only rule of a GRPCRoute keeps its requests too, instead of leaving them to the route for all hosts.
     documents.push(route("grpc", &filter_ref("secret"), "{name: cart, port: 80}").replacen(
@@ -264,7 +372,16 @@ async fn broken_rule_takes_only_the_requests_that_its_filters_match() {
     for (name, _) in rules {
         let request = get(&format!("{name}/"));
         assert_eq!(request.send(fixture.port).await.unwrap().status, 200, "{name}");
-        assert_eq!(request.header("cookie", "beta=1").send(fixture.port).await.unwrap().status, 500, "{name}");
+        assert_eq!(
+            request
+                .header("cookie", "beta=1")
+                .send(fixture.port)
+                .await
+                .unwrap()
+                .status,
+            500,
+            "{name}"
+        );
     }
     assert_eq!(get("grpc/").send(fixture.port).await.unwrap().status, 500);
 }
@@ -272,8 +389,10 @@ async fn broken_rule_takes_only_the_requests_that_its_filters_match() {
 #[tokio::test]
 async fn injected_credential_loses_its_final_line_break_and_one_inside_closes_the_rule() {
     let credential = |name: &str, value: &str| {
-        let filter =
-            route_filter(name, &format!("credentialInjection: {{credential: {{valueRef: {{name: {name}}}}}}}"));
+        let filter = route_filter(
+            name,
+            &format!("credentialInjection: {{credential: {{valueRef: {{name: {name}}}}}}}"),
+        );
         format!(
             "{filter}---\napiVersion: v1\nkind: Secret\nmetadata: {{name: {name}, namespace: shop}}\n\
              stringData: {{credential: {value:?}}}"
@@ -283,17 +402,28 @@ async fn injected_credential_loses_its_final_line_break_and_one_inside_closes_th
         credential("end", "Bearer abc\r\n"),
         credential("inside", "Bearer abc\ndef"),
         route("rule", &filter_ref("end"), "{name: cart, port: 80}"),
-        route("backend", "", &format!("{{name: cart, port: 80, filters: [{}]}}", filter_ref("end"))),
+        route(
+            "backend",
+            "",
+            &format!("{{name: cart, port: 80, filters: [{}]}}", filter_ref("end")),
+        ),
         route("inside", &filter_ref("inside"), "{name: cart, port: 80}"),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     for url in ["rule/", "backend/"] {
         let response = fixture.wait_for_success(&get(url)).await;
-        assert_eq!(response.seen_header("authorization").as_deref(), Some("Bearer abc"), "{url}");
+        assert_eq!(
+            response.seen_header("authorization").as_deref(),
+            Some("Bearer abc"),
+            "{url}"
+        );
     }
     assert_eq!(get("inside/").send(fixture.port).await.unwrap().status, 500);
     let status = fixture.agent.status("HTTPRoute", "shop/inside").to_string();
-    assert!(status.contains("contains a line break") && !status.contains("Bearer"), "{status}");
+    assert!(
+        status.contains("contains a line break") && !status.contains("Bearer"),
+        "{status}"
+    );
 }
 
 #[tokio::test]
@@ -305,7 +435,11 @@ async fn session_cookie_with_a_path_outside_the_match_is_set_and_honored() {
     let (cookie, attributes) = first.header("set-cookie").unwrap().split_once("; ").unwrap();
     assert_eq!(attributes, "Path=/shop; HttpOnly");
     for _ in 0..20 {
-        let response = get("shop/internal/shop").header("cookie", cookie).send(fixture.port).await.unwrap();
+        let response = get("shop/internal/shop")
+            .header("cookie", cookie)
+            .send(fixture.port)
+            .await
+            .unwrap();
         assert_eq!(response.backend(), first.backend());
     }
 }

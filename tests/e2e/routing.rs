@@ -13,11 +13,20 @@ async fn requests_are_routed_by_exact_prefix_and_regex_path() {
   - matches: [{path: {value: /cart}}, {path: {type: RegularExpression, value: '/item/[0-9]+'}}]
     backendRefs: [{name: cart, port: 80}]";
     let fixture = GatewayFixture::with_route(rules).await;
-    for (path, backend) in [("x/login", "stock"), ("x/cart", "cart"), ("x/cart/2?a=b", "cart"), ("x/item/42", "cart")] {
+    for (path, backend) in [
+        ("x/login", "stock"),
+        ("x/cart", "cart"),
+        ("x/cart/2?a=b", "cart"),
+        ("x/item/42", "cart"),
+    ] {
         assert_eq!(fixture.wait_for_success(&get(path)).await.backend(), backend, "{path}");
     }
     for path in ["x/login/", "x/cartoon", "x/item/x", "x/"] {
-        assert_eq!(fixture.status_once_serving(&get("x/cart"), &get(path)).await, 404, "{path}");
+        assert_eq!(
+            fixture.status_once_serving(&get("x/cart"), &get(path)).await,
+            404,
+            "{path}"
+        );
     }
 }
 
@@ -37,7 +46,11 @@ async fn requests_are_routed_by_header_query_parameter_and_method() {
         (get("x/?debug=no"), "cart"),
         (get("x/").method("POST"), "stock"),
     ] {
-        assert_eq!(fixture.wait_for_success(&request).await.backend(), backend, "{request:?}");
+        assert_eq!(
+            fixture.wait_for_success(&request).await.backend(),
+            backend,
+            "{request:?}"
+        );
     }
 }
 
@@ -47,11 +60,20 @@ async fn requests_are_routed_by_exact_and_wildcard_hostname() {
   hostnames: [shop.example.com, '*.example.org']
   rules: [{backendRefs: [{name: cart, port: 80}]}]";
     let fixture = GatewayFixture::with_route(rules).await;
-    for url in ["shop.example.com/", "shop.example.com:8080/", "a.example.org/", "a.b.example.org/"] {
+    for url in [
+        "shop.example.com/",
+        "shop.example.com:8080/",
+        "a.example.org/",
+        "a.b.example.org/",
+    ] {
         assert_eq!(fixture.wait_for_success(&get(url)).await.backend(), "cart", "{url}");
     }
     for url in ["example.org/", "other.example.com/"] {
-        assert_eq!(fixture.status_once_serving(&get("shop.example.com/"), &get(url)).await, 404, "{url}");
+        assert_eq!(
+            fixture.status_once_serving(&get("shop.example.com/"), &get(url)).await,
+            404,
+            "{url}"
+        );
     }
 }
 
@@ -66,9 +88,15 @@ async fn requests_are_split_by_backend_weight() {
     fixture.wait_for_success(&get("x/")).await;
     let before = (fixture.cart.request_count(), fixture.stock.request_count());
     for _ in 0..500 {
-        assert_eq!(get("x/").send(fixture.port).await.map(|response| response.status).ok(), Some(200));
+        assert_eq!(
+            get("x/").send(fixture.port).await.map(|response| response.status).ok(),
+            Some(200)
+        );
     }
-    let (cart, stock) = (fixture.cart.request_count() - before.0, fixture.stock.request_count() - before.1);
+    let (cart, stock) = (
+        fixture.cart.request_count() - before.0,
+        fixture.stock.request_count() - before.1,
+    );
     assert_eq!(cart + stock, 500);
     // 100 are expected of `stock`, with a standard deviation of 9.
     assert!((50..=150).contains(&stock), "cart {cart}, stock {stock}");

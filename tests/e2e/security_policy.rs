@@ -45,7 +45,10 @@ async fn cors_origin_regexes_jwt_claim_paths_and_ext_auth_raw_bodies_take_effect
             "origins",
             r"  cors: {allowOrigins: ['https://a.example.com'], allowOriginRegexes: ['https://pr-[0-9]+\.example\.com']}",
         ),
-        route_with_security_policy("claims", &jwt("{header: x-team, claimPath: ['https://example.com/org', a.b]}")),
+        route_with_security_policy(
+            "claims",
+            &jwt("{header: x-team, claimPath: ['https://example.com/org', a.b]}"),
+        ),
         route_with_security_policy("bytes", &with_body("{packAsBytes: true}")),
         route_with_security_policy("text", &with_body("{maxRequestBytes: 100}")),
     ];
@@ -56,8 +59,13 @@ async fn cors_origin_regexes_jwt_claim_paths_and_ext_auth_raw_bodies_take_effect
         ("https://pr-x.example.com", false),
         ("https://pr-12.example.com.example.org", false),
     ] {
-        let response = fixture.wait_for_success(&get("origins.example.com/").header("origin", origin)).await;
-        assert_eq!(response.header("access-control-allow-origin"), is_allowed.then_some(origin));
+        let response = fixture
+            .wait_for_success(&get("origins.example.com/").header("origin", origin))
+            .await;
+        assert_eq!(
+            response.header("access-control-allow-origin"),
+            is_allowed.then_some(origin)
+        );
     }
 
     let response = fixture
@@ -65,29 +73,55 @@ async fn cors_origin_regexes_jwt_claim_paths_and_ext_auth_raw_bodies_take_effect
         .await;
     assert_eq!(response.seen_header("x-team").as_deref(), Some("shop"));
 
-    let upload =
-        |name: &str, bytes| get(&format!("{name}.example.com/")).method("POST").header("x-pass", "yes").body(bytes);
+    let upload = |name: &str, bytes| {
+        get(&format!("{name}.example.com/"))
+            .method("POST")
+            .header("x-pass", "yes")
+            .body(bytes)
+    };
     assert_eq!(
-        fixture.wait_for_success(&upload("bytes", 30_000)).await.seen_header("x-raw-bytes").as_deref(),
+        fixture
+            .wait_for_success(&upload("bytes", 30_000))
+            .await
+            .seen_header("x-raw-bytes")
+            .as_deref(),
         Some("30000")
     );
-    assert_eq!(fixture.wait_for_success(&upload("text", 10)).await.seen_header("x-raw-bytes").as_deref(), Some("0"));
-    fixture.wait_for_response(&upload("bytes", 32_769), |response| response.status == 413).await;
+    assert_eq!(
+        fixture
+            .wait_for_success(&upload("text", 10))
+            .await
+            .seen_header("x-raw-bytes")
+            .as_deref(),
+        Some("0")
+    );
+    fixture
+        .wait_for_response(&upload("bytes", 32_769), |response| response.status == 413)
+        .await;
     assert_eq!(fixture.nacks(), Vec::<String>::new());
 }
 
 /// Starts a token endpoint whose access token is too large for one cookie, and returns its port.
 async fn start_large_token_endpoint() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
+    let listener = TcpListener::bind("127.0.0.1:0")
+        .await
+        .expect("loopback has a free port");
     let port = listener.local_addr().expect("a bound socket has an address").port();
-    let tokens = format!(r#"{{"access_token": "{}", "id_token": "{ANN_TOKEN}", "expires_in": 600}}"#, "a".repeat(6000));
+    let tokens = format!(
+        r#"{{"access_token": "{}", "id_token": "{ANN_TOKEN}", "expires_in": 600}}"#,
+        "a".repeat(6000)
+    );
     let app = Router::new().route("/token", post(move |_: String| std::future::ready(tokens.clone())));
     tokio::spawn(async move { axum::serve(listener, app).await });
     port
 }
 
 fn set_cookies(response: &TestResponse) -> impl Iterator<Item = &str> {
-    response.headers.iter().filter(|(name, _)| name == "set-cookie").map(|(_, cookie)| cookie.as_str())
+    response
+        .headers
+        .iter()
+        .filter(|(name, _)| name == "set-cookie")
+        .map(|(_, cookie)| cookie.as_str())
 }
 
 #[tokio::test]
@@ -114,31 +148,55 @@ async fn oidc_uses_custom_cookie_names_chunked_tokens_and_the_post_logout_redire
 
     let redirect = fixture.wait_for_success(&get("one.example.com/")).await;
     let cookie = |response: &TestResponse, name: &str| {
-        set_cookies(response).find(|it| it.starts_with(name)).unwrap_or_default().to_owned()
+        set_cookies(response)
+            .find(|it| it.starts_with(name))
+            .unwrap_or_default()
+            .to_owned()
     };
-    assert!(cookie(&redirect, "CodeVerifier-shop").contains("Max-Age=120"), "{redirect:?}");
-    assert!(cookie(&redirect, "OauthNonce-shop").contains("path=/oauth2/callback"), "{redirect:?}");
+    assert!(
+        cookie(&redirect, "CodeVerifier-shop").contains("Max-Age=120"),
+        "{redirect:?}"
+    );
+    assert!(
+        cookie(&redirect, "OauthNonce-shop").contains("path=/oauth2/callback"),
+        "{redirect:?}"
+    );
     let other = fixture.wait_for_success(&get("two.example.com/")).await;
     assert!(cookie(&other, "__Host-nonce").contains("path=/;"), "{other:?}");
 
-    let state =
-        redirect.header("location").unwrap().split(['?', '&']).find_map(|it| it.strip_prefix("state=")).unwrap();
+    let state = redirect
+        .header("location")
+        .unwrap()
+        .split(['?', '&'])
+        .find_map(|it| it.strip_prefix("state="))
+        .unwrap();
     let callback = get(&format!("one.example.com/oauth2/callback?code=c&state={state}"));
-    let logged_in = fixture.wait_for_success(&callback.header("cookie", &cookies(&redirect))).await;
+    let logged_in = fixture
+        .wait_for_success(&callback.header("cookie", &cookies(&redirect)))
+        .await;
     let session = cookies(&logged_in);
-    assert!(session.contains("signature=") && session.contains("AccessToken-shop_1="), "{session}");
+    assert!(
+        session.contains("signature=") && session.contains("AccessToken-shop_1="),
+        "{session}"
+    );
     assert!(set_cookies(&logged_in).all(|it| it.len() <= 4096), "{logged_in:?}");
 
-    for (host, page) in
-        [("one.example.com", Some("https%3A%2F%2Fone.example.com%2Fgoodbye")), ("two.example.com", None)]
-    {
+    for (host, page) in [
+        ("one.example.com", Some("https%3A%2F%2Fone.example.com%2Fgoodbye")),
+        ("two.example.com", None),
+    ] {
         // The suffix makes one login valid for both policies.
         let at = |path: &str| get(&format!("{host}{path}")).header("cookie", &session);
         assert_eq!(fixture.wait_for_success(&at("/")).await.status, 200, "{host}");
         let logout = fixture.wait_for_success(&at("/logout")).await;
         let location = logout.header("location").unwrap();
         assert!(location.starts_with(&format!("{issuer}/end?")), "{location}");
-        assert_eq!(location.split('&').find_map(|it| it.strip_prefix("post_logout_redirect_uri=")), page);
+        assert_eq!(
+            location
+                .split('&')
+                .find_map(|it| it.strip_prefix("post_logout_redirect_uri=")),
+            page
+        );
     }
     assert_eq!(fixture.nacks(), Vec::<String>::new());
 }
@@ -159,10 +217,15 @@ async fn assert_jwt_changes_reject_no_request(behavior: &str) {
     let edit = async |header: &str| {
         fixture.agent.write(
             "api.yaml",
-            &[&route_with_security_policy("api", &jwt(&format!("{{header: {header}, claim: sub}}")))],
+            &[&route_with_security_policy(
+                "api",
+                &jwt(&format!("{{header: {header}, claim: sub}}")),
+            )],
         );
         fixture
-            .wait_for_response(&request, |response| response.status == 200 && response.seen_header(header).is_some())
+            .wait_for_response(&request, |response| {
+                response.status == 200 && response.seen_header(header).is_some()
+            })
             .await;
     };
     edit("x-first").await;
@@ -177,9 +240,16 @@ async fn assert_jwt_changes_reject_no_request(behavior: &str) {
 
 /// Whether a datagram from `127.0.0.host` gets a response.
 async fn is_served(host: u8, port: u16) -> bool {
-    let socket = UdpSocket::bind(format!("127.0.0.{host}:0")).await.expect("loopback has a free port");
-    socket.send_to(b"?", loopback(port)).await.expect("a datagram can be sent");
-    tokio::time::timeout(Duration::from_millis(500), socket.recv(&mut [0; 64])).await.is_ok_and(|read| read.is_ok())
+    let socket = UdpSocket::bind(format!("127.0.0.{host}:0"))
+        .await
+        .expect("loopback has a free port");
+    socket
+        .send_to(b"?", loopback(port))
+        .await
+        .expect("a datagram can be sent");
+    tokio::time::timeout(Duration::from_millis(500), socket.recv(&mut [0; 64]))
+        .await
+        .is_ok_and(|read| read.is_ok())
 }
 
 #[tokio::test]
@@ -212,10 +282,22 @@ async fn assert_udp_authorization(behavior: &str, inherits: bool) {
     ];
     let mut documents = vec![
         service("shop", "dns", &[("127.0.0.1", backend)]).replace("protocol: TCP", "protocol: UDP"),
-        own("ordered", &format!("rules: [{}, {}]", rule("Deny", "127.0.0.5/32"), rule("Allow", "127.0.0.0/29"))),
-        own("blocklist", &format!("defaultAction: Allow, rules: [{}]", rule("Deny", "127.0.0.5/32"))),
+        own(
+            "ordered",
+            &format!(
+                "rules: [{}, {}]",
+                rule("Deny", "127.0.0.5/32"),
+                rule("Allow", "127.0.0.0/29")
+            ),
+        ),
+        own(
+            "blocklist",
+            &format!("defaultAction: Allow, rules: [{}]", rule("Deny", "127.0.0.5/32")),
+        ),
         own("nobody", "defaultAction: Deny"),
-        policy("SecurityPolicy", "edge", &inherited).replace("HTTPRoute", "Gateway").replace("shop", "infra"),
+        policy("SecurityPolicy", "edge", &inherited)
+            .replace("HTTPRoute", "Gateway")
+            .replace("shop", "infra"),
     ];
     let mut gateway = gateway();
     for (name, port) in listeners {
@@ -227,12 +309,20 @@ async fn assert_udp_authorization(behavior: &str, inherits: bool) {
     let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
     let fixture = GatewayFixture::configured(behavior, &gateway, &documents).await;
     // For the clients 127.0.0.1, 127.0.0.5 and 127.0.0.9.
-    let expected = [[true, false, false], [true, false, true], [false; 3], [inherits, false, false]];
+    let expected = [
+        [true, false, false],
+        [true, false, true],
+        [false; 3],
+        [inherits, false, false],
+    ];
     for ((name, port), expected) in listeners.into_iter().zip(expected) {
         for (host, is_allowed) in [1, 5, 9].into_iter().zip(expected) {
             if is_allowed {
                 wait::until(name, async || {
-                    is_served(host, port).await.then_some(()).ok_or_else(|| fixture.envoy.log())
+                    is_served(host, port)
+                        .await
+                        .then_some(())
+                        .ok_or_else(|| fixture.envoy.log())
                 })
                 .await;
             } else {
@@ -240,7 +330,11 @@ async fn assert_udp_authorization(behavior: &str, inherits: bool) {
             }
         }
         let status = fixture.agent.status("UDPRoute", &format!("shop/{name}")).to_string();
-        assert_eq!(status.contains("AuthorizationNotInherited"), name == "inherits" && !inherits, "{status}");
+        assert_eq!(
+            status.contains("AuthorizationNotInherited"),
+            name == "inherits" && !inherits,
+            "{status}"
+        );
     }
     assert_eq!(fixture.nacks(), Vec::<String>::new());
 }

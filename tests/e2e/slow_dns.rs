@@ -41,7 +41,10 @@ impl DnsFixture {
         );
         let patch = format!("{{op: add, path: /typed_dns_resolver_config, value: {resolver}}}");
         let route = |name: &str, to: &str| {
-            http_route(name, &format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{to}]}}]"))
+            http_route(
+                name,
+                &format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{to}]}}]"),
+            )
         };
         let tcp = format!(
             "  listeners:\n  - {{name: tcp, protocol: TCP, port: {}, allowedRoutes: {{namespaces: {{from: All}}}}}}\n",
@@ -60,8 +63,17 @@ impl DnsFixture {
             route("named", "{group: gateway.envoyproxy.io, kind: Backend, name: app}"),
             route("other", "{name: cart, port: 80}"),
         ];
-        let documents: Vec<&str> = documents.iter().map(String::as_str).chain(more.iter().copied()).collect();
-        Self { host: StandaloneAgent::start(AGENT, &envoy::binary(), &documents), port, dns, _cart: cart }
+        let documents: Vec<&str> = documents
+            .iter()
+            .map(String::as_str)
+            .chain(more.iter().copied())
+            .collect();
+        Self {
+            host: StandaloneAgent::start(AGENT, &envoy::binary(), &documents),
+            port,
+            dns,
+            _cart: cart,
+        }
     }
 
     /// From now on, resolves every name to 127.0.0.1, after `delay`.
@@ -74,9 +86,15 @@ impl DnsFixture {
                 let question: Vec<u8> = query.iter().skip(12).take(name_end + 5).copied().collect();
                 let is_ipv4 = question.ends_with(&[0, 1, 0, 1]);
                 let header = [query[0], query[1], 0x81, 0x80, 0, 1, 0, u8::from(is_ipv4), 0, 0, 0, 0];
-                let record: &[u8] = if is_ipv4 { b"\xc0\x0c\0\x01\0\x01\0\0\0\x3c\0\x04\x7f\0\0\x01" } else { b"" };
+                let record: &[u8] = if is_ipv4 {
+                    b"\xc0\x0c\0\x01\0\x01\0\0\0\x3c\0\x04\x7f\0\0\x01"
+                } else {
+                    b""
+                };
                 tokio::time::sleep(delay).await;
-                dns.send_to(&[&header, question.as_slice(), record].concat(), client).await.expect("a response");
+                dns.send_to(&[&header, question.as_slice(), record].concat(), client)
+                    .await
+                    .expect("a response");
             }
         });
     }
@@ -95,10 +113,21 @@ impl DnsFixture {
     /// Waits until `explain` has this verdict for the Route, and its findings have all `words`.
     async fn wait_for_verdict(&self, route: &str, verdict: Verdict, words: &[&str]) {
         wait::until(&format!("{verdict:?} with {words:?} for {route}"), async || {
-            let json = self.host.explain(if route == "tcp" { "TCPRoute" } else { "HTTPRoute" }, "shop", route).await?;
+            let json = self
+                .host
+                .explain(if route == "tcp" { "TCPRoute" } else { "HTTPRoute" }, "shop", route)
+                .await?;
             let report: Report = serde_json::from_value(json.clone())?;
-            let causes: String = report.layers.iter().flat_map(|it| &it.findings).map(|it| it.cause.as_str()).collect();
-            anyhow::ensure!(report.verdict == verdict && words.iter().all(|word| causes.contains(word)), "{json}");
+            let causes: String = report
+                .layers
+                .iter()
+                .flat_map(|it| &it.findings)
+                .map(|it| it.cause.as_str())
+                .collect();
+            anyhow::ensure!(
+                report.verdict == verdict && words.iter().all(|word| causes.contains(word)),
+                "{json}"
+            );
             Ok(())
         })
         .await;
@@ -109,7 +138,12 @@ const CAUSE: [&str; 3] = ["DNS", "cart.corp.test", "Backend shop/app"];
 
 #[tokio::test]
 async fn a_silent_dns_server_breaks_only_the_route_that_needs_it() {
-    let tcp = l4_routes::route("TCPRoute", "tcp", "", "{group: gateway.envoyproxy.io, kind: Backend, name: app}");
+    let tcp = l4_routes::route(
+        "TCPRoute",
+        "tcp",
+        "",
+        "{group: gateway.envoyproxy.io, kind: Backend, name: app}",
+    );
     let setup = DnsFixture::start(&[&tcp]).await;
     setup.wait_until_serving("other").await;
     setup.wait_for_verdict("other", Verdict::Yes, &[]).await;
@@ -135,7 +169,13 @@ spec:
 ";
     let setup = DnsFixture::start(&[wait]).await;
     for route in ["named", "other"] {
-        setup.wait_for_verdict(route, Verdict::No, &[["doesn't listen yet"].as_slice(), &CAUSE].concat()).await;
+        setup
+            .wait_for_verdict(
+                route,
+                Verdict::No,
+                &[["doesn't listen yet"].as_slice(), &CAUSE].concat(),
+            )
+            .await;
     }
     setup.respond(Duration::ZERO);
     setup.wait_until_serving("named").await;
@@ -147,9 +187,19 @@ async fn a_slow_dns_server_fails_no_request_at_the_start_or_when_the_cluster_cha
     let setup = DnsFixture::start(&[]).await;
     setup.respond(Duration::from_millis(400));
     let request = get("named.example.com/");
-    assert_eq!(request.send_until(setup.port, |_| true, || setup.host.log()).await.status, 200);
+    assert_eq!(
+        request
+            .send_until(setup.port, |_| true, || setup.host.log())
+            .await
+            .status,
+        200
+    );
     let load = Load::start(2, setup.port, &request);
-    let limit = policy("BackendTrafficPolicy", "named", "  circuitBreaker: {maxConnections: 77}");
+    let limit = policy(
+        "BackendTrafficPolicy",
+        "named",
+        "  circuitBreaker: {maxConnections: 77}",
+    );
     setup.host.write("policy.yaml", &[&limit]);
     wait::until("the changed cluster", async || {
         let state = setup.host.state();

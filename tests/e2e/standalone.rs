@@ -17,11 +17,16 @@ use crate::restart::wait_past_the_removal_delay;
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 fn route_to(backend: &str) -> String {
-    http_route("checkout", &format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]"))
+    http_route(
+        "checkout",
+        &format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]"),
+    )
 }
 
 async fn wait_for_backend(host: &StandaloneAgent, port: u16, backend: &str) {
-    get("x/").send_until(port, |response| response.backend() == backend, || host.log()).await;
+    get("x/")
+        .send_until(port, |response| response.backend() == backend, || host.log())
+        .await;
 }
 
 async fn wait_for_log(host: &StandaloneAgent, text: &str, times: usize) {
@@ -39,8 +44,10 @@ async fn partial_or_broken_files_and_a_deleted_gateway_class_lose_no_request() {
     let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
     let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
-    let services =
-        [service("shop", "cart", &[("127.0.0.1", cart.port)]), service("shop", "stock", &[("127.0.0.1", stock.port)])];
+    let services = [
+        service("shop", "cart", &[("127.0.0.1", cart.port)]),
+        service("shop", "stock", &[("127.0.0.1", stock.port)]),
+    ];
     let mut host = StandaloneAgent::start(AGENT, &program, &[&gateway, &services[0], &services[1]]);
     host.write("checkout.yaml", &[&route_to("cart")]);
     wait_for_backend(&host, port, "cart").await;
@@ -86,10 +93,25 @@ async fn partial_or_broken_files_and_a_deleted_gateway_class_lose_no_request() {
     wait_for_backend(&host, port, "stock").await;
 
     let tally = load.stop().await;
-    println!("{} of {} requests failed; {:?}", tally.failed.len(), tally.total(), tally.succeeded);
+    println!(
+        "{} of {} requests failed; {:?}",
+        tally.failed.len(),
+        tally.total(),
+        tally.succeeded
+    );
     let log = host.log();
-    assert!(tally.failed.is_empty(), "{} of {}: {:?}\n{log}", tally.failed.len(), tally.total(), tally.failed.first());
-    assert_eq!(log.matches("Envoy process started").count(), 1, "one Envoy served all the time\n{log}");
+    assert!(
+        tally.failed.is_empty(),
+        "{} of {}: {:?}\n{log}",
+        tally.failed.len(),
+        tally.total(),
+        tally.failed.first()
+    );
+    assert_eq!(
+        log.matches("Envoy process started").count(),
+        1,
+        "one Envoy served all the time\n{log}"
+    );
 }
 
 #[test]
@@ -97,11 +119,19 @@ fn subcommands_run_with_the_agents_environment_variables_set() {
     let home = tempfile::tempdir().unwrap();
     let run = |words: &[&str]| {
         let variables = [("ENVOY_BINARY", "/envoy"), ("GATEWAY_LOG", "info")];
-        std::process::Command::new(AGENT).args(words).envs(variables).env("HOME", home.path()).output().unwrap()
+        std::process::Command::new(AGENT)
+            .args(words)
+            .envs(variables)
+            .env("HOME", home.path())
+            .output()
+            .unwrap()
     };
     assert!(run(&["certgen", "--local"]).status.success());
     let stderr = String::from_utf8(run(&["server", "--config", "/absent.yaml"]).stderr).unwrap();
-    assert!(stderr.contains("can't read the configuration file /absent.yaml"), "{stderr}");
+    assert!(
+        stderr.contains("can't read the configuration file /absent.yaml"),
+        "{stderr}"
+    );
 }
 
 #[tokio::test]
@@ -120,7 +150,10 @@ async fn standalone_oidc_works_without_the_hmac_secret() {
     ];
     let host = StandaloneAgent::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
     assert_eq!(
-        get("page.example.com/").send_until(port, |response| response.status != 404, || host.log()).await.status,
+        get("page.example.com/")
+            .send_until(port, |response| response.status != 404, || host.log())
+            .await
+            .status,
         302
     );
 }
@@ -135,9 +168,16 @@ async fn listener_socket_follows_a_change_of_ip_family() {
     for (family, takes_ipv4) in [("DualStack", true), ("IPv6", false), ("DualStack", true)] {
         host.write("objects.yaml", &[&with(family)]);
         wait::until(family, async || {
-            let ipv6 = get("a/").send_to((std::net::Ipv6Addr::LOCALHOST, port).into()).await.is_ok();
+            let ipv6 = get("a/")
+                .send_to((std::net::Ipv6Addr::LOCALHOST, port).into())
+                .await
+                .is_ok();
             let ipv4 = get("a/").send(port).await.is_ok();
-            if ipv6 && ipv4 == takes_ipv4 { Ok(()) } else { Err(format!("IPv4 {ipv4}, IPv6 {ipv6}\n{}", host.log())) }
+            if ipv6 && ipv4 == takes_ipv4 {
+                Ok(())
+            } else {
+                Err(format!("IPv4 {ipv4}, IPv6 {ipv6}\n{}", host.log()))
+            }
         })
         .await;
     }

@@ -21,18 +21,37 @@ async fn missing_backend_gets_a_share_only_at_the_priority_that_serves() {
     let cases = [
         ("priority", vec![first("cart"), standby("gone")], &["cart"][..]),
         ("fallback", vec![first("cart"), fallback], &["cart"]),
-        ("second", vec![first("cart"), standby("gone"), standby("stock"), standby("empty")], &["cart"]),
+        (
+            "second",
+            vec![first("cart"), standby("gone"), standby("stock"), standby("empty")],
+            &["cart"],
+        ),
         ("preferred", vec![first("gone"), standby("stock")], &["stock"]),
-        ("peer", vec![first("cart"), first("gone"), standby("gone")], &["500", "cart"]),
-        ("active", vec![first("empty"), standby("stock"), standby("gone")], &["500", "stock"]),
+        (
+            "peer",
+            vec![first("cart"), first("gone"), standby("gone")],
+            &["500", "cart"],
+        ),
+        (
+            "active",
+            vec![first("empty"), standby("stock"), standby("gone")],
+            &["500", "stock"],
+        ),
     ];
     let routes = cases.iter().map(|(name, backends, _)| {
         http_route(
             name,
-            &format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{}]}}]", backends.join(", ")),
+            &format!(
+                "  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{}]}}]",
+                backends.join(", ")
+            ),
         )
     });
-    let others = [route_filter("standby", "backendPriority: 1"), service("shop", "empty", &[]), FALLBACK.to_owned()];
+    let others = [
+        route_filter("standby", "backendPriority: 1"),
+        service("shop", "empty", &[]),
+        FALLBACK.to_owned(),
+    ];
     let documents: Vec<String> = routes.chain(others).collect();
     let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
     let fixture = GatewayFixture::start(&documents).await;
@@ -42,7 +61,11 @@ async fn missing_backend_gets_a_share_only_at_the_priority_that_serves() {
         let mut seen = BTreeSet::new();
         for _ in 0..40 {
             let response = request.send(fixture.port).await.expect("a response");
-            seen.insert(if response.status == 200 { response.backend() } else { response.status.to_string() });
+            seen.insert(if response.status == 200 {
+                response.backend()
+            } else {
+                response.status.to_string()
+            });
         }
         assert_eq!(seen.iter().collect::<Vec<_>>(), wanted, "{name}");
         let status = fixture.agent.status("HTTPRoute", &format!("shop/{name}")).to_string();

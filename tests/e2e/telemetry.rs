@@ -47,7 +47,11 @@ impl Collector {
     async fn start(protocol: &'static str, port: u16) -> Self {
         let listener = TcpListener::bind(("127.0.0.1", port)).await.expect("the port is free");
         let port = listener.local_addr().expect("an address").port();
-        let collector = Self { port, protocol, received: Arc::default() };
+        let collector = Self {
+            port,
+            protocol,
+            received: Arc::default(),
+        };
         tokio::spawn(axum::serve(listener, Router::new().fallback(export).with_state(collector.clone())).into_future());
         collector
     }
@@ -58,25 +62,46 @@ impl Collector {
 
     /// A metric of the last export.
     fn metric(&self, name: &str) -> Option<Data> {
-        let metrics = self.received().metrics.pop()?.scope_metrics.into_iter().flat_map(|scope| scope.metrics);
-        metrics.filter(|metric| metric.name == name).find_map(|metric| metric.data)
+        let metrics = self
+            .received()
+            .metrics
+            .pop()?
+            .scope_metrics
+            .into_iter()
+            .flat_map(|scope| scope.metrics);
+        metrics
+            .filter(|metric| metric.name == name)
+            .find_map(|metric| metric.data)
     }
 
     /// The gauge `gateway_objects` of the last export.
     fn objects(&self) -> Option<usize> {
-        let Data::Gauge(gauge) = self.metric("gateway_objects")? else { return None };
-        let number_data_point::Value::AsInt(value) = gauge.data_points.first()?.value? else { return None };
+        let Data::Gauge(gauge) = self.metric("gateway_objects")? else {
+            return None;
+        };
+        let number_data_point::Value::AsInt(value) = gauge.data_points.first()?.value? else {
+            return None;
+        };
         usize::try_from(value).ok()
     }
 
     fn spans(&self) -> Vec<Span> {
-        self.received().traces.into_iter().flat_map(|it| it.scope_spans).flat_map(|scope| scope.spans).collect()
+        self.received()
+            .traces
+            .into_iter()
+            .flat_map(|it| it.scope_spans)
+            .flat_map(|scope| scope.spans)
+            .collect()
     }
 }
 
 async fn export(State(collector): State<Collector>, url: Uri, headers: HeaderMap, body: Bytes) -> Response {
     let is_grpc = collector.protocol == "grpc";
-    let content_type = if is_grpc { "application/grpc" } else { "application/x-protobuf" };
+    let content_type = if is_grpc {
+        "application/grpc"
+    } else {
+        "application/x-protobuf"
+    };
     if headers.get("content-type").is_none_or(|it| it != content_type) {
         return StatusCode::UNSUPPORTED_MEDIA_TYPE.into_response();
     }
@@ -85,10 +110,16 @@ async fn export(State(collector): State<Collector>, url: Uri, headers: HeaderMap
     let mut received = collector.received.lock().expect("no handler panicked");
     match (is_grpc, url.path()) {
         (true, "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export") | (false, "/v1/metrics") => {
-            received.metrics.extend(ExportMetricsServiceRequest::decode(message).expect("OTLP").resource_metrics);
+            received.metrics.extend(
+                ExportMetricsServiceRequest::decode(message)
+                    .expect("OTLP")
+                    .resource_metrics,
+            );
         }
         (true, "/opentelemetry.proto.collector.trace.v1.TraceService/Export") | (false, "/v1/traces") => {
-            received.traces.extend(ExportTraceServiceRequest::decode(message).expect("OTLP").resource_spans);
+            received
+                .traces
+                .extend(ExportTraceServiceRequest::decode(message).expect("OTLP").resource_spans);
         }
         _ => return StatusCode::NOT_FOUND.into_response(),
     }
@@ -111,7 +142,11 @@ fn telemetry(protocol: &str, port: u16, times: &str) -> String {
 
 /// The value of an attribute as text; empty if it is missing.
 fn attribute(attributes: &[KeyValue], key: &str) -> String {
-    match attributes.iter().find(|it| it.key == key).and_then(|it| it.value.clone()?.value) {
+    match attributes
+        .iter()
+        .find(|it| it.key == key)
+        .and_then(|it| it.value.clone()?.value)
+    {
         Some(any_value::Value::StringValue(text)) => text,
         Some(any_value::Value::IntValue(number)) => number.to_string(),
         _ => String::new(),
@@ -131,10 +166,16 @@ async fn otlp_metrics_and_traces_arrive_over_http() {
 async fn assert_metrics_and_traces_arrive(protocol: &'static str) {
     let collector = Collector::start(protocol, 0).await;
     let configuration = telemetry(protocol, collector.port, "exportInterval: 50ms");
-    let agent =
-        Agent::start_with_config(&configuration, &[GATEWAY, &service("shop", "cart", &[("127.0.0.1", 9)])]).await;
+    let agent = Agent::start_with_config(
+        &configuration,
+        &[GATEWAY, &service("shop", "cart", &[("127.0.0.1", 9)])],
+    )
+    .await;
     let objects = agent.translated().loaded.resources.len();
-    wait::until("the first objects", async || collector.objects().filter(|it| *it == objects).ok_or(protocol)).await;
+    wait::until("the first objects", async || {
+        collector.objects().filter(|it| *it == objects).ok_or(protocol)
+    })
+    .await;
 
     agent.write("route.yaml", &[&http_route("checkout", ROUTE)]);
     let changed = wait::until("the translation of the route", async || {
@@ -143,20 +184,34 @@ async fn assert_metrics_and_traces_arrive(protocol: &'static str) {
     });
     let translate = changed.await;
     assert_eq!(translate.name, "translate");
-    assert_eq!(attribute(&translate.attributes, "gateway.objects"), (objects + 1).to_string());
+    assert_eq!(
+        attribute(&translate.attributes, "gateway.objects"),
+        (objects + 1).to_string()
+    );
     let of_trace = async |name: &str| {
         let is_it = |span: &Span| span.trace_id == translate.trace_id && span.name == name;
         wait::until(name, async || collector.spans().into_iter().find(is_it).ok_or(protocol)).await
     };
     let (change, publish) = (of_trace("change").await, of_trace("xds.publish").await);
     assert!(change.parent_span_id.is_empty());
-    assert_eq!([&translate.parent_span_id, &publish.parent_span_id], [&change.span_id; 2]);
+    assert_eq!(
+        [&translate.parent_span_id, &publish.parent_span_id],
+        [&change.span_id; 2]
+    );
     assert_eq!(attribute(&change.attributes, "gateway.trigger"), "objects");
     assert!(translate.start_time_unix_nano < translate.end_time_unix_nano);
     let served = agent.snapshots().get("infra/edge").expect("the fleet has a snapshot");
     assert_eq!(attribute(&publish.attributes, "gateway.fleet"), "infra/edge");
-    assert_eq!(attribute(&publish.attributes, "gateway.xds.version"), served.table.version());
-    assert!(attribute(&publish.attributes, "gateway.xds.bytes").parse::<usize>().expect("a number") > 100);
+    assert_eq!(
+        attribute(&publish.attributes, "gateway.xds.version"),
+        served.table.version()
+    );
+    assert!(
+        attribute(&publish.attributes, "gateway.xds.bytes")
+            .parse::<usize>()
+            .expect("a number")
+            > 100
+    );
 
     // Between translations, the counter and the histogram agree with the traces on their number.
     let histogram = wait::until("the metrics of the change", async || {
@@ -165,13 +220,18 @@ async fn assert_metrics_and_traces_arrive(protocol: &'static str) {
         let [Some(Data::Sum(counter)), Some(Data::Histogram(histogram))] = &found else {
             return Err(format!("{found:?}"));
         };
-        let count = Some(number_data_point::Value::AsInt(i64::try_from(changes).expect("there are few changes")));
+        let count = Some(number_data_point::Value::AsInt(
+            i64::try_from(changes).expect("there are few changes"),
+        ));
         let is_counted = counter.is_monotonic && counter.data_points.iter().any(|point| point.value == count);
         let point = histogram.data_points.iter().find(|point| {
             attribute(&point.attributes, "runner") == "gateway-api" && usize::try_from(point.count) == Ok(changes)
         });
         let is_current = is_counted && collector.objects() == Some(objects + 1);
-        point.filter(|_| is_current).cloned().ok_or_else(|| format!("{changes} changes, {found:?}"))
+        point
+            .filter(|_| is_current)
+            .cloned()
+            .ok_or_else(|| format!("{changes} changes, {found:?}"))
     })
     .await;
     assert!(histogram.count >= 2 && histogram.sum > Some(0.0), "{histogram:?}");
@@ -179,7 +239,10 @@ async fn assert_metrics_and_traces_arrive(protocol: &'static str) {
     assert_eq!(histogram.bucket_counts.len(), histogram.explicit_bounds.len() + 1);
 
     let OtlpExports { metrics, traces } = collector.received();
-    for resource in [&metrics.first().expect("an export").resource, &traces.first().expect("an export").resource] {
+    for resource in [
+        &metrics.first().expect("an export").resource,
+        &traces.first().expect("an export").resource,
+    ] {
         let attributes = &resource.as_ref().expect("an export has a resource").attributes;
         assert_eq!(attribute(attributes, "service.name"), "envoy-gateway");
         assert_eq!(attribute(attributes, "service.version"), env!("CARGO_PKG_VERSION"));
@@ -202,15 +265,31 @@ async fn agent_flushes_metrics_and_spans_on_shutdown() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_collector_that_never_responds_blocks_neither_changes_nor_the_stop() {
     let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let configuration = telemetry("http", mute.local_addr().unwrap().port(), "exportInterval: 20ms, exportTimeout: 1h");
+    let configuration = telemetry(
+        "http",
+        mute.local_addr().unwrap().port(),
+        "exportInterval: 20ms, exportTimeout: 1h",
+    );
     let (cart, port) = (EchoBackend::start("cart").await, ports::HTTP);
-    let objects =
-        [GATEWAY.replace("port: 8080", &format!("port: {port}")), service("shop", "cart", &[("127.0.0.1", cart.port)])];
+    let objects = [
+        GATEWAY.replace("port: 8080", &format!("port: {port}")),
+        service("shop", "cart", &[("127.0.0.1", cart.port)]),
+    ];
     let host = StandaloneAgent::start_with_config(AGENT, &envoy::binary(), &configuration, &[&objects[0], &objects[1]]);
-    host.write("other.yaml", &[&http_route("other", &format!("  hostnames: [other.example.com]\n{ROUTE}"))]);
-    get("x/").send_until(port, |response| response.status == 404, || host.log()).await;
+    host.write(
+        "other.yaml",
+        &[&http_route(
+            "other",
+            &format!("  hostnames: [other.example.com]\n{ROUTE}"),
+        )],
+    );
+    get("x/")
+        .send_until(port, |response| response.status == 404, || host.log())
+        .await;
     host.write("route.yaml", &[&http_route("checkout", ROUTE)]);
-    get("x/").send_until(port, |response| response.status == 200, || host.log()).await;
+    get("x/")
+        .send_until(port, |response| response.status == 200, || host.log())
+        .await;
     // An agent that waited for the export would be killed, or warn that a connection did not close.
     let log = std::fs::File::open(host.configuration().with_file_name("agent.log")).unwrap();
     drop(host);
@@ -227,7 +306,9 @@ async fn a_collector_that_is_down_causes_one_warning_and_gets_metrics_when_it_is
     let host = StandaloneAgent::start_with_config(AGENT, &envoy::binary(), &configuration, &[class]);
     let logged = async |words: &str, times: usize| {
         wait::until(words, async || {
-            (host.log().matches(words).count() >= times).then_some(()).ok_or_else(|| host.log())
+            (host.log().matches(words).count() >= times)
+                .then_some(())
+                .ok_or_else(|| host.log())
         })
         .await;
     };

@@ -38,8 +38,14 @@ impl Standalone {
             &envoy::binary(),
             &objects.each_ref().map(String::as_str),
         );
-        get("shop.example.com/").send_until(port, |response| response.status == 200, || host.log()).await;
-        Self { host, port, _backend: backend }
+        get("shop.example.com/")
+            .send_until(port, |response| response.status == 200, || host.log())
+            .await;
+        Self {
+            host,
+            port,
+            _backend: backend,
+        }
     }
 
     /// Checks the exit code of a command, and returns its output.
@@ -59,11 +65,20 @@ impl Standalone {
     /// Writes the file `name`, and checks the exit code of `wait -f` for it.
     async fn write_and_wait(&self, name: &str, document: &str, expected: Exit) -> String {
         self.host.write(name, &[document]);
-        self.expect_exit(expected, &format!("wait -f {}", self.host.objects().join(name).display())).await
+        self.expect_exit(
+            expected,
+            &format!("wait -f {}", self.host.objects().join(name).display()),
+        )
+        .await
     }
 
     async fn status_with(&self, key: &str) -> u16 {
-        get("shop.example.com/").header("x-api-key", key).send(self.port).await.expect("Envoy responds").status
+        get("shop.example.com/")
+            .header("x-api-key", key)
+            .send(self.port)
+            .await
+            .expect("Envoy responds")
+            .status
     }
 }
 
@@ -75,19 +90,29 @@ fn keys(key: &str) -> String {
 async fn a_policy_and_its_secret_are_in_effect_when_wait_succeeds() {
     let fixture = Standalone::start().await;
     let protect = |route: &str| policy("SecurityPolicy", route, API_KEY);
-    let text = fixture.write_and_wait("policy.yaml", &protect("checkout"), Exit::Problem).await;
+    let text = fixture
+        .write_and_wait("policy.yaml", &protect("checkout"), Exit::Problem)
+        .await;
     assert!(text.contains("EGX-2211"), "{text}");
     for key in ["one", "two", "one", "two", "one"] {
         fixture.write_and_wait("keys.yaml", &keys(key), Exit::Success).await;
-        assert_eq!((fixture.status_with(key).await, fixture.status_with("none").await), (200, 401), "{key}");
+        assert_eq!(
+            (fixture.status_with(key).await, fixture.status_with("none").await),
+            (200, 401),
+            "{key}"
+        );
     }
 
     // An object that has left its file is served for another moment.
-    let text = fixture.write_and_wait("policy.yaml", &protect("chekout"), Exit::Problem).await;
+    let text = fixture
+        .write_and_wait("policy.yaml", &protect("chekout"), Exit::Problem)
+        .await;
     assert!(text.contains("there is no HTTPRoute shop/chekout"), "{text}");
     assert_eq!(fixture.status_with("none").await, 200);
     for (command, exit) in [("status", Exit::Success), ("explain", Exit::Undetermined)] {
-        let text = fixture.expect_exit(exit, &format!("{command} securitypolicy/chekout")).await;
+        let text = fixture
+            .expect_exit(exit, &format!("{command} securitypolicy/chekout"))
+            .await;
         assert!(text.contains("there is no HTTPRoute"), "{text}");
     }
 }
@@ -96,8 +121,16 @@ async fn a_policy_and_its_secret_are_in_effect_when_wait_succeeds() {
 async fn wait_continues_while_a_file_is_being_written() {
     let fixture = Standalone::start().await;
     let mut file = std::fs::File::create(fixture.host.objects().join("policy.yaml")).expect("a new file");
-    write!(file, "{}---{}", keys("one"), policy("SecurityPolicy", "checkout", API_KEY)).expect("it can be written");
-    let text = fixture.expect_exit(Exit::TimedOut, "wait httproute/checkout --timeout=600ms").await;
+    write!(
+        file,
+        "{}---{}",
+        keys("one"),
+        policy("SecurityPolicy", "checkout", API_KEY)
+    )
+    .expect("it can be written");
+    let text = fixture
+        .expect_exit(Exit::TimedOut, "wait httproute/checkout --timeout=600ms")
+        .await;
     assert!(text.contains("policy.yaml is still being written"), "{text}");
     drop(file);
     fixture.expect_exit(Exit::Success, "wait httproute/checkout").await;
@@ -111,16 +144,28 @@ async fn wait_continues_while_the_new_listener_warms_and_the_old_one_serves() {
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let uri = format!("http://{}/keys", silent.local_addr().expect("its address"));
     let jwt = format!("  jwt: {{providers: [{{name: idp, remoteJWKS: {{uri: '{uri}'}}}}]}}");
-    fixture.host.write("policy.yaml", &[&policy("SecurityPolicy", "checkout", &jwt)]);
+    fixture
+        .host
+        .write("policy.yaml", &[&policy("SecurityPolicy", "checkout", &jwt)]);
     let request = silent.accept().await.expect("Envoy requests the keys");
     wait::until("the ACK of the new listener", async || {
-        let text =
-            fixture.expect_exit(Exit::TimedOut, "wait securitypolicy/checkout --for=acked --timeout=600ms").await;
-        if text.contains("still uses the previous version of listener") { Ok(()) } else { Err(text) }
+        let text = fixture
+            .expect_exit(
+                Exit::TimedOut,
+                "wait securitypolicy/checkout --for=acked --timeout=600ms",
+            )
+            .await;
+        if text.contains("still uses the previous version of listener") {
+            Ok(())
+        } else {
+            Err(text)
+        }
     })
     .await;
     assert_eq!(fixture.status_with("none").await, 200);
     drop((request, silent));
-    fixture.expect_exit(Exit::Success, "wait securitypolicy/checkout --for=acked").await;
+    fixture
+        .expect_exit(Exit::Success, "wait securitypolicy/checkout --for=acked")
+        .await;
     assert_eq!(fixture.status_with("none").await, 401);
 }

@@ -34,7 +34,10 @@ async fn expect_refusal(fixture: &GatewayFixture, name: &str, cause: &str) {
         if status.contains(cause) { Ok(()) } else { Err(status) }
     })
     .await;
-    fixture.agent.expect_status("EnvoyExtensionPolicy", &policy, REFUSED).await;
+    fixture
+        .agent
+        .expect_status("EnvoyExtensionPolicy", &policy, REFUSED)
+        .await;
 }
 
 #[tokio::test]
@@ -49,22 +52,38 @@ async fn wasm_route_fails_closed_until_the_download_and_then_survives_a_server_o
     fixture.agent.write("home.yaml", &[&route_with_wasm("home", &checked)]);
     let request = get("home.example.com/");
     assert_eq!(
-        fixture.wait_for_response(&request, |response| response.status >= 500).await.status,
+        fixture
+            .wait_for_response(&request, |response| response.status >= 500)
+            .await
+            .status,
         500,
         "closed, not open"
     );
-    fixture.agent.expect_status("EnvoyExtensionPolicy", "shop/home", REFUSED).await;
+    fixture
+        .agent
+        .expect_status("EnvoyExtensionPolicy", "shop/home", REFUSED)
+        .await;
     // The agent retries the download without a change of any object.
     source.set_down(false);
     fixture.wait_for_response(&request, has_module_header("first")).await;
     fixture
         .agent
-        .expect_status("EnvoyExtensionPolicy", "shop/home", "ancestors: [{conditions: [{status: 'True'}]}]")
+        .expect_status(
+            "EnvoyExtensionPolicy",
+            "shop/home",
+            "ancestors: [{conditions: [{status: 'True'}]}]",
+        )
         .await;
 
     // Another module takes its place without a moment in between, and what is there needs no source.
     let load = gateway_tests::load::Load::start(2, fixture.port, &request);
-    fixture.agent.write("home.yaml", &[&route_with_wasm("home", &http_code_source(source.port, "/second.wasm", ""))]);
+    fixture.agent.write(
+        "home.yaml",
+        &[&route_with_wasm(
+            "home",
+            &http_code_source(source.port, "/second.wasm", ""),
+        )],
+    );
     fixture.wait_for_response(&request, has_module_header("second")).await;
     source.set_down(true);
     fixture.agent.write("home.yaml", &[&route_with_wasm("home", &checked)]);
@@ -85,29 +104,52 @@ async fn private_wasm_image_runs_only_with_a_valid_pull_secret() {
     let image = |name: &str, more: &str| format!("{{type: Image, image: {{url: '127.0.0.1:{port}/{name}:v1'{more}}}}}");
     let documents = [
         route_with_wasm("packed", &image("filters/packed", ", pullSecretRef: {name: login}")),
-        route_with_wasm("bare", &image("bare", &format!(", sha256: {digest}, pullSecretRef: {{name: login}}"))),
+        route_with_wasm(
+            "bare",
+            &image("bare", &format!(", sha256: {digest}, pullSecretRef: {{name: login}}")),
+        ),
         route_with_wasm("anybody", &image("bare", "")),
         route_with_wasm("other", &image("bare", ", pullSecretRef: {name: other}")),
         pull_secret("login", port, LOGIN),
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
-    fixture.agent.write("other.yaml", &[&pull_secret("other", port, "shop:guessed")]);
-    fixture.wait_for_response(&get("packed.example.com/"), has_module_header("packed")).await;
-    fixture.wait_for_response(&get("bare.example.com/"), has_module_header("bare")).await;
+    fixture
+        .agent
+        .write("other.yaml", &[&pull_secret("other", port, "shop:guessed")]);
+    fixture
+        .wait_for_response(&get("packed.example.com/"), has_module_header("packed"))
+        .await;
+    fixture
+        .wait_for_response(&get("bare.example.com/"), has_module_header("bare"))
+        .await;
     for name in ["anybody", "other"] {
         assert_eq!(
-            fixture.wait_for_response(&get(&format!("{name}.example.com/")), |_| true).await.status,
+            fixture
+                .wait_for_response(&get(&format!("{name}.example.com/")), |_| true)
+                .await
+                .status,
             500,
             "{name}"
         );
-        fixture.agent.expect_status("EnvoyExtensionPolicy", &format!("shop/{name}"), REFUSED).await;
+        fixture
+            .agent
+            .expect_status("EnvoyExtensionPolicy", &format!("shop/{name}"), REFUSED)
+            .await;
     }
     // A Secret that changes counts at once, either way.
     let request = get("other.example.com/");
     fixture.agent.write("other.yaml", &[&pull_secret("other", port, LOGIN)]);
     fixture.wait_for_response(&request, has_module_header("bare")).await;
-    fixture.agent.write("other.yaml", &[&pull_secret("other", port, "shop:guessed")]);
-    assert_eq!(fixture.wait_for_response(&request, |response| response.status != 200).await.status, 500);
+    fixture
+        .agent
+        .write("other.yaml", &[&pull_secret("other", port, "shop:guessed")]);
+    assert_eq!(
+        fixture
+            .wait_for_response(&request, |response| response.status != 200)
+            .await
+            .status,
+        500
+    );
 }
 
 #[tokio::test]
@@ -117,10 +159,20 @@ async fn invalid_or_failed_wasm_download_fails_closed_with_its_cause() {
     let ok = StatusCode::OK;
     source.put("/good.wasm", header_module("good"));
     source.put("/page.html", b"<html>".to_vec());
-    source.put_with("/large.wasm", ok, ("content-length", "300000000".to_owned()), Vec::new());
+    source.put_with(
+        "/large.wasm",
+        ok,
+        ("content-length", "300000000".to_owned()),
+        Vec::new(),
+    );
     let away = format!("http://127.0.0.2:{port}/good.wasm");
     source.put_with("/away.wasm", StatusCode::FOUND, ("location", away), Vec::new());
-    source.put_with("/near.wasm", StatusCode::FOUND, ("location", "/good.wasm".to_owned()), Vec::new());
+    source.put_with(
+        "/near.wasm",
+        StatusCode::FOUND,
+        ("location", "/good.wasm".to_owned()),
+        Vec::new(),
+    );
     let cases = [
         (
             "checksum",
@@ -128,19 +180,35 @@ async fn invalid_or_failed_wasm_download_fails_closed_with_its_cause() {
             "which differs from `sha256`",
         ),
         ("page", http_code_source(port, "/page.html", ""), "not a Wasm module"),
-        ("large", http_code_source(port, "/large.wasm", ""), "larger than 256 MiB"),
-        ("away", http_code_source(port, "/away.wasm", ""), "redirects to 127.0.0.2, a private address"),
+        (
+            "large",
+            http_code_source(port, "/large.wasm", ""),
+            "larger than 256 MiB",
+        ),
+        (
+            "away",
+            http_code_source(port, "/away.wasm", ""),
+            "redirects to 127.0.0.2, a private address",
+        ),
         ("missing", http_code_source(port, "/missing.wasm", ""), "status 404"),
     ];
-    let mut documents: Vec<String> = cases.iter().map(|(name, code, _)| route_with_wasm(name, code)).collect();
+    let mut documents: Vec<String> = cases
+        .iter()
+        .map(|(name, code, _)| route_with_wasm(name, code))
+        .collect();
     documents.push(route_with_wasm("near", &http_code_source(port, "/near.wasm", "")));
     let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
     let fixture = GatewayFixture::start(&documents).await;
-    fixture.wait_for_response(&get("near.example.com/"), has_module_header("good")).await;
+    fixture
+        .wait_for_response(&get("near.example.com/"), has_module_header("good"))
+        .await;
     for (name, _, why) in cases {
         expect_refusal(&fixture, name, why).await;
         assert_eq!(
-            fixture.wait_for_response(&get(&format!("{name}.example.com/")), |_| true).await.status,
+            fixture
+                .wait_for_response(&get(&format!("{name}.example.com/")), |_| true)
+                .await
+                .status,
             500,
             "{name}"
         );
@@ -155,7 +223,11 @@ async fn wasm_download_over_tls_needs_the_ca_that_the_policy_names() {
     let (address, accepting) = tls_terminator(source.port, server).await;
     let _accepting = tokio::spawn(accepting);
     source.put("/module.wasm", header_module("url"));
-    source.put_image("module", "application/vnd.module.wasm.content.layer.v1+wasm", header_module("image"));
+    source.put_image(
+        "module",
+        "application/vnd.module.wasm.content.layer.v1+wasm",
+        header_module("image"),
+    );
     let url = |tls: &str| format!("{{type: HTTP, http: {{url: 'https://{address}/module.wasm'{tls}}}}}");
     let image = |tls: &str| {
         format!("{{type: Image, image: {{url: '{address}/module:v1', pullSecretRef: {{name: login}}{tls}}}}}")
@@ -171,11 +243,21 @@ async fn wasm_download_over_tls_needs_the_ca_that_the_policy_names() {
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     for name in ["url", "image"] {
-        fixture.wait_for_response(&get(&format!("{name}.example.com/")), has_module_header(name)).await;
+        fixture
+            .wait_for_response(&get(&format!("{name}.example.com/")), has_module_header(name))
+            .await;
         let strange = format!("strange-{name}");
-        expect_refusal(&fixture, &strange, "the server's certificate is signed by an untrusted CA").await;
+        expect_refusal(
+            &fixture,
+            &strange,
+            "the server's certificate is signed by an untrusted CA",
+        )
+        .await;
         assert_eq!(
-            fixture.wait_for_response(&get(&format!("{strange}.example.com/")), |_| true).await.status,
+            fixture
+                .wait_for_response(&get(&format!("{strange}.example.com/")), |_| true)
+                .await
+                .status,
             500,
             "{name}"
         );

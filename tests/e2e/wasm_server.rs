@@ -41,11 +41,20 @@ pub(crate) struct WasmServer {
 
 impl WasmServer {
     pub(crate) async fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("loopback has a free port");
         let port = listener.local_addr().expect("a bound socket has an address").port();
-        let content = Arc::new(Mutex::new(Content { port, ..Content::default() }));
+        let content = Arc::new(Mutex::new(Content {
+            port,
+            ..Content::default()
+        }));
         let router = Router::new().fallback(handle_request).with_state(Arc::clone(&content));
-        Self { port, content, task: tokio::spawn(async move { axum::serve(listener, router).await }) }
+        Self {
+            port,
+            content,
+            task: tokio::spawn(async move { axum::serve(listener, router).await }),
+        }
     }
 
     fn content(&self) -> std::sync::MutexGuard<'_, Content> {
@@ -59,7 +68,12 @@ impl WasmServer {
 
     /// Puts a file at a path.
     pub(crate) fn put(&self, path: &str, file: Vec<u8>) {
-        self.put_with(path, StatusCode::OK, ("content-type", "application/wasm".to_owned()), file);
+        self.put_with(
+            path,
+            StatusCode::OK,
+            ("content-type", "application/wasm".to_owned()),
+            file,
+        );
     }
 
     /// Puts anything at a path.
@@ -94,11 +108,22 @@ async fn handle_request(State(content): State<Arc<Mutex<Content>>>, request: Req
     if path == "/token" {
         let is_known = authorization(request.headers()) == format!("Basic {}", STANDARD.encode(LOGIN));
         let scope = request.uri().query().unwrap_or_default().contains("scope=repository:");
-        let token = || json!({"token": "let-me-in", "access_token": "let-me-in"}).to_string().into_response();
-        return if is_known && scope { token() } else { StatusCode::UNAUTHORIZED.into_response() };
+        let token = || {
+            json!({"token": "let-me-in", "access_token": "let-me-in"})
+                .to_string()
+                .into_response()
+        };
+        return if is_known && scope {
+            token()
+        } else {
+            StatusCode::UNAUTHORIZED.into_response()
+        };
     }
     if path.starts_with("/v2/") && authorization(request.headers()) != "Bearer let-me-in" {
-        let realm = format!("Bearer realm=\"http://127.0.0.1:{}/token\",service=\"test\"", content.port);
+        let realm = format!(
+            "Bearer realm=\"http://127.0.0.1:{}/token\",service=\"test\"",
+            content.port
+        );
         return (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, realm)]).into_response();
     }
     match content.files.get(path) {
@@ -113,7 +138,10 @@ async fn handle_request(State(content): State<Arc<Mutex<Content>>>, request: Req
 }
 
 fn authorization(headers: &HeaderMap) -> &str {
-    headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    headers
+        .get(header::AUTHORIZATION)
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default()
 }
 
 /// A module that adds `x-guard` with this value to every response.
@@ -148,7 +176,9 @@ pub(crate) fn layer(module: &[u8]) -> Vec<u8> {
     let mut header = tar::Header::new_ustar();
     header.set_size(module.len() as u64);
     header.set_mode(0o644);
-    folder.append_data(&mut header, "plugin.wasm", module).expect("the file fits");
+    folder
+        .append_data(&mut header, "plugin.wasm", module)
+        .expect("the file fits");
     let mut packed = folder.into_inner().expect("the folder is whole");
     packed.flush().expect("memory can be written");
     packed.finish().expect("memory can be written")
@@ -156,7 +186,11 @@ pub(crate) fn layer(module: &[u8]) -> Vec<u8> {
 
 /// The SHA-256 of `content`, in hexadecimal digits.
 pub(crate) fn sha256(content: &[u8]) -> String {
-    digest(&SHA256, content).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+    digest(&SHA256, content)
+        .as_ref()
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
 }
 
 /// The Secret `shop/name` with a login at the registry on `port`.

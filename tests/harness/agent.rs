@@ -62,7 +62,11 @@ impl Agent {
         let config = directory.path().join("envoy-gateway.yaml");
         let text = configuration(&objects, infrastructure) + more;
         std::fs::write(&config, text).expect("the configuration can be written");
-        let words = ["gateway-agent", "--xds-address=127.0.0.1:0", "--api-address=127.0.0.1:0"];
+        let words = [
+            "gateway-agent",
+            "--xds-address=127.0.0.1:0",
+            "--api-address=127.0.0.1:0",
+        ];
         let words = words.map(str::to_owned).into_iter().chain([
             "--admin-address=127.0.0.1:0".to_owned(),
             "--metrics-address=127.0.0.1:0".to_owned(),
@@ -77,8 +81,15 @@ impl Agent {
         // It runs no Envoys, so it needs no guard program.
         let agent =
             gateway_agent::lifecycle::Agent::start(settings, "/nonexistent".into(), LogLevel::unconnected()).await;
-        let started = Self { agent: agent.expect("the agent starts"), config, directory };
-        wait::until("a translation", async || started.agent.latest.borrow().as_ref().map(|_| ()).ok_or("none")).await;
+        let started = Self {
+            agent: agent.expect("the agent starts"),
+            config,
+            directory,
+        };
+        wait::until("a translation", async || {
+            started.agent.latest.borrow().as_ref().map(|_| ()).ok_or("none")
+        })
+        .await;
         started
     }
 
@@ -126,17 +137,32 @@ impl Agent {
     /// # Panics
     /// Never: the first one has been waited for.
     pub fn translated(&self) -> Arc<PublishedTranslation> {
-        self.agent.latest.borrow().clone().expect("the first translation has been waited for")
+        self.agent
+            .latest
+            .borrow()
+            .clone()
+            .expect("the first translation has been waited for")
     }
 
     /// The status that object gets now; null where it gets none.
     pub fn status(&self, kind: &str, name: &str) -> Value {
         let PublishedTranslation { outcome, .. } = &*self.translated();
-        let statuses =
-            object_statuses(&outcome.resources, &self.config, &outcome.translation, None, &outcome.xds_build_report());
+        let statuses = object_statuses(
+            &outcome.resources,
+            &self.config,
+            &outcome.translation,
+            None,
+            &outcome.xds_build_report(),
+        );
         let found = statuses.into_iter().find(|status| {
-            let namespace = status.metadata.get("namespace").map(|namespace| format!("{namespace}/"));
-            let of = status.metadata.get("name").map(|of| format!("{}{of}", namespace.unwrap_or_default()));
+            let namespace = status
+                .metadata
+                .get("namespace")
+                .map(|namespace| format!("{namespace}/"));
+            let of = status
+                .metadata
+                .get("name")
+                .map(|of| format!("{}{of}", namespace.unwrap_or_default()));
             status.kind == kind && of.as_deref() == Some(name)
         });
         found.map(|found| found.status).unwrap_or_default()
@@ -147,7 +173,9 @@ impl Agent {
     /// # Panics
     /// When it gives no explanation.
     pub async fn explain(&self, kind: &str, namespace: &str, name: &str) -> Value {
-        explain(&self.api(), kind, namespace, name).await.expect("an explanation")
+        explain(&self.api(), kind, namespace, name)
+            .await
+            .expect("an explanation")
     }
 
     /// Where its API answers.
@@ -180,7 +208,9 @@ impl Agent {
     pub async fn proxy(&self, ir_key: &str) -> ProxyConfig {
         let mut client = self.client(ir_key);
         let served = |received: &ReceivedResources| {
-            self.snapshots().get(ir_key).is_some_and(|snapshot| received.equals(&snapshot.table))
+            self.snapshots()
+                .get(ir_key)
+                .is_some_and(|snapshot| received.equals(&snapshot.table))
         };
         ProxyConfig::new(client.until("all that is served", served).await)
     }
@@ -199,10 +229,25 @@ pub async fn channel(api: &str) -> anyhow::Result<Channel> {
 /// # Errors
 /// When it gives no explanation.
 pub async fn explain(api: &str, kind: &str, namespace: &str, name: &str) -> anyhow::Result<Value> {
-    let target = Target { kind: kind.to_owned(), namespace: namespace.to_owned(), name: Some(name.to_owned()) };
+    let target = Target {
+        kind: kind.to_owned(),
+        namespace: namespace.to_owned(),
+        name: Some(name.to_owned()),
+    };
     let mut client = AgentClient::new(channel(api).await?);
-    let answer = client.explain(ExplainRequest { targets: vec![target], all: true, check_freshness: false }).await?;
-    let report = answer.into_inner().reports.into_iter().next().context("no report for the target")?;
+    let answer = client
+        .explain(ExplainRequest {
+            targets: vec![target],
+            all: true,
+            check_freshness: false,
+        })
+        .await?;
+    let report = answer
+        .into_inner()
+        .reports
+        .into_iter()
+        .next()
+        .context("no report for the target")?;
     Ok(serde_json::from_slice(&report)?)
 }
 

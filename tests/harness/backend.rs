@@ -28,11 +28,21 @@ impl EchoBackend {
     /// # Panics
     /// When loopback has no free port.
     pub async fn start(name: &str) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("loopback has a free port");
         let port = listener.local_addr().expect("a bound socket has an address").port();
         let request_count = Arc::new(AtomicUsize::new(0));
-        let task = tokio::spawn(echo::serve_counted(listener, name.to_owned(), Arc::clone(&request_count)));
-        Self { port, request_count, task }
+        let task = tokio::spawn(echo::serve_counted(
+            listener,
+            name.to_owned(),
+            Arc::clone(&request_count),
+        ));
+        Self {
+            port,
+            request_count,
+            task,
+        }
     }
 
     /// Starts one that serves TLS with this certificate. With a CA in `clients`, it requires a client certificate.
@@ -53,12 +63,26 @@ impl EchoBackend {
     }
 
     async fn start_with_handshake(name: &str, is_proxied: bool, tls: Option<TlsAcceptor>) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("loopback has a free port");
         let port = listener.local_addr().expect("a bound socket has an address").port();
         let request_count = Arc::new(AtomicUsize::new(0));
-        let listener = HandshakeListener { listener, is_proxied, tls };
-        let task = tokio::spawn(echo::serve_counted(listener, name.to_owned(), Arc::clone(&request_count)));
-        Self { port, request_count, task }
+        let listener = HandshakeListener {
+            listener,
+            is_proxied,
+            tls,
+        };
+        let task = tokio::spawn(echo::serve_counted(
+            listener,
+            name.to_owned(),
+            Arc::clone(&request_count),
+        ));
+        Self {
+            port,
+            request_count,
+            task,
+        }
     }
 
     /// How many requests it has received.

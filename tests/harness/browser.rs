@@ -55,17 +55,32 @@ impl Browser {
         let profile = tempfile::tempdir().expect("a folder for its profile");
         // It talks on the descriptors 3 and 4, which are our pipes.
         let mut command = Command::new("sh");
-        command.args(["-c", "exec \"$@\" 3<&0 4>&1 1>&2 2>/dev/null </dev/null", "sh"]).arg(program);
-        command.args(["--headless", "--remote-debugging-pipe", "--disable-gpu", "--hide-scrollbars", "--no-first-run"]);
-        command.args(["--disable-background-networking", "--disable-component-update", "--disable-sync"]);
+        command
+            .args(["-c", "exec \"$@\" 3<&0 4>&1 1>&2 2>/dev/null </dev/null", "sh"])
+            .arg(program);
+        command.args([
+            "--headless",
+            "--remote-debugging-pipe",
+            "--disable-gpu",
+            "--hide-scrollbars",
+            "--no-first-run",
+        ]);
+        command.args([
+            "--disable-background-networking",
+            "--disable-component-update",
+            "--disable-sync",
+        ]);
         command.arg(format!("--user-data-dir={}", profile.path().display()));
         command.args(flags);
         // It refuses to run as root in a sandbox.
         if rustix::process::geteuid().is_root() {
             command.arg("--no-sandbox");
         }
-        let mut process =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the browser can be started");
+        let mut process = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("the browser can be started");
         let commands = process.stdin.take().expect("a pipe to it");
         let stdout = process.stdout.take().expect("a pipe from it");
         let (sender, messages) = channel();
@@ -82,8 +97,14 @@ impl Browser {
             _profile: profile,
         };
         let target = browser.send("Target.createTarget", json!({"url": "about:blank"}));
-        let attached = browser.send("Target.attachToTarget", json!({"targetId": target["targetId"], "flatten": true}));
-        attached["sessionId"].as_str().unwrap_or_default().clone_into(&mut browser.session);
+        let attached = browser.send(
+            "Target.attachToTarget",
+            json!({"targetId": target["targetId"], "flatten": true}),
+        );
+        attached["sessionId"]
+            .as_str()
+            .unwrap_or_default()
+            .clone_into(&mut browser.session);
         for domain in ["Page", "Runtime", "Log"] {
             browser.send(&format!("{domain}.enable"), json!({}));
         }
@@ -134,9 +155,15 @@ impl Browser {
 
     /// What an expression of a script comes to.
     pub fn evaluate(&mut self, expression: &str) -> Value {
-        let result = self
-            .send("Runtime.evaluate", json!({"expression": expression, "returnByValue": true, "awaitPromise": true}));
-        assert!(result["exceptionDetails"].is_null(), "{expression}: {}", result["exceptionDetails"]);
+        let result = self.send(
+            "Runtime.evaluate",
+            json!({"expression": expression, "returnByValue": true, "awaitPromise": true}),
+        );
+        assert!(
+            result["exceptionDetails"].is_null(),
+            "{expression}: {}",
+            result["exceptionDetails"]
+        );
         result["result"]["value"].clone()
     }
 
@@ -165,11 +192,12 @@ impl Browser {
         let received = self.messages.recv_timeout(TIMEOUT).expect("the browser answers");
         match received["method"].as_str() {
             Some("Page.loadEventFired") => self.loaded += 1,
-            Some("Runtime.exceptionThrown") => {
-                self.console_errors.push(received["params"]["exceptionDetails"].to_string())
-            }
+            Some("Runtime.exceptionThrown") => self
+                .console_errors
+                .push(received["params"]["exceptionDetails"].to_string()),
             Some("Log.entryAdded") if received["params"]["entry"]["level"] == "error" => {
-                self.console_errors.push(received["params"]["entry"]["text"].to_string());
+                self.console_errors
+                    .push(received["params"]["entry"]["text"].to_string());
             }
             _ => {}
         }

@@ -32,7 +32,10 @@ impl CatalogueBackends {
         ];
         let grpc = GrpcServices::start().await;
         let response = |head: &str| format!("HTTP/1.1 {head}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
-        let mut ports: Vec<_> = [3000, 3443, 3444, 3445].into_iter().zip(backends.iter().map(|it| it.port)).collect();
+        let mut ports: Vec<_> = [3000, 3443, 3444, 3445]
+            .into_iter()
+            .zip(backends.iter().map(|it| it.port))
+            .collect();
         ports.extend([
             (3001, fixed_response_server(response("200 OK"), 0).await),
             (3008, oidc::provider(Ipv4Addr::LOCALHOST.into()).await.0),
@@ -40,21 +43,41 @@ impl CatalogueBackends {
             (3100, fixed_response_server(response("200 OK"), 150).await),
             (3200, grpc.port),
             (3300, fixed_response_server(String::new(), 0).await),
-            (3301, fixed_response_server("-ERR unknown command\r\n".to_owned(), 0).await),
-            (3302, fixed_response_server(response(&format!("200 OK\r\nset-cookie: {}", "a".repeat(100_000))), 0).await),
-            (3500, fixed_response_server(response("500 Internal Server Error"), 0).await),
+            (
+                3301,
+                fixed_response_server("-ERR unknown command\r\n".to_owned(), 0).await,
+            ),
+            (
+                3302,
+                fixed_response_server(response(&format!("200 OK\r\nset-cookie: {}", "a".repeat(100_000))), 0).await,
+            ),
+            (
+                3500,
+                fixed_response_server(response("500 Internal Server Error"), 0).await,
+            ),
             // Envoy merges changes of health within a second.
-            (3501, fixed_response_server(response("500 Internal Server Error"), 1200).await),
-            (3503, fixed_response_server(response("503 Service Unavailable"), 0).await),
+            (
+                3501,
+                fixed_response_server(response("500 Internal Server Error"), 1200).await,
+            ),
+            (
+                3503,
+                fixed_response_server(response("503 Service Unavailable"), 0).await,
+            ),
             (3999, CLOSED),
         ]);
-        Self { ports, _servers: (backends, grpc) }
+        Self {
+            ports,
+            _servers: (backends, grpc),
+        }
     }
 }
 
 /// Starts a server that sends `response` some `milliseconds` after it has read anything. Returns its port.
 async fn fixed_response_server(response: String, milliseconds: u64) -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
+    let listener = TcpListener::bind("127.0.0.1:0")
+        .await
+        .expect("loopback has a free port");
     let port = listener.local_addr().expect("a bound socket has an address").port();
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {

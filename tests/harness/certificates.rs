@@ -13,7 +13,9 @@ use tokio_rustls::rustls::ServerConfig;
 /// # Panics
 /// When loopback has no free port.
 pub async fn tls_terminator(behind: u16, server: Arc<ServerConfig>) -> (SocketAddr, impl Future<Output = ()> + Send) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
+    let listener = TcpListener::bind("127.0.0.1:0")
+        .await
+        .expect("loopback has a free port");
     let address = listener.local_addr().expect("a bound socket has an address");
     let acceptor = TlsAcceptor::from(server);
     let accepting = async move {

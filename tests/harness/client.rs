@@ -72,7 +72,10 @@ impl TestRequest {
     /// The same with a body of this many bytes.
     #[must_use]
     pub fn body(self, bytes: usize) -> Self {
-        Self { body: vec![b'x'; bytes].into(), ..self }
+        Self {
+            body: vec![b'x'; bytes].into(),
+            ..self
+        }
     }
 
     /// Sends it to `port` on loopback, on a new connection.
@@ -124,7 +127,10 @@ impl TestRequest {
         port: u16,
         config: Arc<ClientConfig>,
     ) -> anyhow::Result<TestResponse> {
-        Connection::open_tls([0, 0, 0, 0].into(), loopback(port), name, config).await?.send(self).await
+        Connection::open_tls([0, 0, 0, 0].into(), loopback(port), name, config)
+            .await?
+            .send(self)
+            .await
     }
 }
 
@@ -134,12 +140,20 @@ pub fn loopback(port: u16) -> SocketAddr {
 }
 
 async fn connected(from: IpAddr, address: SocketAddr) -> anyhow::Result<TcpStream> {
-    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }.context("a socket")?;
+    let socket = if address.is_ipv4() {
+        TcpSocket::new_v4()
+    } else {
+        TcpSocket::new_v6()
+    }
+    .context("a socket")?;
     if !from.is_unspecified() {
         socket.bind(SocketAddr::new(from, 0)).context("bind")?;
     }
     let connect = tokio::time::timeout(WAIT_TIMEOUT, socket.connect(address));
-    let stream = connect.await.map_err(|_| anyhow!("no connection within {WAIT_TIMEOUT:?}"))?.context("connect")?;
+    let stream = connect
+        .await
+        .map_err(|_| anyhow!("no connection within {WAIT_TIMEOUT:?}"))?
+        .context("connect")?;
     stream.set_nodelay(true).context("TCP_NODELAY")?;
     Ok(stream)
 }
@@ -153,8 +167,13 @@ pub async fn raw(port: u16, sent: &str) -> anyhow::Result<String> {
     stream.write_all(sent.as_bytes()).await.context("send")?;
     let mut answer = Vec::new();
     let read = tokio::time::timeout(WAIT_TIMEOUT, stream.read_to_end(&mut answer)).await;
-    read.map_err(|_| anyhow!("still open after {WAIT_TIMEOUT:?}: {}", String::from_utf8_lossy(&answer)))?
-        .context("read")?;
+    read.map_err(|_| {
+        anyhow!(
+            "still open after {WAIT_TIMEOUT:?}: {}",
+            String::from_utf8_lossy(&answer)
+        )
+    })?
+    .context("read")?;
     Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
@@ -188,7 +207,10 @@ impl Connection {
     pub async fn open_with_proxy_header(client: IpAddr, address: SocketAddr) -> anyhow::Result<Self> {
         let mut stream = connected([0, 0, 0, 0].into(), address).await?;
         let header = format!("PROXY TCP4 {client} {} 40000 {}\r\n", address.ip(), address.port());
-        stream.write_all(header.as_bytes()).await.context("send the PROXY header")?;
+        stream
+            .write_all(header.as_bytes())
+            .await
+            .context("send the PROXY header")?;
         Self::over(stream).await
     }
 
@@ -205,7 +227,12 @@ impl Connection {
         let stream = connected(from, address).await?;
         let name = ServerName::try_from(name.to_owned()).context("the host is no server name")?;
         let tls = tokio::time::timeout(WAIT_TIMEOUT, TlsConnector::from(config).connect(name, stream));
-        Self::over(tls.await.map_err(|_| anyhow!("no TLS within {WAIT_TIMEOUT:?}"))?.context("TLS handshake")?).await
+        Self::over(
+            tls.await
+                .map_err(|_| anyhow!("no TLS within {WAIT_TIMEOUT:?}"))?
+                .context("TLS handshake")?,
+        )
+        .await
     }
 
     async fn over<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(stream: S) -> anyhow::Result<Self> {
@@ -231,13 +258,25 @@ impl Connection {
 
     async fn exchange(&mut self, ask: &TestRequest) -> anyhow::Result<TestResponse> {
         self.sender.ready().await.context("wait for the connection")?;
-        let TestRequest { method, host, path, headers, body } = ask;
-        let mut request = hyper::Request::builder().method(method.as_str()).uri(path).header("host", host);
+        let TestRequest {
+            method,
+            host,
+            path,
+            headers,
+            body,
+        } = ask;
+        let mut request = hyper::Request::builder()
+            .method(method.as_str())
+            .uri(path)
+            .header("host", host);
         for (name, value) in headers {
             request = request.header(name, value);
         }
-        let response =
-            self.sender.send_request(request.body(Full::new(body.clone()))?).await.context("send the request")?;
+        let response = self
+            .sender
+            .send_request(request.body(Full::new(body.clone()))?)
+            .await
+            .context("send the request")?;
         let (head, body) = response.into_parts();
         let body = body.collect().await.context("read the body")?.to_bytes();
         let header = |(name, value): (&hyper::header::HeaderName, &hyper::header::HeaderValue)| {
@@ -254,7 +293,10 @@ impl Connection {
 impl TestResponse {
     /// The first value of a header (name in lower case).
     pub fn header(&self, name: &str) -> Option<&str> {
-        self.headers.iter().find(|(found, _)| found == name).map(|(_, value)| value.as_str())
+        self.headers
+            .iter()
+            .find(|(found, _)| found == name)
+            .map(|(_, value)| value.as_str())
     }
 
     /// One field of the request as the backend echoed it (see [`crate::echo::serve`]); null if no echo backend
@@ -267,7 +309,9 @@ impl TestResponse {
     /// Which backend answered, or which pod of the conformance suite's echo server; empty for neither.
     pub fn backend(&self) -> String {
         let named = self.echoed("backend").as_str().map(str::to_owned);
-        named.or_else(|| Some(self.echoed("pod").as_str()?.to_owned())).unwrap_or_default()
+        named
+            .or_else(|| Some(self.echoed("pod").as_str()?.to_owned()))
+            .unwrap_or_default()
     }
 
     /// A header as the backend saw it, values joined by a comma; `None` where it saw none.

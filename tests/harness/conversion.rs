@@ -13,7 +13,9 @@ use crate::certificates::{CertAndKey, TestCa};
 /// When the manifests are invalid, or have no Ingress.
 pub fn conversion_of(manifests: &str) -> Conversion {
     let mut input = Input::default();
-    input.add_file("input", manifests, "default").expect("the input is valid");
+    input
+        .add_file("input", manifests, "default")
+        .expect("the input is valid");
     convert(&input, &Options::default()).expect("the input has Ingresses")
 }
 

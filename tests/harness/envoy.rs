@@ -29,7 +29,11 @@ fn installed(variable: &str, name: &str, command: &str) -> anyhow::Result<PathBu
         Some(path) => PathBuf::from(path),
         None => Path::new(env!("CARGO_MANIFEST_DIR")).join("../.envoy").join(name),
     };
-    anyhow::ensure!(path.is_file(), "there is no Envoy at {}; run {command} or set {variable}", path.display());
+    anyhow::ensure!(
+        path.is_file(),
+        "there is no Envoy at {}; run {command} or set {variable}",
+        path.display()
+    );
     Ok(path.canonicalize()?)
 }
 
@@ -54,7 +58,11 @@ impl Envoy {
     /// # Panics
     /// When it can't be started.
     pub fn start(program: &Path, ir_key: &str, xds: SocketAddr) -> Self {
-        Self::spawn(Command::new(program), ir_key, &BootstrapOptions::standalone(xds.ip().to_string(), xds.port()))
+        Self::spawn(
+            Command::new(program),
+            ir_key,
+            &BootstrapOptions::standalone(xds.ip().to_string(), xds.port()),
+        )
     }
 
     /// Starts one with these bootstrap options.
@@ -72,7 +80,15 @@ impl Envoy {
     pub fn start_in_zone(program: &Path, ir_key: &str, xds: SocketAddr, zone: &str) -> Self {
         let options = BootstrapOptions::standalone(xds.ip().to_string(), xds.port());
         let (local_cluster, zone) = (Some(ir_key.to_owned()), Some(zone.to_owned()));
-        Self::spawn(Command::new(program), ir_key, &BootstrapOptions { local_cluster, zone, ..options })
+        Self::spawn(
+            Command::new(program),
+            ir_key,
+            &BootstrapOptions {
+                local_cluster,
+                zone,
+                ..options
+            },
+        )
     }
 
     /// Starts an Envoy of the fleet `ir_key` in its own network namespace, where every port is free and no backend is
@@ -86,9 +102,16 @@ impl Envoy {
             alone.arg("--map-root-user");
         }
         // Without its loopback interface a network has not even an address to listen on.
-        alone.args(["--net", "--", "sh", "-c", r#"ip link set lo up && exec "$0" "$@""#]).arg(program);
-        let transport = XdsTransport::Socket { path: xds.display().to_string() };
-        let options = BootstrapOptions { transport, ..BootstrapOptions::standalone("", 0) };
+        alone
+            .args(["--net", "--", "sh", "-c", r#"ip link set lo up && exec "$0" "$@""#])
+            .arg(program);
+        let transport = XdsTransport::Socket {
+            path: xds.display().to_string(),
+        };
+        let options = BootstrapOptions {
+            transport,
+            ..BootstrapOptions::standalone("", 0)
+        };
         // Removed listeners release their ports quickly.
         alone.args(["--drain-time-s", "1", "--parent-shutdown-time-s", "2"]);
         Self::spawn(alone, ir_key, &options)
@@ -120,7 +143,10 @@ impl Envoy {
     /// # Panics
     /// When the system doesn't say.
     pub fn is_running(&mut self) -> bool {
-        self.process.try_wait().expect("the system knows its processes").is_none()
+        self.process
+            .try_wait()
+            .expect("the system knows its processes")
+            .is_none()
     }
 
     /// Kills it, and waits for its exit. Its log stays readable.

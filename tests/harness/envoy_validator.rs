@@ -65,12 +65,22 @@ impl EnvoyValidator {
         let server = XdsServer::new(cache.clone(), ledger.clone(), metrics, XdsOptions::default());
         tokio::spawn(async move { server.serve_connections(connections, std::future::pending()).await });
         let envoy = Envoy::start_in_network_namespace(program, FLEET, &socket.path().join(SOCKET));
-        Self { program: program.to_owned(), envoy, cache, ledger, socket, accepted: BTreeSet::new() }
+        Self {
+            program: program.to_owned(),
+            envoy,
+            cache,
+            ledger,
+            socket,
+            accepted: BTreeSet::new(),
+        }
     }
 
     /// The resources of `table` that Envoy rejects, never responds to, or crashes on.
     pub async fn rejections(&mut self, table: &XdsResources) -> Vec<EnvoyRejection> {
-        let versions: Vec<String> = ResourceType::ALL.iter().map(|kind| table.of(*kind).version_info()).collect();
+        let versions: Vec<String> = ResourceType::ALL
+            .iter()
+            .map(|kind| table.of(*kind).version_info())
+            .collect();
         if self.accepted.contains(&versions) {
             return Vec::new();
         }
@@ -102,11 +112,17 @@ impl EnvoyValidator {
         };
         let refused = delivery.types.iter().flat_map(|(kind, delivery)| {
             let resources = delivery.rejected.iter().flat_map(|rejection| &rejection.resources);
-            resources.map(|it| EnvoyRejection { kind: *kind, name: Arc::clone(&it.name), text: Arc::clone(&it.text) })
+            resources.map(|it| EnvoyRejection {
+                kind: *kind,
+                name: Arc::clone(&it.name),
+                text: Arc::clone(&it.text),
+            })
         });
         let mut refusals: Vec<EnvoyRejection> = refused.collect();
         if !answered && refusals.is_empty() {
-            let open = ResourceType::ALL.into_iter().filter(|kind| !is_settled(&delivery, table, *kind));
+            let open = ResourceType::ALL
+                .into_iter()
+                .filter(|kind| !is_settled(&delivery, table, *kind));
             refusals.extend(open.map(|kind| EnvoyRejection {
                 kind,
                 name: Arc::from(""),
@@ -131,7 +147,8 @@ impl EnvoyValidator {
     /// Serves `table` until Envoy has ACKed or NACKed all of it, and returns whether it did so in time. Fails with
     /// Envoy's error if it exits.
     async fn serve(&mut self, table: &XdsResources) -> Result<(bool, NodeDelivery), String> {
-        self.cache.publish(&Arc::from(FLEET), Arc::new(table.clone()), SystemTime::now());
+        self.cache
+            .publish(&Arc::from(FLEET), Arc::new(table.clone()), SystemTime::now());
         let version = table.version();
         let is_empty = ResourceType::ALL.iter().all(|kind| table.of(*kind).is_empty());
         let mut last = None;
@@ -145,19 +162,31 @@ impl EnvoyValidator {
                 last = delivery;
                 unchanged_since = Instant::now();
             }
-            let Some(delivery) = &last else { return Err("not connected") };
+            let Some(delivery) = &last else {
+                return Err("not connected");
+            };
             let is_current = delivery.snapshot.as_deref() == Some(&*version);
-            if !is_current || !ResourceType::ALL.into_iter().all(|kind| is_settled(delivery, table, kind)) {
+            if !is_current
+                || !ResourceType::ALL
+                    .into_iter()
+                    .all(|kind| is_settled(delivery, table, kind))
+            {
                 return Err("not all is answered");
             }
             // No request or rejection can follow the removal of everything.
             let is_final = is_empty && has_accepted_all(delivery, table);
-            if is_final || unchanged_since.elapsed() >= QUIET { Ok(()) } else { Err("more may follow") }
+            if is_final || unchanged_since.elapsed() >= QUIET {
+                Ok(())
+            } else {
+                Err("more may follow")
+            }
         })
         .await;
         if !self.envoy.is_running() {
             let log = self.envoy.log();
-            let last_words = log.lines().find(|line| line.contains("[critical]") || line.contains("rror: "));
+            let last_words = log
+                .lines()
+                .find(|line| line.contains("[critical]") || line.contains("rror: "));
             return Err(format!("Envoy ended: {}", last_words.unwrap_or_default()));
         }
         let delivery = last.ok_or_else(|| format!("Envoy never asked for anything: {}", self.envoy.log()))?;
@@ -168,11 +197,16 @@ impl EnvoyValidator {
 /// Whether the proxy has ACKed the clusters and listeners of `table`, and nothing is rejected or held back.
 fn has_accepted_all(delivery: &NodeDelivery, table: &XdsResources) -> bool {
     let has_acked = |kind: ResourceType| {
-        let Some(of_kind) = delivery.types.get(&kind) else { return false };
+        let Some(of_kind) = delivery.types.get(&kind) else {
+            return false;
+        };
         let version = table.of(kind).version_info();
         !of_kind.is_unsettled && of_kind.acknowledged.as_ref().is_some_and(|ack| ack.version == version)
     };
-    let has_nothing_open = delivery.types.values().all(|of_kind| of_kind.rejected.is_none() && of_kind.held.is_empty());
+    let has_nothing_open = delivery
+        .types
+        .values()
+        .all(|of_kind| of_kind.rejected.is_none() && of_kind.held.is_empty());
     has_nothing_open && has_acked(ResourceType::Cluster) && has_acked(ResourceType::Listener)
 }
 
@@ -185,7 +219,9 @@ fn without_warming(table: &XdsResources) -> XdsResources {
     let mut changed = table.clone();
     for cluster in table.of(ResourceType::Cluster).iter() {
         let body = [&*cluster.body, &READY_AT_ONCE].concat();
-        changed.of_mut(ResourceType::Cluster).insert(Resource::new(Arc::clone(&cluster.name), body).into());
+        changed
+            .of_mut(ResourceType::Cluster)
+            .insert(Resource::new(Arc::clone(&cluster.name), body).into());
     }
     changed
 }
@@ -197,12 +233,22 @@ fn is_settled(delivery: &NodeDelivery, table: &XdsResources, kind: ResourceType)
         let refused = delivery.types.values().any(|it| it.rejected.is_some());
         return refused || kind != ResourceType::Route || wanted.is_empty();
     };
-    let answers = [of_kind.acknowledged.as_ref().map(|it| it.at), of_kind.rejected.as_ref().map(|it| it.at)];
+    let answers = [
+        of_kind.acknowledged.as_ref().map(|it| it.at),
+        of_kind.rejected.as_ref().map(|it| it.at),
+    ];
     let last_answer = answers.into_iter().max().flatten();
-    if of_kind.sent.as_ref().is_some_and(|sent| last_answer.is_none_or(|answer| answer < sent.at)) {
+    if of_kind
+        .sent
+        .as_ref()
+        .is_some_and(|sent| last_answer.is_none_or(|answer| answer < sent.at))
+    {
         return false;
     }
     of_kind.rejected.is_some()
-        || of_kind.acknowledged.as_ref().is_some_and(|it| it.version == wanted.version_info())
+        || of_kind
+            .acknowledged
+            .as_ref()
+            .is_some_and(|it| it.version == wanted.version_info())
         || of_kind.subscribed == 0
 }

@@ -81,7 +81,9 @@ impl ExtensionServer {
     pub async fn start(address: SocketAddr, mode: ServerMode) -> Self {
         let listener = TcpListener::bind(address).await.expect("the address is free");
         let address = listener.local_addr().ok();
-        Self::serve(address, mode, move |router| router.serve_with_incoming(TcpListenerStream::new(listener)))
+        Self::serve(address, mode, move |router| {
+            router.serve_with_incoming(TcpListenerStream::new(listener))
+        })
     }
 
     /// Starts one on a socket.
@@ -91,7 +93,9 @@ impl ExtensionServer {
     pub fn on_socket(path: &std::path::Path) -> Self {
         let listener = UnixListener::bind(path).expect("the socket can be made");
         let incoming = UnixListenerStream::new(listener);
-        Self::serve(None, ServerMode::Modifies, move |router| router.serve_with_incoming(incoming))
+        Self::serve(None, ServerMode::Modifies, move |router| {
+            router.serve_with_incoming(incoming)
+        })
     }
 
     /// Starts one that serves TLS with this certificate, and requires a client certificate from the CA `clients`.
@@ -104,7 +108,11 @@ impl ExtensionServer {
             let _plain = plain;
             accepting.await;
         });
-        Self { address: Some(address), state, task }
+        Self {
+            address: Some(address),
+            state,
+            task,
+        }
     }
 
     fn serve<F>(
@@ -115,7 +123,10 @@ impl ExtensionServer {
     where
         F: Future<Output = Result<(), tonic::transport::Error>> + Send + 'static,
     {
-        let state = Arc::new(Mutex::new(State { mode, calls: Vec::new() }));
+        let state = Arc::new(Mutex::new(State {
+            mode,
+            calls: Vec::new(),
+        }));
         let service =
             EnvoyGatewayExtensionServer::new(Service(Arc::clone(&state))).max_encoding_message_size(usize::MAX);
         let serving = serve(tonic::transport::Server::builder().add_service(service));
@@ -149,15 +160,24 @@ impl Drop for ExtensionServer {
 }
 
 fn header(name: &str, value: &str) -> HeaderValueOption {
-    let header = HeaderValue { key: name.to_owned(), value: value.to_owned(), ..HeaderValue::default() };
-    HeaderValueOption { header: Some(header), ..HeaderValueOption::default() }
+    let header = HeaderValue {
+        key: name.to_owned(),
+        value: value.to_owned(),
+        ..HeaderValue::default()
+    };
+    HeaderValueOption {
+        header: Some(header),
+        ..HeaderValueOption::default()
+    }
 }
 
 /// The names of objects, with a comma between them.
 fn names(objects: &[ExtensionResource]) -> String {
     let read = |object: &ExtensionResource| serde_json::from_slice::<Value>(&object.unstructured_bytes).ok();
-    let names =
-        objects.iter().filter_map(read).filter_map(|it| Some(it.pointer("/metadata/name")?.as_str()?.to_owned()));
+    let names = objects
+        .iter()
+        .filter_map(read)
+        .filter_map(|it| Some(it.pointer("/metadata/name")?.as_str()?.to_owned()));
     names.collect::<Vec<_>>().join(",")
 }
 
@@ -197,11 +217,20 @@ impl EnvoyGatewayExtension for Service {
         &self,
         request: Request<PostRouteModifyRequest>,
     ) -> Result<Response<PostRouteModifyResponse>, Status> {
-        let PostRouteModifyRequest { route, post_route_context } = request.into_inner();
+        let PostRouteModifyRequest {
+            route,
+            post_route_context,
+        } = request.into_inner();
         let context = post_route_context.unwrap_or_default();
-        let with = format!("{}/{}", names(&context.extension_resources), names(&context.extension_policies));
+        let with = format!(
+            "{}/{}",
+            names(&context.extension_resources),
+            names(&context.extension_policies)
+        );
         let change = |route: &mut Route| route.request_headers_to_add.push(header("x-route", &with));
-        let route = self.answer(format!("route {with} {}", context.hostnames.join(",")), &route, change).await?;
+        let route = self
+            .answer(format!("route {with} {}", context.hostnames.join(",")), &route, change)
+            .await?;
         Ok(Response::new(PostRouteModifyResponse { route: Some(route) }))
     }
 
@@ -209,26 +238,41 @@ impl EnvoyGatewayExtension for Service {
         &self,
         request: Request<PostVirtualHostModifyRequest>,
     ) -> Result<Response<PostVirtualHostModifyResponse>, Status> {
-        let PostVirtualHostModifyRequest { virtual_host: host, post_virtual_host_context } = request.into_inner();
+        let PostVirtualHostModifyRequest {
+            virtual_host: host,
+            post_virtual_host_context,
+        } = request.into_inner();
         let with = names(&post_virtual_host_context.unwrap_or_default().extension_resources);
         let change = |host: &mut VirtualHost| {
-            host.request_headers_to_add.push(header("x-host", &host.domains.join(",")));
-            host.request_headers_to_add.extend((!with.is_empty()).then(|| header("x-host-policies", &with)));
+            host.request_headers_to_add
+                .push(header("x-host", &host.domains.join(",")));
+            host.request_headers_to_add
+                .extend((!with.is_empty()).then(|| header("x-host-policies", &with)));
         };
         let host = self.answer("host".to_owned(), &host, change).await?;
-        Ok(Response::new(PostVirtualHostModifyResponse { virtual_host: Some(host) }))
+        Ok(Response::new(PostVirtualHostModifyResponse {
+            virtual_host: Some(host),
+        }))
     }
 
     async fn post_http_listener_modify(
         &self,
         request: Request<PostHttpListenerModifyRequest>,
     ) -> Result<Response<PostHttpListenerModifyResponse>, Status> {
-        let PostHttpListenerModifyRequest { listener, post_listener_context } = request.into_inner();
+        let PostHttpListenerModifyRequest {
+            listener,
+            post_listener_context,
+        } = request.into_inner();
         let with = names(&post_listener_context.unwrap_or_default().extension_resources);
         let change = |listener: &mut Listener| {
-            let chains = listener.filter_chains.iter_mut().chain(&mut listener.default_filter_chain);
+            let chains = listener
+                .filter_chains
+                .iter_mut()
+                .chain(&mut listener.default_filter_chain);
             for filter in chains.flat_map(|chain| &mut chain.filters) {
-                let Some(ConfigType::TypedConfig(config)) = &mut filter.config_type else { continue };
+                let Some(ConfigType::TypedConfig(config)) = &mut filter.config_type else {
+                    continue;
+                };
                 if config.type_url.ends_with(".HttpConnectionManager")
                     && let Ok(mut manager) = HttpConnectionManager::decode(config.value.as_slice())
                 {
@@ -238,7 +282,9 @@ impl EnvoyGatewayExtension for Service {
             }
         };
         let listener = self.answer(format!("listener {with}"), &listener, change).await?;
-        Ok(Response::new(PostHttpListenerModifyResponse { listener: Some(listener) }))
+        Ok(Response::new(PostHttpListenerModifyResponse {
+            listener: Some(listener),
+        }))
     }
 
     /// The objects say which port of this host is meant: `spec.port`.
@@ -246,7 +292,10 @@ impl EnvoyGatewayExtension for Service {
         &self,
         request: Request<PostClusterModifyRequest>,
     ) -> Result<Response<PostClusterModifyResponse>, Status> {
-        let PostClusterModifyRequest { cluster, post_cluster_context } = request.into_inner();
+        let PostClusterModifyRequest {
+            cluster,
+            post_cluster_context,
+        } = request.into_inner();
         let objects = post_cluster_context.unwrap_or_default().backend_extension_resources;
         let port = objects.iter().find_map(|object| {
             let object: Value = serde_json::from_slice(&object.unstructured_bytes).ok()?;
@@ -256,14 +305,28 @@ impl EnvoyGatewayExtension for Service {
             let Some(port) = port else { return };
             cluster.cluster_discovery_type = Some(ClusterDiscoveryType::Type(DiscoveryType::Static.into()));
             cluster.eds_cluster_config = None;
-            let endpoint = Endpoint { address: Some(local(port)), ..Endpoint::default() };
-            let endpoint =
-                LbEndpoint { host_identifier: Some(HostIdentifier::Endpoint(endpoint)), ..LbEndpoint::default() };
-            let locality = LocalityLbEndpoints { lb_endpoints: vec![endpoint], ..LocalityLbEndpoints::default() };
+            let endpoint = Endpoint {
+                address: Some(local(port)),
+                ..Endpoint::default()
+            };
+            let endpoint = LbEndpoint {
+                host_identifier: Some(HostIdentifier::Endpoint(endpoint)),
+                ..LbEndpoint::default()
+            };
+            let locality = LocalityLbEndpoints {
+                lb_endpoints: vec![endpoint],
+                ..LocalityLbEndpoints::default()
+            };
             let (cluster_name, endpoints) = (cluster.name.clone(), vec![locality]);
-            cluster.load_assignment = Some(ClusterLoadAssignment { cluster_name, endpoints, ..Default::default() });
+            cluster.load_assignment = Some(ClusterLoadAssignment {
+                cluster_name,
+                endpoints,
+                ..Default::default()
+            });
         };
-        let cluster = self.answer(format!("cluster {}", names(&objects)), &cluster, change).await?;
+        let cluster = self
+            .answer(format!("cluster {}", names(&objects)), &cluster, change)
+            .await?;
         Ok(Response::new(PostClusterModifyResponse { cluster: Some(cluster) }))
     }
 
@@ -274,9 +337,17 @@ impl EnvoyGatewayExtension for Service {
     ) -> Result<Response<PostEndpointsModifyResponse>, Status> {
         let assignment = request.into_inner().load_assignment;
         let change = |assignment: &mut ClusterLoadAssignment| {
-            for endpoint in assignment.endpoints.iter_mut().flat_map(|locality| &mut locality.lb_endpoints) {
-                let Some(HostIdentifier::Endpoint(endpoint)) = &mut endpoint.host_identifier else { continue };
-                if let Some(Address { address: Some(Place::SocketAddress(place)) }) = &mut endpoint.address
+            for endpoint in assignment
+                .endpoints
+                .iter_mut()
+                .flat_map(|locality| &mut locality.lb_endpoints)
+            {
+                let Some(HostIdentifier::Endpoint(endpoint)) = &mut endpoint.host_identifier else {
+                    continue;
+                };
+                if let Some(Address {
+                    address: Some(Place::SocketAddress(place)),
+                }) = &mut endpoint.address
                     && place.address == "127.0.0.2"
                 {
                     "127.0.0.1".clone_into(&mut place.address);
@@ -284,7 +355,9 @@ impl EnvoyGatewayExtension for Service {
             }
         };
         let assignment = self.answer("endpoints".to_owned(), &assignment, change).await?;
-        Ok(Response::new(PostEndpointsModifyResponse { load_assignment: Some(assignment) }))
+        Ok(Response::new(PostEndpointsModifyResponse {
+            load_assignment: Some(assignment),
+        }))
     }
 
     /// Serves `spec.certificate` and `spec.key` as the secret `spec.name`, and refuses an object without them.
@@ -309,11 +382,19 @@ impl EnvoyGatewayExtension for Service {
             context.listener_port,
             context.listener_hostname
         );
-        let change =
-            |config: &mut SdsSecretConfig| *config = SdsSecretConfig { name: name.clone(), sds_config: Some(ads) };
+        let change = |config: &mut SdsSecretConfig| {
+            *config = SdsSecretConfig {
+                name: name.clone(),
+                sds_config: Some(ads),
+            }
+        };
         let sds_secret_config = Some(self.answer(call, &Bytes::new(), change).await?);
-        let source =
-            |field| Some(DataSource { specifier: Some(Specifier::InlineString(text(field)?)), ..Default::default() });
+        let source = |field| {
+            Some(DataSource {
+                specifier: Some(Specifier::InlineString(text(field)?)),
+                ..Default::default()
+            })
+        };
         let pair = TlsCertificate {
             certificate_chain: source("certificate"),
             private_key: source("key"),
@@ -321,18 +402,37 @@ impl EnvoyGatewayExtension for Service {
         };
         if pair.private_key.is_none() {
             let failure_reason = "NotIssued".to_owned();
-            return Ok(Response::new(PostTlsCertificateResolveResponse { failure_reason, ..Default::default() }));
+            return Ok(Response::new(PostTlsCertificateResolveResponse {
+                failure_reason,
+                ..Default::default()
+            }));
         }
-        let secrets = vec![Secret { name, r#type: Some(secret::Type::TlsCertificate(pair)) }.encode_to_vec().into()];
-        Ok(Response::new(PostTlsCertificateResolveResponse { sds_secret_config, secrets, ..Default::default() }))
+        let secrets = vec![
+            Secret {
+                name,
+                r#type: Some(secret::Type::TlsCertificate(pair)),
+            }
+            .encode_to_vec()
+            .into(),
+        ];
+        Ok(Response::new(PostTlsCertificateResolveResponse {
+            sds_secret_config,
+            secrets,
+            ..Default::default()
+        }))
     }
 
     async fn post_translate_modify(
         &self,
         request: Request<PostTranslateModifyRequest>,
     ) -> Result<Response<PostTranslateModifyResponse>, Status> {
-        let PostTranslateModifyRequest { post_translate_context, clusters, secrets, listeners, routes } =
-            request.into_inner();
+        let PostTranslateModifyRequest {
+            post_translate_context,
+            clusters,
+            secrets,
+            listeners,
+            routes,
+        } = request.into_inner();
         let with = names(&post_translate_context.unwrap_or_default().extension_resources);
         let call = format!(
             "everything {with} {} {} {} {}",
@@ -346,13 +446,24 @@ impl EnvoyGatewayExtension for Service {
             let change = |route: &mut RouteConfiguration| route.request_headers_to_add.push(header("x-all", &with));
             changed.push(self.answer(call.clone(), route, change).await?);
         }
-        Ok(Response::new(PostTranslateModifyResponse { clusters, secrets, listeners, routes: changed }))
+        Ok(Response::new(PostTranslateModifyResponse {
+            clusters,
+            secrets,
+            listeners,
+            routes: changed,
+        }))
     }
 }
 
 /// A port of this host.
 fn local(port: u32) -> Address {
     let port_specifier = Some(PortSpecifier::PortValue(port));
-    let place = SocketAddress { address: "127.0.0.1".to_owned(), port_specifier, ..SocketAddress::default() };
-    Address { address: Some(Place::SocketAddress(place)) }
+    let place = SocketAddress {
+        address: "127.0.0.1".to_owned(),
+        port_specifier,
+        ..SocketAddress::default()
+    };
+    Address {
+        address: Some(Place::SocketAddress(place)),
+    }
 }

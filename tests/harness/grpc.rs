@@ -47,17 +47,25 @@ impl GrpcServices {
     /// # Panics
     /// When loopback has no free port.
     pub async fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("loopback has a free port");
         let port = listener.local_addr().expect("a bound socket has an address").port();
         let call_count = Arc::new(AtomicUsize::new(0));
-        let service = Service { called: Arc::clone(&call_count) };
+        let service = Service {
+            called: Arc::clone(&call_count),
+        };
         let server = Server::builder()
             .add_service(AuthorizationServer::new(service.clone()))
             .add_service(ExternalProcessorServer::new(service));
         let (running, gone) = oneshot::channel();
         let ended = async { drop(gone.await) };
         tokio::spawn(server.serve_with_incoming_shutdown(TcpIncoming::from(listener), ended));
-        Self { port, call_count, _running: running }
+        Self {
+            port,
+            call_count,
+            _running: running,
+        }
     }
 
     /// How often one of them was called.
@@ -80,8 +88,17 @@ impl Authorization for Service {
         let passes = http.headers.get("x-pass").is_some_and(|value| value == "yes");
         let place = attributes.context_extensions.get("place").cloned().unwrap_or_default();
         let (code, response) = if passes {
-            let headers = vec![header("x-decided", &place), header("x-raw-bytes", &http.raw_body.len().to_string())];
-            (Code::Ok, HttpResponse::OkResponse(OkHttpResponse { headers, ..OkHttpResponse::default() }))
+            let headers = vec![
+                header("x-decided", &place),
+                header("x-raw-bytes", &http.raw_body.len().to_string()),
+            ];
+            (
+                Code::Ok,
+                HttpResponse::OkResponse(OkHttpResponse {
+                    headers,
+                    ..OkHttpResponse::default()
+                }),
+            )
         } else {
             let denied = DeniedHttpResponse {
                 status: Some(HttpStatus { code: 401 }),
@@ -90,7 +107,10 @@ impl Authorization for Service {
             };
             (Code::PermissionDenied, HttpResponse::DeniedResponse(denied))
         };
-        let status = rpc::Status { code: code.into(), ..rpc::Status::default() };
+        let status = rpc::Status {
+            code: code.into(),
+            ..rpc::Status::default()
+        };
         Ok(Response::new(CheckResponse {
             status: Some(status),
             http_response: Some(response),
@@ -108,17 +128,32 @@ impl ExternalProcessor for Service {
         request: Request<Streaming<ProcessingRequest>>,
     ) -> Result<Response<Self::ProcessStream>, Status> {
         self.called.fetch_add(1, Ordering::SeqCst);
-        Ok(Response::new(Box::pin(request.into_inner().map(|shown| processed(shown?)))))
+        Ok(Response::new(Box::pin(
+            request.into_inner().map(|shown| processed(shown?)),
+        )))
     }
 }
 
 fn processed(ProcessingRequest { request, .. }: ProcessingRequest) -> Result<ProcessingResponse, Status> {
     let marked = || {
         // Of a processor Envoy reads the raw value alone.
-        let raw = HeaderValue { key: "x-processed".to_owned(), raw_value: b"yes".to_vec(), ..HeaderValue::default() };
-        let set_headers = vec![HeaderValueOption { header: Some(raw), ..HeaderValueOption::default() }];
-        let header_mutation = Some(HeaderMutation { set_headers, ..HeaderMutation::default() });
-        Some(CommonResponse { header_mutation, ..CommonResponse::default() })
+        let raw = HeaderValue {
+            key: "x-processed".to_owned(),
+            raw_value: b"yes".to_vec(),
+            ..HeaderValue::default()
+        };
+        let set_headers = vec![HeaderValueOption {
+            header: Some(raw),
+            ..HeaderValueOption::default()
+        }];
+        let header_mutation = Some(HeaderMutation {
+            set_headers,
+            ..HeaderMutation::default()
+        });
+        Some(CommonResponse {
+            header_mutation,
+            ..CommonResponse::default()
+        })
     };
     let response = match request.ok_or_else(|| Status::invalid_argument("nothing is shown"))? {
         RequestPhase::RequestHeaders(headers) if has(&headers, "x-stop") => {
@@ -137,14 +172,27 @@ fn processed(ProcessingRequest { request, .. }: ProcessingRequest) -> Result<Pro
         RequestPhase::RequestTrailers(_) => ResponsePhase::RequestTrailers(TrailersResponse::default()),
         RequestPhase::ResponseTrailers(_) => ResponsePhase::ResponseTrailers(TrailersResponse::default()),
     };
-    Ok(ProcessingResponse { response: Some(response), ..ProcessingResponse::default() })
+    Ok(ProcessingResponse {
+        response: Some(response),
+        ..ProcessingResponse::default()
+    })
 }
 
 fn has(HttpHeaders { headers, .. }: &HttpHeaders, name: &str) -> bool {
-    headers.iter().flat_map(|map| &map.headers).any(|header| header.key == name)
+    headers
+        .iter()
+        .flat_map(|map| &map.headers)
+        .any(|header| header.key == name)
 }
 
 fn header(key: &str, value: &str) -> HeaderValueOption {
-    let header = HeaderValue { key: key.to_owned(), value: value.to_owned(), ..HeaderValue::default() };
-    HeaderValueOption { header: Some(header), ..HeaderValueOption::default() }
+    let header = HeaderValue {
+        key: key.to_owned(),
+        value: value.to_owned(),
+        ..HeaderValue::default()
+    };
+    HeaderValueOption {
+        header: Some(header),
+        ..HeaderValueOption::default()
+    }
 }

@@ -13,7 +13,11 @@ pub fn command() -> Command {
     static BINARY: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../hack/get-helm.sh");
         let found = Command::new(script).output().expect("hack/get-helm.sh runs");
-        assert!(found.status.success(), "hack/get-helm.sh: {}", String::from_utf8_lossy(&found.stderr));
+        assert!(
+            found.status.success(),
+            "hack/get-helm.sh: {}",
+            String::from_utf8_lossy(&found.stderr)
+        );
         String::from_utf8_lossy(&found.stdout).trim().to_owned()
     });
     Command::new(&*BINARY)

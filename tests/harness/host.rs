@@ -36,9 +36,17 @@ impl StandaloneAgent {
     pub fn start_with_config(program: &str, envoy: &Path, more: &str, documents: &[&str]) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         std::fs::create_dir(directory.path().join("objects")).expect("a folder for the objects");
-        let config = configuration(&directory.path().join("objects"), "infrastructure: {type: Host, host: {}}") + more;
+        let config = configuration(
+            &directory.path().join("objects"),
+            "infrastructure: {type: Host, host: {}}",
+        ) + more;
         std::fs::write(directory.path().join("envoy-gateway.yaml"), config).expect("the configuration can be written");
-        let mut host = Self { program: PathBuf::from(program), envoy: envoy.to_owned(), directory, agent: None };
+        let mut host = Self {
+            program: PathBuf::from(program),
+            envoy: envoy.to_owned(),
+            directory,
+            agent: None,
+        };
         host.write("objects.yaml", documents);
         host.start_agent();
         host

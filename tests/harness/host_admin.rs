@@ -23,7 +23,11 @@ async fn connect(state: &Path) -> anyhow::Result<UnixStream> {
 /// # Errors
 /// When none runs.
 pub async fn process_id(state: &Path) -> anyhow::Result<i32> {
-    connect(state).await?.peer_cred()?.pid().context("the socket has no process")
+    connect(state)
+        .await?
+        .peer_cred()?
+        .pid()
+        .context("the socket has no process")
 }
 
 /// The value of the counter or gauge `name`; 0 if Envoy hasn't created it.
@@ -32,7 +36,9 @@ pub async fn process_id(state: &Path) -> anyhow::Result<i32> {
 /// When no Envoy responds.
 pub async fn stat(state: &Path, name: &str) -> anyhow::Result<u64> {
     let stats = get(state, &format!("/stats?filter={name}")).await?;
-    let value = stats.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
+    let value = stats
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
     Ok(value.unwrap_or("0").parse()?)
 }
 
@@ -42,9 +48,15 @@ pub async fn stat(state: &Path, name: &str) -> anyhow::Result<u64> {
 /// When no Envoy responds.
 pub async fn get(state: &Path, path: &str) -> anyhow::Result<String> {
     let (mut stream, mut response) = (connect(state).await?, Vec::new());
-    stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: admin\r\n\r\n").as_bytes()).await?;
+    stream
+        .write_all(format!("GET {path} HTTP/1.1\r\nhost: admin\r\n\r\n").as_bytes())
+        .await?;
     while !response.ends_with(b"\r\n0\r\n\r\n") {
         anyhow::ensure!(stream.read_buf(&mut response).await? > 0, "Envoy closed the connection");
     }
-    Ok(String::from_utf8(response)?.split_once("\r\n\r\n").context("no body")?.1.to_owned())
+    Ok(String::from_utf8(response)?
+        .split_once("\r\n\r\n")
+        .context("no body")?
+        .1
+        .to_owned())
 }

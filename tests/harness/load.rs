@@ -46,8 +46,9 @@ impl Load {
     /// Starts `workers` that send requests to `address`.
     pub fn start_at(workers: usize, address: SocketAddr, request: &TestRequest) -> Self {
         let progress = Arc::<Progress>::default();
-        let workers =
-            (0..workers).map(|_| tokio::spawn(work(address, request.clone(), Arc::clone(&progress)))).collect();
+        let workers = (0..workers)
+            .map(|_| tokio::spawn(work(address, request.clone(), Arc::clone(&progress))))
+            .collect();
         Self { progress, workers }
     }
 

@@ -139,7 +139,13 @@ pub fn names() -> Vec<String> {
             continue;
         }
         for file in entries(&group) {
-            names.push(file.strip_prefix(&root).unwrap_or(&file).with_extension("").display().to_string());
+            names.push(
+                file.strip_prefix(&root)
+                    .unwrap_or(&file)
+                    .with_extension("")
+                    .display()
+                    .to_string(),
+            );
         }
     }
     names
@@ -147,7 +153,9 @@ pub fn names() -> Vec<String> {
 
 fn entries(folder: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(folder).expect("the folder can be read");
-    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.expect("the folder can be read").path()).collect();
+    let mut paths: Vec<PathBuf> = entries
+        .map(|entry| entry.expect("the folder can be read").path())
+        .collect();
     paths.sort();
     paths
 }
@@ -193,19 +201,29 @@ impl MistakeCase {
     fn read(name: String, text: &str, base: impl Fn(&str) -> String, words: &PemPlaceholders) -> Result<Self, String> {
         let (head, own) = text.split_once("\n---\n").unwrap_or((text, ""));
         let head: CaseHeader = serde_yaml::from_str(head).map_err(|error| error.to_string())?;
-        let base = head.base.as_ref().map_or_else(|| base("web"), |name| overlay(&base("web"), &base(name)));
+        let base = head
+            .base
+            .as_ref()
+            .map_or_else(|| base("web"), |name| overlay(&base("web"), &base(name)));
         let good = overlay(&base, own);
         let broken = head.edit.apply_to(&good)?;
-        Ok(Self { name, head, good: words.substitute(&good), broken: words.substitute(&broken) })
+        Ok(Self {
+            name,
+            head,
+            good: words.substitute(&good),
+            broken: words.substitute(&broken),
+        })
     }
 
     /// The line (from 1) that the finding must name, if the mistake is on one.
     pub fn line(&self) -> Option<usize> {
         let at = match (&self.head.answer.line, &self.head.edit) {
             (Some(line), _) => self.broken.find(line.as_str())?,
-            (None, Edit::Changed { .. }) => {
-                self.good.bytes().zip(self.broken.bytes()).position(|(good, broken)| good != broken)?
-            }
+            (None, Edit::Changed { .. }) => self
+                .good
+                .bytes()
+                .zip(self.broken.bytes())
+                .position(|(good, broken)| good != broken)?,
             (None, Edit::Forgotten { .. }) => return None,
         };
         Some(1 + self.broken.get(..at)?.matches('\n').count())
@@ -213,12 +231,17 @@ impl MistakeCase {
 
     /// The case's request for `url`, which is `host/path`.
     pub fn request_for(&self, url: &str) -> TestRequest {
-        self.headers().fold(get(url), |ask, (name, value)| ask.header(name, &value)).body(self.head.body)
+        self.headers()
+            .fold(get(url), |ask, (name, value)| ask.header(name, &value))
+            .body(self.head.body)
     }
 
     /// The headers of that request.
     pub fn headers(&self) -> impl Iterator<Item = (&str, String)> {
-        self.head.headers.iter().map(|(name, value)| (name.as_str(), value.replace("$TOKEN", ANN_TOKEN)))
+        self.head
+            .headers
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.replace("$TOKEN", ANN_TOKEN)))
     }
 
     /// Whether only traffic shows the mistake.
@@ -234,7 +257,11 @@ impl MistakeCase {
         let expected = &self.head.answer;
         let layers = || serde_json::to_string_pretty(&report.layers).unwrap_or_default();
         let Some((layer, finding)) = worst(report) else {
-            return Err(format!("says that nothing is wrong, and expected is {}\n{}", expected.code, layers()));
+            return Err(format!(
+                "says that nothing is wrong, and expected is {}\n{}",
+                expected.code,
+                layers()
+            ));
         };
         let severity = match (layer.verdict, finding.severity) {
             (Verdict::No, Severity::Error) => "error",
@@ -244,21 +271,41 @@ impl MistakeCase {
         let got = [
             (
                 "layer",
-                if layer.name == LayerName::Warming { "warming" } else { layer.name.label() },
+                if layer.name == LayerName::Warming {
+                    "warming"
+                } else {
+                    layer.name.label()
+                },
                 expected.layer.as_str(),
             ),
-            ("cause", if finding.cause.contains(&expected.says) { &expected.says } else { "another" }, &expected.says),
+            (
+                "cause",
+                if finding.cause.contains(&expected.says) {
+                    &expected.says
+                } else {
+                    "another"
+                },
+                &expected.says,
+            ),
             ("code", &finding.code, &expected.code),
             ("severity", severity, &expected.severity),
             ("object", &finding.object.to_string(), &expected.object),
-            ("field", finding.path.as_deref().unwrap_or("none"), expected.field.as_deref().unwrap_or("none")),
+            (
+                "field",
+                finding.path.as_deref().unwrap_or("none"),
+                expected.field.as_deref().unwrap_or("none"),
+            ),
         ];
         let wrong: Vec<String> = got
             .iter()
             .filter(|(_, got, expected)| got != expected)
             .map(|(what, got, expected)| format!("{what} is {got}, and expected is {expected}"))
             .collect();
-        if wrong.is_empty() { Ok(()) } else { Err(format!("{}\n  it says: {}", wrong.join("; "), finding.cause)) }
+        if wrong.is_empty() {
+            Ok(())
+        } else {
+            Err(format!("{}\n  it says: {}", wrong.join("; "), finding.cause))
+        }
     }
 
     /// Whether the mistake is one in the configuration of the control plane.
@@ -307,8 +354,10 @@ fn replace_words(text: &str, changes: &[(String, String)]) -> String {
             let behind = rest.strip_prefix(from.as_str());
             behind.is_some_and(|behind| !is_inside && !behind.starts_with(|next: char| next.is_ascii_alphanumeric()))
         };
-        let (word, instead) =
-            changes.iter().find(fits).map_or((first.len_utf8(), None), |(from, to)| (from.len(), Some(to)));
+        let (word, instead) = changes
+            .iter()
+            .find(fits)
+            .map_or((first.len_utf8(), None), |(from, to)| (from.len(), Some(to)));
         new.push_str(instead.map_or_else(|| rest.get(..word).unwrap_or_default(), String::as_str));
         rest = rest.get(word..).unwrap_or_default();
     }
@@ -329,8 +378,16 @@ impl Edit {
         let edited = documents(good).filter_map(|document| match self {
             Self::Changed { r#in, right, wrong } => {
                 let is_meant = r#in.is_none() || identity(document) == *r#in;
-                made += if is_meant { document.matches(right.as_str()).count() } else { 0 };
-                Some(if is_meant { document.replacen(right.as_str(), wrong, 1) } else { document.to_owned() })
+                made += if is_meant {
+                    document.matches(right.as_str()).count()
+                } else {
+                    0
+                };
+                Some(if is_meant {
+                    document.replacen(right.as_str(), wrong, 1)
+                } else {
+                    document.to_owned()
+                })
             }
             Self::Forgotten { forgotten } => {
                 let is_meant = identity(document).as_ref() == Some(forgotten);
@@ -339,7 +396,11 @@ impl Edit {
             }
         });
         let edited = edited.collect::<Vec<_>>().join("\n---\n");
-        if made == 1 { Ok(edited) } else { Err(format!("the edit can be made in {made} places, not in one")) }
+        if made == 1 {
+            Ok(edited)
+        } else {
+            Err(format!("the edit can be made in {made} places, not in one"))
+        }
     }
 }
 
@@ -353,8 +414,14 @@ fn identity(document: &str) -> Option<String> {
     let value: Value = serde_yaml::from_str(document).ok()?;
     let kind = value.get("kind")?.as_str()?;
     let metadata = value.get("metadata");
-    let text = |field: &str| metadata.and_then(|metadata| metadata.get(field)).and_then(Value::as_str);
-    let namespace = text("namespace").map(|namespace| format!("{namespace}/")).unwrap_or_default();
+    let text = |field: &str| {
+        metadata
+            .and_then(|metadata| metadata.get(field))
+            .and_then(Value::as_str)
+    };
+    let namespace = text("namespace")
+        .map(|namespace| format!("{namespace}/"))
+        .unwrap_or_default();
     Some(format!("{kind} {namespace}{}", text("name").unwrap_or_default()))
 }
 
@@ -368,7 +435,11 @@ fn overlay(base: &str, own: &str) -> String {
         all.push(place.map_or(document, |place| own.remove(place).1));
     }
     all.extend(own.iter().map(|(_, document)| *document));
-    let mut text = all.iter().map(|document| document.trim_end()).collect::<Vec<_>>().join("\n---\n");
+    let mut text = all
+        .iter()
+        .map(|document| document.trim_end())
+        .collect::<Vec<_>>()
+        .join("\n---\n");
     text.push('\n');
     text
 }
@@ -390,11 +461,18 @@ impl PemPlaceholders {
             ("$OTHER_AUTHORITY", TestCa::new().ca_pem()),
             ("$AUTHORITY", authority.ca_pem()),
         ];
-        Self(values.map(|(word, pem)| (word, Value::from(pem))).map(|(word, pem)| (word, quoted(&pem))).into())
+        Self(
+            values
+                .map(|(word, pem)| (word, Value::from(pem)))
+                .map(|(word, pem)| (word, quoted(&pem)))
+                .into(),
+        )
     }
 
     fn substitute(&self, text: &str) -> String {
-        self.0.iter().fold(text.to_owned(), |text, (word, value)| text.replace(word, value))
+        self.0
+            .iter()
+            .fold(text.to_owned(), |text, (word, value)| text.replace(word, value))
     }
 }
 

@@ -40,7 +40,10 @@ pub async fn provider(host: IpAddr) -> (u16, Arc<AtomicUsize>) {
         tokens.clone()
     };
     let app = Router::new()
-        .route("/.well-known/openid-configuration", answer(move || std::future::ready(endpoints.clone())))
+        .route(
+            "/.well-known/openid-configuration",
+            answer(move || std::future::ready(endpoints.clone())),
+        )
         .route("/token", post(token))
         .route("/keys", answer(|| std::future::ready(JWKS)));
     tokio::spawn(async move { axum::serve(listener, app).await });
@@ -50,5 +53,7 @@ pub async fn provider(host: IpAddr) -> (u16, Arc<AtomicUsize>) {
 /// The cookies of an answer, as a browser sends them back.
 pub fn cookies(answer: &TestResponse) -> String {
     let set = answer.headers.iter().filter(|(name, _)| name == "set-cookie");
-    set.filter_map(|(_, cookie)| cookie.split(';').next()).collect::<Vec<_>>().join("; ")
+    set.filter_map(|(_, cookie)| cookie.split(';').next())
+        .collect::<Vec<_>>()
+        .join("; ")
 }

@@ -18,8 +18,11 @@ use crate::wait::{self, WAIT_TIMEOUT};
 /// When its output is not UTF-8.
 pub fn plugin(args: &[&str], stdin: &str) -> (Exit, String, String) {
     let arguments = ["kubectl-gateway"].iter().chain(args).map(OsString::from).collect();
-    let environment =
-        Environment { variables: [("LANG".to_owned(), "C.UTF-8".to_owned())].into(), terminal: false, columns: None };
+    let environment = Environment {
+        variables: [("LANG".to_owned(), "C.UTF-8".to_owned())].into(),
+        terminal: false,
+        columns: None,
+    };
     let mut out = Vec::new();
     let mut err = Vec::new();
     let exit = kubectl_gateway::run(arguments, &environment, &mut stdin.as_bytes(), &mut out, &mut err);
@@ -66,16 +69,26 @@ impl Write for FirstLine {
 /// # Panics
 /// When it prints no address.
 pub fn start_dashboard(agent: &str) -> (u16, String) {
-    let words = ["kubectl-gateway", "dashboard", "--no-open", "--agent", agent].map(OsString::from).to_vec();
+    let words = ["kubectl-gateway", "dashboard", "--no-open", "--agent", agent]
+        .map(OsString::from)
+        .to_vec();
     let (sender, printed) = channel();
     std::thread::spawn(move || {
         let mut out = FirstLine(sender.clone());
         let mut errors = Vec::new();
-        let exit = kubectl_gateway::run(words, &Environment::default(), &mut std::io::empty(), &mut out, &mut errors);
+        let exit = kubectl_gateway::run(
+            words,
+            &Environment::default(),
+            &mut std::io::empty(),
+            &mut out,
+            &mut errors,
+        );
         let _ = sender.send(format!("it ended with {exit:?}: {}", String::from_utf8_lossy(&errors)));
     });
     let address = printed.recv_timeout(WAIT_TIMEOUT).expect("an address is printed");
-    let Some(rest) = address.strip_prefix("http://127.0.0.1:") else { panic!("{address}") };
+    let Some(rest) = address.strip_prefix("http://127.0.0.1:") else {
+        panic!("{address}")
+    };
     let (port, path) = rest.split_once('/').expect("a port and a path");
     (port.parse().expect("a port"), format!("/{path}"))
 }

@@ -61,7 +61,10 @@ impl Prometheus {
                 "static_configs": [{"targets": agents, "labels": {"namespace": NAMESPACE}}],
             }],
         });
-        std::fs::write(directory.path().join("prometheus.yaml"), serde_yaml::to_string(&config)?)?;
+        std::fs::write(
+            directory.path().join("prometheus.yaml"),
+            serde_yaml::to_string(&config)?,
+        )?;
         let process = std::process::Command::new("prometheus")
             .current_dir(directory.path())
             .args(["--config.file=prometheus.yaml", "--storage.tsdb.path=data"])
@@ -81,7 +84,10 @@ impl Prometheus {
     pub async fn query(&self, query: &str) -> anyhow::Result<Vec<Series>> {
         let encoded: String = query.bytes().map(|byte| format!("%{byte:02X}")).collect();
         let log = || std::fs::read_to_string(self.directory.path().join("log")).unwrap_or_default();
-        let answer = get(&format!("localhost/api/v1/query?query={encoded}")).send(PORT).await.with_context(log)?;
+        let answer = get(&format!("localhost/api/v1/query?query={encoded}"))
+            .send(PORT)
+            .await
+            .with_context(log)?;
         ensure!(answer.status == 200, "{query}: {} {}", answer.status, answer.body);
         let body: Value = serde_json::from_str(&answer.body)?;
         Ok(Vec::deserialize(body.pointer("/data/result").context("no result")?)?)
@@ -92,7 +98,11 @@ impl Prometheus {
     /// # Errors
     /// When there is none.
     pub async fn first(&self, query: &str) -> anyhow::Result<Series> {
-        self.query(query).await?.into_iter().next().with_context(|| format!("no series for {query}"))
+        self.query(query)
+            .await?
+            .into_iter()
+            .next()
+            .with_context(|| format!("no series for {query}"))
     }
 
     /// The names of the alerts whose expression holds, pending or firing, in alphabetical order.
@@ -101,7 +111,10 @@ impl Prometheus {
     /// When Prometheus is not ready.
     pub async fn alerts(&self) -> anyhow::Result<Vec<String>> {
         let alerts = self.query("group by (alertname) (ALERTS)").await?;
-        let mut names: Vec<String> = alerts.into_iter().filter_map(|mut it| it.labels.remove("alertname")).collect();
+        let mut names: Vec<String> = alerts
+            .into_iter()
+            .filter_map(|mut it| it.labels.remove("alertname"))
+            .collect();
         names.sort();
         Ok(names)
     }
@@ -124,9 +137,19 @@ pub fn shipped() -> PathBuf {
 /// # Errors
 /// When it fails, with its output.
 pub async fn promtool(arguments: &[&str]) -> anyhow::Result<()> {
-    let output = Command::new("promtool").args(arguments).current_dir(shipped()).output().await.context(MISSING)?;
+    let output = Command::new("promtool")
+        .args(arguments)
+        .current_dir(shipped())
+        .output()
+        .await
+        .context(MISSING)?;
     let printed = [output.stdout, output.stderr].concat();
-    ensure!(output.status.success(), "promtool {}: {}", arguments.join(" "), String::from_utf8_lossy(&printed));
+    ensure!(
+        output.status.success(),
+        "promtool {}: {}",
+        arguments.join(" "),
+        String::from_utf8_lossy(&printed)
+    );
     Ok(())
 }
 
@@ -137,8 +160,13 @@ pub async fn promtool(arguments: &[&str]) -> anyhow::Result<()> {
 pub fn dashboard_queries() -> anyhow::Result<Vec<String>> {
     let dashboard: Value = serde_json::from_slice(&std::fs::read(shipped().join("dashboard.json"))?)?;
     let panels = dashboard.get("panels").and_then(Value::as_array).context("no panels")?;
-    let targets = panels.iter().filter_map(|panel| panel.get("targets")?.as_array()).flatten();
+    let targets = panels
+        .iter()
+        .filter_map(|panel| panel.get("targets")?.as_array())
+        .flatten();
     let fill = |query: &str| query.replace("$namespace", NAMESPACE).replace("$__rate_interval", "1m");
     let queries: Option<Vec<String>> = targets.map(|target| target.get("expr")?.as_str().map(fill)).collect();
-    queries.filter(|queries| !queries.is_empty()).context("the dashboard has no queries, or a target has no expr")
+    queries
+        .filter(|queries| !queries.is_empty())
+        .context("the dashboard has no queries, or a target has no expr")
 }

@@ -16,7 +16,10 @@ impl SeededRng {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
-        usize::try_from(self.0 >> 11).unwrap_or(0).checked_rem(most).unwrap_or(0)
+        usize::try_from(self.0 >> 11)
+            .unwrap_or(0)
+            .checked_rem(most)
+            .unwrap_or(0)
     }
 
     /// One of `several`.

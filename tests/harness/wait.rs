@@ -11,7 +11,9 @@ pub const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// # Panics
 /// When that takes longer than [`WAIT_TIMEOUT`], with the last error.
 pub async fn until<T, E: Debug>(what: &str, attempt: impl AsyncFnMut() -> Result<T, E>) -> T {
-    within(WAIT_TIMEOUT, what, attempt).await.unwrap_or_else(|error| panic!("{error}"))
+    within(WAIT_TIMEOUT, what, attempt)
+        .await
+        .unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// Calls `attempt` until it returns `Ok`, for at most `limit`.
@@ -59,7 +61,11 @@ struct Schedule<'a> {
 
 impl<'a> Schedule<'a> {
     fn start(limit: Duration, what: &'a str) -> Self {
-        Self { started: Instant::now(), limit, what }
+        Self {
+            started: Instant::now(),
+            limit,
+            what,
+        }
     }
 
     /// The pause grows with the wait, so that a long wait leaves the CPU to the other tests.

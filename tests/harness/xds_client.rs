@@ -54,7 +54,11 @@ pub struct DeltaResponse {
 impl ReceivedResources {
     /// All resources of one type, by name, in the JSON form of their messages.
     pub fn of(&self, kind: ResourceType) -> impl Iterator<Item = (&str, &Value)> {
-        self.resources.get(&kind).into_iter().flatten().map(|(name, (_, value))| (name.as_str(), &**value))
+        self.resources
+            .get(&kind)
+            .into_iter()
+            .flatten()
+            .map(|(name, (_, value))| (name.as_str(), &**value))
     }
 
     /// One resource.
@@ -66,9 +70,14 @@ impl ReceivedResources {
     pub fn equals(&self, table: &XdsResources) -> bool {
         ResourceType::ALL.iter().all(|kind| {
             let has = self.resources.get(kind).into_iter().flatten();
-            let has: BTreeSet<_> = has.map(|(name, (version, _))| (name.clone(), version.clone())).collect();
-            let should: BTreeSet<_> =
-                table.of(*kind).iter().map(|resource| (resource.name.to_string(), resource.version_info())).collect();
+            let has: BTreeSet<_> = has
+                .map(|(name, (version, _))| (name.clone(), version.clone()))
+                .collect();
+            let should: BTreeSet<_> = table
+                .of(*kind)
+                .iter()
+                .map(|resource| (resource.name.to_string(), resource.version_info()))
+                .collect();
             has == should
         })
     }
@@ -131,12 +140,25 @@ async fn run_stream(
         .await?
         .max_decoding_message_size(256 << 20);
     let (requests, receiver) = mpsc::channel(64);
-    let node = Some(Node { id: "client-under-test".to_owned(), cluster, ..Node::default() });
-    let mut conversation = DeltaStream { requests, node, subscribed: BTreeMap::new(), received, refuses };
+    let node = Some(Node {
+        id: "client-under-test".to_owned(),
+        cluster,
+        ..Node::default()
+    });
+    let mut conversation = DeltaStream {
+        requests,
+        node,
+        subscribed: BTreeMap::new(),
+        received,
+        refuses,
+    };
     for kind in [ResourceType::Cluster, ResourceType::Listener] {
         conversation.send(kind, DeltaDiscoveryRequest::default()).await?;
     }
-    let mut responses = client.delta_aggregated_resources(ReceiverStream::new(receiver)).await?.into_inner();
+    let mut responses = client
+        .delta_aggregated_resources(ReceiverStream::new(receiver))
+        .await?
+        .into_inner();
     while let Some(response) = responses.message().await? {
         conversation.response(response).await?;
     }
@@ -145,7 +167,11 @@ async fn run_stream(
 
 impl DeltaStream<'_> {
     async fn send(&mut self, kind: ResourceType, request: DeltaDiscoveryRequest) -> anyhow::Result<()> {
-        let request = DeltaDiscoveryRequest { type_url: kind.type_url().to_owned(), node: self.node.take(), ..request };
+        let request = DeltaDiscoveryRequest {
+            type_url: kind.type_url().to_owned(),
+            node: self.node.take(),
+            ..request
+        };
         self.requests.send(request).await.context("the stream is closed")
     }
 
@@ -155,7 +181,11 @@ impl DeltaStream<'_> {
         let mut decoded = Vec::new();
         let mut faults = Vec::new();
         for resource in &response.resources {
-            let body = resource.resource.as_ref().map(|any| any.value.clone()).unwrap_or_default();
+            let body = resource
+                .resource
+                .as_ref()
+                .map(|any| any.value.clone())
+                .unwrap_or_default();
             match to_json(kind, &Resource::new(resource.name.as_str(), body)) {
                 Ok(value) => match (self.refuses)(&value) {
                     None => decoded.push((resource.name.clone(), resource.version.clone(), value)),
@@ -164,11 +194,18 @@ impl DeltaStream<'_> {
                 Err(error) => faults.push(format!("{}: {error}", resource.name)),
             }
         }
-        let error_detail =
-            (!faults.is_empty()).then(|| Status { code: 13, message: faults.join("; "), details: vec![] });
+        let error_detail = (!faults.is_empty()).then(|| Status {
+            code: 13,
+            message: faults.join("; "),
+            details: vec![],
+        });
         let delivered = DeltaResponse {
             kind,
-            updated: response.resources.iter().map(|resource| resource.name.clone()).collect(),
+            updated: response
+                .resources
+                .iter()
+                .map(|resource| resource.name.clone())
+                .collect(),
             removed: response.removed_resources.clone(),
         };
         let wanted = {
@@ -205,8 +242,11 @@ impl DeltaStream<'_> {
                 self.send(kind, request).await?;
             }
         }
-        let answer =
-            DeltaDiscoveryRequest { response_nonce: response.nonce, error_detail, ..DeltaDiscoveryRequest::default() };
+        let answer = DeltaDiscoveryRequest {
+            response_nonce: response.nonce,
+            error_detail,
+            ..DeltaDiscoveryRequest::default()
+        };
         self.send(kind, answer).await
     }
 }

@@ -34,19 +34,33 @@ impl TestXdsServer {
     pub async fn start(address: SocketAddr, table: XdsResources, options: XdsOptions) -> Self {
         let listener = TcpListener::bind(address).await.expect("the address is free");
         let (cache, ledger) = (SnapshotCache::new(), Ledger::new());
-        let server = XdsServer::new(cache.clone(), ledger.clone(), XdsMetrics::new(&mut Registry::default()), options);
+        let server = XdsServer::new(
+            cache.clone(),
+            ledger.clone(),
+            XdsMetrics::new(&mut Registry::default()),
+            options,
+        );
         let (stop, stopped) = oneshot::channel::<()>();
         let task = tokio::spawn(async move {
-            server.serve(listener, async { drop(stopped.await) }).await.expect("it serves until it is told to stop");
+            server
+                .serve(listener, async { drop(stopped.await) })
+                .await
+                .expect("it serves until it is told to stop");
         });
-        let served = Self { ledger, cache, stop, task };
+        let served = Self {
+            ledger,
+            cache,
+            stop,
+            task,
+        };
         served.publish(table);
         served
     }
 
     /// Serves something else.
     pub fn publish(&self, table: XdsResources) {
-        self.cache.publish(&Arc::from("infra/edge"), Arc::new(table), SystemTime::now());
+        self.cache
+            .publish(&Arc::from("infra/edge"), Arc::new(table), SystemTime::now());
     }
 
     /// Ends, streams and all.
@@ -55,6 +69,9 @@ impl TestXdsServer {
     /// When that takes too long.
     pub async fn stop(self) {
         drop(self.stop);
-        tokio::time::timeout(WAIT_TIMEOUT, self.task).await.expect("it ends").expect("without a panic");
+        tokio::time::timeout(WAIT_TIMEOUT, self.task)
+            .await
+            .expect("it ends")
+            .expect("without a panic");
     }
 }

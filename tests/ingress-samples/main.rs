@@ -1,6 +1,10 @@
 //! One test for each file of real Ingresses in the folder `INGRESS_SAMPLES`. The files aren't in the repository.
 
-#![expect(clippy::indexing_slicing, clippy::expect_used, reason = "a test that can't go on has failed")]
+#![expect(
+    clippy::indexing_slicing,
+    clippy::expect_used,
+    reason = "a test that can't go on has failed"
+)]
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -27,7 +31,10 @@ fn main() -> anyhow::Result<ExitCode> {
     }
     let test = move || samples_include_protected_ingresses(&samples);
     tests.push(Trial::test("samples_include_protected_ingresses", test).with_ignored_flag(true));
-    let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
+    let arguments = Arguments {
+        test_threads: Some(1),
+        ..Arguments::from_args()
+    };
     Ok(libtest_mimic::run(&arguments, tests).exit_code())
 }
 
@@ -90,13 +97,24 @@ fn samples_include_protected_ingresses(samples: &[PathBuf]) -> Result<(), Failed
 }
 
 fn count_ready(conversion: &Conversion) -> usize {
-    conversion.summary.ingresses.values().filter(|ingress| !ingress.notes.need_decision()).count()
+    conversion
+        .summary
+        .ingresses
+        .values()
+        .filter(|ingress| !ingress.notes.need_decision())
+        .count()
 }
 
 /// Judged from the text, independently of the converter's model.
 fn every_ingress_is_protected(text: &str) -> bool {
-    let annotations = ["/auth-url:", "/auth-type:", "/auth-tls-secret:", "/whitelist-source-range:"];
-    text.split("\n---").all(|document| annotations.iter().any(|annotation| document.contains(annotation)))
+    let annotations = [
+        "/auth-url:",
+        "/auth-type:",
+        "/auth-tls-secret:",
+        "/whitelist-source-range:",
+    ];
+    text.split("\n---")
+        .all(|document| annotations.iter().any(|annotation| document.contains(annotation)))
 }
 
 fn assert_no_request_is_open(conversion: &Conversion) {

@@ -1,6 +1,10 @@
 //! The Helm chart, run by the real Helm: it gives the objects that `install` gives, and its generated files are current.
 
-#![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test that can't go on has failed")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::indexing_slicing,
+    reason = "a test that can't go on has failed"
+)]
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -34,7 +38,11 @@ fn cases() -> BTreeMap<String, Value> {
 fn output(command: &mut Command) -> Result<String, String> {
     let output = command.output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+    if output.status.success() {
+        Ok(text(output.stdout))
+    } else {
+        Err(text(output.stderr))
+    }
 }
 
 /// Runs a Helm command on the chart with these values.
@@ -42,7 +50,14 @@ fn run(verb: &str, values: &Value, flags: &[&str]) -> Result<String, String> {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), values.to_string()).unwrap();
     let mut command = helm::command();
-    output(command.args([verb, RELEASE]).arg(helm::chart()).args(["-n", NAMESPACE, "-f"]).arg(file.path()).args(flags))
+    output(
+        command
+            .args([verb, RELEASE])
+            .arg(helm::chart())
+            .args(["-n", NAMESPACE, "-f"])
+            .arg(file.path())
+            .args(flags),
+    )
 }
 
 fn documents(text: &str) -> Vec<Value> {
@@ -63,7 +78,9 @@ fn installed(values: &Value, namespace: &str, config: Option<&str>) -> Vec<Value
     let ValuesKeyCheck = reading::read(values).unwrap();
     let values: Values = reading::read(values).unwrap();
     let config = config.or_else(|| values.chart.text("configFile"));
-    let config = config.map(|text| ConfigFile::read("the file", text).unwrap()).unwrap_or_default();
+    let config = config
+        .map(|text| ConfigFile::read("the file", text).unwrap())
+        .unwrap_or_default();
     let options = InstallOptions {
         namespace: namespace.to_owned(),
         instance: RELEASE.to_owned(),
@@ -74,7 +91,10 @@ fn installed(values: &Value, namespace: &str, config: Option<&str>) -> Vec<Value
     };
     assert!(options.faults().is_empty(), "{:?}", options.faults());
     let objects = install::render(&options).into_iter();
-    objects.filter(|object| object.kind != InstallKind::CustomResourceDefinition).map(|object| object.content).collect()
+    objects
+        .filter(|object| object.kind != InstallKind::CustomResourceDefinition)
+        .map(|object| object.content)
+        .collect()
 }
 
 /// The objects by kind, namespace and name, without all that may differ between the chart and `install`.
@@ -85,7 +105,11 @@ fn comparable(objects: &[Value]) -> BTreeMap<String, Value> {
         let metadata = object["metadata"].as_object_mut().unwrap();
         // Each tool marks its objects, and Helm runs certgen as a hook. The stored values are compared by their effect.
         for map in ["labels", "annotations"] {
-            let entries = metadata.entry(map).or_insert_with(|| json!({})).as_object_mut().unwrap();
+            let entries = metadata
+                .entry(map)
+                .or_insert_with(|| json!({}))
+                .as_object_mut()
+                .unwrap();
             entries.retain(|key, _| !key.starts_with("helm.sh/") && key != MANAGED_BY && key != VALUES_ANNOTATION);
         }
         // The configuration is formatted differently, and so has another hash.
@@ -95,8 +119,14 @@ fn comparable(objects: &[Value]) -> BTreeMap<String, Value> {
         if let Some(hash) = object.pointer_mut("/spec/template/metadata/annotations/kubectl-gateway~1config-hash") {
             *hash = json!("");
         }
-        let key = format!("{} {} {}", object["kind"], object["metadata"]["namespace"], object["metadata"]["name"]);
-        assert!(comparable.insert(key.clone(), object).is_none(), "{key} is rendered twice");
+        let key = format!(
+            "{} {} {}",
+            object["kind"], object["metadata"]["namespace"], object["metadata"]["name"]
+        );
+        assert!(
+            comparable.insert(key.clone(), object).is_none(),
+            "{key} is rendered twice"
+        );
     }
     comparable
 }
@@ -104,7 +134,11 @@ fn comparable(objects: &[Value]) -> BTreeMap<String, Value> {
 #[track_caller]
 fn assert_same(case: &str, of_chart: &[Value], of_install: &[Value]) {
     let (of_chart, of_install) = (comparable(of_chart), comparable(of_install));
-    assert_eq!(Vec::from_iter(of_chart.keys()), Vec::from_iter(of_install.keys()), "{case}");
+    assert_eq!(
+        Vec::from_iter(of_chart.keys()),
+        Vec::from_iter(of_install.keys()),
+        "{case}"
+    );
     for (key, object) in &of_chart {
         assert!(
             *object == of_install[key],
@@ -116,14 +150,22 @@ fn assert_same(case: &str, of_chart: &[Value], of_install: &[Value]) {
 
 /// The values on the Deployment, and the configuration file.
 fn stored(objects: &[Value]) -> (Value, &str) {
-    let values = of_kind(objects, "Deployment")["metadata"]["annotations"][VALUES_ANNOTATION].as_str().unwrap();
-    (serde_json::from_str(values).unwrap(), of_kind(objects, "ConfigMap")["data"][CONFIG_KEY].as_str().unwrap())
+    let values = of_kind(objects, "Deployment")["metadata"]["annotations"][VALUES_ANNOTATION]
+        .as_str()
+        .unwrap();
+    (
+        serde_json::from_str(values).unwrap(),
+        of_kind(objects, "ConfigMap")["data"][CONFIG_KEY].as_str().unwrap(),
+    )
 }
 
 #[test]
 fn chart_and_install_render_the_same_objects_also_from_stored_values() {
     for (case, values) in cases() {
-        let namespace = values["namespaceOverride"].as_str().filter(|name| !name.is_empty()).unwrap_or(NAMESPACE);
+        let namespace = values["namespaceOverride"]
+            .as_str()
+            .filter(|name| !name.is_empty())
+            .unwrap_or(NAMESPACE);
         let (of_chart, of_install) = (template(&values), installed(&values, namespace, None));
         assert_same(&case, &of_chart, &of_install);
         let has_namespace = |objects: &[Value]| objects.iter().any(|object| object["kind"] == "Namespace");
@@ -138,20 +180,34 @@ fn chart_and_install_render_the_same_objects_also_from_stored_values() {
         );
         let (mut values, config) = stored(&of_install);
         (values["configFile"], values["namespaceOverride"]) = (json!(config), json!(namespace));
-        assert_same(&format!("{case}, the chart after install"), &template(&values), &of_install);
+        assert_same(
+            &format!("{case}, the chart after install"),
+            &template(&values),
+            &of_install,
+        );
     }
 }
 
 #[test]
 fn chart_test_cases_set_every_values_key() {
     let cases = cases();
-    let is_set =
-        |path: &str| cases.values().any(|values| !path.split('.').fold(values, |it, name| &it[name]).is_null());
+    let is_set = |path: &str| {
+        cases
+            .values()
+            .any(|values| !path.split('.').fold(values, |it, name| &it[name]).is_null())
+    };
     let missing: Vec<&String> = KEYS.keys().filter(|path| !is_set(path)).collect();
-    assert!(KEYS.len() > 80 && missing.is_empty(), "chart.yaml doesn't set {missing:?}");
+    assert!(
+        KEYS.len() > 80 && missing.is_empty(),
+        "chart.yaml doesn't set {missing:?}"
+    );
     let own = KEYS.iter().filter(|(_, key)| key.own).map(|(name, _)| name);
     let values: Values = reading::read(&cases["own keys"]).unwrap();
-    assert_eq!(own.filter(|name| values.chart.get(name).is_some()).count(), 0, "an own key isn't a field of Values");
+    assert_eq!(
+        own.filter(|name| values.chart.get(name).is_some()).count(),
+        0,
+        "an own key isn't a field of Values"
+    );
 }
 
 #[test]
@@ -159,8 +215,14 @@ fn the_chart_and_install_reject_the_same_keys() {
     for (values, name) in [
         (json!({ "replica": 2 }), "replica"),
         (json!({ "deployment": { "pod": { "lables": {} } } }), "lables"),
-        (json!({ "global": { "imageRegistery": "example.com" } }), "imageRegistery"),
-        (json!({ "global": { "images": { "envoy": { "image": "example.com/envoy" } } } }), "envoy"),
+        (
+            json!({ "global": { "imageRegistery": "example.com" } }),
+            "imageRegistery",
+        ),
+        (
+            json!({ "global": { "images": { "envoy": { "image": "example.com/envoy" } } } }),
+            "envoy",
+        ),
         (json!({ "enabled": false }), "enabled"),
         (json!({ "crds": { "enable": false } }), "enable"),
         (json!({ "hpa": { "maxReplicas": "many" } }), "maxReplicas"),
@@ -182,7 +244,10 @@ fn chart_rejects_the_envoy_gateway_image_for_the_agent() {
         json!({ "deployment": { "envoyGateway": { "image": { "repository": "example.com:5000/envoyproxy/gateway" } } } }),
     ] {
         let error = run("template", &values, &[]).unwrap_err();
-        assert!(error.contains("Envoy Gateway's image") && error.contains("--set image="), "{error}");
+        assert!(
+            error.contains("Envoy Gateway's image") && error.contains("--set image="),
+            "{error}"
+        );
     }
     // Under another name, it lacks the binary that the hook runs.
     let objects = template(&json!({}));
@@ -215,11 +280,19 @@ fn certgen_runs_after_its_rbac_and_the_webhook_and_before_the_agent() {
 fn the_crds_are_installed_but_are_not_part_of_the_release() {
     let specs = |values: &Value| {
         let all = documents(&run("template", values, &["--include-crds"]).unwrap());
-        let crds = all.into_iter().filter(|object| object["kind"] == "CustomResourceDefinition");
-        crds.map(|crd| (crd["metadata"]["name"].to_string(), crd["spec"].clone())).collect::<BTreeMap<_, _>>()
+        let crds = all
+            .into_iter()
+            .filter(|object| object["kind"] == "CustomResourceDefinition");
+        crds.map(|crd| (crd["metadata"]["name"].to_string(), crd["spec"].clone()))
+            .collect::<BTreeMap<_, _>>()
     };
-    let ours = crds::all().into_iter().map(|crd| (crd["metadata"]["name"].to_string(), crd["spec"].clone()));
-    assert!(specs(&json!({})) == ours.collect(), "the chart's CRDs aren't those of `install`");
+    let ours = crds::all()
+        .into_iter()
+        .map(|crd| (crd["metadata"]["name"].to_string(), crd["spec"].clone()));
+    assert!(
+        specs(&json!({})) == ours.collect(),
+        "the chart's CRDs aren't those of `install`"
+    );
     assert!(specs(&json!({ "crds": { "enabled": false } })).is_empty());
 
     // Helm stores this JSON, with the chart's files and the manifest, in a Secret. It deletes only what the manifest has.
@@ -242,12 +315,19 @@ fn packaged_chart_without_a_cluster_renders_its_image_and_no_gateway_api_crd() {
     let crd = document("CustomResourceDefinition", "gateways.gateway.networking.k8s.io");
     std::fs::write(&bundle, crd + &document("ValidatingAdmissionPolicy", "policy")).unwrap();
     let mut package = Command::new(helm::chart().join("../../hack/package-chart.sh"));
-    package.arg(folder.path()).args(["v1.2.3", "registry.example.com/agent"]).env("GATEWAY_API_CRDS", &bundle);
+    package
+        .arg(folder.path())
+        .args(["v1.2.3", "registry.example.com/agent"])
+        .env("GATEWAY_API_CRDS", &bundle);
     let archive = output(package.env("HELM_BINARY", helm::command().get_program())).unwrap();
     let rendered = |set: &str| {
         output(helm::command().args(["template", RELEASE, archive.trim(), "--include-crds", "--set", set])).unwrap()
     };
-    let parts = ["image: registry.example.com/agent:v1.2.3", "name: gateways.gateway", "name: policy\n"];
+    let parts = [
+        "image: registry.example.com/agent:v1.2.3",
+        "name: gateways.gateway",
+        "name: policy\n",
+    ];
     for (set, expected) in [
         ("crds.enabled=true", [true, false, true]),
         ("crds.gatewayAPI.safeUpgradePolicy.enabled=false", [true, false, false]),
@@ -269,7 +349,14 @@ fn chart_as_a_dependency_accepts_the_parents_keys_and_has_its_alias_in_the_selec
         let values = json!({name: {"enabled": enabled}, "global": global});
         std::fs::write(parent.path().join("Chart.yaml"), chart.to_string()).unwrap();
         std::fs::write(parent.path().join("values.yaml"), values.to_string()).unwrap();
-        output(helm::command().arg("package").arg(helm::chart()).arg("-d").arg(parent.path().join("charts"))).unwrap();
+        output(
+            helm::command()
+                .arg("package")
+                .arg(helm::chart())
+                .arg("-d")
+                .arg(parent.path().join("charts")),
+        )
+        .unwrap();
         let objects = documents(&output(helm::command().args(["template", RELEASE]).arg(parent.path())).unwrap());
         let deployment = objects.iter().find(|object| object["kind"] == "Deployment")?;
         Some(deployment["spec"]["selector"]["matchLabels"]["app.kubernetes.io/name"].clone())
@@ -358,7 +445,15 @@ fn ignored_key_is_refused_and_image_takes_precedence_over_a_registry_mirror() {
     let image = |values: Value| {
         of_kind(&template(&values), "Deployment")["spec"]["template"]["spec"]["containers"][0]["image"].clone()
     };
-    let (global, own) = (json!({"imageRegistry": "mirror.example.com"}), "registry.example.com/gateway-agent:v1");
-    assert!(image(json!({"global": global})).as_str().unwrap().starts_with("mirror.example.com/"));
+    let (global, own) = (
+        json!({"imageRegistry": "mirror.example.com"}),
+        "registry.example.com/gateway-agent:v1",
+    );
+    assert!(
+        image(json!({"global": global}))
+            .as_str()
+            .unwrap()
+            .starts_with("mirror.example.com/")
+    );
     assert_eq!(image(json!({"global": global, "image": own})), own);
 }

@@ -21,18 +21,33 @@ const BUNDLE: &str = "gateway-bundle.tar.gz";
 /// An example, with its exit code, for each command that needs neither an agent nor a cluster. The first one writes the
 /// support bundle. `tests/e2e/trace/commands.rs` and `tests/cluster` run the other commands.
 const EXAMPLES: [(&str, Exit); 16] = [
-    ("bundle -f examples/quickstart --agent 127.0.0.1:1 -o gateway-bundle.tar.gz", Exit::Success),
+    (
+        "bundle -f examples/quickstart --agent 127.0.0.1:1 -o gateway-bundle.tar.gz",
+        Exit::Success,
+    ),
     ("explain httproute/returns -f examples/quickstart", Exit::Problem),
     ("status -f examples/quickstart", Exit::Problem),
     ("status httproute --from gateway-bundle.tar.gz", Exit::Problem),
-    ("trace http://www.example.com:8888/green -f examples/quickstart", Exit::Success),
-    ("translate -f examples/quickstart --to xds --type cluster", Exit::Success),
+    (
+        "trace http://www.example.com:8888/green -f examples/quickstart",
+        Exit::Success,
+    ),
+    (
+        "translate -f examples/quickstart --to xds --type cluster",
+        Exit::Success,
+    ),
     ("graph httproute/returns -f examples/quickstart", Exit::Problem),
     ("ir -f examples/quickstart", Exit::Success),
     ("snapshot -f examples/quickstart", Exit::Success),
     ("analyze -f examples/quickstart", Exit::Problem),
-    ("diff -f examples/quickstart/routes.yaml --against gateway-bundle.tar.gz", Exit::Success),
-    ("install --gateway-class eg --gateway-api-crds none -o yaml", Exit::Success),
+    (
+        "diff -f examples/quickstart/routes.yaml --against gateway-bundle.tar.gz",
+        Exit::Success,
+    ),
+    (
+        "install --gateway-class eg --gateway-api-crds none -o yaml",
+        Exit::Success,
+    ),
     ("version --client", Exit::Success),
     ("completion bash", Exit::Success),
     ("x status all --from gateway-bundle.tar.gz", Exit::Problem),
@@ -41,7 +56,10 @@ const EXAMPLES: [(&str, Exit); 16] = [
 
 /// What `line` prints when the archive is at `bundle`.
 fn printed(line: &str, wanted: Exit, bundle: &str) -> String {
-    let arguments: Vec<&str> = line.split(' ').map(|word| if word == BUNDLE { bundle } else { word }).collect();
+    let arguments: Vec<&str> = line
+        .split(' ')
+        .map(|word| if word == BUNDLE { bundle } else { word })
+        .collect();
     let (exit, out, err) = run_plugin_utf8(&arguments, std::io::empty());
     let text = out.replace(bundle, BUNDLE);
     assert_eq!(exit, wanted, "{line}\n{text}{err}");
@@ -56,8 +74,14 @@ fn printed(line: &str, wanted: Exit, bundle: &str) -> String {
 fn help(command: &mut clap::Command, path: &str, examples: &[(&str, String)], page: &mut String) {
     for verb in command.get_subcommands_mut().filter(|verb| !verb.is_hide_set()) {
         let path = format!("{path}{}", verb.get_name());
-        let _ = write!(page, "\n## {path}\n\n```\n{}\n```\n", verb.render_help().to_string().trim_end());
-        let of_it = examples.iter().filter(|(line, _)| line.split(' ').next() == Some(&path));
+        let _ = write!(
+            page,
+            "\n## {path}\n\n```\n{}\n```\n",
+            verb.render_help().to_string().trim_end()
+        );
+        let of_it = examples
+            .iter()
+            .filter(|(line, _)| line.split(' ').next() == Some(&path));
         of_it.for_each(|(_, shown)| page.push_str(shown));
         help(verb, &format!("{path} "), examples, page);
     }
@@ -77,10 +101,16 @@ fn cli_reference_page_matches_help_and_example_output() {
     command.build();
     help(&mut command, "", &examples, &mut page);
     page.push_str("\n## egctl aliases\n\nScripts that call `egctl experimental` (or `x`) with `status`, `translate`, `collect` or `validate` keep working:\n");
-    examples.iter().filter(|(line, _)| line.starts_with("x ")).for_each(|(_, shown)| page.push_str(shown));
+    examples
+        .iter()
+        .filter(|(line, _)| line.starts_with("x "))
+        .for_each(|(_, shown)| page.push_str(shown));
     if std::env::var_os("BLESS").is_some() {
         std::fs::write("docs/reference/cli.md", &page).unwrap();
     }
     let written = std::fs::read_to_string("docs/reference/cli.md").unwrap_or_default();
-    assert!(written == page, "docs/reference/cli.md isn't what the program says; BLESS=1 writes it");
+    assert!(
+        written == page,
+        "docs/reference/cli.md isn't what the program says; BLESS=1 writes it"
+    );
 }

@@ -103,16 +103,28 @@ impl BrokenCase {
         let (_, json, _) = run(&words, &broken);
         let report: Value = serde_json::from_str(&json).unwrap();
         let layers = report.get("layers").and_then(Value::as_array).unwrap();
-        let first = layers.iter().find(|layer| layer.get("verdict").unwrap() == "no").unwrap();
+        let first = layers
+            .iter()
+            .find(|layer| layer.get("verdict").unwrap() == "no")
+            .unwrap();
         assert_eq!(first.get("name").unwrap(), self.layer, "{text}");
-        let finding = first.pointer("/findings/0").unwrap_or_else(|| panic!("no finding\n{text}"));
+        let finding = first
+            .pointer("/findings/0")
+            .unwrap_or_else(|| panic!("no finding\n{text}"));
         assert_eq!(finding.get("code").unwrap(), self.code, "{text}");
         let cause = finding.get("cause").and_then(Value::as_str).unwrap();
-        assert!(cause.contains(self.cause), "cause {cause:?} lacks {:?}\n{text}", self.cause);
+        assert!(
+            cause.contains(self.cause),
+            "cause {cause:?} lacks {:?}\n{text}",
+            self.cause
+        );
         let fix = finding.get("fix").unwrap().to_string().replace("\\\"", "\"");
         assert!(fix.contains(self.fix), "fix {fix} lacks {:?}\n{text}", self.fix);
         let later = layers.iter().skip_while(|layer| *layer != first).skip(1);
-        assert!(later.clone().all(|layer| layer.get("verdict").unwrap() == "notReached"), "{text}");
+        assert!(
+            later.clone().all(|layer| layer.get("verdict").unwrap() == "notReached"),
+            "{text}"
+        );
 
         words.truncate(words.len() - 2);
         let fixed = if self.fixed.is_empty() {
@@ -135,7 +147,12 @@ impl BrokenCase {
 fn explain_shows_every_layer_of_a_valid_route() {
     let (exit, text, err) = run(&["explain", "httproute/checkout", "-n", "shop"], GOOD);
     assert_eq!((exit, err.as_str()), (Exit::Success, ""), "{text}");
-    let version = text.split("snapshot     ").nth(1).and_then(|rest| rest.get(..8)).unwrap().to_owned();
+    let version = text
+        .split("snapshot     ")
+        .nth(1)
+        .and_then(|rest| rest.get(..8))
+        .unwrap()
+        .to_owned();
     let want = "\
 HTTPRoute shop/checkout (stdin:18)
 
@@ -178,7 +195,10 @@ fn explain_reports_and_fixes_a_missing_gateway_class() {
 #[test]
 fn explain_reports_and_fixes_a_misspelled_gateway_name() {
     BrokenCase {
-        broken: &[("{name: edge, namespace: infra, sectionName", "{name: egde, namespace: infra, sectionName")],
+        broken: &[(
+            "{name: edge, namespace: infra, sectionName",
+            "{name: egde, namespace: infra, sectionName",
+        )],
         layer: "attachment",
         code: "EGX-1103",
         cause: "there is no Gateway infra/egde",
@@ -256,7 +276,10 @@ fn explain_reports_and_fixes_a_namespace_without_the_selected_label() {
 #[test]
 fn explain_reports_a_namespace_excluded_by_its_name_label() {
     BrokenCase {
-        broken: &[("{from: All}", "{from: Selector, selector: {matchLabels: {kubernetes.io/metadata.name: web}}}")],
+        broken: &[(
+            "{from: All}",
+            "{from: Selector, selector: {matchLabels: {kubernetes.io/metadata.name: web}}}",
+        )],
         layer: "attachment",
         code: "EGX-1204",
         cause: "doesn't allow Routes from namespace shop",
@@ -285,7 +308,10 @@ fn explain_reports_a_namespace_excluded_by_a_name_expression() {
 #[test]
 fn explain_reports_and_fixes_a_route_kind_the_listener_does_not_allow() {
     BrokenCase {
-        broken: &[("{namespaces: {from: All}}", "{namespaces: {from: All}, kinds: [{kind: GRPCRoute}]}")],
+        broken: &[(
+            "{namespaces: {from: All}}",
+            "{namespaces: {from: All}, kinds: [{kind: GRPCRoute}]}",
+        )],
         layer: "attachment",
         code: "EGX-1205",
         cause: "listener http of infra/edge doesn't allow the kind HTTPRoute",
@@ -428,7 +454,10 @@ fn explain_suggests_a_similar_name_for_a_missing_object() {
 
 #[test]
 fn explain_reports_the_decode_error_of_an_invalid_object() {
-    let broken = with_replacements(GOOD, &[("  hostnames: [shop.example.com]\n", "  hostnames: {shop: example}\n")]);
+    let broken = with_replacements(
+        GOOD,
+        &[("  hostnames: [shop.example.com]\n", "  hostnames: {shop: example}\n")],
+    );
     let (exit, text, err) = run(&["explain", "httproute/checkout", "-n", "shop"], &broken);
     assert_eq!(exit, Exit::BadInput, "{text}{err}");
     assert!(err.contains("error: stdin:"), "{err}");
@@ -443,12 +472,21 @@ fn explain_covers_gateways_and_gateway_classes() {
         words.extend(object);
         let (exit, text, err) = run(&words, GOOD);
         assert_eq!((exit, err.as_str()), (Exit::Success, ""), "{text}");
-        assert!(text.contains("✓ attachment") && text.contains("✓ IR") && text.contains("✓ snapshot"), "{text}");
+        assert!(
+            text.contains("✓ attachment") && text.contains("✓ IR") && text.contains("✓ snapshot"),
+            "{text}"
+        );
     }
-    let foreign = with_replacements(GOOD, &[("gateway.envoyproxy.io/gatewayclass-controller", "example.com/other")]);
+    let foreign = with_replacements(
+        GOOD,
+        &[("gateway.envoyproxy.io/gatewayclass-controller", "example.com/other")],
+    );
     let (exit, text, _) = run(&["explain", "gc", "eg"], &foreign);
     assert_eq!(exit, Exit::Problem);
-    assert!(text.contains("✗ attachment   it belongs to another controller: example.com/other"), "{text}");
+    assert!(
+        text.contains("✗ attachment   it belongs to another controller: example.com/other"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -459,12 +497,21 @@ fn status_lists_one_object_per_line_with_broken_ones_first() {
     let lines: Vec<&str> = text.lines().collect();
     assert!(lines.first().unwrap().starts_with("KIND"), "{text}");
     let first = lines.get(1).unwrap();
-    assert!(first.contains("checkout") && first.contains("✗ attachment") && first.contains("(EGX-1203)"), "{text}");
+    assert!(
+        first.contains("checkout") && first.contains("✗ attachment") && first.contains("(EGX-1203)"),
+        "{text}"
+    );
     assert_eq!(*lines.last().unwrap(), "3 objects: 2 valid, 1 broken", "{text}");
-    let foreign = with_replacements(GOOD, &[("gateway.envoyproxy.io/gatewayclass-controller", "example.com/other")]);
+    let foreign = with_replacements(
+        GOOD,
+        &[("gateway.envoyproxy.io/gatewayclass-controller", "example.com/other")],
+    );
     let (exit, text, err) = run(&["status"], &foreign);
     assert_eq!((exit, err.as_str()), (Exit::Success, ""), "{text}");
-    assert!(text.contains("not ours") && text.ends_with("3 objects: 3 of other controllers\n"), "{text}");
+    assert!(
+        text.contains("not ours") && text.ends_with("3 objects: 3 of other controllers\n"),
+        "{text}"
+    );
     let (exit, text, _) = run(&["status", "gateways", "-o", "name"], &broken);
     assert_eq!((exit, text.as_str()), (Exit::Success, "gateway/edge\n"));
     let (exit, text, _) = run(&["status", "-l", "team=web"], &broken);
@@ -554,8 +601,15 @@ spec: {{parentRefs: [{{name: edge, sectionName: {section}}}], rules: [{{backendR
     for flags in ["", "XDSNameSchemeV2"] {
         let header = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway";
         std::fs::write(&config, format!("{header}\nruntimeFlags: {{enabled: [{flags}]}}")).unwrap();
-        let (_, out, err) = run(&["analyze", "-o", "json", "--config", config.path().to_str().unwrap()], &manifests);
-        assert_eq!((out.matches("EGX-2201").count(), out.matches("EGX-3102").count()), (3, 0), "{out}{err}");
+        let (_, out, err) = run(
+            &["analyze", "-o", "json", "--config", config.path().to_str().unwrap()],
+            &manifests,
+        );
+        assert_eq!(
+            (out.matches("EGX-2201").count(), out.matches("EGX-3102").count()),
+            (3, 0),
+            "{out}{err}"
+        );
     }
 }
 
@@ -570,24 +624,50 @@ fn explain_finds_per_backend_clusters_in_the_snapshot() {
     let reference = "{group: gateway.envoyproxy.io, kind: Backend, name: far}";
     let beside = with_replacements(
         GOOD,
-        &[("    - {name: cart, port: 8080}", &format!("    - {{name: cart, port: 8080}}\n    - {reference}"))],
+        &[(
+            "    - {name: cart, port: 8080}",
+            &format!("    - {{name: cart, port: 8080}}\n    - {reference}"),
+        )],
     );
     let switch =
         "---\napiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\nextensionApis: {enableBackend: true}\n";
-    for endpoint in ["{fqdn: {hostname: far.example.com, port: 80}}", "{ip: {address: 192.0.2.1, port: 80}}"] {
+    for endpoint in [
+        "{fqdn: {hostname: far.example.com, port: 80}}",
+        "{ip: {address: 192.0.2.1, port: 80}}",
+    ] {
         let manifests = format!("{beside}{}{switch}", backend("far", endpoint));
-        let (exit, out, err) = run(&["explain", "httproute/checkout", "-n", "shop", "-o", "json"], &manifests);
+        let (exit, out, err) = run(
+            &["explain", "httproute/checkout", "-n", "shop", "-o", "json"],
+            &manifests,
+        );
         let report: Value = serde_json::from_str(&out).unwrap();
-        assert_eq!(report.pointer("/layers/2/verdict"), Some(&Value::from("yes")), "{endpoint}: {out}{err}");
+        assert_eq!(
+            report.pointer("/layers/2/verdict"),
+            Some(&Value::from("yes")),
+            "{endpoint}: {out}{err}"
+        );
         assert_eq!(exit, Exit::Success, "{endpoint}: {out}{err}");
     }
 }
 
 #[test]
 fn fix_apply_prints_stdin_manifests_once_for_any_number_of_fixes() {
-    let words = ["explain", "httproute/checkout", "httproute/second", "-n", "shop", "--fix=apply"];
-    let route = GOOD.split("---\n").find(|document| document.contains("kind: HTTPRoute")).unwrap();
-    let good = format!("{GOOD}---\n{}", route.replace("checkout", "second").replace("/cart", "/second"));
+    let words = [
+        "explain",
+        "httproute/checkout",
+        "httproute/second",
+        "-n",
+        "shop",
+        "--fix=apply",
+    ];
+    let route = GOOD
+        .split("---\n")
+        .find(|document| document.contains("kind: HTTPRoute"))
+        .unwrap();
+    let good = format!(
+        "{GOOD}---\n{}",
+        route.replace("checkout", "second").replace("/cart", "/second")
+    );
     for manifests in [good.clone(), good.replace("sectionName: http", "sectionName: htp")] {
         let (exit, fixed, err) = run(&words, &manifests);
         assert_eq!((exit, fixed), (Exit::Success, good.clone()), "{err}");
@@ -612,15 +692,27 @@ fn unwrapped(text: &str) -> String {
 
 #[test]
 fn second_parent_of_another_controller_or_a_mesh_is_not_an_error() {
-    let in_mesh =
-        with_replacements(GOOD, &[("  parentRefs:\n", "  parentRefs:\n  - {group: '', kind: Service, name: cart}\n")]);
+    let in_mesh = with_replacements(
+        GOOD,
+        &[(
+            "  parentRefs:\n",
+            "  parentRefs:\n  - {group: '', kind: Service, name: cart}\n",
+        )],
+    );
     for (manifests, words) in [
-        (with_second_parent("other", "example.com/other"), "Gateway shop/old is managed by example.com/other"),
+        (
+            with_second_parent("other", "example.com/other"),
+            "Gateway shop/old is managed by example.com/other",
+        ),
         (in_mesh, "Service cart is left to a service mesh"),
     ] {
         let (exit, out, err) = run(&["explain", "httproute/checkout", "-n", "shop"], &manifests);
         assert!(exit == Exit::Success && unwrapped(&out).contains(words), "{out}{err}");
-        for command in [&["status", "-A"][..], &["graph", "-A"], &["explain", "service/cart", "-n", "shop"]] {
+        for command in [
+            &["status", "-A"][..],
+            &["graph", "-A"],
+            &["explain", "service/cart", "-n", "shop"],
+        ] {
             let (exit, out, err) = run(command, &manifests);
             assert_eq!(exit, Exit::Success, "{command:?}: {out}{err}");
         }
@@ -632,9 +724,18 @@ fn route_with_two_parents_reports_an_error_of_either() {
     let foreign = with_second_parent("other", "example.com/other");
     for (manifests, code) in [
         (with_second_parent("othr", "example.com/other"), "EGX-1105"),
-        (with_second_parent("other", "gateway.envoyproxy.io/gatewayclass-controler"), "EGX-1104"),
-        (with_replacements(&foreign, &[("sectionName: http", "sectionName: htp")]), "EGX-1201"),
-        (with_replacements(&foreign, &[("- {name: edge,", "- {name: edg,")]), "EGX-1103"),
+        (
+            with_second_parent("other", "gateway.envoyproxy.io/gatewayclass-controler"),
+            "EGX-1104",
+        ),
+        (
+            with_replacements(&foreign, &[("sectionName: http", "sectionName: htp")]),
+            "EGX-1201",
+        ),
+        (
+            with_replacements(&foreign, &[("- {name: edge,", "- {name: edg,")]),
+            "EGX-1103",
+        ),
     ] {
         let (exit, out, err) = run(&["explain", "httproute/checkout", "-n", "shop"], &manifests);
         assert!(exit == Exit::Problem && out.contains(code), "{code}: {out}{err}");
@@ -649,8 +750,14 @@ fn trace_describes_default_and_selective_local_rate_limits() {
     let for_others = "{limit: {requests: 2, unit: Minute}}";
     for (rules, words) in [
         (vec![for_others], "allows 2 requests per 60 s, and"),
-        (vec![for_ann], "allows 3 requests per 3600 s if a rule selects them, and"),
-        (vec![for_ann, for_others], "3600 s if a rule selects them, otherwise 2 requests per 60 s, and"),
+        (
+            vec![for_ann],
+            "allows 3 requests per 3600 s if a rule selects them, and",
+        ),
+        (
+            vec![for_ann, for_others],
+            "3600 s if a rule selects them, otherwise 2 requests per 60 s, and",
+        ),
     ] {
         let manifests = format!(
             "{GOOD}---\napiVersion: gateway.envoyproxy.io/v1alpha1\nkind: BackendTrafficPolicy\n\

@@ -10,7 +10,11 @@ fn findings_page_matches_the_finding_and_mistake_catalogs() {
     let cases = mistakes::all(&TestCa::new());
     let leading_to = |code: &str| {
         let leads = |case: &&mistakes::MistakeCase| case.head.answer.code == code;
-        cases.iter().filter(leads).map(|case| case.head.mistake.clone()).collect()
+        cases
+            .iter()
+            .filter(leads)
+            .map(|case| case.head.mistake.clone())
+            .collect()
     };
     let page = page(leading_to);
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/findings.md");
@@ -18,5 +22,8 @@ fn findings_page_matches_the_finding_and_mistake_catalogs() {
         assert!(std::fs::write(path, &page).is_ok(), "{path} can't be written");
     }
     let written = std::fs::read_to_string(path).unwrap_or_default();
-    assert!(written == page, "docs/findings.md isn't what the catalogues say; BLESS=1 writes it");
+    assert!(
+        written == page,
+        "docs/findings.md isn't what the catalogues say; BLESS=1 writes it"
+    );
 }

@@ -12,7 +12,10 @@ use crate::features::offline;
 /// Manifests that give a resource of each type that proxies subscribe to.
 fn manifests() -> String {
     file(&[
-        &GATEWAY.replace("protocol: HTTP,", "protocol: HTTPS, tls: {certificateRefs: [{name: shop}]},"),
+        &GATEWAY.replace(
+            "protocol: HTTP,",
+            "protocol: HTTPS, tls: {certificateRefs: [{name: shop}]},",
+        ),
         &secret("infra", "shop", &TestCa::new().certificate("shop.example.com")),
         &service("shop", "cart", &[("10.0.0.1", 8080)]),
         &checkout(TO_CART),
@@ -31,7 +34,11 @@ async fn pipeline_fixture_has_the_resources_and_statuses_of_an_agent() {
     for kind in ResourceType::ALL {
         assert_eq!(translated.text(kind), sent.text(kind));
     }
-    for (kind, name) in [("Gateway", "infra/edge"), ("HTTPRoute", "shop/checkout"), ("SecurityPolicy", "shop/route")] {
+    for (kind, name) in [
+        ("Gateway", "infra/edge"),
+        ("HTTPRoute", "shop/checkout"),
+        ("SecurityPolicy", "shop/route"),
+    ] {
         let status = agent.status(kind, name);
         assert!(status.is_object(), "{kind} {name} has no status");
         assert_eq!(pipeline.status(kind, name), status);

@@ -52,9 +52,20 @@ fn with_policy(kind: &str, spec: &str) -> String {
 #[test]
 fn services_are_assumed_to_have_pods_except_in_a_translation() {
     check("status", SHOP, Exit::Success, "3 valid");
-    check("explain httproute/home", SHOP, Exit::Success, "every Service has ready pods");
+    check(
+        "explain httproute/home",
+        SHOP,
+        Exit::Success,
+        "every Service has ready pods",
+    );
     assert!(
-        !check("trace http://a/shop --expect 200", SHOP, Exit::Success, "Service default/web").contains("192.0.2.1")
+        !check(
+            "trace http://a/shop --expect 200",
+            SHOP,
+            Exit::Success,
+            "Service default/web"
+        )
+        .contains("192.0.2.1")
     );
     assert!(!check("translate --to xds", SHOP, Exit::Success, "default/edge").contains("192.0.2.1"));
     check("status", SHOP.split("---").next().unwrap(), Exit::Success, "1 valid");
@@ -64,7 +75,12 @@ fn services_are_assumed_to_have_pods_except_in_a_translation() {
 fn explain_service_finds_routes_without_namespace_and_with_filters() {
     let filter = "port: 80, filters: [{type: RequestHeaderModifier, requestHeaderModifier: {remove: [a]}}]}]}]";
     for text in [SHOP.to_owned(), SHOP.replace("port: 80}]}]", filter)] {
-        check("explain service/web", text, Exit::Success, "used by HTTPRoute default/home");
+        check(
+            "explain service/web",
+            text,
+            Exit::Success,
+            "used by HTTPRoute default/home",
+        );
     }
 }
 
@@ -78,7 +94,12 @@ fn namespace_flag_sets_the_default_namespace_and_fixes_still_apply() {
         "EGX-2211",
     );
     check("status -n shop", &broken, Exit::Problem, "EGX-2201");
-    check("explain httproute/home -n shop --fix=apply", &broken, Exit::Success, "name: web, port");
+    check(
+        "explain httproute/home -n shop --fix=apply",
+        &broken,
+        Exit::Success,
+        "name: web, port",
+    );
 }
 
 #[test]
@@ -86,16 +107,34 @@ fn json_streams_utf16_and_byte_order_marks_are_read() {
     let json = SHOP
         .split("---")
         .map(|it| serde_json::to_string_pretty(&serde_yaml::from_str::<serde_json::Value>(it).unwrap()).unwrap());
-    let utf16 = |unit: fn(u16) -> [u8; 2]| format!("\u{feff}{SHOP}").encode_utf16().flat_map(unit).collect::<Vec<u8>>();
-    let marked = [SHOP.replace("---\n", "---\n\u{feff}"), SHOP.replace("---\n", "\u{feff}---\n"), json.collect()];
-    for bytes in marked.map(String::into_bytes).into_iter().chain([utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)]) {
+    let utf16 = |unit: fn(u16) -> [u8; 2]| {
+        format!("\u{feff}{SHOP}")
+            .encode_utf16()
+            .flat_map(unit)
+            .collect::<Vec<u8>>()
+    };
+    let marked = [
+        SHOP.replace("---\n", "---\n\u{feff}"),
+        SHOP.replace("---\n", "\u{feff}---\n"),
+        json.collect(),
+    ];
+    for bytes in marked
+        .map(String::into_bytes)
+        .into_iter()
+        .chain([utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)])
+    {
         check("status -R", bytes, Exit::Success, "3 valid");
     }
 }
 
 #[test]
 fn missing_document_separator_and_helm_template_get_specific_errors() {
-    check("status", SHOP.replacen("---\n", "", 1), Exit::BadInput, "`---` is missing before line 5");
+    check(
+        "status",
+        SHOP.replacen("---\n", "", 1),
+        Exit::BadInput,
+        "`---` is missing before line 5",
+    );
     for template in [
         SHOP.replace("name: home", "name: {{ .Values.name }} "),
         SHOP.replace("  rules:", "{{- if .Values.a }}\n  rules:"),
@@ -123,21 +162,33 @@ fn a_mistyped_group_is_an_error_and_other_kinds_are_skipped_silently() {
     ];
     let others =
         others.map(|(version, kind)| format!("---\napiVersion: {version}\nkind: {kind}\nmetadata: {{name: a}}\n"));
-    check("analyze --fail-on warning", SHOP.to_owned() + &others.concat(), Exit::Success, "");
+    check(
+        "analyze --fail-on warning",
+        SHOP.to_owned() + &others.concat(),
+        Exit::Success,
+        "",
+    );
 }
 
 #[test]
 fn fail_on_warning_makes_a_warning_exit_1() {
     for command in ["analyze", "status"] {
         check(command, SHOP.replace("/shop", "/shop/*"), Exit::Success, "EGX-2213");
-        check(&format!("{command} --fail-on warning"), SHOP.replace("/shop", "/shop/*"), Exit::Problem, "EGX-2213");
+        check(
+            &format!("{command} --fail-on warning"),
+            SHOP.replace("/shop", "/shop/*"),
+            Exit::Problem,
+            "EGX-2213",
+        );
     }
 }
 
 #[test]
 fn manifests_that_work_in_a_cluster_cause_no_false_findings() {
-    let keys =
-        with_policy("SecurityPolicy", "apiKeyAuth: {credentialRefs: [{name: k}], extractFrom: [{headers: [a]}]}");
+    let keys = with_policy(
+        "SecurityPolicy",
+        "apiKeyAuth: {credentialRefs: [{name: k}], extractFrom: [{headers: [a]}]}",
+    );
     check("analyze", &keys, Exit::Problem, "1 error");
     let wrapped = keys + "---\napiVersion: v1\nkind: Secret\nmetadata: {name: k}\ndata:\n  a: |\n    a2V5\n    a2V5\n";
     check("analyze --fail-on warning", wrapped, Exit::Success, "");
@@ -147,7 +198,10 @@ fn manifests_that_work_in_a_cluster_cause_no_false_findings() {
         + "---\napiVersion: v1\nkind: Secret\nmetadata: {name: o}\nstringData: {client-secret: a}\n";
     check("analyze --fail-on warning", &oidc, Exit::Success, "");
     check("status --fail-on warning", &oidc, Exit::Success, "");
-    let wasm = with_policy("EnvoyExtensionPolicy", "wasm: [{code: {type: Image, image: {url: example.com/a:1}}}]");
+    let wasm = with_policy(
+        "EnvoyExtensionPolicy",
+        "wasm: [{code: {type: Image, image: {url: example.com/a:1}}}]",
+    );
     check("analyze", wasm, Exit::Success, "assumed: ");
     let proxy = "controller, parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: a, namespace: b}}";
     assert!(!check("analyze", SHOP.replace("controller}", proxy), Exit::Problem, "EGX-1106").contains("EGX-2104"));
@@ -157,8 +211,15 @@ fn manifests_that_work_in_a_cluster_cause_no_false_findings() {
 fn http_policy_settings_on_a_tcp_route_are_reported_as_ineffective() {
     let policy =
         with_policy("BackendTrafficPolicy", "retry: {numRetries: 2}").replace("protocol: HTTP", "protocol: TCP");
-    let policy = policy.replace("v1\nkind: HTTPRoute", "v1alpha2\nkind: HTTPRoute").replace("HTTPRoute", "TCPRoute");
-    check("analyze", policy.replace("matches: [{path: {value: /shop}}], ", ""), Exit::Success, "EGX-2218");
+    let policy = policy
+        .replace("v1\nkind: HTTPRoute", "v1alpha2\nkind: HTTPRoute")
+        .replace("HTTPRoute", "TCPRoute");
+    check(
+        "analyze",
+        policy.replace("matches: [{path: {value: /shop}}], ", ""),
+        Exit::Success,
+        "EGX-2218",
+    );
 }
 
 #[test]
@@ -175,12 +236,22 @@ fn trace_reports_whether_a_cors_preflight_is_allowed() {
         "(SecurityPolicy default/p)",
     );
     let refused = format!("{preflight}:DELETE -H access-control-request-headers:authorization");
-    check(&refused, &policy, Exit::Problem, "doesn't allow the method DELETE and the header authorization");
+    check(
+        &refused,
+        &policy,
+        Exit::Problem,
+        "doesn't allow the method DELETE and the header authorization",
+    );
 }
 
 #[test]
 fn a_request_that_reaches_no_listener_does_not_meet_an_expected_200() {
-    check("trace http://a:81/shop --expect 200", SHOP, Exit::Problem, "no connection");
+    check(
+        "trace http://a:81/shop --expect 200",
+        SHOP,
+        Exit::Problem,
+        "no connection",
+    );
 }
 
 #[test]
@@ -215,14 +286,28 @@ fn listener_that_refuses_a_route_is_no_finding_if_another_listener_accepts_it() 
         "allowedRoutes: {namespaces: {from: All}, kinds: [{kind: GRPCRoute}]}",
         "allowedRoutes: {namespaces: {from: All}}, hostname: b.test",
     ] {
-        for command in ["analyze", "status -A", "explain httproute/home", "explain gateway/edge -n infra"] {
+        for command in [
+            "analyze",
+            "status -A",
+            "explain httproute/home",
+            "explain gateway/edge -n infra",
+        ] {
             let text = manifests(closed).replace("{name: home}", "{name: home, namespace: default}");
-            let output =
-                check(command, text.replace("{name: web}", "{name: web, namespace: default}"), Exit::Success, "");
+            let output = check(
+                command,
+                text.replace("{name: web}", "{name: web, namespace: default}"),
+                Exit::Success,
+                "",
+            );
             assert!(!output.contains("EGX-12"), "{closed}: {output}");
         }
     }
-    check("explain httproute/home", manifests(same), Exit::Success, "listener http (80) of infra/edge is closed");
+    check(
+        "explain httproute/home",
+        manifests(same),
+        Exit::Success,
+        "listener http (80) of infra/edge is closed",
+    );
     let named = manifests(same).replace("namespace: infra}]", "namespace: infra, sectionName: http}]");
     check("analyze", named, Exit::Problem, "EGX-1204");
 }
@@ -243,11 +328,31 @@ fn trace_selects_the_gateway_that_has_a_route_for_the_host() {
     let two = format!("{SHOP}{}{}", gateway("a", "a.test"), gateway("b", "b.test"));
     check("trace http://a.test:443/", &two, Exit::Success, "Gateway default/a,");
     check("trace http://b.test:443/", &two, Exit::Success, "Gateway default/b,");
-    check("trace http://c.test:443/", &two, Exit::Problem, "no route for this host");
-    check("trace http://b.test:443/ --gateway default/a", &two, Exit::Problem, "no route for this host");
-    check("trace http://b.test:443/", two.clone() + &gateway("all", ""), Exit::Success, "Gateway default/b,");
+    check(
+        "trace http://c.test:443/",
+        &two,
+        Exit::Problem,
+        "no route for this host",
+    );
+    check(
+        "trace http://b.test:443/ --gateway default/a",
+        &two,
+        Exit::Problem,
+        "no route for this host",
+    );
+    check(
+        "trace http://b.test:443/",
+        two.clone() + &gateway("all", ""),
+        Exit::Success,
+        "Gateway default/b,",
+    );
     let both = two + &gateway("c", "b.test");
-    check("trace http://b.test:443/", both, Exit::Usage, "several Gateways: default/b, default/c");
+    check(
+        "trace http://b.test:443/",
+        both,
+        Exit::Usage,
+        "several Gateways: default/b, default/c",
+    );
 }
 
 #[test]
@@ -259,12 +364,22 @@ fn trace_reports_the_error_of_the_routes_gateway_and_not_of_another() {
         gateway_with_route("guest", "eg", &https("guest-tls"), "guest.test"),
         gateway_with_route("guest", "missing", &https("guest-tls"), "guest.test"),
     ] {
-        for (class, cause) in [("eg", "no Secret default/shop-tls"), ("typo", "Gateway default/shop has port 443")] {
-            let manifests =
-                format!("{SHOP}{other}{}", gateway_with_route("shop", class, &https("shop-tls"), "shop.test"));
+        for (class, cause) in [
+            ("eg", "no Secret default/shop-tls"),
+            ("typo", "Gateway default/shop has port 443"),
+        ] {
+            let manifests = format!(
+                "{SHOP}{other}{}",
+                gateway_with_route("shop", class, &https("shop-tls"), "shop.test")
+            );
             check("trace https://shop.test/", manifests, Exit::Problem, cause);
         }
     }
     let guest = gateway_with_route("guest", "missing", "protocol: HTTP, hostname: guest.test", "guest.test");
-    check("trace http://shop.test:443/", format!("{SHOP}{guest}"), Exit::Problem, "no Gateway listens on port 443");
+    check(
+        "trace http://shop.test:443/",
+        format!("{SHOP}{guest}"),
+        Exit::Problem,
+        "no Gateway listens on port 443",
+    );
 }

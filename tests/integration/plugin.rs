@@ -14,12 +14,23 @@ pub(crate) fn run_plugin(arguments: &[&str], stdin: impl Read) -> (Exit, String,
 /// Like `run_plugin`, in a UTF-8 locale.
 pub(crate) fn run_plugin_utf8(arguments: &[&str], stdin: impl Read) -> (Exit, String, String) {
     let variables = [("LANG".to_owned(), "C.UTF-8".to_owned())].into();
-    run_in(&Environment { variables, ..Environment::default() }, arguments, stdin)
+    run_in(
+        &Environment {
+            variables,
+            ..Environment::default()
+        },
+        arguments,
+        stdin,
+    )
 }
 
 #[expect(clippy::expect_used, reason = "unexpected output fails the test")]
 fn run_in(environment: &Environment, arguments: &[&str], mut stdin: impl Read) -> (Exit, String, String) {
-    let arguments = ["kubectl-gateway"].iter().chain(arguments).map(OsString::from).collect();
+    let arguments = ["kubectl-gateway"]
+        .iter()
+        .chain(arguments)
+        .map(OsString::from)
+        .collect();
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let exit = kubectl_gateway::run(arguments, environment, &mut stdin, &mut out, &mut err);
     let text = |bytes| String::from_utf8(bytes).expect("the plugin writes UTF-8");

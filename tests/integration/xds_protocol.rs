@@ -1,5 +1,9 @@
 //! The xDS server over real gRPC, in one process: what a client sees on the wire.
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that can't go on has failed")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    reason = "a test that can't go on has failed"
+)]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,7 +41,11 @@ struct TestServer {
 }
 
 async fn start() -> TestServer {
-    start_with(XdsOptions { hold_limit: Duration::from_millis(700), ..XdsOptions::default() }).await
+    start_with(XdsOptions {
+        hold_limit: Duration::from_millis(700),
+        ..XdsOptions::default()
+    })
+    .await
 }
 
 async fn start_with(options: XdsOptions) -> TestServer {
@@ -49,8 +57,19 @@ async fn start_with(options: XdsOptions) -> TestServer {
     let server = XdsServer::new(cache.clone(), ledger.clone(), metrics, options);
     let (stop, stopped) = oneshot::channel::<()>();
     let server = tokio::spawn(async move { server.serve(listener, async { drop(stopped.await) }).await.unwrap() });
-    let channel = Channel::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap();
-    TestServer { cache, ledger, registry, channel, stop: Some(stop), server }
+    let channel = Channel::from_shared(format!("http://{address}"))
+        .unwrap()
+        .connect()
+        .await
+        .unwrap();
+    TestServer {
+        cache,
+        ledger,
+        registry,
+        channel,
+        stop: Some(stop),
+        server,
+    }
 }
 
 impl TestServer {
@@ -59,7 +78,8 @@ impl TestServer {
         for (kind, name, body) in resources {
             table.of_mut(*kind).insert(Arc::new(Resource::new(*name, *body)));
         }
-        self.cache.publish(&Arc::from("infra/edge"), Arc::new(table), SystemTime::now());
+        self.cache
+            .publish(&Arc::from("infra/edge"), Arc::new(table), SystemTime::now());
     }
 
     async fn delta(&self) -> DeltaClient {
@@ -69,7 +89,11 @@ impl TestServer {
             .await
             .unwrap()
             .into_inner();
-        DeltaClient { requests, responses, has_sent_node: false }
+        DeltaClient {
+            requests,
+            responses,
+            has_sent_node: false,
+        }
     }
 
     /// The only proxy, once `done` holds for it.
@@ -89,27 +113,53 @@ struct DeltaClient {
 }
 
 fn node() -> Option<Node> {
-    Some(Node { id: "proxy-1".into(), cluster: "infra/edge".into(), ..Node::default() })
+    Some(Node {
+        id: "proxy-1".into(),
+        cluster: "infra/edge".into(),
+        ..Node::default()
+    })
 }
 
 impl DeltaClient {
     async fn send(&mut self, kind: ResourceType, request: DeltaDiscoveryRequest) {
         let node = if self.has_sent_node { None } else { node() };
         self.has_sent_node = true;
-        let request = DeltaDiscoveryRequest { type_url: kind.type_url().into(), node, ..request };
+        let request = DeltaDiscoveryRequest {
+            type_url: kind.type_url().into(),
+            node,
+            ..request
+        };
         self.requests.send(request).await.unwrap();
     }
 
     async fn subscribe(&mut self, kind: ResourceType, names: &[&str]) {
         let resource_names_subscribe = names.iter().map(ToString::to_string).collect();
-        self.send(kind, DeltaDiscoveryRequest { resource_names_subscribe, ..Default::default() }).await;
+        self.send(
+            kind,
+            DeltaDiscoveryRequest {
+                resource_names_subscribe,
+                ..Default::default()
+            },
+        )
+        .await;
     }
 
     async fn ack_or_nack(&mut self, response: &DeltaDiscoveryResponse, error: Option<&str>) {
         let kind = ResourceType::from_type_url(&response.type_url).unwrap();
-        let error_detail = error.map(|text| WireStatus { message: text.into(), ..Default::default() });
+        let error_detail = error.map(|text| WireStatus {
+            message: text.into(),
+            ..Default::default()
+        });
         let response_nonce = response.nonce.clone();
-        self.send(kind, DeltaDiscoveryRequest { response_nonce, error_detail, ..Default::default() }).await;
+        self.send(
+            kind,
+            DeltaDiscoveryRequest {
+                response_nonce,
+                error_detail,
+                ..Default::default()
+            },
+        )
+        .await;
     }
 
     async fn next(&mut self) -> DeltaDiscoveryResponse {
@@ -146,9 +196,16 @@ async fn a_proxy_waits_for_its_snapshot_and_is_in_the_ledger() {
     proxy.ack_or_nack(&clusters, None).await;
     proxy.subscribe(Listener, &[]).await;
     assert_eq!(line(&proxy.next().await), "listener +l");
-    xds_server.proxy(|node| node.types.get(&Listener).is_some_and(|it| it.sent.is_some())).await;
-    let entry = xds_server.proxy(|node| node.types.get(&Cluster).is_some_and(|it| it.acknowledged.is_some())).await;
-    assert_eq!(entry.snapshot, xds_server.cache.get("infra/edge").map(|it| it.version.clone()));
+    xds_server
+        .proxy(|node| node.types.get(&Listener).is_some_and(|it| it.sent.is_some()))
+        .await;
+    let entry = xds_server
+        .proxy(|node| node.types.get(&Cluster).is_some_and(|it| it.acknowledged.is_some()))
+        .await;
+    assert_eq!(
+        entry.snapshot,
+        xds_server.cache.get("infra/edge").map(|it| it.version.clone())
+    );
     assert_eq!(entry.types.get(&Cluster).unwrap().subscribed, 1);
 
     drop(proxy);
@@ -167,20 +224,30 @@ async fn nack_is_counted_and_recorded_with_its_message() {
     proxy.subscribe(Route, &["r"]).await;
     let first = proxy.next().await;
     proxy.ack_or_nack(&first, Some("missing closing ): a(")).await;
-    let entry = xds_server.proxy(|node| node.types.get(&Route).is_some_and(|it| it.rejected.is_some())).await;
+    let entry = xds_server
+        .proxy(|node| node.types.get(&Route).is_some_and(|it| it.rejected.is_some()))
+        .await;
     let rejection = entry.types.get(&Route).unwrap().rejected.clone().unwrap();
     assert_eq!(rejection.text, "missing closing ): a(");
-    assert_eq!(rejection.resources.iter().map(|it| &*it.name).collect::<Vec<_>>(), ["r"]);
+    assert_eq!(
+        rejection.resources.iter().map(|it| &*it.name).collect::<Vec<_>>(),
+        ["r"]
+    );
     proxy.expect_silence(Duration::from_millis(100)).await;
     let mut text = String::new();
     prometheus_client::encoding::text::encode(&mut text, &xds_server.registry).unwrap();
     let url = Route.type_url();
-    assert!(text.contains(&format!("xds_nack_total{{nodeID=\"proxy-1\",typeURL=\"{url}\"}} 1")), "{text}");
+    assert!(
+        text.contains(&format!("xds_nack_total{{nodeID=\"proxy-1\",typeURL=\"{url}\"}} 1")),
+        "{text}"
+    );
 
     xds_server.publish(&[(Route, "r", b"2")]);
     let second = proxy.next().await;
     proxy.ack_or_nack(&second, None).await;
-    xds_server.proxy(|node| node.types.get(&Route).is_some_and(|it| it.rejected.is_none())).await;
+    xds_server
+        .proxy(|node| node.types.get(&Route).is_some_and(|it| it.rejected.is_none()))
+        .await;
 }
 
 /// A proxy that has acknowledged the route `r`, which needs no cluster.
@@ -193,26 +260,41 @@ async fn proxy_with_a_route(xds_server: &TestServer) -> DeltaClient {
     proxy.subscribe(Route, &["r"]).await;
     let routes = proxy.next().await;
     proxy.ack_or_nack(&routes, None).await;
-    xds_server.proxy(|node| node.types.get(&Route).is_some_and(|it| it.acknowledged.is_some())).await;
+    xds_server
+        .proxy(|node| node.types.get(&Route).is_some_and(|it| it.acknowledged.is_some()))
+        .await;
     proxy
 }
 
 #[tokio::test]
 async fn route_is_held_while_its_cluster_is_unacked() {
-    let xds_server = start_with(XdsOptions { hold_limit: NEVER, ..XdsOptions::default() }).await;
+    let xds_server = start_with(XdsOptions {
+        hold_limit: NEVER,
+        ..XdsOptions::default()
+    })
+    .await;
     let mut proxy = proxy_with_a_route(&xds_server).await;
     xds_server.publish(&[(Cluster, "b", b"1"), (Route, "r", b"\x0a\x01b")]);
     assert_eq!(line(&proxy.next().await), "cluster +b");
-    let entry = xds_server.proxy(|node| node.types.get(&Route).is_some_and(|it| !it.held.is_empty())).await;
+    let entry = xds_server
+        .proxy(|node| node.types.get(&Route).is_some_and(|it| !it.held.is_empty()))
+        .await;
     let held = entry.types.get(&Route).unwrap().held.first().unwrap().clone();
-    assert_eq!((&*held.name, held.because.as_str()), ("r", "cluster b is not acknowledged yet"));
+    assert_eq!(
+        (&*held.name, held.because.as_str()),
+        ("r", "cluster b is not acknowledged yet")
+    );
     proxy.expect_silence(Duration::from_millis(200)).await;
 }
 
 #[tokio::test]
 async fn route_of_an_unacked_cluster_is_sent_at_the_hold_limit() {
     let hold_limit = Duration::from_millis(700);
-    let xds_server = start_with(XdsOptions { hold_limit, ..XdsOptions::default() }).await;
+    let xds_server = start_with(XdsOptions {
+        hold_limit,
+        ..XdsOptions::default()
+    })
+    .await;
     let mut proxy = proxy_with_a_route(&xds_server).await;
     let published = Instant::now();
     xds_server.publish(&[(Cluster, "b", b"1"), (Route, "r", b"\x0a\x01b")]);
@@ -227,9 +309,19 @@ async fn a_reconnecting_proxy_is_sent_only_what_it_lacks() {
     xds_server.publish(&[(Cluster, "a", b"1"), (Cluster, "b", b"2")]);
     let mut proxy = xds_server.delta().await;
     let versions = BTreeMap::from([("a", &b"1"[..]), ("b", b"old")]);
-    let initial_resource_versions =
-        versions.into_iter().map(|(name, body)| (name.to_owned(), Resource::new(name, body).version_info())).collect();
-    proxy.send(Cluster, DeltaDiscoveryRequest { initial_resource_versions, ..Default::default() }).await;
+    let initial_resource_versions = versions
+        .into_iter()
+        .map(|(name, body)| (name.to_owned(), Resource::new(name, body).version_info()))
+        .collect();
+    proxy
+        .send(
+            Cluster,
+            DeltaDiscoveryRequest {
+                initial_resource_versions,
+                ..Default::default()
+            },
+        )
+        .await;
     assert_eq!(line(&proxy.next().await), "cluster +b");
 }
 
@@ -247,7 +339,10 @@ async fn a_reconnecting_proxy_is_sent_the_endpoints_of_changed_clusters() {
     };
     proxy.send(Cluster, has("a", b"old")).await;
     assert_eq!(line(&proxy.next().await), "cluster +a");
-    let endpoints = DeltaDiscoveryRequest { resource_names_subscribe: vec!["a".into()], ..has("a", b"1") };
+    let endpoints = DeltaDiscoveryRequest {
+        resource_names_subscribe: vec!["a".into()],
+        ..has("a", b"1")
+    };
     proxy.send(Endpoints, endpoints).await;
     assert_eq!(line(&proxy.next().await), "endpoints +a");
 }
@@ -260,7 +355,11 @@ const LEAST_AGE: Duration = Duration::from_millis(240);
 
 /// How long a stream lasts that is sent one response.
 async fn stream_lifetime(grace: Duration, acks: bool) -> Duration {
-    let options = XdsOptions { max_connection_age: MAX_AGE, max_connection_age_grace: grace, ..XdsOptions::default() };
+    let options = XdsOptions {
+        max_connection_age: MAX_AGE,
+        max_connection_age_grace: grace,
+        ..XdsOptions::default()
+    };
     let xds_server = start_with(options).await;
     xds_server.publish(&[(Cluster, "a", b"1")]);
     let opened = Instant::now();
@@ -363,5 +462,8 @@ async fn a_stopping_server_ends_its_streams() {
     assert_eq!(proxy.responses.message().await.unwrap_err().code(), Code::Unavailable);
     drop(proxy);
     drop(xds_server.channel);
-    tokio::time::timeout(WAIT_TIMEOUT, xds_server.server).await.unwrap().unwrap();
+    tokio::time::timeout(WAIT_TIMEOUT, xds_server.server)
+        .await
+        .unwrap()
+        .unwrap();
 }

@@ -47,8 +47,17 @@ pub(crate) fn status_rows(source: &[&str], stdin: &str) -> Result<Vec<StatusRow>
 
 /// An error if any object is broken or has a warning.
 pub(crate) fn ensure_no_problems(states: &[StatusRow]) -> Result<(), String> {
-    match states.iter().find(|row| matches!(row.state, ObjectState::Broken | ObjectState::Warning)) {
-        Some(StatusRow { object, parent, state, why, .. }) => Err(format!("{object} at {parent} is {state:?}: {why}")),
+    match states
+        .iter()
+        .find(|row| matches!(row.state, ObjectState::Broken | ObjectState::Warning))
+    {
+        Some(StatusRow {
+            object,
+            parent,
+            state,
+            why,
+            ..
+        }) => Err(format!("{object} at {parent} is {state:?}: {why}")),
         None => Ok(()),
     }
 }

@@ -6,25 +6,49 @@ use gateway_tests::mistakes;
 
 /// Findings that no edit of a manifest leads to, with the reason; unit tests hold what they say.
 const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
-    ("EGX-2207", "files lose the fields that no definition knows, and an agent knows all of its own"),
+    (
+        "EGX-2207",
+        "files lose the fields that no definition knows, and an agent knows all of its own",
+    ),
     ("EGX-2206", "the findings of earlier layers say it first"),
     ("EGX-2212", "a moment until somebody outside has answered"),
     ("EGX-2219", "only `diff` reports it"),
-    ("EGX-2223", "only in a tree of files; the integration tests of trees cover it"),
-    ("EGX-2226", "only behind a Kubernetes Service; the integration tests of client addresses cover it"),
-    ("EGX-2277", "a logout, which no request of a case makes; the integration tests of SecurityPolicy cover it"),
-    ("EGX-2290", "only with `behavior: v1.10`; the integration tests of EnvoyProxy settings cover it"),
+    (
+        "EGX-2223",
+        "only in a tree of files; the integration tests of trees cover it",
+    ),
+    (
+        "EGX-2226",
+        "only behind a Kubernetes Service; the integration tests of client addresses cover it",
+    ),
+    (
+        "EGX-2277",
+        "a logout, which no request of a case makes; the integration tests of SecurityPolicy cover it",
+    ),
+    (
+        "EGX-2290",
+        "only with `behavior: v1.10`; the integration tests of EnvoyProxy settings cover it",
+    ),
     ("EGX-2291", "advice about a field that works"),
     ("EGX-2292", "advice about a value that works"),
     ("EGX-4105", "only without an agent"),
     ("EGX-6106", "only without an agent"),
     ("EGX-6107", "only without an agent"),
     ("EGX-9104", "only without an agent"),
-    ("EGX-9105", "only in a tree of files; the integration tests of trees cover it"),
-    ("EGX-9106", "only in a tree of files; the integration tests of trees cover it"),
+    (
+        "EGX-9105",
+        "only in a tree of files; the integration tests of trees cover it",
+    ),
+    (
+        "EGX-9106",
+        "only in a tree of files; the integration tests of trees cover it",
+    ),
     ("EGX-3101", "no manifest is known that gives an invalid IR"),
     ("EGX-3102", "a moment between translation and publication"),
-    ("EGX-3103", "no manifest is known that gives an IR without an Envoy form"),
+    (
+        "EGX-3103",
+        "no manifest is known that gives an IR without an Envoy form",
+    ),
     ("EGX-4101", "a proxy that isn't there"),
     ("EGX-4102", "no manifest is known that Envoy refuses"),
     ("EGX-4103", "a moment between sending and acknowledging"),

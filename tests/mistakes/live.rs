@@ -21,8 +21,12 @@ use crate::commands;
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 /// The listener ports of the catalog, each with the port that replaces it.
-const LISTENERS: [(u16, u16); 4] =
-    [(8080, ports::HTTP), (8443, ports::HTTPS), (9000, ports::listener(0)), (9001, ports::listener(1))];
+const LISTENERS: [(u16, u16); 4] = [
+    (8080, ports::HTTP),
+    (8443, ports::HTTPS),
+    (9000, ports::listener(0)),
+    (9001, ports::listener(1)),
+];
 
 /// How many requests are sent before a query about traffic.
 const REQUESTS: usize = 6;
@@ -33,7 +37,8 @@ const STALE_AFTER: Duration = Duration::from_secs(10);
 /// What is wrong with the agent's answer to `case`, or with what its fix does. `authority` signed its certificates.
 pub(crate) fn check(case: MistakeCase, authority: TestCa) -> Result<(), String> {
     let live = LiveCase::start(case, authority);
-    live.break_and_fix().map_err(|why| format!("{why}\nthe end of the agent's log:\n{}", live.log_tail()))
+    live.break_and_fix()
+        .map_err(|why| format!("{why}\nthe end of the agent's log:\n{}", live.log_tail()))
 }
 
 /// A case with its agent, its Envoy and the backends.
@@ -84,7 +89,8 @@ impl LiveCase {
             Repair::ByHand => self.host.write("objects.yaml", &[&self.case.good]),
             Repair::AsPrinted => commands::apply_fix(&self.case, &self.agent())?,
         }
-        self.check_recovery().map_err(|why| format!("live, after the fix, {why}"))
+        self.check_recovery()
+            .map_err(|why| format!("live, after the fix, {why}"))
     }
 
     fn check_diagnosis(&self) -> Result<(), String> {
@@ -182,13 +188,21 @@ impl LiveCase {
 
     fn dashboard_agrees(&self, expected: Exit) -> Result<(), String> {
         let (port, path) = self.dashboard.get_or_init(|| start_dashboard(&self.api));
-        let ask = get(&format!("127.0.0.1{path}object?kind=HTTPRoute&namespace=shop&name=checkout"));
-        let page = self.runtime.block_on(ask.send(*port)).map_err(|error| format!("the dashboard: {error:#}"))?;
+        let ask = get(&format!(
+            "127.0.0.1{path}object?kind=HTTPRoute&namespace=shop&name=checkout"
+        ));
+        let page = self
+            .runtime
+            .block_on(ask.send(*port))
+            .map_err(|error| format!("the dashboard: {error:#}"))?;
         let is_broken = page.body.contains("not serving correctly");
         if page.status == 200 && is_broken == (expected != Exit::Success) {
             return Ok(());
         }
-        Err(format!("the commands end with {expected:?}, but the dashboard responds {}:\n{}", page.status, page.body))
+        Err(format!(
+            "the commands end with {expected:?}, but the dashboard responds {}:\n{}",
+            page.status, page.body
+        ))
     }
 
     /// On a slow machine, the commands together take longer than a request is recent.
@@ -201,18 +215,37 @@ impl LiveCase {
 
     /// `stats` shows the requests that a policy denies while it measures as the Route's.
     fn denials_are_counted(&self) -> Result<(), String> {
-        let args = ["stats", "httproute/checkout", "-n", "shop", "-o", "json", "--agent", &self.api];
+        let args = [
+            "stats",
+            "httproute/checkout",
+            "-n",
+            "shop",
+            "-o",
+            "json",
+            "--agent",
+            &self.api,
+        ];
         let (_, out, err) = std::thread::scope(|scope| {
             let stats = scope.spawn(|| plugin(&args, ""));
             let finished = poll("the end of `stats`", || {
                 self.send(1);
-                if stats.is_finished() { Ok(()) } else { Err("it runs".to_owned()) }
+                if stats.is_finished() {
+                    Ok(())
+                } else {
+                    Err("it runs".to_owned())
+                }
             });
             finished.map(|()| stats.join().expect("the plugin doesn't panic"))
         })?;
         let traffic: serde_json::Value = serde_json::from_str(&out).map_err(|_| format!("{out}{err}"))?;
-        let refused = traffic.pointer("/routes/0/clientErrors").and_then(serde_json::Value::as_f64);
-        if refused.is_some_and(|rate| rate > 0.0) { Ok(()) } else { Err(format!("stats counts no denial: {out}")) }
+        let refused = traffic
+            .pointer("/routes/0/clientErrors")
+            .and_then(serde_json::Value::as_f64);
+        if refused.is_some_and(|rate| rate > 0.0) {
+            Ok(())
+        } else {
+            Err(format!("stats counts no denial: {out}"))
+        }
     }
 
     /// Sends requests until a whole series fails, and returns its length.
@@ -243,7 +276,9 @@ impl LiveCase {
     /// Sends no request before the Gateway has reached `goal`: those that fail until then would be a true finding.
     fn wait_until_request_succeeds(&self, goal: &str) -> Result<(), String> {
         self.wait_for_gateway(goal)?;
-        poll(&self.case.head.request, || self.runtime.block_on(send_request(&self.case, &self.authority)))
+        poll(&self.case.head.request, || {
+            self.runtime.block_on(send_request(&self.case, &self.authority))
+        })
     }
 
     /// Waits until the Gateway has reached `goal` with the last edit.
@@ -266,7 +301,10 @@ impl LiveCase {
         let log = self.host.log();
         // Requests fill it, one a line.
         let lines: Vec<&str> = log.lines().filter(|line| !line.contains("\"response_code\"")).collect();
-        lines.get(lines.len().saturating_sub(20)..).unwrap_or_default().join("\n")
+        lines
+            .get(lines.len().saturating_sub(20)..)
+            .unwrap_or_default()
+            .join("\n")
     }
 }
 

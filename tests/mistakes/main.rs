@@ -15,13 +15,18 @@ use gateway_tests::mistakes;
 use libtest_mimic::{Arguments, Failed, Trial};
 
 fn main() -> ExitCode {
-    let mut tests =
-        vec![Trial::test("every_finding_code_has_a_mistake_case_or_an_exemption", || Ok(exemptions::check()?))];
+    let mut tests = vec![Trial::test(
+        "every_finding_code_has_a_mistake_case_or_an_exemption",
+        || Ok(exemptions::check()?),
+    )];
     for name in mistakes::names() {
         tests.push(Trial::test(name.clone(), move || is_explained_and_fixed(&name)));
     }
     // The tests use the same ports, so a process runs one at a time.
-    let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
+    let arguments = Arguments {
+        test_threads: Some(1),
+        ..Arguments::from_args()
+    };
     libtest_mimic::run(&arguments, tests).exit_code()
 }
 

@@ -20,14 +20,21 @@ pub(crate) fn check(case: &MistakeCase) -> Result<(), String> {
     let (exit, report) = explain(case, &case.broken)?;
     if matches!(case.head.answer.layer.as_str(), "delivery" | "warming") {
         // Only a running proxy knows.
-        return if worst(&report).is_none() { Ok(()) } else { Err(format!("files can't know it: {report:#?}")) };
+        return if worst(&report).is_none() {
+            Ok(())
+        } else {
+            Err(format!("files can't know it: {report:#?}"))
+        };
     }
     case.check_report(&report).map_err(|why| format!("offline, {why}"))?;
     let named = worst(&report).and_then(|(_, finding)| finding.object.origin.as_deref()?.rsplit_once(':'));
     let line = named.and_then(|(_, line)| line.parse::<usize>().ok());
     let names_a_line = case.head.answer.field.is_some() || case.head.answer.line.is_some();
     if names_a_line && case.line().is_some_and(|expected| line != Some(expected)) {
-        return Err(format!("offline, line {line:?} is named, and expected is {:?}", case.line()));
+        return Err(format!(
+            "offline, line {line:?} is named, and expected is {:?}",
+            case.line()
+        ));
     }
     let ends = match (case.head.answer.severity.as_str(), case.head.answer.code.as_str()) {
         ("warning", _) => Exit::Success,

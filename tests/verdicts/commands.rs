@@ -39,7 +39,9 @@ impl Commands {
     /// Starts an agent on these manifests.
     pub(crate) fn start(documents: &[String]) -> Self {
         let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
-        Self { host: StandaloneAgent::start(env!("CARGO_BIN_EXE_agent_under_test"), &envoy::binary(), &documents) }
+        Self {
+            host: StandaloneAgent::start(env!("CARGO_BIN_EXE_agent_under_test"), &envoy::binary(), &documents),
+        }
     }
 
     /// Runs `command` for `objects`, and returns its exit code, stdout and stderr.
@@ -58,7 +60,10 @@ impl Commands {
         let (exit, out, err) = self.run(&format!("{command} -o json"), objects);
         let documents: Result<Vec<Value>, _> = serde_json::Deserializer::from_str(&out).into_iter().collect();
         let documents = documents.ok().filter(|documents| !documents.is_empty());
-        Ok((exit, documents.with_context(|| format!("`{command}` exits with {exit:?} and no JSON: {out}{err}"))?))
+        Ok((
+            exit,
+            documents.with_context(|| format!("`{command}` exits with {exit:?} and no JSON: {out}{err}"))?,
+        ))
     }
 
     fn reports(&self, command: &str, objects: &[String]) -> anyhow::Result<(Exit, Reports)> {
@@ -77,8 +82,15 @@ impl Commands {
     /// The report of `explain` for each of `objects`.
     pub(crate) fn explain(&self, objects: &[String]) -> anyhow::Result<Reports> {
         let (exit, reports) = self.reports("explain", objects)?;
-        ensure!(reports.len() == objects.len(), "`explain` has {} reports for {objects:?}", reports.len());
-        ensure!(exit == exit_for(reports.values().map(state)), "the exit code of `explain` is {exit:?}");
+        ensure!(
+            reports.len() == objects.len(),
+            "`explain` has {} reports for {objects:?}",
+            reports.len()
+        );
+        ensure!(
+            exit == exit_for(reports.values().map(state)),
+            "the exit code of `explain` is {exit:?}"
+        );
         Ok(reports)
     }
 
@@ -119,8 +131,13 @@ impl Commands {
             &states,
         )?);
         found.extend(self.compare_wait("wait --timeout=1ms --fail-on=warning", &[ObjectState::Serving], &states)?);
-        let failed =
-            |error| vec![Disagreement { kind: "stats fails", object: String::new(), seen: format!("{error}") }];
+        let failed = |error| {
+            vec![Disagreement {
+                kind: "stats fails",
+                object: String::new(),
+                seen: format!("{error}"),
+            }]
+        };
         found.extend(self.compare_stats(reports).unwrap_or_else(failed));
         Ok(found)
     }
@@ -135,9 +152,16 @@ impl Commands {
         let (exit, listed) = self.reports(command, &states.keys().cloned().collect::<Vec<_>>())?;
         let differs = |(object, state): (&String, &ObjectState)| {
             let passed = exit == Exit::Success || !listed.contains_key(object);
-            let seen = format!("explain: {state:?}; `{command}` {} it", if passed { "passes" } else { "fails" });
+            let seen = format!(
+                "explain: {state:?}; `{command}` {} it",
+                if passed { "passes" } else { "fails" }
+            );
             let kind = "wait differs from explain";
-            (passed != pass.contains(state)).then(|| Disagreement { kind, object: object.clone(), seen })
+            (passed != pass.contains(state)).then(|| Disagreement {
+                kind,
+                object: object.clone(),
+                seen,
+            })
         };
         Ok(states.iter().filter_map(differs).collect())
     }
@@ -145,7 +169,9 @@ impl Commands {
     /// Each flow of `stats` has its object's state, and an object whose traffic fails has a flow.
     fn compare_stats(&self, reports: &Reports) -> anyhow::Result<Vec<Disagreement>> {
         let (_, traffic) = self.json("stats --for=1s", &[])?;
-        let lists = traffic.iter().flat_map(|it| ["gateways", "routes"].map(|list| it.get(list)?.as_array()));
+        let lists = traffic
+            .iter()
+            .flat_map(|it| ["gateways", "routes"].map(|list| it.get(list)?.as_array()));
         let flows: Vec<&Value> = lists.flatten().flatten().collect();
         let mut found = Vec::new();
         for (object, report) in reports.iter().filter(|(_, report)| has_flows(&report.object)) {
@@ -179,9 +205,17 @@ impl Commands {
     fn compare_check(&self, rows: &[StatusRow]) -> anyhow::Result<Option<Disagreement>> {
         let (exit, documents) = self.json("check", &[])?;
         let checks = documents.iter().filter_map(|it| it.get("checks")?.as_array()).flatten();
-        let has = |state: &str| checks.clone().any(|check| check.get("state").is_some_and(|it| it == state));
+        let has = |state: &str| {
+            checks
+                .clone()
+                .any(|check| check.get("state").is_some_and(|it| it == state))
+        };
         let rows = rows.iter().filter(|row| has_flows(&row.object));
-        let worst = rows.clone().filter(|row| row.layer == Some(LayerName::Warming)).map(|row| row.state).min();
+        let worst = rows
+            .clone()
+            .filter(|row| row.layer == Some(LayerName::Warming))
+            .map(|row| row.state)
+            .min();
         let agrees = match worst {
             Some(ObjectState::Broken) => exit == Exit::Problem && has("bad"),
             Some(ObjectState::Warning) => exit == Exit::Success && has("doubtful"),
@@ -190,23 +224,38 @@ impl Commands {
             _ => true,
         };
         let seen = format!("status: {worst:?}; check: {exit:?}, {}", Value::from(documents.clone()));
-        Ok((!agrees).then(|| Disagreement { kind: "check differs from status", object: String::new(), seen }))
+        Ok((!agrees).then(|| Disagreement {
+            kind: "check differs from status",
+            object: String::new(),
+            seen,
+        }))
     }
 }
 
 fn compare_status(exit: Exit, rows: &[StatusRow], states: &BTreeMap<String, ObjectState>) -> Vec<Disagreement> {
     let mut found = Vec::new();
     for (object, state) in states {
-        let shown: Vec<ObjectState> =
-            rows.iter().filter(|row| name(&row.object) == *object).map(|row| row.state).collect();
+        let shown: Vec<ObjectState> = rows
+            .iter()
+            .filter(|row| name(&row.object) == *object)
+            .map(|row| row.state)
+            .collect();
         if shown != [*state] {
             let seen = format!("explain: {state:?}; status: {shown:?}");
-            found.push(Disagreement { kind: "status differs from explain", object: object.clone(), seen });
+            found.push(Disagreement {
+                kind: "status differs from explain",
+                object: object.clone(),
+                seen,
+            });
         }
     }
     if exit != exit_for(rows.iter().map(|row| row.state)) {
         let kind = "the exit code of status differs from its rows";
-        found.push(Disagreement { kind, object: String::new(), seen: format!("{exit:?}") });
+        found.push(Disagreement {
+            kind,
+            object: String::new(),
+            seen: format!("{exit:?}"),
+        });
     }
     found
 }
@@ -231,7 +280,11 @@ pub(crate) fn name(object: &ReportedObject) -> String {
 
 /// The errors and warnings of `report`.
 pub(crate) fn findings(report: &Report) -> impl Iterator<Item = &Finding> {
-    report.layers.iter().flat_map(|layer| &layer.findings).filter(|finding| finding.severity != Severity::Info)
+    report
+        .layers
+        .iter()
+        .flat_map(|layer| &layer.findings)
+        .filter(|finding| finding.severity != Severity::Info)
 }
 
 /// The state that a reader of `report` sees.

@@ -24,7 +24,10 @@ fn main() -> anyhow::Result<ExitCode> {
         tests.push(test(format!("generated::seed-{seed}"), move || generated::check(seed)));
     }
     // The tests use the same ports, so a process runs one at a time.
-    let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
+    let arguments = Arguments {
+        test_threads: Some(1),
+        ..Arguments::from_args()
+    };
     Ok(libtest_mimic::run(&arguments, tests).exit_code())
 }
 

@@ -23,8 +23,16 @@ spec:
 /// An object with these members of `spec`, one on each line.
 pub(crate) fn object(kind: &str, name: &str, spec: &[&str]) -> String {
     let is_standard = kind == "Gateway" || kind.ends_with("Route");
-    let version = if is_standard { "gateway.networking.k8s.io/v1" } else { "gateway.envoyproxy.io/v1alpha1" };
-    let spec: String = spec.iter().filter(|member| !member.is_empty()).map(|member| format!("  {member}\n")).collect();
+    let version = if is_standard {
+        "gateway.networking.k8s.io/v1"
+    } else {
+        "gateway.envoyproxy.io/v1alpha1"
+    };
+    let spec: String = spec
+        .iter()
+        .filter(|member| !member.is_empty())
+        .map(|member| format!("  {member}\n"))
+        .collect();
     format!("apiVersion: {version}\nkind: {kind}\nmetadata: {{name: {name}, namespace: shop}}\nspec:\n{spec}")
 }
 
@@ -33,17 +41,33 @@ pub(crate) fn gateway(name: &str, port: u16, fields: &str) -> String {
     object(
         "Gateway",
         name,
-        &["gatewayClassName: eg", "listeners:", &format!("- {{name: main, port: {port}, {fields}}}")],
+        &[
+            "gatewayClassName: eg",
+            "listeners:",
+            &format!("- {{name: main, port: {port}, {fields}}}"),
+        ],
     )
 }
 
 /// A Route of `gateway` with one rule, which has these members.
 pub(crate) fn route(kind: &str, name: &str, gateway: &str, rule: &[&str]) -> String {
-    let hostnames =
-        if matches!(kind, "TCPRoute" | "UDPRoute") { String::new() } else { format!("hostnames: [{HOST}]") };
+    let hostnames = if matches!(kind, "TCPRoute" | "UDPRoute") {
+        String::new()
+    } else {
+        format!("hostnames: [{HOST}]")
+    };
     let rule: Vec<&str> = rule.iter().copied().filter(|member| !member.is_empty()).collect();
     let rule = format!("- {}", rule.join("\n    "));
-    object(kind, name, &[&format!("parentRefs: [{{name: {gateway}}}]"), &hostnames, "rules:", &rule])
+    object(
+        kind,
+        name,
+        &[
+            &format!("parentRefs: [{{name: {gateway}}}]"),
+            &hostnames,
+            "rules:",
+            &rule,
+        ],
+    )
 }
 
 /// A reference to a Backend.
@@ -64,7 +88,11 @@ pub(crate) fn endpoint(port: u16) -> String {
 /// A Backend with an endpoint for each port, and one `more` member of `spec`.
 pub(crate) fn backend(name: &str, ports: &[u16], more: &str) -> String {
     let endpoints: Vec<String> = ports.iter().copied().map(endpoint).collect();
-    object("Backend", name, &[&format!("endpoints: [{}]", endpoints.join(", ")), more])
+    object(
+        "Backend",
+        name,
+        &[&format!("endpoints: [{}]", endpoints.join(", ")), more],
+    )
 }
 
 /// A policy for `target`, which is `KIND/NAME`.

@@ -51,7 +51,10 @@ impl std::fmt::Debug for Authenticator {
 impl Authenticator {
     /// Reviews tokens with the API server of `client`.
     pub fn new(client: Client) -> Self {
-        Self { client, cached: Arc::default() }
+        Self {
+            client,
+            cached: Arc::default(),
+        }
     }
 
     /// The user who sent a request, or the user they impersonate.
@@ -74,10 +77,15 @@ impl Authenticator {
                 ));
             }
         };
-        let Some((impersonated, needed)) = impersonation(metadata)? else { return Ok(caller) };
+        let Some((impersonated, needed)) = impersonation(metadata)? else {
+            return Ok(caller);
+        };
         for permission in needed {
             if !authorizer.is_allowed(&caller, &permission).await? {
-                return Err(Status::permission_denied(format!("{} is not allowed to {permission}", caller.user)));
+                return Err(Status::permission_denied(format!(
+                    "{} is not allowed to {permission}",
+                    caller.user
+                )));
             }
         }
         Ok(impersonated)
@@ -87,11 +95,13 @@ impl Authenticator {
         if let Some(caller) = self.cached(token) {
             return Ok(caller);
         }
-        let status = review_token(self.client.clone(), token.to_owned(), None).await.map_err(|why| {
-            Status::unavailable(format!(
-                "can't verify your token: the TokenReview request to the API server failed: {why}"
-            ))
-        })?;
+        let status = review_token(self.client.clone(), token.to_owned(), None)
+            .await
+            .map_err(|why| {
+                Status::unavailable(format!(
+                    "can't verify your token: the TokenReview request to the API server failed: {why}"
+                ))
+            })?;
         let caller = caller_from_review(status).map_err(Status::unauthenticated)?;
         let mut cache = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         cache.retain(|_, (at, _)| at.elapsed() < CACHE_TTL);
@@ -109,17 +119,30 @@ impl Authenticator {
 
     fn cached(&self, token: &str) -> Option<Caller> {
         let remembered = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        remembered.get(token).filter(|(at, _)| at.elapsed() < CACHE_TTL).map(|(_, caller)| caller.clone())
+        remembered
+            .get(token)
+            .filter(|(at, _)| at.elapsed() < CACHE_TTL)
+            .map(|(_, caller)| caller.clone())
     }
 }
 
 /// The user that a TokenReview returned.
 fn caller_from_review(status: Option<TokenReviewStatus>) -> Result<Caller, String> {
-    let TokenReviewStatus { authenticated, error, user, audiences: _ } = status.unwrap_or_default();
+    let TokenReviewStatus {
+        authenticated,
+        error,
+        user,
+        audiences: _,
+    } = status.unwrap_or_default();
     if let Some(error) = error.filter(|error| !error.is_empty()) {
         return Err(format!("the API server rejected your token: {error}"));
     }
-    let UserInfo { username, uid, groups, extra } = user.unwrap_or_default();
+    let UserInfo {
+        username,
+        uid,
+        groups,
+        extra,
+    } = user.unwrap_or_default();
     match username.filter(|name| authenticated == Some(true) && !name.is_empty()) {
         Some(user) => Ok(Caller {
             user,
@@ -136,13 +159,21 @@ fn by_certificate(certificate: &CertificateDer<'_>) -> Result<Caller, String> {
     let (_, parsed) = X509Certificate::from_der(certificate)
         .map_err(|error| format!("can't parse your client certificate: {error}"))?;
     let subject = parsed.subject();
-    let user = subject.iter_common_name().next().and_then(|name| name.as_str().ok()).unwrap_or_default();
+    let user = subject
+        .iter_common_name()
+        .next()
+        .and_then(|name| name.as_str().ok())
+        .unwrap_or_default();
     if user.is_empty() {
         return Err("your client certificate has no user name: its subject has no common name (CN)".to_owned());
     }
     let organizations = subject.iter_organization().filter_map(|name| name.as_str().ok());
     let groups = organizations.chain([AUTHENTICATED]).map(str::to_owned);
-    Ok(Caller { user: user.to_owned(), groups: groups.collect(), ..Caller::default() })
+    Ok(Caller {
+        user: user.to_owned(),
+        groups: groups.collect(),
+        ..Caller::default()
+    })
 }
 
 /// The token of a request.
@@ -157,14 +188,18 @@ fn impersonation(metadata: &MetadataMap) -> Result<Option<(Caller, Vec<RbacPermi
     let unreadable = || Status::invalid_argument("the user or group to impersonate is not valid text");
     let read = |header: &str| {
         let values = metadata.get_all(header).iter();
-        values.map(|value| value.to_str().map(str::to_owned).map_err(|_| unreadable())).collect::<Result<Vec<_>, _>>()
+        values
+            .map(|value| value.to_str().map(str::to_owned).map_err(|_| unreadable()))
+            .collect::<Result<Vec<_>, _>>()
     };
     let groups = read(IMPERSONATE.1)?;
     let Some(user) = read(IMPERSONATE.0)?.into_iter().next() else {
         return if groups.is_empty() {
             Ok(None)
         } else {
-            Err(Status::invalid_argument("impersonating a group requires a user to impersonate"))
+            Err(Status::invalid_argument(
+                "impersonating a group requires a user to impersonate",
+            ))
         };
     };
     let permission = |resource: &'static str, namespace: &str, name: &str| RbacPermission {
@@ -174,7 +209,9 @@ fn impersonation(metadata: &MetadataMap) -> Result<Option<(Caller, Vec<RbacPermi
         namespace: namespace.to_owned(),
         name: name.to_owned(),
     };
-    let account = user.strip_prefix(SERVICE_ACCOUNT_PREFIX).and_then(|account| account.split_once(':'));
+    let account = user
+        .strip_prefix(SERVICE_ACCOUNT_PREFIX)
+        .and_then(|account| account.split_once(':'));
     let mut needed = vec![match account {
         Some((namespace, name)) => permission("serviceaccounts", namespace, name),
         None => permission("users", "", &user),
@@ -182,12 +219,26 @@ fn impersonation(metadata: &MetadataMap) -> Result<Option<(Caller, Vec<RbacPermi
     needed.extend(groups.iter().map(|group| permission("groups", "", group)));
     let mut all = groups;
     if let (Some((namespace, _)), true) = (account, all.is_empty()) {
-        all.extend(["system:serviceaccounts".to_owned(), format!("system:serviceaccounts:{namespace}")]);
+        all.extend([
+            "system:serviceaccounts".to_owned(),
+            format!("system:serviceaccounts:{namespace}"),
+        ]);
     }
-    if user != "system:anonymous" && !all.iter().any(|group| group == AUTHENTICATED || group == UNAUTHENTICATED) {
+    if user != "system:anonymous"
+        && !all
+            .iter()
+            .any(|group| group == AUTHENTICATED || group == UNAUTHENTICATED)
+    {
         all.push(AUTHENTICATED.to_owned());
     }
-    Ok(Some((Caller { user, groups: all, ..Caller::default() }, needed)))
+    Ok(Some((
+        Caller {
+            user,
+            groups: all,
+            ..Caller::default()
+        },
+        needed,
+    )))
 }
 
 #[cfg(test)]
@@ -207,27 +258,43 @@ mod tests {
 
     #[test]
     fn client_certificate_subject_gives_user_and_groups() {
-        let admin =
-            certificate(&[(DnType::OrganizationName, "system:masters"), (DnType::CommonName, "kubernetes-admin")]);
+        let admin = certificate(&[
+            (DnType::OrganizationName, "system:masters"),
+            (DnType::CommonName, "kubernetes-admin"),
+        ]);
         let caller = by_certificate(&admin).unwrap();
         assert_eq!(caller.user, "kubernetes-admin");
         assert_eq!(caller.groups, ["system:masters", AUTHENTICATED]);
         assert!(
-            by_certificate(&certificate(&[(DnType::OrganizationName, "o")])).unwrap_err().contains("no common name")
+            by_certificate(&certificate(&[(DnType::OrganizationName, "o")]))
+                .unwrap_err()
+                .contains("no common name")
         );
     }
 
     #[test]
     fn token_is_accepted_only_if_review_is_authenticated_without_error() {
-        let known = UserInfo { username: Some("eve".into()), ..UserInfo::default() };
+        let known = UserInfo {
+            username: Some("eve".into()),
+            ..UserInfo::default()
+        };
         let status = |authenticated, error: Option<&str>| {
             let error = error.map(str::to_owned);
-            Some(TokenReviewStatus { authenticated, error, user: Some(known.clone()), audiences: None })
+            Some(TokenReviewStatus {
+                authenticated,
+                error,
+                user: Some(known.clone()),
+                audiences: None,
+            })
         };
         assert_eq!(caller_from_review(status(Some(true), None)).unwrap().user, "eve");
         assert!(caller_from_review(status(Some(false), None)).is_err());
         assert!(caller_from_review(status(None, None)).is_err());
-        assert!(caller_from_review(status(Some(true), Some("expired"))).unwrap_err().contains("expired"));
+        assert!(
+            caller_from_review(status(Some(true), Some("expired")))
+                .unwrap_err()
+                .contains("expired")
+        );
         assert!(caller_from_review(None).is_err());
     }
 
@@ -250,21 +317,33 @@ mod tests {
         .unwrap()
         .unwrap();
         assert_eq!((caller.user.as_str(), caller.groups.len()), ("eve", 3));
-        let permissions: Vec<String> =
-            needed.iter().map(|permission| format!("{} {}", permission.resource, permission.name)).collect();
+        let permissions: Vec<String> = needed
+            .iter()
+            .map(|permission| format!("{} {}", permission.resource, permission.name))
+            .collect();
         assert_eq!(permissions, ["users eve", "groups shop", "groups bank"]);
-        let (account, needed) =
-            impersonation(&metadata(&[("impersonate-user", "system:serviceaccount:shop:deployer")])).unwrap().unwrap();
+        let (account, needed) = impersonation(&metadata(&[(
+            "impersonate-user",
+            "system:serviceaccount:shop:deployer",
+        )]))
+        .unwrap()
+        .unwrap();
         assert!(account.groups.contains(&"system:serviceaccounts:shop".to_owned()));
-        assert_eq!((&*needed[0].resource, needed[0].namespace.as_str()), ("serviceaccounts", "shop"));
+        assert_eq!(
+            (&*needed[0].resource, needed[0].namespace.as_str()),
+            ("serviceaccounts", "shop")
+        );
         assert!(impersonation(&metadata(&[("impersonate-group", "system:masters")])).is_err());
     }
 
     #[test]
     fn only_a_non_empty_bearer_token_is_read_from_the_authorization_header() {
-        for (header, expected) in
-            [("Bearer abc", Some("abc")), ("bearer  abc ", Some("abc")), ("Bearer  ", None), ("Basic abc", None)]
-        {
+        for (header, expected) in [
+            ("Bearer abc", Some("abc")),
+            ("bearer  abc ", Some("abc")),
+            ("Bearer  ", None),
+            ("Basic abc", None),
+        ] {
             assert_eq!(token(&metadata(&[("authorization", header)])), expected, "{header:?}");
         }
         assert_eq!(token(&metadata(&[])), None);

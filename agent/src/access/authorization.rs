@@ -55,24 +55,42 @@ impl RbacPermission {
         let key = ObjectKey::new(namespace, name);
         let (group, resource, name) = match of_extension_key(&key).filter(|_| kind == ObjectKind::Extension) {
             Some((group, kind, name)) => {
-                let kind = GroupVersionKind { kind: kind.to_owned(), ..GroupVersionKind::default() };
+                let kind = GroupVersionKind {
+                    kind: kind.to_owned(),
+                    ..GroupVersionKind::default()
+                };
                 (group.to_owned().into(), kind.plural().into(), name)
             }
             None => (kind.names().group.into(), kind.names().plural.into(), name),
         };
-        Self { verb, group, resource, namespace: namespace.to_owned(), name: name.to_owned() }
+        Self {
+            verb,
+            group,
+            resource,
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+        }
     }
 
     /// To read all objects of the same resource, in one namespace or (where it is empty) in all.
     #[must_use]
     pub fn list_in(&self, namespace: &str) -> Self {
         let (group, resource) = (self.group.clone(), self.resource.clone());
-        Self { verb: "list", group, resource, namespace: namespace.to_owned(), name: String::new() }
+        Self {
+            verb: "list",
+            group,
+            resource,
+            namespace: namespace.to_owned(),
+            name: String::new(),
+        }
     }
 
     /// To change one object.
     pub fn update(kind: ExplainKind, namespace: &str, name: &str) -> Self {
-        Self { verb: "update", ..Self::get(kind, namespace, name) }
+        Self {
+            verb: "update",
+            ..Self::get(kind, namespace, name)
+        }
     }
 
     /// To read all objects of a kind, in one namespace or (where it is empty) in all.
@@ -83,7 +101,13 @@ impl RbacPermission {
     /// To read all objects of a resource (API group and plural), in one namespace or (where it is empty) in all.
     pub fn list_of((group, resource): (&'static str, &'static str), namespace: &str) -> Self {
         let (group, resource) = (group.into(), resource.into());
-        Self { verb: "list", group, resource, namespace: namespace.to_owned(), name: String::new() }
+        Self {
+            verb: "list",
+            group,
+            resource,
+            namespace: namespace.to_owned(),
+            name: String::new(),
+        }
     }
 
     /// To list all Secrets of the cluster. Seeing the full xDS configuration is equivalent to that.
@@ -94,7 +118,13 @@ impl RbacPermission {
 
 impl fmt::Display for RbacPermission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { verb, group, resource, namespace, name } = self;
+        let Self {
+            verb,
+            group,
+            resource,
+            namespace,
+            name,
+        } = self;
         write!(f, "{verb} {resource}")?;
         if !group.is_empty() {
             write!(f, ".{group}")?;
@@ -135,7 +165,10 @@ impl fmt::Debug for Authorizer {
 impl Authorizer {
     /// Authorizes with `review`.
     pub fn new(review: Arc<AccessReviewer>) -> Self {
-        Self { review, cached: Arc::default() }
+        Self {
+            review,
+            cached: Arc::default(),
+        }
     }
 
     /// Authorizes with the API server of `client`.
@@ -180,14 +213,28 @@ impl Authorizer {
 
     fn cached(&self, key: &(Caller, RbacPermission)) -> Option<bool> {
         let remembered = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        remembered.get(key).filter(|(at, _)| at.elapsed() < CACHE_TTL).map(|(_, answer)| *answer)
+        remembered
+            .get(key)
+            .filter(|(at, _)| at.elapsed() < CACHE_TTL)
+            .map(|(_, answer)| *answer)
     }
 }
 
 /// The SubjectAccessReview for `caller` and `permission`.
 fn access_review(caller: Caller, permission: RbacPermission) -> SubjectAccessReview {
-    let Caller { user, uid, groups, extra } = caller;
-    let RbacPermission { verb, group, resource, namespace, name } = permission;
+    let Caller {
+        user,
+        uid,
+        groups,
+        extra,
+    } = caller;
+    let RbacPermission {
+        verb,
+        group,
+        resource,
+        namespace,
+        name,
+    } = permission;
     let some = |text: String| (!text.is_empty()).then_some(text);
     let extra: BTreeMap<String, Vec<String>> = extra.into_iter().collect();
     SubjectAccessReview {
@@ -219,33 +266,59 @@ mod tests {
     use super::*;
 
     fn eve() -> Caller {
-        Caller { user: "eve".into(), groups: vec!["system:authenticated".into()], ..Caller::default() }
+        Caller {
+            user: "eve".into(),
+            groups: vec!["system:authenticated".into()],
+            ..Caller::default()
+        }
     }
 
     #[test]
     fn permission_displays_verb_resource_name_and_namespace() {
         let display = |permission: RbacPermission| permission.to_string();
         let route = RbacPermission::get(ExplainKind::Route(RouteKind::Http), "shop", "checkout");
-        assert_eq!(display(route), "get httproutes.gateway.networking.k8s.io checkout in namespace shop");
+        assert_eq!(
+            display(route),
+            "get httproutes.gateway.networking.k8s.io checkout in namespace shop"
+        );
         let all = RbacPermission::list(ExplainKind::Route(RouteKind::Http), "");
-        assert_eq!(display(all), "list httproutes.gateway.networking.k8s.io in all namespaces");
+        assert_eq!(
+            display(all),
+            "list httproutes.gateway.networking.k8s.io in all namespaces"
+        );
         let of_extension = RbacPermission::get(EXTENSION, "shop", "WidgetPolicy.example.com/x");
-        assert_eq!(display(of_extension.clone()), "get widgetpolicies.example.com x in namespace shop");
-        assert_eq!(display(of_extension.list_in("")), "list widgetpolicies.example.com in all namespaces");
+        assert_eq!(
+            display(of_extension.clone()),
+            "get widgetpolicies.example.com x in namespace shop"
+        );
+        assert_eq!(
+            display(of_extension.list_in("")),
+            "list widgetpolicies.example.com in all namespaces"
+        );
         let class = RbacPermission::get(ExplainKind::GatewayClass, "", "eg");
         assert_eq!(display(class), "get gatewayclasses.gateway.networking.k8s.io eg");
     }
 
     #[test]
     fn access_review_carries_caller_and_resource_attributes() {
-        let caller = Caller { uid: "7".into(), extra: vec![("scopes".into(), vec!["a".into()])], ..eve() };
-        let spec =
-            access_review(caller, RbacPermission::get(ExplainKind::Route(RouteKind::Http), "shop", "checkout")).spec;
+        let caller = Caller {
+            uid: "7".into(),
+            extra: vec![("scopes".into(), vec!["a".into()])],
+            ..eve()
+        };
+        let spec = access_review(
+            caller,
+            RbacPermission::get(ExplainKind::Route(RouteKind::Http), "shop", "checkout"),
+        )
+        .spec;
         assert_eq!((spec.user.as_deref(), spec.uid.as_deref()), (Some("eve"), Some("7")));
         assert_eq!(spec.extra.unwrap()["scopes"], ["a"]);
         let attributes = spec.resource_attributes.unwrap();
         assert_eq!(attributes.resource.as_deref(), Some("httproutes"));
-        assert_eq!((attributes.namespace.as_deref(), attributes.name.as_deref()), (Some("shop"), Some("checkout")));
+        assert_eq!(
+            (attributes.namespace.as_deref(), attributes.name.as_deref()),
+            (Some("shop"), Some("checkout"))
+        );
     }
 
     #[tokio::test]
@@ -259,7 +332,10 @@ mod tests {
             })
         };
         let authorizer = Authorizer::new(Arc::new(review));
-        let mallory = Caller { user: "mallory".into(), ..eve() };
+        let mallory = Caller {
+            user: "mallory".into(),
+            ..eve()
+        };
         let (own, other) = (
             RbacPermission::list(ExplainKind::Route(RouteKind::Http), "shop"),
             RbacPermission::list(ExplainKind::Route(RouteKind::Http), "bank"),
@@ -270,7 +346,10 @@ mod tests {
             assert!(!authorizer.is_allowed(&mallory, &own).await.unwrap());
         }
         let unknown = authorizer
-            .is_allowed(&eve(), &RbacPermission::list(ExplainKind::Route(RouteKind::Http), "broken"))
+            .is_allowed(
+                &eve(),
+                &RbacPermission::list(ExplainKind::Route(RouteKind::Http), "broken"),
+            )
             .await
             .unwrap_err();
         assert_eq!(unknown.code(), tonic::Code::Unavailable);
@@ -278,13 +357,23 @@ mod tests {
 
     #[tokio::test]
     async fn full_review_cache_drops_expired_results() {
-        let authorizer =
-            Authorizer::new(Arc::new(|_: Caller, _: RbacPermission| -> PendingReview { Box::pin(async { Ok(true) }) }));
+        let authorizer = Authorizer::new(Arc::new(|_: Caller, _: RbacPermission| -> PendingReview {
+            Box::pin(async { Ok(true) })
+        }));
         let expired = Instant::now().checked_sub(CACHE_TTL).unwrap();
-        let entry =
-            |index: usize| ((eve(), RbacPermission::list(ExplainKind::Gateway, &index.to_string())), (expired, true));
+        let entry = |index: usize| {
+            (
+                (eve(), RbacPermission::list(ExplainKind::Gateway, &index.to_string())),
+                (expired, true),
+            )
+        };
         authorizer.cached.lock().unwrap().extend((0..CACHE_CAPACITY).map(entry));
-        assert!(authorizer.is_allowed(&eve(), &RbacPermission::list(ExplainKind::Gateway, "shop")).await.unwrap());
+        assert!(
+            authorizer
+                .is_allowed(&eve(), &RbacPermission::list(ExplainKind::Gateway, "shop"))
+                .await
+                .unwrap()
+        );
         assert_eq!(authorizer.cached.lock().unwrap().len(), 1);
     }
 }

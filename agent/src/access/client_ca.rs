@@ -24,13 +24,21 @@ const POLL_INTERVAL: Duration = Duration::from_mins(1);
 pub fn follow(
     client: Client,
     stop: CancellationToken,
-) -> (watch::Receiver<ClientCertPolicy>, impl Future<Output = ()> + Send + 'static) {
+) -> (
+    watch::Receiver<ClientCertPolicy>,
+    impl Future<Output = ()> + Send + 'static,
+) {
     let (sender, policy) = watch::channel(ClientCertPolicy::NotRequested);
     let follow = async move {
         let maps: Api<ConfigMap> = Api::namespaced(client, CONFIG_MAP.0);
         let mut is_logged = false;
         loop {
-            match maps.get(CONFIG_MAP.1).await.map_err(error_message).and_then(client_cert_policy) {
+            match maps
+                .get(CONFIG_MAP.1)
+                .await
+                .map_err(error_message)
+                .and_then(client_cert_policy)
+            {
                 Ok(policy) => {
                     send_if_changed(&sender, policy);
                     is_logged = false;
@@ -63,6 +71,12 @@ fn error_message(error: kube::Error) -> String {
 }
 
 fn client_cert_policy(map: ConfigMap) -> Result<ClientCertPolicy, String> {
-    let text = map.data.unwrap_or_default().remove(KEY).ok_or_else(|| format!("key {KEY} is missing"))?;
-    Ok(ClientCertPolicy::Optional(Arc::new(certificates(text.as_bytes()).map_err(|why| format!("{KEY}: {why}"))?)))
+    let text = map
+        .data
+        .unwrap_or_default()
+        .remove(KEY)
+        .ok_or_else(|| format!("key {KEY} is missing"))?;
+    Ok(ClientCertPolicy::Optional(Arc::new(
+        certificates(text.as_bytes()).map_err(|why| format!("{KEY}: {why}"))?,
+    )))
 }

@@ -19,7 +19,14 @@ pub async fn readable(fleets: Vec<(Arc<str>, Vec<ObjectKey>)>, requester: &Reque
     let mut readable = Vec::new();
     for (ir_key, gateways) in fleets {
         for gateway in gateways {
-            if requester.may(&RbacPermission::get(ExplainKind::Gateway, &gateway.namespace, &gateway.name)).await? {
+            if requester
+                .may(&RbacPermission::get(
+                    ExplainKind::Gateway,
+                    &gateway.namespace,
+                    &gateway.name,
+                ))
+                .await?
+            {
                 readable.push(ir_key);
                 break;
             }
@@ -41,7 +48,10 @@ pub async fn redact(mut list: ProxyList, named: bool, requester: &Requester) -> 
         let mut gateways = Vec::new();
         for gateway in std::mem::take(&mut proxy.gateways) {
             let (namespace, name) = gateway.split_once('/').unwrap_or_default();
-            if requester.may(&RbacPermission::get(ExplainKind::Gateway, namespace, name)).await? {
+            if requester
+                .may(&RbacPermission::get(ExplainKind::Gateway, namespace, name))
+                .await?
+            {
                 gateways.push(gateway);
             }
         }
@@ -62,7 +72,8 @@ pub async fn redact(mut list: ProxyList, named: bool, requester: &Requester) -> 
         }
     }
     if !named && !requester.may(&RbacPermission::list(ExplainKind::Gateway, "")).await? {
-        list.hidden.push("proxies of Gateways that you are not allowed to get".to_owned());
+        list.hidden
+            .push("proxies of Gateways that you are not allowed to get".to_owned());
     }
     Ok(list)
 }
@@ -78,7 +89,11 @@ mod tests {
     async fn visible_proxies(allowed: &'static [&'static str]) -> String {
         let requester = Requester::with_permissions(allowed);
         let gateways = vec![ObjectKey::new("infra", "edge"), ObjectKey::new("bank", "vault")];
-        if readable(vec![("eg".into(), gateways)], &requester).await.unwrap().is_empty() {
+        if readable(vec![("eg".into(), gateways)], &requester)
+            .await
+            .unwrap()
+            .is_empty()
+        {
             return "nothing".to_owned();
         }
         let blame = json!({"kind": "HTTPRoute", "namespace": "bank", "name": "vault"});
@@ -90,7 +105,9 @@ mod tests {
                 {"name": "cluster", "resources": 1, "state": "warming", "wants": "1",
                 "why": "httproute/bank/vault/rule/0 waits for endpoints", "blame": blame}],
         }]});
-        let list = redact(serde_json::from_value(list).unwrap(), false, &requester).await.unwrap();
+        let list = redact(serde_json::from_value(list).unwrap(), false, &requester)
+            .await
+            .unwrap();
         serde_json::to_string(&list).unwrap()
     }
 
@@ -98,7 +115,10 @@ mod tests {
     async fn proxy_list_hides_gateways_and_nack_details_caller_cannot_get() {
         assert_eq!(visible_proxies(&[]).await, "nothing");
         let own = visible_proxies(&["get gateways.gateway.networking.k8s.io edge in namespace infra"]).await;
-        assert!(own.contains("infra/edge") && own.contains("envoy-1") && own.contains("not allowed to get"), "{own}");
+        assert!(
+            own.contains("infra/edge") && own.contains("envoy-1") && own.contains("not allowed to get"),
+            "{own}"
+        );
         assert!(own.contains("waiting; details require"), "{own}");
         assert!(own.contains("route configuration: rejected; details require"), "{own}");
         assert!(!own.contains("vault") && !own.contains("secret("), "{own}");
@@ -109,7 +129,9 @@ mod tests {
         for (named, may_list, notes) in [(false, false, 1), (false, true, 0), (true, false, 0), (true, true, 0)] {
             let requester = Requester::allowed_if(move |_| may_list);
             let list = json!({"apiVersion": API_VERSION, "kind": "ProxyList", "items": []});
-            let list = redact(serde_json::from_value(list).unwrap(), named, &requester).await.unwrap();
+            let list = redact(serde_json::from_value(list).unwrap(), named, &requester)
+                .await
+                .unwrap();
             assert_eq!(list.hidden.len(), notes, "named: {named}, may list: {may_list}");
         }
     }

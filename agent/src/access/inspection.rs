@@ -24,9 +24,16 @@ pub async fn may_see_object(
     if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(true);
     }
-    let Some(kind) = ObjectKind::named(&object.kind) else { return Ok(false) };
+    let Some(kind) = ObjectKind::named(&object.kind) else {
+        return Ok(false);
+    };
     let is_named = named.is_some_and(|named| named.kind == object.kind && named.key() == object.key());
-    requester.may_see(&RbacPermission::on_object("get", kind, &object.namespace, &object.name), is_named).await
+    requester
+        .may_see(
+            &RbacPermission::on_object("get", kind, &object.namespace, &object.name),
+            is_named,
+        )
+        .await
 }
 
 /// Removes from `sample` the traffic of objects that `requester` may not see. `named` is the object they requested by
@@ -45,7 +52,11 @@ pub async fn redact_traffic(
     for proxy in &mut sample.proxies {
         let mut seen = Vec::with_capacity(proxy.series.len());
         for series in std::mem::take(&mut proxy.series) {
-            let Series { place, route, counts: _ } = &series;
+            let Series {
+                place,
+                route,
+                counts: _,
+            } = &series;
             // Seeing the Route is enough, since it names its backends.
             if may_see_object(requester, route.as_ref().unwrap_or(&place.object), named).await? {
                 seen.push(series);
@@ -105,7 +116,9 @@ pub async fn redact_resources(mut list: ResourceList, requester: &Requester) -> 
 pub async fn omission_note(requester: &Requester) -> Result<Option<String>, Status> {
     for kind in [ExplainKind::Gateway, ExplainKind::Route(RouteKind::Http)] {
         if !requester.may(&RbacPermission::list(kind, "")).await? {
-            return Ok(Some("Gateways and Routes in namespaces where you are not allowed to list them".to_owned()));
+            return Ok(Some(
+                "Gateways and Routes in namespaces where you are not allowed to list them".to_owned(),
+            ));
         }
     }
     Ok(None)
@@ -119,7 +132,13 @@ mod tests {
 
     fn subject(kind: &str, namespace: &str, name: &str) -> ReportedObject {
         let (kind, namespace, name) = (kind.to_owned(), namespace.to_owned(), name.to_owned());
-        ReportedObject { kind, namespace, name, generation: None, origin: None }
+        ReportedObject {
+            kind,
+            namespace,
+            name,
+            generation: None,
+            origin: None,
+        }
     }
 
     /// The traffic that a user with the `allowed` permissions gets of two namespaces, for a query that names `named`.
@@ -130,7 +149,10 @@ mod tests {
             route,
             counts: Counts::default(),
         };
-        let (cart, vault) = (subject("HTTPRoute", "shop", "cart"), subject("HTTPRoute", "bank", "vault"));
+        let (cart, vault) = (
+            subject("HTTPRoute", "shop", "cart"),
+            subject("HTTPRoute", "bank", "vault"),
+        );
         let all = vec![
             series(subject("Gateway", "infra", "edge"), None),
             series(subject("Service", "bank", "cart"), Some(cart.clone())),
@@ -138,9 +160,25 @@ mod tests {
             series(cart, None),
             series(vault, None),
         ];
-        let proxies = vec![ProxySample { series: all, ..ProxySample::default() }];
-        let sample = redact_traffic(Sample { proxies, hidden: Vec::new() }, named, &requester).await.unwrap();
-        let shown = sample.proxies.iter().flat_map(|proxy| &proxy.series).map(|it| it.place.to_string());
+        let proxies = vec![ProxySample {
+            series: all,
+            ..ProxySample::default()
+        }];
+        let sample = redact_traffic(
+            Sample {
+                proxies,
+                hidden: Vec::new(),
+            },
+            named,
+            &requester,
+        )
+        .await
+        .unwrap();
+        let shown = sample
+            .proxies
+            .iter()
+            .flat_map(|proxy| &proxy.series)
+            .map(|it| it.place.to_string());
         shown.chain(sample.hidden.iter().map(|_| "hidden".to_owned())).collect()
     }
 
@@ -150,8 +188,11 @@ mod tests {
         let own = visible_traffic(&["list httproutes.gateway.networking.k8s.io in namespace shop"], None).await;
         assert_eq!(own, ["Service bank/cart", "HTTPRoute shop/cart", "hidden"]);
         let vault = subject("HTTPRoute", "bank", "vault");
-        let named =
-            visible_traffic(&["get httproutes.gateway.networking.k8s.io vault in namespace bank"], Some(&vault)).await;
+        let named = visible_traffic(
+            &["get httproutes.gateway.networking.k8s.io vault in namespace bank"],
+            Some(&vault),
+        )
+        .await;
         assert_eq!(named, ["Service bank/vault", "HTTPRoute bank/vault"]);
     }
 
@@ -165,7 +206,9 @@ mod tests {
                 "fleet": "infra/edge", "type": "listener", "name": "http",
                 "differences": [{"path": "apiKey", "intended": "new-key", "actual": "old-key"}],
             }]});
-            let list = redact_resources(serde_json::from_value(list).unwrap(), &requester).await.unwrap();
+            let list = redact_resources(serde_json::from_value(list).unwrap(), &requester)
+                .await
+                .unwrap();
             let diffs: Vec<usize> = list.items.iter().map(|item| item.differences.len()).collect();
             assert_eq!(diffs, [usize::from(may_list_secrets)]);
         }

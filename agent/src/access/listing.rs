@@ -43,7 +43,12 @@ async fn may_read(
     requester: &Requester,
 ) -> Result<bool, Status> {
     let namespace = if kind.is_namespaced() { namespace } else { "" };
-    requester.may_see(&RbacPermission::get(kind, namespace, name), is_named(filter, kind, name)).await
+    requester
+        .may_see(
+            &RbacPermission::get(kind, namespace, name),
+            is_named(filter, kind, name),
+        )
+        .await
 }
 
 /// A kind that a list may contain. All extension server kinds share one `Kind` and differ by name prefix.
@@ -55,9 +60,15 @@ struct ListedKind {
 impl ListedKind {
     /// The built-in kinds, then `extensions`.
     fn all(extensions: &[GroupVersionKind]) -> impl Iterator<Item = Self> {
-        let ours = ExplainKind::every().map(|kind| Self { kind, prefix: String::new() });
+        let ours = ExplainKind::every().map(|kind| Self {
+            kind,
+            prefix: String::new(),
+        });
         let prefix = |known: &GroupVersionKind| format!("{}.{}/", known.kind, known.group);
-        ours.chain(extensions.iter().map(move |known| Self { kind: EXTENSION, prefix: prefix(known) }))
+        ours.chain(extensions.iter().map(move |known| Self {
+            kind: EXTENSION,
+            prefix: prefix(known),
+        }))
     }
 
     /// Whether a row of kind `kind` may be of this kind.
@@ -89,7 +100,9 @@ pub async fn remove_unreadable(
     let kinds: Vec<ListedKind> = ListedKind::all(extensions).collect();
     let mut kept = Vec::with_capacity(list.items.len());
     for row in std::mem::take(&mut list.items) {
-        let ReportedObject { kind, namespace, name, .. } = &row.object;
+        let ReportedObject {
+            kind, namespace, name, ..
+        } = &row.object;
         // Two extension servers may have kinds of the same name. Then permission for both is required.
         let mut may = None;
         for of in kinds.iter().filter(|of| of.matches_kind(kind)) {
@@ -120,7 +133,9 @@ pub async fn omission_notes(
     // Kinds that are omitted for the same reason share a sentence.
     let mut missing: Vec<(Vec<String>, String)> = Vec::new();
     for listed in ListedKind::all(extensions) {
-        let Some((what, why)) = omission_for_kind(filter, &listed, requester).await? else { continue };
+        let Some((what, why)) = omission_for_kind(filter, &listed, requester).await? else {
+            continue;
+        };
         match missing.iter_mut().find(|(_, reason)| *reason == why) {
             Some((all, _)) => all.push(what),
             None => missing.push((vec![what], why)),
@@ -130,7 +145,10 @@ pub async fn omission_notes(
 }
 
 fn is_named(filter: &Filter, kind: ExplainKind, name: &str) -> bool {
-    filter.objects.iter().any(|(of, named)| *of == kind && named.as_deref() == Some(name))
+    filter
+        .objects
+        .iter()
+        .any(|(of, named)| *of == kind && named.as_deref() == Some(name))
 }
 
 /// Which objects of one kind may be omitted, if any, and why.
@@ -142,7 +160,9 @@ async fn omission_for_kind(
     let ListedKind { kind, prefix } = listed;
     let of_kind = filter.objects.iter().filter(|(of, _)| of == kind);
     let asked = of_kind.filter_map(|(_, name)| match name.as_deref() {
-        Some(name) => name.strip_prefix(prefix.as_str()).map(|name| Some(name).filter(|name| !name.is_empty())),
+        Some(name) => name
+            .strip_prefix(prefix.as_str())
+            .map(|name| Some(name).filter(|name| !name.is_empty())),
         None => Some(None),
     });
     let names: Option<Vec<&str>> = asked.clone().collect();
@@ -163,8 +183,14 @@ async fn omission_for_kind(
     let named = names.filter(|names| !names.is_empty() && (namespace.is_some() || !kind.is_namespaced()));
     if let Some(names) = named {
         for name in names {
-            if !requester.may(&listed.get_permission(namespace.unwrap_or_default(), name)).await? {
-                return Ok(Some((format!("{plural} {name}"), ": you are not allowed to get it".to_owned())));
+            if !requester
+                .may(&listed.get_permission(namespace.unwrap_or_default(), name))
+                .await?
+            {
+                return Ok(Some((
+                    format!("{plural} {name}"),
+                    ": you are not allowed to get it".to_owned(),
+                )));
             }
         }
         return Ok(None);
@@ -186,9 +212,15 @@ mod tests {
 
     /// A user with the `allowed` permissions, each as `verb resource namespace/name`.
     fn requester_with(allowed: &'static [&'static str]) -> Requester {
-        Requester::allowed_if(move |RbacPermission { verb, resource, namespace, name, .. }| {
-            allowed.contains(&format!("{verb} {resource} {namespace}/{name}").as_str())
-        })
+        Requester::allowed_if(
+            move |RbacPermission {
+                      verb,
+                      resource,
+                      namespace,
+                      name,
+                      ..
+                  }| { allowed.contains(&format!("{verb} {resource} {namespace}/{name}").as_str()) },
+        )
     }
 
     fn row(kind: &str, namespace: &str, name: &str) -> StatusRow {
@@ -200,7 +232,14 @@ mod tests {
             origin: None,
         };
         let state = ObjectState::Serving;
-        StatusRow { object, parent: String::new(), state, layer: None, why: String::new(), code: None }
+        StatusRow {
+            object,
+            parent: String::new(),
+            state,
+            layer: None,
+            why: String::new(),
+            code: None,
+        }
     }
 
     async fn visible_rows(allowed: &'static [&'static str], filter: Filter) -> String {
@@ -211,10 +250,21 @@ mod tests {
             row("HTTPRoute", "bank", "vault"),
             row("Mark", "shop", "red"),
         ];
-        let mut list =
-            StatusList { api_version: String::new(), kind: String::new(), items, hidden: Vec::new(), source: None };
-        let known = GroupVersionKind { group: "example.com".into(), version: "v1".into(), kind: "Mark".into() };
-        remove_unreadable(&mut list, &filter, &[known], &requester_with(allowed)).await.unwrap();
+        let mut list = StatusList {
+            api_version: String::new(),
+            kind: String::new(),
+            items,
+            hidden: Vec::new(),
+            source: None,
+        };
+        let known = GroupVersionKind {
+            group: "example.com".into(),
+            version: "v1".into(),
+            kind: "Mark".into(),
+        };
+        remove_unreadable(&mut list, &filter, &[known], &requester_with(allowed))
+            .await
+            .unwrap();
         let names: Vec<&str> = list.items.iter().map(|row| row.object.name.as_str()).collect();
         // Other kinds may be missing for the same reason, which follows the last.
         let routes = list.hidden.iter().filter(|text| text.contains("httproutes"));
@@ -224,13 +274,27 @@ mod tests {
 
     #[tokio::test]
     async fn status_list_has_only_listable_objects_and_notes_omissions() {
-        let all = &["list gatewayclasses /", "list gateways /", "list httproutes /", "list marks /"];
-        assert_eq!(visible_rows(all, Filter::default()).await, "eg edge checkout vault red | ");
+        let all = &[
+            "list gatewayclasses /",
+            "list gateways /",
+            "list httproutes /",
+            "list marks /",
+        ];
+        assert_eq!(
+            visible_rows(all, Filter::default()).await,
+            "eg edge checkout vault red | "
+        );
         let own = "checkout | in namespaces where you are not allowed to list them";
         assert_eq!(visible_rows(&["list httproutes shop/"], Filter::default()).await, own);
-        let shop = || Filter { namespace: Some("shop".into()), ..Filter::default() };
+        let shop = || Filter {
+            namespace: Some("shop".into()),
+            ..Filter::default()
+        };
         assert_eq!(visible_rows(&["list httproutes shop/"], shop()).await, "checkout | ");
-        assert_eq!(visible_rows(&[], shop()).await, " | in namespace shop: you are not allowed to list them");
+        assert_eq!(
+            visible_rows(&[], shop()).await,
+            " | in namespace shop: you are not allowed to list them"
+        );
     }
 
     #[tokio::test]
@@ -240,18 +304,30 @@ mod tests {
             objects: vec![(ExplainKind::Route(RouteKind::Http), Some(name.into()))],
             ..Filter::default()
         };
-        assert_eq!(visible_rows(&["get httproutes shop/checkout"], named("checkout")).await, "checkout | ");
+        assert_eq!(
+            visible_rows(&["get httproutes shop/checkout"], named("checkout")).await,
+            "checkout | "
+        );
         let absent = visible_rows(&["get httproutes shop/checkout"], named("other")).await;
-        assert_eq!(absent, " | other: you are not allowed to get it", "whether it exists or not");
+        assert_eq!(
+            absent, " | other: you are not allowed to get it",
+            "whether it exists or not"
+        );
         let objects = vec![(EXTENSION, Some("Mark.example.com/red".into()))];
-        let of_extension = || Filter { objects: objects.clone(), ..named("") };
+        let of_extension = || Filter {
+            objects: objects.clone(),
+            ..named("")
+        };
         assert_eq!(visible_rows(&["get marks shop/red"], of_extension()).await, "red | ");
         assert_eq!(visible_rows(&["get marks shop/blue"], of_extension()).await, " | ");
     }
 
     #[tokio::test]
     async fn omission_note_for_a_cluster_scoped_kind_names_no_namespace() {
-        let filter = Filter { objects: vec![(ExplainKind::GatewayClass, None)], ..Filter::default() };
+        let filter = Filter {
+            objects: vec![(ExplainKind::GatewayClass, None)],
+            ..Filter::default()
+        };
         let notes = omission_notes(&filter, &[], &requester_with(&[])).await.unwrap();
         assert_eq!(notes, ["gatewayclasses: you are not allowed to list them"]);
     }

@@ -76,9 +76,15 @@ impl Access {
     pub async fn authenticate(&self, metadata: &MetadataMap, extensions: &Extensions) -> Result<Requester, Status> {
         match self {
             Self::Open { keys } => Ok(Requester::Anonymous { keys: *keys }),
-            Self::Checked { authenticator, authorizer } => {
+            Self::Checked {
+                authenticator,
+                authorizer,
+            } => {
                 let caller = authenticator.identify(metadata, extensions, authorizer).await?;
-                Ok(Requester::Authenticated { caller, authorizer: authorizer.clone() })
+                Ok(Requester::Authenticated {
+                    caller,
+                    authorizer: authorizer.clone(),
+                })
             }
         }
     }
@@ -88,9 +94,10 @@ impl Access {
         match (self, requester) {
             (Self::Open { .. }, _) => true,
             (Self::Checked { .. }, Requester::Anonymous { .. }) => false,
-            (Self::Checked { authenticator, .. }, Requester::Authenticated { caller, .. }) => {
-                authenticator.own_identity().await.is_some_and(|ourselves| ourselves.user == caller.user)
-            }
+            (Self::Checked { authenticator, .. }, Requester::Authenticated { caller, .. }) => authenticator
+                .own_identity()
+                .await
+                .is_some_and(|ourselves| ourselves.user == caller.user),
         }
     }
 }
@@ -112,8 +119,11 @@ impl Requester {
     /// # Errors
     /// `UNAVAILABLE` when the access review fails.
     pub async fn may_get(&self, object: &ReportedObject) -> Result<bool, Status> {
-        let Some(kind) = ObjectKind::named(&object.kind) else { return Ok(false) };
-        self.may(&RbacPermission::on_object("get", kind, &object.namespace, &object.name)).await
+        let Some(kind) = ObjectKind::named(&object.kind) else {
+            return Ok(false);
+        };
+        self.may(&RbacPermission::on_object("get", kind, &object.namespace, &object.name))
+            .await
     }
 
     /// Whether an object may appear in a list for them: they may list it, or their request names it (`is_named`) and
@@ -139,7 +149,9 @@ impl Requester {
             Self::Anonymous { keys: _ } => "an unauthenticated client",
             Self::Authenticated { caller, authorizer: _ } => caller.user.as_str(),
         };
-        Err(Status::permission_denied(format!("{name} is not allowed to {permission}")))
+        Err(Status::permission_denied(format!(
+            "{name} is not allowed to {permission}"
+        )))
     }
 }
 
@@ -150,7 +162,10 @@ impl Requester {
         let review = move |_: Caller, permission: RbacPermission| -> authorization::PendingReview {
             Box::pin(std::future::ready(Ok(is_allowed(&permission))))
         };
-        Self::Authenticated { caller: Caller::default(), authorizer: Authorizer::new(std::sync::Arc::new(review)) }
+        Self::Authenticated {
+            caller: Caller::default(),
+            authorizer: Authorizer::new(std::sync::Arc::new(review)),
+        }
     }
 
     /// A user who has exactly the `allowed` permissions, in the form in which they are displayed.

@@ -23,7 +23,14 @@ pub async fn may_apply(objects: &[AnyObject], requester: &Requester) -> Result<(
         let key = object.key();
         let any = RbacPermission::on_object("update", object.row(), &key.namespace, "");
         if !requester.may(&any).await? {
-            requester.require(&RbacPermission::on_object("update", object.row(), &key.namespace, &key.name)).await?;
+            requester
+                .require(&RbacPermission::on_object(
+                    "update",
+                    object.row(),
+                    &key.namespace,
+                    &key.name,
+                ))
+                .await?;
         }
     }
     Ok(())
@@ -52,7 +59,9 @@ pub async fn redact(mut preview: Preview, requester: &Requester) -> Result<Previ
     }
     (preview.findings, preview.statuses) = (findings, statuses);
     if preview.findings.len() + preview.statuses.len() < before {
-        preview.hidden.push("changes to objects that you are not allowed to get".to_owned());
+        preview
+            .hidden
+            .push("changes to objects that you are not allowed to get".to_owned());
     }
     for change in &mut preview.requests {
         if let Some(route) = &change.made_from
@@ -62,7 +71,12 @@ pub async fn redact(mut preview: Preview, requester: &Requester) -> Result<Previ
             change.made_from = None;
             change.request = Request::parse("GET", "http://of-somebody-else/", &[], None).map_err(Status::internal)?;
             for ending in [&mut change.before, &mut change.after] {
-                ending.answer = if ending.good { "a successful response" } else { "an error response" }.to_owned();
+                ending.answer = if ending.good {
+                    "a successful response"
+                } else {
+                    "an error response"
+                }
+                .to_owned();
                 ending.differs.clear();
             }
         }
@@ -86,7 +100,9 @@ pub async fn redact(mut preview: Preview, requester: &Requester) -> Result<Previ
         {
             // The effect is still reported, so that a fix which has it can be refused.
             (change.route, change.requests) = (None, "requests".to_owned());
-            change.protections.retain(|_| change.effect == AccessEffect::Unprotected);
+            change
+                .protections
+                .retain(|_| change.effect == AccessEffect::Unprotected);
         }
         for object in std::mem::take(&mut change.through) {
             if requester.may_get(&object).await? {
@@ -97,7 +113,9 @@ pub async fn redact(mut preview: Preview, requester: &Requester) -> Result<Previ
     // The names and content of xDS resources come from all users' objects.
     if !preview.resources.is_empty() && !requester.may(&RbacPermission::list_all_secrets()).await? {
         preview.resources.clear();
-        preview.hidden.push("xDS resources: they require permission to list secrets in all namespaces".to_owned());
+        preview
+            .hidden
+            .push("xDS resources: they require permission to list secrets in all namespaces".to_owned());
     }
     Ok(preview)
 }
@@ -119,7 +137,10 @@ mod tests {
         assert!(may_apply(&objects, &one).await.is_ok() && may_apply(&objects, &all).await.is_ok());
         let reader = Requester::with_permissions(&["get httproutes.gateway.networking.k8s.io cart in namespace shop"]);
         let refused = may_apply(&objects, &reader).await.unwrap_err();
-        assert!(refused.message().contains("is not allowed to update httproutes"), "{refused}");
+        assert!(
+            refused.message().contains("is not allowed to update httproutes"),
+            "{refused}"
+        );
     }
 
     #[tokio::test]

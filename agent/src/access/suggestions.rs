@@ -27,14 +27,21 @@ pub async fn nameable(requester: &Requester, questions: &[ExplainQuery]) -> Resu
         kind => kind,
     });
     // The response for a referenced object names the objects that refer to it.
-    let is_used = questions.iter().any(|question| matches!(question.kind, ExplainKind::Used(_)));
+    let is_used = questions
+        .iter()
+        .any(|question| matches!(question.kind, ExplainKind::Used(_)));
     let users = ExplainKind::every().filter(|kind| is_used && *kind != EXTENSION);
     // Every response names the policies that apply, and the response for a policy names the Routes it applies to.
-    let is_policy = questions.iter().any(|question| matches!(question.kind, ExplainKind::Raw(_)));
+    let is_policy = questions
+        .iter()
+        .any(|question| matches!(question.kind, ExplainKind::Raw(_)));
     let policies = ExplainKind::all().filter(|kind| {
         matches!(kind, ExplainKind::Raw(_)) && *kind != EXTENSION || is_policy && kind.route().is_some()
     });
-    let asked = kinds.chain(users).chain(policies).map(|kind| (kind.group(), kind.plural()));
+    let asked = kinds
+        .chain(users)
+        .chain(policies)
+        .map(|kind| (kind.group(), kind.plural()));
     let suggested = ObjectKind::with(Capability::Suggested).map(|kind| (kind.names().group, kind.names().plural));
     let resources: BTreeSet<_> = suggested.chain(asked).collect();
     let namespaces: BTreeSet<&str> = questions.iter().map(|question| &*question.key.namespace).collect();
@@ -89,8 +96,11 @@ mod tests {
     #[tokio::test]
     async fn extension_object_report_names_routes_but_no_extension_objects() {
         let requester = Requester::allowed_if(|permission| permission.verb == "list");
-        let question =
-            ExplainQuery { kind: EXTENSION, key: ObjectKey::new("shop", "Mark.example.com/red"), all: false };
+        let question = ExplainQuery {
+            kind: EXTENSION,
+            key: ObjectKey::new("shop", "Mark.example.com/red"),
+            all: false,
+        };
         let named = nameable(&requester, &[question]).await.unwrap();
         assert!(named.allows("httproutes", "bank") && named.allows("grpcroutes", "bank"));
         assert!(!named.allows(EXTENSION.plural(), "shop"));

@@ -51,8 +51,14 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
     if let Some(gateway) = &trace.gateway
         && !requester.may_get(gateway).await?
     {
-        if trace.listener_findings.iter().any(|finding| finding.severity == Severity::Error) {
-            trace.cause = trace.cause.map(|_| "details require permission to get the Gateway".to_owned());
+        if trace
+            .listener_findings
+            .iter()
+            .any(|finding| finding.severity == Severity::Error)
+        {
+            trace.cause = trace
+                .cause
+                .map(|_| "details require permission to get the Gateway".to_owned());
             trace.fix.clear();
         }
         trace.listener_findings.clear();
@@ -65,7 +71,9 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
     if !sees_gateway {
         (trace.gateway, trace.client) = (None, None);
         (trace.fleet, trace.listener, trace.addresses) = (String::new(), String::new(), Vec::new());
-        trace.unknown = trace.unknown.map(|_| "details require permission to get the Route or the Gateway".to_owned());
+        trace.unknown = trace
+            .unknown
+            .map(|_| "details require permission to get the Route or the Gateway".to_owned());
         // Fix actions would reveal the name of the proxy Deployment.
         trace.fix.retain(|fix| fix.action.is_none());
     }
@@ -76,7 +84,9 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
         trace.backends.clear();
         trace.sent = None;
         trace.fix.clear();
-        trace.cause = trace.cause.map(|_| "details require permission to get the Route".to_owned());
+        trace.cause = trace
+            .cause
+            .map(|_| "details require permission to get the Route".to_owned());
         if trace.answer.status.is_none() {
             trace.answer.text = "the backend's response".to_owned();
         }
@@ -127,7 +137,11 @@ pub async fn may_send(trace: &Trace, requester: &Requester) -> Result<(), Status
         RbacPermission::update
     };
     // A Route that might match is treated as a match.
-    let routes = trace.considered.iter().filter(|route| route.taken || route.unsure).map(|route| route.object.as_ref());
+    let routes = trace
+        .considered
+        .iter()
+        .filter(|route| route.taken || route.unsure)
+        .map(|route| route.object.as_ref());
     let gateway = trace.winner().is_none().then_some(trace.gateway.as_ref());
     for object in routes.chain(gateway) {
         let known = object.and_then(|object| Some((object, ExplainKind::parse(&object.kind)?)));
@@ -136,7 +150,9 @@ pub async fn may_send(trace: &Trace, requester: &Requester) -> Result<(), Status
                 "the request was not sent: no Route or Gateway was found to check your permissions against",
             ));
         };
-        requester.require(&needed(kind, &object.namespace, &object.name)).await?;
+        requester
+            .require(&needed(kind, &object.namespace, &object.name))
+            .await?;
     }
     Ok(())
 }
@@ -151,12 +167,25 @@ pub async fn ambiguous_gateway_error(
 ) -> Result<Status, Status> {
     let mut names = Vec::new();
     for gateway in gateways {
-        if requester.may(&RbacPermission::get(ExplainKind::Gateway, &gateway.namespace, &gateway.name)).await? {
+        if requester
+            .may(&RbacPermission::get(
+                ExplainKind::Gateway,
+                &gateway.namespace,
+                &gateway.name,
+            ))
+            .await?
+        {
             names.push(gateway.to_string());
         }
     }
-    let names = if names.is_empty() { String::new() } else { format!(" ({})", names.join(", ")) };
-    Ok(Status::invalid_argument(format!("several Gateways match{names}; choose one with --gateway NAMESPACE/NAME")))
+    let names = if names.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", names.join(", "))
+    };
+    Ok(Status::invalid_argument(format!(
+        "several Gateways match{names}; choose one with --gateway NAMESPACE/NAME"
+    )))
 }
 
 #[cfg(test)]
@@ -189,7 +218,12 @@ mod tests {
 
     /// The sample trace, as JSON, redacted for a user with the `allowed` permissions.
     async fn redacted_json(allowed: &'static [&'static str]) -> String {
-        serde_json::to_string(&redact(sample_trace(), &Requester::with_permissions(allowed)).await.unwrap()).unwrap()
+        serde_json::to_string(
+            &redact(sample_trace(), &Requester::with_permissions(allowed))
+                .await
+                .unwrap(),
+        )
+        .unwrap()
     }
 
     #[tokio::test]
@@ -229,7 +263,11 @@ mod tests {
             (trace.request.protocol, trace.request.proxy_header) = (protocol, proxy_header);
             let mut allowed = Vec::new();
             for permissions in [&[GATEWAY][..], &[GET], &[GET, UPDATE]] {
-                allowed.push(may_send(&trace, &Requester::with_permissions(permissions)).await.is_ok());
+                allowed.push(
+                    may_send(&trace, &Requester::with_permissions(permissions))
+                        .await
+                        .is_ok(),
+                );
             }
             assert_eq!(allowed, wanted, "{protocol:?} {proxy_header}");
         }
@@ -249,9 +287,12 @@ mod tests {
         let filter = json!({"filter": "rbac", "does": "denies", "policy": object, "details": ["of the policy"]});
         trace.filters = vec![serde_json::from_value(filter).unwrap()];
         for (allowed, wanted) in [(&[CART][..], [true, false, false]), (&[], [false; 3])] {
-            let json =
-                serde_json::to_string(&redact(trace.clone(), &Requester::with_permissions(allowed)).await.unwrap())
-                    .unwrap();
+            let json = serde_json::to_string(
+                &redact(trace.clone(), &Requester::with_permissions(allowed))
+                    .await
+                    .unwrap(),
+            )
+            .unwrap();
             assert_eq!(
                 ["of the rule", "of the listener", "of the policy"].map(|it| json.contains(it)),
                 wanted,
@@ -269,7 +310,10 @@ mod tests {
         let observed = json!({"proxy": "p", "log": log, "differences": ["HTTPRoute bank/vault took it"]});
         trace.live = vec![serde_json::from_value(observed).unwrap()];
         let json = serde_json::to_string(&redact(trace, &Requester::with_permissions(&[CART])).await.unwrap()).unwrap();
-        assert!(!json.contains("vault") && !json.contains("10.0.0.9") && json.contains("another Route"), "{json}");
+        assert!(
+            !json.contains("vault") && !json.contains("10.0.0.9") && json.contains("another Route"),
+            "{json}"
+        );
     }
 
     #[tokio::test]
@@ -277,6 +321,9 @@ mod tests {
         let own = redacted_json(&["get httproutes.gateway.networking.k8s.io cart in namespace shop"]).await;
         assert!(own.contains("shop/cart") && own.contains("edge") && !own.contains("vault") && !own.contains("secret"));
         let none = redacted_json(&[]).await;
-        assert!(!none.contains("cart") && !none.contains("edge") && !none.contains("vault"), "{none}");
+        assert!(
+            !none.contains("cart") && !none.contains("edge") && !none.contains("vault"),
+            "{none}"
+        );
     }
 }

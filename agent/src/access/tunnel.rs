@@ -65,25 +65,37 @@ async fn upgraded(stream: TcpStream) -> Result<Upgraded, String> {
     let connection = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service);
     // The task ends on upgrade, when the connection closes, or when this future is dropped.
     let _serving = AbortOnDropHandle::new(spawn(connection.with_upgrades()));
-    let upgrade = asked.await.map_err(|_| "the client sent an HTTP request without a tunnel upgrade".to_owned())?;
+    let upgrade = asked
+        .await
+        .map_err(|_| "the client sent an HTTP request without a tunnel upgrade".to_owned())?;
     upgrade.await.map_err(|error| error.to_string())
 }
 
 fn wants_tunnel(headers: &HeaderMap) -> bool {
     let has = |name, word: &str| {
         let values = headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
-        values.flat_map(|value| value.split(',')).any(|value| value.trim().eq_ignore_ascii_case(word))
+        values
+            .flat_map(|value| value.split(','))
+            .any(|value| value.trim().eq_ignore_ascii_case(word))
     };
     has(UPGRADE, PROTOCOL) && has(CONNECTION, "upgrade")
 }
 
 fn upgrade_response(tunnel: bool) -> Response<Full<Bytes>> {
-    let text = if tunnel { "" } else { "This port serves the API for `kubectl gateway`\n" };
+    let text = if tunnel {
+        ""
+    } else {
+        "This port serves the API for `kubectl gateway`\n"
+    };
     let mut answer = Response::new(Full::new(Bytes::from_static(text.as_bytes())));
     if tunnel {
         *answer.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
-        answer.headers_mut().insert(CONNECTION, hyper::header::HeaderValue::from_static("Upgrade"));
-        answer.headers_mut().insert(UPGRADE, hyper::header::HeaderValue::from_static(PROTOCOL));
+        answer
+            .headers_mut()
+            .insert(CONNECTION, hyper::header::HeaderValue::from_static("Upgrade"));
+        answer
+            .headers_mut()
+            .insert(UPGRADE, hyper::header::HeaderValue::from_static(PROTOCOL));
     } else {
         *answer.status_mut() = StatusCode::NOT_FOUND;
     }

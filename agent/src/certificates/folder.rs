@@ -32,7 +32,11 @@ impl CertificateFolder {
     /// # Errors
     /// When a file can't be written.
     pub fn write(&self, holder: CertificateOwner, material: &TlsFiles) -> anyhow::Result<()> {
-        let TlsFiles { certificate, key, authorities } = material;
+        let TlsFiles {
+            certificate,
+            key,
+            authorities,
+        } = material;
         let folder = self.path.join(holder.secret());
         replace(&folder, "ca.crt", authorities)?;
         replace(&folder, "tls.key", key)?;
@@ -41,7 +45,9 @@ impl CertificateFolder {
 
     /// The secret for OIDC, if it exists.
     pub fn read_oidc(&self) -> Option<Vec<u8>> {
-        std::fs::read(self.path.join(OIDC.0).join(OIDC.1)).ok().filter(|key| !key.is_empty())
+        std::fs::read(self.path.join(OIDC.0).join(OIDC.1))
+            .ok()
+            .filter(|key| !key.is_empty())
     }
 
     /// Makes the secret for OIDC.
@@ -65,9 +71,15 @@ mod tests {
     #[test]
     fn certificates_round_trip_and_key_file_has_mode_0600() {
         let directory = tempfile::tempdir().unwrap();
-        let folder = CertificateFolder { path: directory.path().join("certs") };
+        let folder = CertificateFolder {
+            path: directory.path().join("certs"),
+        };
         assert_eq!(folder.read(), ExistingCertificates::default());
-        let place = ControlPlaneLocation { namespace: "eg".into(), dns_domain: "cluster.local".into(), local: true };
+        let place = ControlPlaneLocation {
+            namespace: "eg".into(),
+            dns_domain: "cluster.local".into(),
+            local: true,
+        };
         let fresh = GeneratedCertificates::generate(&place, SystemTime::now()).unwrap();
         let plan = plan(&folder.read(), &fresh, false, SystemTime::now());
         for (holder, material) in &plan.steps[0].writes {

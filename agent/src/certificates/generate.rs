@@ -67,7 +67,11 @@ pub struct ControlPlaneLocation {
 impl ControlPlaneLocation {
     /// The DNS names of `holder`.
     pub fn names(&self, holder: CertificateOwner) -> Vec<String> {
-        let Self { namespace, dns_domain, local } = self;
+        let Self {
+            namespace,
+            dns_domain,
+            local,
+        } = self;
         let mut names = match holder {
             CertificateOwner::Server => vec![
                 SERVICE.to_owned(),
@@ -95,7 +99,9 @@ pub struct CertificatePair {
 
 impl std::fmt::Debug for CertificatePair {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Pair").field("certificate", &self.certificate).finish_non_exhaustive()
+        f.debug_struct("Pair")
+            .field("certificate", &self.certificate)
+            .finish_non_exhaustive()
     }
 }
 
@@ -156,14 +162,22 @@ struct GeneratedCa {
 fn generate_ca(now: SystemTime) -> anyhow::Result<GeneratedCa> {
     let (serial, shown) = serial()?;
     let mut params = params(SERVICE, now)?;
-    params.distinguished_name.push(DnType::CustomDnType(SERIAL_NUMBER.to_vec()), shown);
+    params
+        .distinguished_name
+        .push(DnType::CustomDnType(SERIAL_NUMBER.to_vec()), shown);
     params.serial_number = Some(serial);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params.key_usages =
-        vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment, KeyUsagePurpose::KeyCertSign];
+    params.key_usages = vec![
+        KeyUsagePurpose::DigitalSignature,
+        KeyUsagePurpose::KeyEncipherment,
+        KeyUsagePurpose::KeyCertSign,
+    ];
     let key = KeyPair::generate()?;
     let certificate = params.self_signed(&key)?.pem();
-    Ok(GeneratedCa { certificate, issuer: Issuer::new(params, key) })
+    Ok(GeneratedCa {
+        certificate,
+        issuer: Issuer::new(params, key),
+    })
 }
 
 fn issue_certificate(
@@ -184,7 +198,10 @@ fn issue_certificate(
     ];
     let key = KeyPair::generate()?;
     let certificate = params.signed_by(&key, issuer)?.pem();
-    Ok(CertificatePair { certificate, key: key.serialize_pem() })
+    Ok(CertificatePair {
+        certificate,
+        key: key.serialize_pem(),
+    })
 }
 
 /// The parameters common to all certificates.

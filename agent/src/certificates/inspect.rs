@@ -30,16 +30,24 @@ pub struct ValidCertificate {
 /// # Errors
 /// Why they can't be used.
 pub fn inspect(material: &TlsFiles, holder: CertificateOwner, now: SystemTime) -> Result<ValidCertificate, String> {
-    let TlsFiles { certificate, key, authorities } = material;
+    let TlsFiles {
+        certificate,
+        key,
+        authorities,
+    } = material;
     let chain = certificates(certificate).map_err(|why| format!("tls.crt: {why}"))?;
-    let Some((leaf, intermediates)) = chain.split_first() else { return Err("tls.crt is empty".to_owned()) };
+    let Some((leaf, intermediates)) = chain.split_first() else {
+        return Err("tls.crt is empty".to_owned());
+    };
     let (_, parsed) = X509Certificate::from_der(leaf).map_err(|error| format!("tls.crt: {error}"))?;
     let expires_at = from_unix_seconds(parsed.validity().not_after.timestamp());
     if expires_at <= now {
         return Err(format!("tls.crt expired {} ago", days(now, expires_at)));
     }
     if holder == CertificateOwner::Server && !dns_names(&parsed).any(|name| name == SERVICE) {
-        return Err(format!("tls.crt is not valid for {SERVICE}, the DNS name that proxies verify"));
+        return Err(format!(
+            "tls.crt is not valid for {SERVICE}, the DNS name that proxies verify"
+        ));
     }
     let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| format!("tls.key: {error}"))?;
     CertifiedKey::from_der(chain.clone(), key, &ring::default_provider())
@@ -59,7 +67,11 @@ pub fn inspect(material: &TlsFiles, holder: CertificateOwner, now: SystemTime) -
 /// The whole days between two times, as text such as "3 days".
 pub fn days(later: SystemTime, earlier: SystemTime) -> String {
     let days = later.duration_since(earlier).unwrap_or_default().as_secs() / (24 * 3600);
-    if days == 1 { "1 day".to_owned() } else { format!("{days} days") }
+    if days == 1 {
+        "1 day".to_owned()
+    } else {
+        format!("{days} days")
+    }
 }
 
 /// Whether `leaf` chains to `authority`.
@@ -83,10 +95,13 @@ fn chains_to(
 
 fn dns_names<'a>(certificate: &'a X509Certificate<'a>) -> impl Iterator<Item = &'a str> {
     let names = certificate.subject_alternative_name().ok().flatten();
-    names.into_iter().flat_map(|names| &names.value.general_names).filter_map(|name| match name {
-        GeneralName::DNSName(name) => Some(*name),
-        _ => None,
-    })
+    names
+        .into_iter()
+        .flat_map(|names| &names.value.general_names)
+        .filter_map(|name| match name {
+            GeneralName::DNSName(name) => Some(*name),
+            _ => None,
+        })
 }
 
 fn from_unix_seconds(seconds: i64) -> SystemTime {

@@ -35,13 +35,22 @@ enum CertificateStore {
 /// When a read or write fails, or an unusable certificate is left in place. In the latter case everything else has been
 /// written.
 pub async fn run(args: &Certgen, surroundings: &ProcessEnvironment) -> anyhow::Result<()> {
-    let Certgen { local, config_home, overwrite, disable_topology_injector, settle } = args;
+    let Certgen {
+        local,
+        config_home,
+        overwrite,
+        disable_topology_injector,
+        settle,
+    } = args;
     let place = ControlPlaneLocation {
         namespace: surroundings
             .namespace
             .clone()
             .unwrap_or_else(|| gateway_shared::config::DEFAULT_CONTROLLER_NAMESPACE.to_owned()),
-        dns_domain: surroundings.dns_domain.clone().unwrap_or_else(|| "cluster.local".to_owned()),
+        dns_domain: surroundings
+            .dns_domain
+            .clone()
+            .unwrap_or_else(|| "cluster.local".to_owned()),
         local: *local,
     };
     let store = if *local {
@@ -55,8 +64,16 @@ pub async fn run(args: &Certgen, surroundings: &ProcessEnvironment) -> anyhow::R
         })
     };
     let now = SystemTime::now();
-    let CertgenPlan { steps, make_oidc, findings } =
-        plan::plan(&store.read().await?, &GeneratedCertificates::generate(&place, now)?, *overwrite, now);
+    let CertgenPlan {
+        steps,
+        make_oidc,
+        findings,
+    } = plan::plan(
+        &store.read().await?,
+        &GeneratedCertificates::generate(&place, now)?,
+        *overwrite,
+        now,
+    );
     for CertificateFinding { holder, state, text } in &findings {
         let sign = if *state == CertificateState::Good { "·" } else { "‼" };
         print_line(&format!("{sign} {}: {text}", store.name(*holder)));
@@ -79,9 +96,12 @@ pub async fn run(args: &Certgen, surroundings: &ProcessEnvironment) -> anyhow::R
     }
     // Even if nothing was written now: the ConfigMap or the webhook may have lost the CA since an earlier run.
     store.publish_ca(*disable_topology_injector).await?;
-    let unusable = findings.iter().filter(|finding| finding.state == CertificateState::Unusable);
-    let unusable: Vec<_> =
-        unusable.map(|finding| format!("{}: {}", store.name(finding.holder), finding.text)).collect();
+    let unusable = findings
+        .iter()
+        .filter(|finding| finding.state == CertificateState::Unusable);
+    let unusable: Vec<_> = unusable
+        .map(|finding| format!("{}: {}", store.name(finding.holder), finding.text))
+        .collect();
     ensure!(unusable.is_empty(), "{}", unusable.join("; "));
     Ok(())
 }
@@ -93,17 +113,28 @@ fn print_line(line: &str) {
 /// The key for OIDC cookies of a standalone agent: the one from `certgen --local`, else one that is generated once in
 /// the state directory.
 pub fn standalone_oidc_key(state: Option<&std::path::Path>) -> Option<Vec<u8>> {
-    let of_certgen = config_home_of(None, &ProcessEnvironment::of_process())
-        .map(|home| CertificateFolder { path: home.join("certs") });
+    let of_certgen = config_home_of(None, &ProcessEnvironment::of_process()).map(|home| CertificateFolder {
+        path: home.join("certs"),
+    });
     of_certgen.ok().and_then(|folder| folder.read_oidc()).or_else(|| {
-        let own = CertificateFolder { path: state?.to_owned() };
-        own.read_oidc().or_else(|| own.write_oidc().ok().and_then(|()| own.read_oidc()))
+        let own = CertificateFolder {
+            path: state?.to_owned(),
+        };
+        own.read_oidc()
+            .or_else(|| own.write_oidc().ok().and_then(|()| own.read_oidc()))
     })
 }
 
 fn config_home_of(flag: Option<&PathBuf>, surroundings: &ProcessEnvironment) -> anyhow::Result<PathBuf> {
-    let home = || surroundings.home.as_ref().map(|home| home.join(".config/envoy-gateway"));
-    flag.cloned().or_else(home).context("HOME is not set: pass a directory with --config-home")
+    let home = || {
+        surroundings
+            .home
+            .as_ref()
+            .map(|home| home.join(".config/envoy-gateway"))
+    };
+    flag.cloned()
+        .or_else(home)
+        .context("HOME is not set: pass a directory with --config-home")
 }
 
 impl CertificateStore {
@@ -136,10 +167,15 @@ impl CertificateStore {
     async fn publish_ca(&self, skip_webhook: bool) -> anyhow::Result<()> {
         let Self::Cluster(cluster) = self else { return Ok(()) };
         match cluster.publish_ca().await {
-            Ok(true) => print_line(&format!("✓ CA certificate published in the ConfigMap {}", secrets::CA_CONFIG_MAP)),
+            Ok(true) => print_line(&format!(
+                "✓ CA certificate published in the ConfigMap {}",
+                secrets::CA_CONFIG_MAP
+            )),
             Ok(false) => {}
             // Envoys don't need the ConfigMap, so missing RBAC for it must not block their certificates.
-            Err(error) => print_line(&format!("‼ {error:#}; `kubectl gateway` can't verify the agent's certificate")),
+            Err(error) => print_line(&format!(
+                "‼ {error:#}; `kubectl gateway` can't verify the agent's certificate"
+            )),
         }
         if !skip_webhook && cluster.patch_webhook().await? == WebhookPatch::Patched {
             print_line("✓ CA bundle of the topology webhook updated");
@@ -177,7 +213,10 @@ mod tests {
         std::fs::write(certs.join("envoy/tls.key"), "none").unwrap();
         std::fs::remove_dir_all(certs.join("envoy-rate-limit")).unwrap();
         let error = run(&asked(false), &surroundings).await.unwrap_err().to_string();
-        assert!(error.contains("certs/envoy: tls.key") && error.contains("replace it with --overwrite"), "{error}");
+        assert!(
+            error.contains("certs/envoy: tls.key") && error.contains("replace it with --overwrite"),
+            "{error}"
+        );
         assert!(certs.join("envoy-rate-limit/tls.crt").exists());
         run(&asked(true), &surroundings).await.unwrap();
         run(&asked(false), &surroundings).await.unwrap();

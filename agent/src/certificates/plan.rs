@@ -73,7 +73,11 @@ pub fn plan(
     let mut create = Vec::new();
     let mut findings = Vec::new();
     for holder in CertificateOwner::ALL {
-        match existing.certificates.get(&holder).map(|material| inspect(material, holder, now)) {
+        match existing
+            .certificates
+            .get(&holder)
+            .map(|material| inspect(material, holder, now))
+        {
             None => create.push(holder),
             Some(Ok(found)) => {
                 findings.push(expiry_finding(holder, &found, overwrite, now));
@@ -95,7 +99,11 @@ pub fn plan(
         }
     }
     let steps = steps(existing, fresh, &valid, &create, overwrite);
-    CertgenPlan { steps, make_oidc: !existing.oidc, findings }
+    CertgenPlan {
+        steps,
+        make_oidc: !existing.oidc,
+        findings,
+    }
 }
 
 fn expiry_finding(
@@ -113,7 +121,11 @@ fn expiry_finding(
     };
     CertificateFinding {
         holder,
-        state: if near && !overwrite { CertificateState::ExpiresSoon } else { CertificateState::Good },
+        state: if near && !overwrite {
+            CertificateState::ExpiresSoon
+        } else {
+            CertificateState::Good
+        },
         text,
     }
 }
@@ -134,15 +146,34 @@ fn steps(
     let created = create.iter().map(|holder| (*holder, signed_by(fresh, *holder, &both)));
     let with_new_ca = valid.keys().filter_map(|holder| {
         let kept = existing.certificates.get(holder)?;
-        Some((*holder, TlsFiles { authorities: both.clone().into_bytes(), ..kept.clone() }))
+        Some((
+            *holder,
+            TlsFiles {
+                authorities: both.clone().into_bytes(),
+                ..kept.clone()
+            },
+        ))
     });
-    let message = if valid.is_empty() { "certificates created" } else { "new CA trusted alongside the old CA" };
-    steps.push(CertgenStep { message, writes: created.chain(with_new_ca).collect() });
+    let message = if valid.is_empty() {
+        "certificates created"
+    } else {
+        "new CA trusted alongside the old CA"
+    };
+    steps.push(CertgenStep {
+        message,
+        writes: created.chain(with_new_ca).collect(),
+    });
     if overwrite && !valid.is_empty() {
         let replaced = valid.keys().map(|holder| (*holder, signed_by(fresh, *holder, &both)));
-        steps.push(CertgenStep { message: "certificates replaced", writes: replaced.collect() });
+        steps.push(CertgenStep {
+            message: "certificates replaced",
+            writes: replaced.collect(),
+        });
         let alone = all().map(|holder| (holder, signed_by(fresh, holder, &fresh.ca_certificate)));
-        steps.push(CertgenStep { message: "old CA removed", writes: alone.collect() });
+        steps.push(CertgenStep {
+            message: "old CA removed",
+            writes: alone.collect(),
+        });
     }
     steps
 }
@@ -195,7 +226,10 @@ mod tests {
 
     /// Whether a CA in the bundle of `who` signed the certificate of `whom`.
     fn trusts(who: &TlsFiles, whom: &TlsFiles, now: SystemTime) -> bool {
-        let crossed = TlsFiles { authorities: who.authorities.clone(), ..whom.clone() };
+        let crossed = TlsFiles {
+            authorities: who.authorities.clone(),
+            ..whom.clone()
+        };
         inspect(&crossed, CertificateOwner::Proxy, now).is_ok()
     }
 
@@ -231,13 +265,25 @@ mod tests {
             // The kubelet may have updated any of the pods first.
             for (holder, ahead) in &existing.certificates {
                 for (other, behind) in before.certificates.iter().filter(|(other, _)| *other != holder) {
-                    assert!(trusts(ahead, behind, now), "{}: {holder:?} refuses {other:?}", step.message);
-                    assert!(trusts(behind, ahead, now), "{}: {other:?} refuses {holder:?}", step.message);
+                    assert!(
+                        trusts(ahead, behind, now),
+                        "{}: {holder:?} refuses {other:?}",
+                        step.message
+                    );
+                    assert!(
+                        trusts(behind, ahead, now),
+                        "{}: {other:?} refuses {holder:?}",
+                        step.message
+                    );
                 }
             }
         }
         let proxy = &existing.certificates[&CertificateOwner::Proxy];
-        assert_eq!(proxy.authorities, new.ca_certificate.as_bytes(), "the old authority is forgotten");
+        assert_eq!(
+            proxy.authorities,
+            new.ca_certificate.as_bytes(),
+            "the old authority is forgotten"
+        );
         assert_eq!(proxy.certificate, new.proxy.certificate.as_bytes());
     }
 
@@ -253,7 +299,10 @@ mod tests {
         let again = plan(&existing, &new, true, now);
         let bundle = String::from_utf8(again.steps[0].writes[&CertificateOwner::Server].authorities.clone()).unwrap();
         assert!(bundle.contains(&new.ca_certificate) && bundle.contains(&old.ca_certificate));
-        assert!(!bundle.contains(&broken_off.ca_certificate), "nothing it signed is in use");
+        assert!(
+            !bundle.contains(&broken_off.ca_certificate),
+            "nothing it signed is in use"
+        );
     }
 
     #[test]
@@ -267,8 +316,10 @@ mod tests {
         let repaired = plan(&existing, &fresh(now), false, now);
         assert_eq!(repaired.steps.len(), 1);
         apply(&mut existing, &repaired.steps[0]);
-        let (limit, kept) =
-            (&existing.certificates[&CertificateOwner::RateLimit], &existing.certificates[&CertificateOwner::Server]);
+        let (limit, kept) = (
+            &existing.certificates[&CertificateOwner::RateLimit],
+            &existing.certificates[&CertificateOwner::Server],
+        );
         assert!(trusts(limit, kept, now) && trusts(kept, limit, now));
         assert_eq!(kept.certificate, server);
     }
@@ -276,7 +327,10 @@ mod tests {
     #[test]
     fn invalid_or_expiring_certificate_is_reported_and_kept_without_overwrite() {
         let now = now();
-        let mut existing = ExistingCertificates { oidc: true, ..ExistingCertificates::default() };
+        let mut existing = ExistingCertificates {
+            oidc: true,
+            ..ExistingCertificates::default()
+        };
         let step = plan(&existing, &fresh(now), false, now).steps.remove(0);
         apply(&mut existing, &step);
         let soon = now + Duration::from_hours(24 * (365 * 5 - 10));
@@ -291,7 +345,11 @@ mod tests {
         let other = existing.certificates[&CertificateOwner::RateLimit].key.clone();
         existing.certificates.get_mut(&CertificateOwner::Proxy).unwrap().key = other;
         let wrong = plan(&existing, &fresh(now), false, now);
-        let finding = wrong.findings.iter().find(|it| it.holder == CertificateOwner::Proxy).unwrap();
+        let finding = wrong
+            .findings
+            .iter()
+            .find(|it| it.holder == CertificateOwner::Proxy)
+            .unwrap();
         assert!(
             finding.state == CertificateState::Unusable && finding.text.contains("tls.key does not match tls.crt"),
             "{finding:?}"

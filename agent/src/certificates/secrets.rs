@@ -69,7 +69,11 @@ impl CertificateSecrets {
     /// # Errors
     /// When the API server rejects the write, or every attempt conflicts.
     pub async fn write(&self, holder: CertificateOwner, material: &TlsFiles) -> anyhow::Result<()> {
-        let TlsFiles { certificate, key, authorities } = material;
+        let TlsFiles {
+            certificate,
+            key,
+            authorities,
+        } = material;
         let data = [("tls.crt", certificate), ("tls.key", key), (CA_KEY, authorities)];
         let data = data.map(|(name, value)| (name.to_owned(), ByteString(value.clone())));
         self.put(holder.secret(), "kubernetes.io/tls", data.into()).await
@@ -90,7 +94,9 @@ impl CertificateSecrets {
     /// # Errors
     /// When the API server rejects the write, or every attempt conflicts.
     pub async fn publish_ca(&self) -> anyhow::Result<bool> {
-        let Some(authorities) = self.ca_bundle().await? else { return Ok(false) };
+        let Some(authorities) = self.ca_bundle().await? else {
+            return Ok(false);
+        };
         let text = String::from_utf8(authorities).context("ca.crt in the Secret envoy-gateway is not valid UTF-8")?;
         let data = BTreeMap::from([(CA_KEY.to_owned(), text)]);
         let maps: Api<ConfigMap> = Api::namespaced(self.client.clone(), &self.namespace);
@@ -99,7 +105,10 @@ impl CertificateSecrets {
             let written = match maps.get_opt(CA_CONFIG_MAP).await.with_context(context)? {
                 Some(map) if map.data.as_ref() == Some(&data) => return Ok(false),
                 Some(map) => {
-                    let map = ConfigMap { data: Some(data.clone()), ..map };
+                    let map = ConfigMap {
+                        data: Some(data.clone()),
+                        ..map
+                    };
                     maps.replace(CA_CONFIG_MAP, &PostParams::default(), &map).await
                 }
                 None => {
@@ -131,7 +140,9 @@ impl CertificateSecrets {
             let Some(mut found) = webhooks.get_opt(&name).await.with_context(context)? else {
                 return Ok(WebhookPatch::Absent);
             };
-            let Some(authorities) = self.ca_bundle().await? else { return Ok(WebhookPatch::Unchanged) };
+            let Some(authorities) = self.ca_bundle().await? else {
+                return Ok(WebhookPatch::Unchanged);
+            };
             let authorities = ByteString(authorities);
             let mut changed = false;
             for webhook in found.webhooks.iter_mut().flatten() {
@@ -154,11 +165,16 @@ impl CertificateSecrets {
     /// `ca.crt` of the control plane's Secret.
     async fn ca_bundle(&self) -> anyhow::Result<Option<Vec<u8>>> {
         let secret = self.secret(CertificateOwner::Server.secret()).await?;
-        Ok(secret.map(|secret| material(&secret).authorities).filter(|authorities| !authorities.is_empty()))
+        Ok(secret
+            .map(|secret| material(&secret).authorities)
+            .filter(|authorities| !authorities.is_empty()))
     }
 
     async fn secret(&self, name: &str) -> anyhow::Result<Option<Secret>> {
-        self.secrets().get_opt(name).await.with_context(|| format!("can't read the Secret {}/{name}", self.namespace))
+        self.secrets()
+            .get_opt(name)
+            .await
+            .with_context(|| format!("can't read the Secret {}/{name}", self.namespace))
     }
 
     /// Creates a Secret, or replaces the `data` of the existing one. Metadata that others added is kept.
@@ -214,5 +230,9 @@ fn material(secret: &Secret) -> TlsFiles {
         let data = secret.data.as_ref().and_then(|data| data.get(key));
         data.map(|bytes| bytes.0.clone()).unwrap_or_default()
     };
-    TlsFiles { certificate: value("tls.crt"), key: value("tls.key"), authorities: value(CA_KEY) }
+    TlsFiles {
+        certificate: value("tls.crt"),
+        key: value("tls.key"),
+        authorities: value(CA_KEY),
+    }
 }

@@ -34,9 +34,19 @@ mod tests {
     #[test]
     fn only_resource_version_zero_is_removed_from_a_request() {
         let sent = |uri: &str| most_recent(Request::get(uri).body(()).unwrap()).uri().to_string();
-        assert_eq!(sent("/api/v1/services?&watch=true&resourceVersion=0"), "/api/v1/services?&watch=true");
-        assert_eq!(sent("https://a/pods?resourceVersion=0&limit=5"), "https://a/pods?limit=5");
-        for kept in ["/pods", "/pods?resourceVersion=105", "/pods?labelSelector=resourceVersion%3D0"] {
+        assert_eq!(
+            sent("/api/v1/services?&watch=true&resourceVersion=0"),
+            "/api/v1/services?&watch=true"
+        );
+        assert_eq!(
+            sent("https://a/pods?resourceVersion=0&limit=5"),
+            "https://a/pods?limit=5"
+        );
+        for kept in [
+            "/pods",
+            "/pods?resourceVersion=105",
+            "/pods?labelSelector=resourceVersion%3D0",
+        ] {
             assert_eq!(sent(kept), kept);
         }
     }

@@ -42,7 +42,9 @@ impl ClientMetrics {
         // The whole authority could contain a password.
         let host = server.host().unwrap_or_default();
         let this = Self {
-            host: server.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")),
+            host: server
+                .port()
+                .map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")),
             requests: Family::default(),
             seconds: Family::new_with_constructor(|| Histogram::new(BUCKETS)),
         };
@@ -57,14 +59,26 @@ impl ClientMetrics {
 
     /// `service`, with its requests measured.
     pub(super) fn wrap<S>(&self, service: S) -> MeasuredService<S> {
-        MeasuredService { service, metrics: self.clone() }
+        MeasuredService {
+            service,
+            metrics: self.clone(),
+        }
     }
 
     /// Records a request; `status` is `None` if it got no response.
     fn record(&self, method: &Method, status: Option<StatusCode>, took: Duration) {
         let code = status.as_ref().map_or("<error>", StatusCode::as_str).to_owned();
-        self.requests.get_or_create(&ResultLabels { code, host: self.host.clone(), method: method.to_string() }).inc();
-        let verb = VerbLabels { host: self.host.clone(), verb: method.to_string() };
+        self.requests
+            .get_or_create(&ResultLabels {
+                code,
+                host: self.host.clone(),
+                method: method.to_string(),
+            })
+            .inc();
+        let verb = VerbLabels {
+            host: self.host.clone(),
+            verb: method.to_string(),
+        };
         self.seconds.get_or_create(&verb).observe(took.as_secs_f64());
     }
 }

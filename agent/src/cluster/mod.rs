@@ -126,7 +126,14 @@ impl ClusterSettings {
         stop: &CancellationToken,
     ) -> ClusterHandles {
         let is_leader = leader::start(client.clone(), self.election(), metrics, tasks, stop.clone());
-        let ClusterInputs { config, latest, ledger, rate_limits, remote, unprotected } = feed;
+        let ClusterInputs {
+            config,
+            latest,
+            ledger,
+            rate_limits,
+            remote,
+            unprotected,
+        } = feed;
         let reconciler = Reconciler {
             client: client.clone(),
             settings: self.infra(),
@@ -162,12 +169,20 @@ impl ClusterSettings {
             metrics: metrics.clone(),
         };
         tasks.spawn_essential("status writer", writer.run(stop.clone()));
-        ClusterHandles { client, is_leader, live, status_cache }
+        ClusterHandles {
+            client,
+            is_leader,
+            live,
+            status_cache,
+        }
     }
 
     /// What is watched.
     pub fn watch(&self) -> WatchSettings {
-        WatchSettings { file: Arc::clone(&self.file), controller_namespace: self.controller_namespace.clone() }
+        WatchSettings {
+            file: Arc::clone(&self.file),
+            controller_namespace: self.controller_namespace.clone(),
+        }
     }
 
     /// The settings for rendering fleet objects.
@@ -188,7 +203,13 @@ impl ClusterSettings {
     /// # Errors
     /// When the periods in the configuration file are inconsistent.
     pub fn check_election(&self) -> anyhow::Result<()> {
-        let Election { lease_duration, renew_deadline, retry_period, disabled, .. } = self.election();
+        let Election {
+            lease_duration,
+            renew_deadline,
+            retry_period,
+            disabled,
+            ..
+        } = self.election();
         if disabled {
             return Ok(());
         }
@@ -213,7 +234,12 @@ impl ClusterSettings {
     /// How the leader is chosen. The defaults are those of Envoy Gateway.
     fn election(&self) -> Election {
         let configured = self.file.leader_election().cloned().unwrap_or_default();
-        let LeaderElection { lease_duration, renew_deadline, retry_period, disable } = configured;
+        let LeaderElection {
+            lease_duration,
+            renew_deadline,
+            retry_period,
+            disable,
+        } = configured;
         let seconds = |configured: Option<duration::Duration>, default| {
             configured
                 .and_then(|configured| u64::try_from(configured.as_nanos()).ok())
@@ -243,7 +269,11 @@ fn connect(mut config: kube::Config, limit: Duration, metrics: &Metrics) -> kube
     let requests = ClientMetrics::new(metrics, &config.cluster_url);
     let measured = layer_fn(move |service| requests.wrap(service));
     let consistent = MapRequestLayer::new(consistent_reads::most_recent::<Body>);
-    Ok(ClientBuilder::try_from(config)?.with_layer(&consistent).with_layer(&limited).with_layer(&measured).build())
+    Ok(ClientBuilder::try_from(config)?
+        .with_layer(&consistent)
+        .with_layer(&limited)
+        .with_layer(&measured)
+        .build())
 }
 
 async fn with_timeout<T>(limit: Duration, response: impl Future<Output = Result<T, BoxError>>) -> Result<T, BoxError> {
@@ -273,7 +303,10 @@ mod tests {
         };
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(record)).into_future());
         let client = connect(kube::Config::new(url), RESPONSE_TIMEOUT, &Metrics::default()).unwrap();
-        for (config, streams) in [(watching::config().streaming_lists(), true), (watching::config(), false)] {
+        for (config, streams) in [
+            (watching::config().streaming_lists(), true),
+            (watching::config(), false),
+        ] {
             let services = kube::Api::<Service>::all(client.clone());
             let watch = tokio::spawn(watching::follow(services, config, Clock::System).count());
             let query = queries.recv().await.unwrap();
@@ -289,7 +322,10 @@ mod tests {
         let url = format!("http://{}", mute.local_addr().unwrap()).parse().unwrap();
         let metrics = Metrics::default();
         let client = connect(kube::Config::new(url), Duration::from_millis(50), &metrics).unwrap();
-        let error = completed("the request", client.apiserver_version()).await.unwrap_err().to_string();
+        let error = completed("the request", client.apiserver_version())
+            .await
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("no response within 0.05 s"), "{error}");
         let (host, text) = (mute.local_addr().unwrap(), metrics.encode());
         let line = format!(r#"rest_client_requests_total{{code="<error>",host="{host}",method="GET"}} 1"#);
@@ -310,7 +346,10 @@ mod tests {
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(refuse)).into_future());
         let client = connect(kube::Config::new(url), RESPONSE_TIMEOUT, &metrics).unwrap();
         let error = client.apiserver_version().await.unwrap_err();
-        assert!(matches!(&error, kube::Error::Api(status) if status.code == 503), "{error}");
+        assert!(
+            matches!(&error, kube::Error::Api(status) if status.code == 503),
+            "{error}"
+        );
         assert_eq!(asked.load(Ordering::Relaxed), 1);
         let text = metrics.encode();
         for line in [

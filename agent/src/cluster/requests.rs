@@ -22,8 +22,15 @@ pub(crate) async fn review_token(
     token: String,
     audience: Option<String>,
 ) -> Result<Option<TokenReviewStatus>, String> {
-    let spec = TokenReviewSpec { token: Some(token), audiences: audience.map(|audience| vec![audience]) };
-    let review = TokenReview { metadata: ObjectMeta::default(), spec, status: None };
+    let spec = TokenReviewSpec {
+        token: Some(token),
+        audiences: audience.map(|audience| vec![audience]),
+    };
+    let review = TokenReview {
+        metadata: ObjectMeta::default(),
+        spec,
+        status: None,
+    };
     let (reviews, params) = (Api::<TokenReview>::all(client), PostParams::default());
     match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
         Ok(response) => response.map(|review| review.status).map_err(|error| error.to_string()),

@@ -37,7 +37,11 @@ where
     K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
 {
     let events = Box::pin(watcher(api, config));
-    let retries = Retries { clock, backoff: RetryBackoff::default(), due: None };
+    let retries = Retries {
+        clock,
+        backoff: RetryBackoff::default(),
+        due: None,
+    };
     stream::unfold((events, retries), |(mut events, mut retries)| async move {
         retries.wait().await;
         let event = events.next().await?;
@@ -77,14 +81,20 @@ pub(crate) struct RetryBackoff {
 
 impl Default for RetryBackoff {
     fn default() -> Self {
-        Self { backoff: Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF), failed: None }
+        Self {
+            backoff: Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF),
+            failed: None,
+        }
     }
 }
 
 impl RetryBackoff {
     /// How long to wait after a failure at `now`.
     pub(crate) fn wait(&mut self, now: Instant) -> Duration {
-        if self.failed.is_none_or(|failed| now.duration_since(failed) > BACKOFF_RESET_AFTER) {
+        if self
+            .failed
+            .is_none_or(|failed| now.duration_since(failed) > BACKOFF_RESET_AFTER)
+        {
             self.backoff.reset();
         }
         self.failed = Some(now);

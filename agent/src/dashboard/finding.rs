@@ -19,8 +19,13 @@ pub(super) struct FindingQuery {
 
 pub(super) async fn page(Query(FindingQuery { code }): Query<FindingQuery>) -> Result<Html<String>, ErrorPage> {
     let found = CATALOGUE.iter().find(|definition| definition.code() == code);
-    let FindingType { number: _, severity: _, title, cause, fix } =
-        found.ok_or_else(|| Status::not_found(format!("unknown finding code {code}")))?;
+    let FindingType {
+        number: _,
+        severity: _,
+        title,
+        cause,
+        fix,
+    } = found.ok_or_else(|| Status::not_found(format!("unknown finding code {code}")))?;
     let content = html! {
         h1 { (title) " " span.kind { (code) } }
         p { (with_code(cause)) }

@@ -26,7 +26,12 @@ pub(super) struct GraphQuery {
 
 pub(super) async fn page(client: PageClient, Query(wanted): Query<GraphQuery>) -> Result<Html<String>, ErrorPage> {
     let namespace = Some(wanted.namespace.trim().to_owned()).filter(|namespace| !namespace.is_empty());
-    let question = GraphRequest { targets: Vec::new(), namespace, limit: NODES_PER_TIER, selector: String::new() };
+    let question = GraphRequest {
+        targets: Vec::new(),
+        namespace,
+        limit: NODES_PER_TIER,
+        selector: String::new(),
+    };
     let answer = client.service.graph(client.request(question)).await?.into_inner();
     let graph: Graph = read(&answer.graph)?;
     let counted = graph.nodes.iter().any(|node| node.stands_for.is_some());
@@ -68,7 +73,11 @@ fn outline(graph: &Graph) -> Markup {
         below.entry(&edge.from).or_default().extend(nodes.get(edge.to.as_str()));
     }
     let hanging: BTreeSet<&str> = graph.edges.iter().map(|edge| edge.to.as_str()).collect();
-    let roots = graph.nodes.iter().filter(|node| !hanging.contains(node.id.as_str())).collect::<Vec<_>>();
+    let roots = graph
+        .nodes
+        .iter()
+        .filter(|node| !hanging.contains(node.id.as_str()))
+        .collect::<Vec<_>>();
     list(&roots, &below, &mut BTreeSet::new())
 }
 

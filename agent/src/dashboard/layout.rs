@@ -72,9 +72,18 @@ pub(super) fn link(page: &str, parameters: &[(&str, &str)]) -> String {
 
 /// The URL of an object's page; `None` for kinds that can't be explained, such as a Service or a file.
 pub(super) fn object_url(object: &ReportedObject) -> Option<String> {
-    let ReportedObject { kind, namespace, name, generation: _, origin: _ } = object;
+    let ReportedObject {
+        kind,
+        namespace,
+        name,
+        generation: _,
+        origin: _,
+    } = object;
     ExplainKind::parse(kind)?;
-    Some(link("object", &[("kind", kind), ("namespace", namespace), ("name", name)]))
+    Some(link(
+        "object",
+        &[("kind", kind), ("namespace", namespace), ("name", name)],
+    ))
 }
 
 /// An object's name, linked to its page.

@@ -53,9 +53,18 @@ pub fn pages(service: ExplainService) -> Router {
         .route("/traffic", get(traffic::page))
         .route("/trace", get(trace::empty).post(trace::page))
         .route("/finding", get(finding::page))
-        .route("/style.css", get(|| async { file("text/css", [include_str!("style.css"), STYLE].concat()) }))
-        .route("/script.js", get(|| async { file("text/javascript", include_str!("script.js").to_owned()) }))
-        .route("/icon.svg", get(|| async { file("image/svg+xml", include_str!("icon.svg").to_owned()) }))
+        .route(
+            "/style.css",
+            get(|| async { file("text/css", [include_str!("style.css"), STYLE].concat()) }),
+        )
+        .route(
+            "/script.js",
+            get(|| async { file("text/javascript", include_str!("script.js").to_owned()) }),
+        )
+        .route(
+            "/icon.svg",
+            get(|| async { file("image/svg+xml", include_str!("icon.svg").to_owned()) }),
+        )
         .fallback(async || ErrorPage::from(Status::not_found("page not found")))
         .with_state(service)
         .layer(Extension(TrafficRecorder::default()))

@@ -29,22 +29,55 @@ pub(super) struct ObjectQuery {
 }
 
 pub(super) async fn page(client: PageClient, Query(wanted): Query<ObjectQuery>) -> Result<Html<String>, ErrorPage> {
-    let ObjectQuery { kind, namespace, name, all } = wanted;
-    let target = Target { kind, namespace: namespace.clone(), name: Some(name) };
-    let question = ExplainRequest { targets: vec![target.clone()], all, check_freshness: false };
+    let ObjectQuery {
+        kind,
+        namespace,
+        name,
+        all,
+    } = wanted;
+    let target = Target {
+        kind,
+        namespace: namespace.clone(),
+        name: Some(name),
+    };
+    let question = ExplainRequest {
+        targets: vec![target.clone()],
+        all,
+        check_freshness: false,
+    };
     let answer = client.service.explain(client.request(question)).await?.into_inner();
-    let report = answer.reports.first().ok_or_else(|| Status::internal("the API response has no report"))?;
+    let report = answer
+        .reports
+        .first()
+        .ok_or_else(|| Status::internal("the API response has no report"))?;
     let report: Report = read(report)?;
     let namespace = (!namespace.is_empty()).then_some(namespace);
-    let question = GraphRequest { targets: vec![target], namespace, limit: NODES_PER_TIER, selector: String::new() };
+    let question = GraphRequest {
+        targets: vec![target],
+        namespace,
+        limit: NODES_PER_TIER,
+        selector: String::new(),
+    };
     let answer = client.service.graph(client.request(question)).await?.into_inner();
     let graph: Graph = read(&answer.graph)?;
     Ok(layout(&report.object.key(), Tab::Objects, &content(&report, &graph)))
 }
 
 fn content(report: &Report, graph: &Graph) -> Markup {
-    let Report { api_version: _, kind: _, object, verdict, layers, policies, became, source: _ } = report;
-    let known = [object.generation.map(|generation| format!("generation {generation}")), object.origin.clone()];
+    let Report {
+        api_version: _,
+        kind: _,
+        object,
+        verdict,
+        layers,
+        policies,
+        became,
+        source: _,
+    } = report;
+    let known = [
+        object.generation.map(|generation| format!("generation {generation}")),
+        object.origin.clone(),
+    ];
     html! {
         h1 { (object.key()) " " span.kind { (object.kind) } }
         p.lead { (verdict_badge(*verdict)) @for known in known.into_iter().flatten() { " · " span.faint { (known) } } }
@@ -71,7 +104,15 @@ fn verdict_badge(verdict: Verdict) -> Markup {
 
 /// A layer with its evidence and findings.
 fn layer(layer: &Layer, report: &Report) -> Markup {
-    let Layer { name, verdict, summary, evidence, findings, stages, code: _ } = layer;
+    let Layer {
+        name,
+        verdict,
+        summary,
+        evidence,
+        findings,
+        stages,
+        code: _,
+    } = layer;
     let (class, sign, word) = match verdict {
         Verdict::Yes if layer.has_warning() => ("warning", "‼", "with a warning"),
         Verdict::Yes => ("serving", "✓", "yes"),
@@ -95,7 +136,16 @@ fn layer(layer: &Layer, report: &Report) -> Markup {
 }
 
 fn finding(finding: &Finding, of: &ReportedObject) -> Markup {
-    let Finding { code: known, severity: _, object, path, cause, evidence, fix, docs: _ } = finding;
+    let Finding {
+        code: known,
+        severity: _,
+        object,
+        path,
+        cause,
+        evidence,
+        fix,
+        docs: _,
+    } = finding;
     let is_elsewhere = (&object.kind, object.key()) != (&of.kind, of.key());
     html! {
         div.finding {
@@ -126,7 +176,13 @@ fn facts(facts: &[Fact]) -> Markup {
 }
 
 fn policy(effective: &EffectivePolicy) -> Markup {
-    let EffectivePolicy { policy, covers, merged_with, overrides, settings } = effective;
+    let EffectivePolicy {
+        policy,
+        covers,
+        merged_with,
+        overrides,
+        settings,
+    } = effective;
     html! {
         h3 { (object_link(policy)) }
         dl {
@@ -149,9 +205,19 @@ pub(super) fn with_code(text: &str) -> Markup {
 
 /// An object's Envoy resource names in one fleet.
 fn names(became: &GeneratedNames) -> Markup {
-    let GeneratedNames { fleet, listeners, route_configurations, virtual_hosts, clusters } = became;
-    let kinds =
-        [("listener", listeners), ("routes", route_configurations), ("host", virtual_hosts), ("cluster", clusters)];
+    let GeneratedNames {
+        fleet,
+        listeners,
+        route_configurations,
+        virtual_hosts,
+        clusters,
+    } = became;
+    let kinds = [
+        ("listener", listeners),
+        ("routes", route_configurations),
+        ("host", virtual_hosts),
+        ("cluster", clusters),
+    ];
     html! {
         h3 { "Fleet " (fleet) }
         dl { @for (label, names) in kinds { @for name in names { div { dt { (label) } dd { code { (name) } } } } } }

@@ -27,7 +27,11 @@ pub(super) struct ObjectFilter {
 }
 
 pub(super) async fn page(client: PageClient, Query(wanted): Query<ObjectFilter>) -> Result<Html<String>, ErrorPage> {
-    let answer = client.service.status(client.request(StatusRequest::default())).await?.into_inner();
+    let answer = client
+        .service
+        .status(client.request(StatusRequest::default()))
+        .await?
+        .into_inner();
     let list: StatusList = read(&answer.list)?;
     Ok(layout("Objects", Tab::Objects, &content(&list, &wanted)))
 }
@@ -65,7 +69,14 @@ fn content(list: &StatusList, wanted: &ObjectFilter) -> Markup {
 }
 
 fn line(row: &StatusRow) -> Markup {
-    let StatusRow { object, parent, state: of, layer, why, code: found } = row;
+    let StatusRow {
+        object,
+        parent,
+        state: of,
+        layer,
+        why,
+        code: found,
+    } = row;
     html! {
         tr role="row" {
             td role="cell" { (state(*of, *layer)) }
@@ -92,7 +103,9 @@ fn state_counts(rows: &[StatusRow], wanted: &ObjectFilter) -> Markup {
         *state = (*state).min(row.state);
     }
     let mut counts: BTreeMap<ObjectState, usize> = BTreeMap::new();
-    worst.into_values().for_each(|state| *counts.entry(state).or_default() += 1);
+    worst
+        .into_values()
+        .for_each(|state| *counts.entry(state).or_default() += 1);
     html! {
         ul.state_counts aria-label="Objects by state" {
             @for (of, count) in counts {
@@ -108,12 +121,27 @@ fn state_counts(rows: &[StatusRow], wanted: &ObjectFilter) -> Markup {
 
 impl ObjectFilter {
     fn matches(&self, row: &StatusRow) -> bool {
-        let StatusRow { object, parent, state, layer: _, why, code } = row;
+        let StatusRow {
+            object,
+            parent,
+            state,
+            layer: _,
+            why,
+            code,
+        } = row;
         let text = self.text.trim().to_lowercase();
-        let fields =
-            [&object.key(), &object.kind, parent, why, code.as_deref().unwrap_or_default()].map(|it| it.to_lowercase());
+        let fields = [
+            &object.key(),
+            &object.kind,
+            parent,
+            why,
+            code.as_deref().unwrap_or_default(),
+        ]
+        .map(|it| it.to_lowercase());
         (self.kind.is_empty() || self.kind == object.kind)
             && (self.state.is_empty() || self.state == state.name())
-            && text.split_whitespace().all(|word| fields.iter().any(|fields| fields.contains(word)))
+            && text
+                .split_whitespace()
+                .all(|word| fields.iter().any(|fields| fields.contains(word)))
     }
 }

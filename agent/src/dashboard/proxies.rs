@@ -11,7 +11,11 @@ use super::api_client::{ErrorPage, PageClient, read};
 use super::layout::{Tab, badge, hidden_note, layout, object_link};
 
 pub(super) async fn page(client: PageClient) -> Result<Html<String>, ErrorPage> {
-    let answer = client.service.proxies(client.request(ProxiesRequest::default())).await?.into_inner();
+    let answer = client
+        .service
+        .proxies(client.request(ProxiesRequest::default()))
+        .await?
+        .into_inner();
     let list: ProxyList = read(&answer.list)?;
     let content = html! {
         h1 { "Proxies" }
@@ -24,7 +28,10 @@ pub(super) async fn page(client: PageClient) -> Result<Html<String>, ErrorPage> 
 
 /// The proxies of one fleet: a line each, and a column for each type.
 fn fleet_table(proxies: &[ProxyRow]) -> Markup {
-    let gateways = proxies.first().map(|proxy| proxy.gateways.join(", ")).unwrap_or_default();
+    let gateways = proxies
+        .first()
+        .map(|proxy| proxy.gateways.join(", "))
+        .unwrap_or_default();
     let mut types: Vec<&str> = Vec::new();
     for served in proxies.iter().flat_map(|proxy| &proxy.types) {
         if !types.contains(&served.name.as_str()) {
@@ -54,7 +61,16 @@ fn fleet_table(proxies: &[ProxyRow]) -> Markup {
 }
 
 fn line(proxy: &ProxyRow, types: &[&str]) -> Markup {
-    let ProxyRow { gateways: _, name, envoy, agent, connected_seconds, state, why, types: served } = proxy;
+    let ProxyRow {
+        gateways: _,
+        name,
+        envoy,
+        agent,
+        connected_seconds,
+        state,
+        why,
+        types: served,
+    } = proxy;
     html! {
         tr role="row" {
             th scope="row" role="rowheader" {
@@ -74,8 +90,19 @@ fn line(proxy: &ProxyRow, types: &[&str]) -> Markup {
 }
 
 fn cell(served: &ServedType) -> Markup {
-    let ServedType { name: _, resources, state, has, wants, acknowledged_seconds, .. } = served;
-    let versions = format!("current version: {}, expected version: {wants}", has.as_deref().unwrap_or("none"));
+    let ServedType {
+        name: _,
+        resources,
+        state,
+        has,
+        wants,
+        acknowledged_seconds,
+        ..
+    } = served;
+    let versions = format!(
+        "current version: {}, expected version: {wants}",
+        has.as_deref().unwrap_or("none")
+    );
     html! {
         span title=(versions) { (state_badge(*state)) }
         " " span.faint { (resources) @if let Some(seconds) = acknowledged_seconds { " · " (age(*seconds)) } }
@@ -84,7 +111,15 @@ fn cell(served: &ServedType) -> Markup {
 
 /// What one type waits for, or why it was rejected.
 fn problem_details(proxy: &ProxyRow, served: &ServedType) -> Markup {
-    let ServedType { name, state: _, why, blame, effect, risk, .. } = served;
+    let ServedType {
+        name,
+        state: _,
+        why,
+        blame,
+        effect,
+        risk,
+        ..
+    } = served;
     html! {
         div.finding {
             p.cause { (proxy.name) ", " (name) ": " (why) }

@@ -53,16 +53,24 @@ async fn poll_traffic(recording: std::sync::Weak<Mutex<Recording>>, service: Exp
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let Ok(translated) = service.translated().await else { continue };
+        let Ok(translated) = service.translated().await else {
+            continue;
+        };
         let concern: EvidenceScope = with_explain_context(&translated, |context| {
             concern::of_objects(context, concern::objects(context, &traffic_filter()))
         });
-        let sample = service.evidence.count(&translated.outcome, &concern, &mut counting).await;
+        let sample = service
+            .evidence
+            .count(&translated.outcome, &concern, &mut counting)
+            .await;
         let step = last.as_ref().map(|last| Arc::new(Traffic::between(last, &sample)));
         last = Some(sample);
         let Some(recording) = recording.upgrade() else { return };
         let mut recording = recording.lock().unwrap_or_else(PoisonError::into_inner);
-        if recording.last_viewed.is_none_or(|looked| looked.elapsed() > IDLE_TIMEOUT) {
+        if recording
+            .last_viewed
+            .is_none_or(|looked| looked.elapsed() > IDLE_TIMEOUT)
+        {
             return;
         }
         recording.steps.extend(step);

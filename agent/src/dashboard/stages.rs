@@ -5,7 +5,14 @@ use maud::{Markup, html};
 
 /// One row with a bar for each way in which traffic stopped, and one for the rest.
 pub(super) fn draw(distribution: &Distribution) -> Markup {
-    let Distribution { listener, unit: _, total, passed, stops, estimated: _ } = distribution;
+    let Distribution {
+        listener,
+        unit: _,
+        total,
+        passed,
+        stops,
+        estimated: _,
+    } = distribution;
     let row = |class: &str, stage: &str, count: u64, outcome: &str| {
         html! {
             tr {

@@ -57,17 +57,34 @@ pub(super) async fn page(client: PageClient, body: Bytes) -> Result<Html<String>
 }
 
 async fn run_trace(client: &PageClient, typed: &TraceForm) -> Result<Trace, Status> {
-    let TraceForm { method, url, headers, gateway } = typed;
-    let headers: Vec<String> = headers.lines().filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
+    let TraceForm {
+        method,
+        url,
+        headers,
+        gateway,
+    } = typed;
+    let headers: Vec<String> = headers
+        .lines()
+        .filter(|line| !line.trim().is_empty())
+        .map(str::to_owned)
+        .collect();
     let request = Request::parse(method, url.trim(), &headers, None).map_err(Status::invalid_argument)?;
     let request = serde_json::to_vec(&request).map_err(|error| Status::invalid_argument(error.to_string()))?;
-    let question = TraceRequest { request, gateway: gateway.trim().to_owned() };
+    let question = TraceRequest {
+        request,
+        gateway: gateway.trim().to_owned(),
+    };
     let answer = client.service.trace(client.request(question)).await?.into_inner();
     read(&answer.trace).map_err(|_| Status::internal("can't parse the API response"))
 }
 
 fn form(typed: &TraceForm, wrong: Option<&str>) -> Markup {
-    let TraceForm { method: chosen, url, headers, gateway } = typed;
+    let TraceForm {
+        method: chosen,
+        url,
+        headers,
+        gateway,
+    } = typed;
     html! {
         h1 { "Trace a request" }
         form.trace method="post" action="trace" {
@@ -91,7 +108,10 @@ fn form(typed: &TraceForm, wrong: Option<&str>) -> Markup {
 
 fn trace_result(trace: &Trace) -> Markup {
     let at = trace.gateway.as_ref().map(object_link);
-    let shown = trace.considered.iter().filter(|it| trace.winner().is_none() || it.taken || it.fits || it.unsure);
+    let shown = trace
+        .considered
+        .iter()
+        .filter(|it| trace.winner().is_none() || it.taken || it.fits || it.unsure);
     let (class, sign) = match trace.rating() {
         Rating::Success => ("serving", "✓"),
         Rating::Warning => ("warning", "‼"),
@@ -128,7 +148,15 @@ fn trace_result(trace: &Trace) -> Markup {
 }
 
 fn considered_route(route: &RouteCandidate) -> Markup {
-    let RouteCandidate { object, rule, matches, taken, fits: _, unsure, why } = route;
+    let RouteCandidate {
+        object,
+        rule,
+        matches,
+        taken,
+        fits: _,
+        unsure,
+        why,
+    } = route;
     html! {
         @if *taken { (badge("serving", "✓", "selected")) ": " } @else if *unsure { (badge("unknown", "?", "may match")) ": " }
         @if let Some(object) = object { (object_link(object)) } @else { "a Route you are not allowed to read" }
@@ -139,7 +167,15 @@ fn considered_route(route: &RouteCandidate) -> Markup {
 }
 
 fn backend(backend: &TracedBackend, of: usize) -> Markup {
-    let TracedBackend { name, cluster: _, percent, endpoints, trouble, panic_mode: _, notes } = backend;
+    let TracedBackend {
+        name,
+        cluster: _,
+        percent,
+        endpoints,
+        trouble,
+        panic_mode: _,
+        notes,
+    } = backend;
     html! {
         @if of > 1 { (percent) " % to " }
         (name)

@@ -36,8 +36,11 @@ pub(super) async fn page(
 ) -> Result<Html<String>, ErrorPage> {
     let requester = client.authenticate().await?;
     let steps = recorder.view(&client.service);
-    let objects: BTreeSet<&ReportedObject> =
-        steps.iter().flat_map(|step| step.flows()).map(|flow| &flow.place.object).collect();
+    let objects: BTreeSet<&ReportedObject> = steps
+        .iter()
+        .flat_map(|step| step.flows())
+        .map(|flow| &flow.place.object)
+        .collect();
     let mut seen = BTreeSet::new();
     for object in objects {
         if inspection::may_see_object(&requester, object, None).await? {
@@ -45,12 +48,23 @@ pub(super) async fn page(
         }
     }
     let left_out = listing::omission_notes(&traffic_filter(), &[], &requester).await?;
-    let answer = client.service.status(client.request(StatusRequest::default())).await?.into_inner();
+    let answer = client
+        .service
+        .status(client.request(StatusRequest::default()))
+        .await?
+        .into_inner();
     let list: StatusList = read(&answer.list)?;
     // The verdict is that of now, so it belongs to the last step.
     let mut judged = steps.clone();
-    judged.last_mut().into_iter().for_each(|step| Arc::make_mut(step).add_states(&list.items));
-    let with_problem = judged.last().into_iter().flat_map(|step| step.flows()).filter(|flow| flow.state.is_some());
+    judged
+        .last_mut()
+        .into_iter()
+        .for_each(|step| Arc::make_mut(step).add_states(&list.items));
+    let with_problem = judged
+        .last()
+        .into_iter()
+        .flat_map(|step| step.flows())
+        .filter(|flow| flow.state.is_some());
     seen.extend(with_problem.map(|flow| &flow.place.object));
     Ok(layout("Traffic", Tab::Traffic, &content(&judged, &seen, &left_out)))
 }
@@ -58,8 +72,11 @@ pub(super) async fn page(
 fn content(steps: &[Arc<Traffic>], seen: &BTreeSet<&ReportedObject>, left_out: &[String]) -> Markup {
     let seconds = steps.iter().map(|step| step.milliseconds).sum::<u64>() / 1000;
     // Unresponsive proxies may belong to any Gateway, so they are only listed if nothing is hidden from the user.
-    let unknown: Vec<&UnresponsiveProxy> =
-        steps.last().filter(|_| left_out.is_empty()).map(|step| step.unknown.iter().collect()).unwrap_or_default();
+    let unknown: Vec<&UnresponsiveProxy> = steps
+        .last()
+        .filter(|_| left_out.is_empty())
+        .map(|step| step.unknown.iter().collect())
+        .unwrap_or_default();
     html! {
         h1 { "Traffic" }
         (hidden_note(left_out))
@@ -83,7 +100,10 @@ fn time_series<'t>(
     let mut courses: BTreeMap<&TrafficPoint, TimeSeries<'_>> = BTreeMap::new();
     for (index, step) in steps.iter().enumerate() {
         for flow in flows(step).iter().filter(|flow| seen.contains(&flow.place.object)) {
-            let empty = || TimeSeries { unit: flow.unit, steps: vec![None; steps.len()] };
+            let empty = || TimeSeries {
+                unit: flow.unit,
+                steps: vec![None; steps.len()],
+            };
             if let Some(place) = courses.entry(&flow.place).or_insert_with(empty).steps.get_mut(index) {
                 *place = Some(flow);
             }
@@ -142,21 +162,37 @@ fn line(place: &TrafficPoint, course: &TimeSeries<'_>) -> Markup {
 
 /// A bar chart with one bar per step: successes, with errors stacked on top.
 fn chart(course: &TimeSeries<'_>, words: &str) -> String {
-    let highest = course.steps.iter().flatten().map(|flow| flow.count).max().unwrap_or_default().max(1);
+    let highest = course
+        .steps
+        .iter()
+        .flatten()
+        .map(|flow| flow.count)
+        .max()
+        .unwrap_or_default()
+        .max(1);
     let height = |count: u64| (count.saturating_mul(HEIGHT)).div_ceil(highest).min(HEIGHT);
     let width = (WIDTH / course.steps.len().max(18)).max(2);
     let mut text = format!(
         "<svg class=\"chart\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" width=\"{WIDTH}\" height=\"{HEIGHT}\" role=\"img\" aria-label=\"{words}\">"
     );
     for (index, flow) in course.steps.iter().enumerate() {
-        let Some(flow) = flow.filter(|flow| flow.count > 0) else { continue };
+        let Some(flow) = flow.filter(|flow| flow.count > 0) else {
+            continue;
+        };
         let (all, bad) = (height(flow.count), height(flow.errors));
         let (x, bar) = (index * width, width - 1);
         // Writing into a String never fails.
-        let _ = write!(text, "<rect x=\"{x}\" y=\"{}\" width=\"{bar}\" height=\"{all}\"/>", HEIGHT - all);
+        let _ = write!(
+            text,
+            "<rect x=\"{x}\" y=\"{}\" width=\"{bar}\" height=\"{all}\"/>",
+            HEIGHT - all
+        );
         if bad > 0 {
-            let _ =
-                write!(text, "<rect class=\"bad\" x=\"{x}\" y=\"{}\" width=\"{bar}\" height=\"{bad}\"/>", HEIGHT - all);
+            let _ = write!(
+                text,
+                "<rect class=\"bad\" x=\"{x}\" y=\"{}\" width=\"{bar}\" height=\"{bad}\"/>",
+                HEIGHT - all
+            );
         }
     }
     text + "</svg>"

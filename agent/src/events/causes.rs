@@ -71,7 +71,12 @@ pub(super) enum EventCause {
 /// The problems that depend only on the translation. Only the leader reports them.
 pub(super) fn of_objects(outcome: &PipelineOutput) -> BTreeSet<EventCause> {
     let found = unenforced_policies(&outcome.resources, &outcome.translation).into_iter();
-    found.map(|(object, text)| EventCause::NotEnforced { object, text: text.into() }).collect()
+    found
+        .map(|(object, text)| EventCause::NotEnforced {
+            object,
+            text: text.into(),
+        })
+        .collect()
 }
 
 /// The fleets whose proxies don't start. Only the leader reports them.
@@ -79,19 +84,35 @@ pub(super) fn of_rollouts(live: &LiveFleets) -> impl Iterator<Item = EventCause>
     live.iter().filter_map(|(key, fleet)| {
         let failure = fleet.rollout.as_ref()?;
         let (is_stuck, text) = (failure.stuck.is_some(), failure.to_string().into());
-        Some(EventCause::Rollout { ir_key: Arc::clone(key), is_stuck, text })
+        Some(EventCause::Rollout {
+            ir_key: Arc::clone(key),
+            is_stuck,
+            text,
+        })
     })
 }
 
 /// Problems of our policies whose global rate limits aren't enforced, because no rate limit service is connected.
 pub(super) fn unenforced_rate_limits(outcome: &PipelineOutput, facts: &RateLimitFacts) -> BTreeSet<EventCause> {
-    let consequence = if facts.fail_closed { "fail with status 500" } else { "are not rate limited" };
+    let consequence = if facts.fail_closed {
+        "fail with status 500"
+    } else {
+        "are not rate limited"
+    };
     let text: Arc<str> =
         format!("spec.rateLimit.global: no rate limit service is connected, so requests {consequence}").into();
-    let places = PolicyAncestors { resources: &outcome.resources, translation: &outcome.translation };
+    let places = PolicyAncestors {
+        resources: &outcome.resources,
+        translation: &outcome.translation,
+    };
     let written = outcome.resources.raw_objects().iter();
     let limiting = written.filter(|object| configures_global_rate_limit(object) && !places.of(object).is_empty());
-    limiting.map(|object| EventCause::NotEnforced { object: object.id.clone(), text: Arc::clone(&text) }).collect()
+    limiting
+        .map(|object| EventCause::NotEnforced {
+            object: object.id.clone(),
+            text: Arc::clone(&text),
+        })
+        .collect()
 }
 
 /// Rejected and held back configuration. The latter are the same on every replica, so only the leader
@@ -120,7 +141,10 @@ pub(super) fn delivery_problems(
     }
     for (key, snapshot) in outcome.snapshots.iter().filter(|_| is_leader) {
         if let Some(text) = snapshot.stale_reason() {
-            complaints.insert(EventCause::HeldBack { ir_key: Arc::clone(key), text: text.into() });
+            complaints.insert(EventCause::HeldBack {
+                ir_key: Arc::clone(key),
+                text: text.into(),
+            });
         }
     }
     complaints
@@ -139,7 +163,11 @@ impl PendingEvent {
     pub(super) fn unprotected(route: &UnprotectedRoute) -> Self {
         let UnprotectedRoute { id, uid, message } = route;
         let regarding = reference(id.kind.object_kind().names(), &id.key, uid.as_deref());
-        Self { regarding, reason: "AuthenticationRemoved", note: truncate_note(message.clone()) }
+        Self {
+            regarding,
+            reason: "AuthenticationRemoved",
+            note: truncate_note(message.clone()),
+        }
     }
 }
 
@@ -148,7 +176,12 @@ impl EventCause {
     /// Gateways.
     pub(super) fn events(&self, outcome: &PipelineOutput) -> Vec<PendingEvent> {
         let (ir_key, reason, note) = match self {
-            Self::Rejected { ir_key, kind, resource, text } => {
+            Self::Rejected {
+                ir_key,
+                kind,
+                resource,
+                text,
+            } => {
                 let what = match resource {
                     Some(name) => format!("{kind:?} {name}"),
                     None => format!("resources of type {kind:?}"),
@@ -164,10 +197,22 @@ impl EventCause {
                 (ir_key, "ConfigurationHeldBack", note)
             }
             Self::Rollout { ir_key, is_stuck, text } => {
-                let reason = if *is_stuck { "ProxyRolloutStuck" } else { "ProxyStartFailed" };
+                let reason = if *is_stuck {
+                    "ProxyRolloutStuck"
+                } else {
+                    "ProxyStartFailed"
+                };
                 let note = truncate_note(format!("The Envoy proxies of {ir_key}: {text}"));
-                let objects = gateways(outcome, ir_key).into_iter().chain(envoy_proxy(outcome, ir_key));
-                return objects.map(|regarding| PendingEvent { regarding, reason, note: note.clone() }).collect();
+                let objects = gateways(outcome, ir_key)
+                    .into_iter()
+                    .chain(envoy_proxy(outcome, ir_key));
+                return objects
+                    .map(|regarding| PendingEvent {
+                        regarding,
+                        reason,
+                        note: note.clone(),
+                    })
+                    .collect();
             }
             Self::NotEnforced { object, text } => {
                 let found = outcome.resources.raw_objects().with_id(object);
@@ -179,7 +224,11 @@ impl EventCause {
                     regarding.api_version = version.map(str::to_owned);
                     (regarding.kind, regarding.name) = (Some(kind.to_owned()), Some(name.to_owned()));
                 }
-                return vec![PendingEvent { regarding, reason: "NotEnforced", note: truncate_note(text.to_string()) }];
+                return vec![PendingEvent {
+                    regarding,
+                    reason: "NotEnforced",
+                    note: truncate_note(text.to_string()),
+                }];
             }
         };
         let note = truncate_note(note);
@@ -188,7 +237,14 @@ impl EventCause {
             Self::HeldBack { .. } | Self::Rollout { .. } | Self::NotEnforced { .. } => None,
         };
         let regarding = cause.map_or_else(|| gateways(outcome, ir_key), |cause| vec![cause]);
-        regarding.into_iter().map(|regarding| PendingEvent { regarding, reason, note: note.clone() }).collect()
+        regarding
+            .into_iter()
+            .map(|regarding| PendingEvent {
+                regarding,
+                reason,
+                note: note.clone(),
+            })
+            .collect()
     }
 }
 
@@ -199,22 +255,37 @@ fn cause(outcome: &PipelineOutput, ir_key: &str, text: &str) -> Option<ObjectRef
     let culprit = culprit(&context, ir_key, text).filter(|culprit| culprit.proven)?;
     let kind = ObjectKind::named(&culprit.object.kind)?.names();
     let key = ObjectKey::new(&culprit.object.namespace, &culprit.object.name);
-    let uid = outcome.resources.metadata(kind.kind, &key).and_then(|metadata| metadata.uid.as_deref());
+    let uid = outcome
+        .resources
+        .metadata(kind.kind, &key)
+        .and_then(|metadata| metadata.uid.as_deref());
     Some(reference(kind, &key, uid))
 }
 
 /// The EnvoyProxy of a fleet: that of its Gateway, or else of its class.
 fn envoy_proxy(outcome: &PipelineOutput, ir_key: &str) -> Option<ObjectReference> {
     let fleet = outcome.translation.fleets.get(ir_key)?;
-    let own = fleet.gateways.iter().find_map(|it| outcome.resources.envoy_proxies().get(it.own_envoy_proxy.as_ref()?));
+    let own = fleet
+        .gateways
+        .iter()
+        .find_map(|it| outcome.resources.envoy_proxies().get(it.own_envoy_proxy.as_ref()?));
     let proxy = own.or_else(|| outcome.translation.classes.get(&fleet.class)?.envoy_proxy.as_ref())?;
-    Some(reference(EnvoyProxy::ROW.names(), &proxy.key(), proxy.metadata.uid.as_deref()))
+    Some(reference(
+        EnvoyProxy::ROW.names(),
+        &proxy.key(),
+        proxy.metadata.uid.as_deref(),
+    ))
 }
 
 fn gateways(outcome: &PipelineOutput, ir_key: &str) -> Vec<ObjectReference> {
     let fleet = outcome.translation.fleets.get(ir_key);
-    let gateways = fleet.into_iter().flat_map(|fleet| &fleet.gateways).map(|context| &context.gateway);
-    gateways.map(|gateway| reference(Gateway::ROW.names(), &gateway.key(), gateway.metadata.uid.as_deref())).collect()
+    let gateways = fleet
+        .into_iter()
+        .flat_map(|fleet| &fleet.gateways)
+        .map(|context| &context.gateway);
+    gateways
+        .map(|gateway| reference(Gateway::ROW.names(), &gateway.key(), gateway.metadata.uid.as_deref()))
+        .collect()
 }
 
 fn reference(of: KindNames, key: &ObjectKey, uid: Option<&str>) -> ObjectReference {
@@ -230,7 +301,10 @@ fn reference(of: KindNames, key: &ObjectKey, uid: Option<&str>) -> ObjectReferen
 
 fn truncate_note(mut note: String) -> String {
     if note.len() > NOTE_LIMIT {
-        let end = (0..=NOTE_LIMIT).rev().find(|end| note.is_char_boundary(*end)).unwrap_or(0);
+        let end = (0..=NOTE_LIMIT)
+            .rev()
+            .find(|end| note.is_char_boundary(*end))
+            .unwrap_or(0);
         note.truncate(end);
         note.push('…');
     }
@@ -259,12 +333,16 @@ impl EventThrottle {
                 fresh.push(complaint);
             }
         }
-        self.reported.retain(|_, (_, last)| now.duration_since(*last) < RESOLVED_RETENTION);
+        self.reported
+            .retain(|_, (_, last)| now.duration_since(*last) < RESOLVED_RETENTION);
         fresh
     }
 
     fn within_rate_limit(&mut self, now: Instant) -> bool {
-        let (start, count) = self.window.filter(|(start, _)| now.duration_since(*start) < WINDOW).unwrap_or((now, 0));
+        let (start, count) = self
+            .window
+            .filter(|(start, _)| now.duration_since(*start) < WINDOW)
+            .unwrap_or((now, 0));
         self.window = Some((start, count + 1));
         count < EVENTS_PER_WINDOW
     }
@@ -279,7 +357,10 @@ mod tests {
     use super::*;
 
     fn held_back(text: &str) -> EventCause {
-        EventCause::HeldBack { ir_key: "infra/edge".into(), text: text.into() }
+        EventCause::HeldBack {
+            ir_key: "infra/edge".into(),
+            text: text.into(),
+        }
     }
 
     fn all(texts: &[&str]) -> BTreeSet<EventCause> {
@@ -318,11 +399,27 @@ spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
   cors: {allowOrigins: [\"*\"]}
 ";
-        let resources = decode::manifests("test", MANIFESTS).objects.into_iter().map(|found| found.object).collect();
+        let resources = decode::manifests("test", MANIFESTS)
+            .objects
+            .into_iter()
+            .map(|found| found.object)
+            .collect();
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
         let notices: Vec<PendingEvent> = of_objects(&outcome).iter().flat_map(|it| it.events(&outcome)).collect();
-        let [PendingEvent { regarding, reason, note }] = notices.as_slice() else { panic!("{notices:?}") };
-        assert_eq!((regarding.kind.as_deref(), regarding.name.as_deref()), (Some("SecurityPolicy"), Some("keys")));
+        let [
+            PendingEvent {
+                regarding,
+                reason,
+                note,
+            },
+        ] = notices.as_slice()
+        else {
+            panic!("{notices:?}")
+        };
+        assert_eq!(
+            (regarding.kind.as_deref(), regarding.name.as_deref()),
+            (Some("SecurityPolicy"), Some("keys"))
+        );
         assert_eq!(*reason, "NotEnforced");
         let expected =
             "spec.apiKeyAuth.credentialRefs[0]: there is no Secret shop/partners; create it or correct the reference";
@@ -335,7 +432,9 @@ spec:
         assert_eq!(throttle.take_due(all(&["a"]), start), [held_back("a")]);
         let mut times = 0;
         for minute in 1..=100 {
-            times += throttle.take_due(all(&["a"]), start + Duration::from_mins(minute)).len();
+            times += throttle
+                .take_due(all(&["a"]), start + Duration::from_mins(minute))
+                .len();
         }
         assert_eq!(times, 2);
     }
@@ -345,7 +444,11 @@ spec:
         let (mut throttle, start) = (EventThrottle::default(), Instant::now());
         throttle.take_due(all(&["a"]), start);
         throttle.take_due(all(&[]), start + Duration::from_mins(1));
-        assert!(throttle.take_due(all(&["a"]), start + Duration::from_mins(2)).is_empty());
+        assert!(
+            throttle
+                .take_due(all(&["a"]), start + Duration::from_mins(2))
+                .is_empty()
+        );
         throttle.take_due(all(&[]), start + Duration::from_mins(13));
         assert_eq!(throttle.take_due(all(&["a"]), start + Duration::from_mins(14)).len(), 1);
     }

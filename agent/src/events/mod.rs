@@ -59,18 +59,39 @@ pub struct EventWriter {
 impl EventWriter {
     /// Writes Events until `stop`.
     pub async fn run(self, stop: CancellationToken) {
-        let Self { client, controller, pod, is_leader, latest, ledger, live, rate_limits, unprotected } = self;
-        let recorder = Recorder::new(client, Reporter { controller, instance: Some(pod) });
+        let Self {
+            client,
+            controller,
+            pod,
+            is_leader,
+            latest,
+            ledger,
+            live,
+            rate_limits,
+            unprotected,
+        } = self;
+        let recorder = Recorder::new(
+            client,
+            Reporter {
+                controller,
+                instance: Some(pod),
+            },
+        );
         let mut throttle = EventThrottle::default();
         let mut failed = false;
         let mut of_objects: Option<(Arc<PublishedTranslation>, BTreeSet<EventCause>)> = None;
         let (mut uncounted, mut last_checked) = (None, Instant::now());
         while stop.run_until_cancelled(tokio::time::sleep(PERIOD)).await.is_some() {
-            let Some(translated) = latest.borrow().clone() else { continue };
+            let Some(translated) = latest.borrow().clone() else {
+                continue;
+            };
             let is_leader = *is_leader.borrow();
             let mut complaints = delivery_problems(&ledger.read(), &translated.outcome, is_leader);
             if is_leader {
-                if of_objects.as_ref().is_none_or(|(seen, _)| !Arc::ptr_eq(seen, &translated)) {
+                if of_objects
+                    .as_ref()
+                    .is_none_or(|(seen, _)| !Arc::ptr_eq(seen, &translated))
+                {
                     let looked_at = Arc::clone(&translated);
                     let found = tokio::task::spawn_blocking(move || causes::of_objects(&looked_at.outcome)).await;
                     of_objects = Some((Arc::clone(&translated), found.unwrap_or_default()));
@@ -80,8 +101,9 @@ impl EventWriter {
                     uncounted = Some(rate_limits.facts().await).filter(|facts| facts.connected == MaybeKnown::Is(0));
                     last_checked = Instant::now();
                 }
-                let uncounted =
-                    uncounted.iter().flat_map(|facts| causes::unenforced_rate_limits(&translated.outcome, facts));
+                let uncounted = uncounted
+                    .iter()
+                    .flat_map(|facts| causes::unenforced_rate_limits(&translated.outcome, facts));
                 complaints.extend(uncounted);
                 complaints.extend(live.borrow().iter().flat_map(|live| causes::of_rollouts(live)));
                 report_unprotected(&recorder, &unprotected, &mut failed).await;
@@ -115,8 +137,18 @@ async fn report_unprotected(recorder: &Recorder, routes: &UnprotectedRoutes, fai
 
 /// Writes one Event. Of consecutive failures, only the first is logged.
 async fn publish_event(recorder: &Recorder, notice: PendingEvent, failed: &mut bool) -> kube::Result<()> {
-    let PendingEvent { regarding, reason, note } = notice;
-    info!(kind = regarding.kind, namespace = regarding.namespace, name = regarding.name, reason, "{note}");
+    let PendingEvent {
+        regarding,
+        reason,
+        note,
+    } = notice;
+    info!(
+        kind = regarding.kind,
+        namespace = regarding.namespace,
+        name = regarding.name,
+        reason,
+        "{note}"
+    );
     let event = Event {
         type_: EventType::Warning,
         reason: reason.to_owned(),

@@ -58,10 +58,15 @@ impl AdminConnection {
         forwarding: Option<PortForward>,
     ) -> Result<Self, String> {
         let stream: Box<dyn ByteStream> = Box::new(stream);
-        let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| connection_error(&error))?;
+        let (sender, connection) = handshake(TokioIo::new(stream))
+            .await
+            .map_err(|error| connection_error(&error))?;
         // It ends when the sender is dropped.
         spawn(connection);
-        Ok(Self { sender, _forwarding: forwarding })
+        Ok(Self {
+            sender,
+            _forwarding: forwarding,
+        })
     }
 
     /// The JSON document at `path`.
@@ -73,7 +78,9 @@ impl AdminConnection {
         // Envoy doesn't know a kind of resource until it has created the first, such as routes while it starts.
         let is_empty = response.status() == StatusCode::NOT_FOUND && path.starts_with("/config_dump?resource=");
         let body = if is_empty {
-            read_body(response.into_body()).await.map(|_| Bytes::from_static(b"{}"))?
+            read_body(response.into_body())
+                .await
+                .map(|_| Bytes::from_static(b"{}"))?
         } else {
             read_body(successful(response, path).await?).await?
         };
@@ -88,8 +95,16 @@ impl AdminConnection {
         let mut body = Limited::new(self.request(Method::GET, path).await?, STREAMED_BYTES);
         let mut unread = Vec::new();
         while let Some(frame) = body.frame().await {
-            unread.extend_from_slice(&frame.map_err(|error| error.to_string())?.into_data().unwrap_or_default());
-            let end = unread.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+            unread.extend_from_slice(
+                &frame
+                    .map_err(|error| error.to_string())?
+                    .into_data()
+                    .unwrap_or_default(),
+            );
+            let end = unread
+                .iter()
+                .rposition(|byte| *byte == b'\n')
+                .map_or(0, |last| last + 1);
             let complete = unread.drain(..end);
             let text =
                 str::from_utf8(complete.as_slice()).map_err(|error| format!("invalid UTF-8 from {path}: {error}"))?;
@@ -112,9 +127,16 @@ impl AdminConnection {
 
     async fn send(&mut self, method: Method, path: &str) -> Result<Response<Incoming>, String> {
         self.sender.ready().await.map_err(|error| connection_error(&error))?;
-        let request = Request::builder().method(method).uri(path).header(HOST, "localhost").body(Empty::new());
+        let request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header(HOST, "localhost")
+            .body(Empty::new());
         let request = request.map_err(|error| error.to_string())?;
-        self.sender.send_request(request).await.map_err(|error| connection_error(&error))
+        self.sender
+            .send_request(request)
+            .await
+            .map_err(|error| connection_error(&error))
     }
 }
 
@@ -124,13 +146,20 @@ async fn successful(response: Response<Incoming>, path: &str) -> Result<Incoming
     if status != StatusCode::OK {
         let body = read_body(response.into_body()).await?;
         let text = String::from_utf8_lossy(&body);
-        return Err(format!("status {status} for {path}: {}", text.lines().next().unwrap_or_default()));
+        return Err(format!(
+            "status {status} for {path}: {}",
+            text.lines().next().unwrap_or_default()
+        ));
     }
     Ok(response.into_body())
 }
 
 async fn read_body(body: Incoming) -> Result<Bytes, String> {
-    Ok(Limited::new(body, MAX_RESPONSE_BYTES).collect().await.map_err(|error| error.to_string())?.to_bytes())
+    Ok(Limited::new(body, MAX_RESPONSE_BYTES)
+        .collect()
+        .await
+        .map_err(|error| error.to_string())?
+        .to_bytes())
 }
 
 fn connection_error(error: &hyper::Error) -> String {

@@ -27,26 +27,36 @@ const MAX_MESSAGE_CHARS: usize = 200;
 impl EvidenceSources {
     /// `live`, with the evidence for the causes of its failures.
     pub(super) async fn with_causes(&self, outcome: &PipelineOutput, mut live: LiveEvidence) -> LiveEvidence {
-        let (Some(log), Some(requests)) = (&self.request_log, &live.requests) else { return live };
+        let (Some(log), Some(requests)) = (&self.request_log, &live.requests) else {
+            return live;
+        };
         let mut has_failures = requests.values().any(|it| !it.others.is_empty());
         let wanted = probes::endpoints_to_probe(&ExplainContext::new(outcome, &Sources::default(), Some(&live)));
         live.probes = probe::all(wanted, self.host.is_some()).await;
         for (ir_key, fleet) in &mut live.fleets {
-            let MaybeKnown::Is(proxies) = &mut fleet.proxies else { continue };
-            let failing = proxies.iter_mut().find_map(|ProxyFacts { node, admin, .. }| match admin {
-                Some(MaybeKnown::Is(admin))
-                    if admin.counters.scripts.values().any(|it| it.is_recent && it.errors > 0) =>
-                {
-                    Some((node, admin))
-                }
-                _ => None,
-            });
+            let MaybeKnown::Is(proxies) = &mut fleet.proxies else {
+                continue;
+            };
+            let failing = proxies
+                .iter_mut()
+                .find_map(|ProxyFacts { node, admin, .. }| match admin {
+                    Some(MaybeKnown::Is(admin))
+                        if admin.counters.scripts.values().any(|it| it.is_recent && it.errors > 0) =>
+                    {
+                        Some((node, admin))
+                    }
+                    _ => None,
+                });
             let Some((node, admin)) = failing else { continue };
             has_failures = true;
             let reachable = self.reachable(outcome, ir_key).await.unwrap_or_default();
             if let Some((name, proxy)) = reachable.into_iter().find(|(name, _)| name == node) {
                 let (lines, now) = (last_lines(name, proxy).await, SystemTime::now());
-                let errors = lines.iter().rev().filter_map(|line| script_error(line, now)).take(MAX_SCRIPT_ERRORS);
+                let errors = lines
+                    .iter()
+                    .rev()
+                    .filter_map(|line| script_error(line, now))
+                    .take(MAX_SCRIPT_ERRORS);
                 admin.counters.script_error = errors.reduce(|mut latest, earlier| {
                     latest.ages.extend(earlier.ages);
                     latest
@@ -64,12 +74,18 @@ impl EvidenceSources {
 async fn last_lines(name: String, proxy: ReachableProxy<'_>) -> Vec<String> {
     match proxy {
         ReachableProxy::Local { admin, log } => {
-            let lines = Box::pin(ProxyLogReader::new(name, admin, log).read(SEARCHED_LOG_LINES, false)).next().await;
+            let lines = Box::pin(ProxyLogReader::new(name, admin, log).read(SEARCHED_LOG_LINES, false))
+                .next()
+                .await;
             lines.and_then(Result::ok).map(|it| it.lines).unwrap_or_default()
         }
-        ReachableProxy::Pod { pods, pod } => {
-            pods.last_lines(&pod).await.unwrap_or_default().lines().map(str::to_owned).collect()
-        }
+        ReachableProxy::Pod { pods, pod } => pods
+            .last_lines(&pod)
+            .await
+            .unwrap_or_default()
+            .lines()
+            .map(str::to_owned)
+            .collect(),
     }
 }
 
@@ -77,8 +93,15 @@ async fn last_lines(name: String, proxy: ReachableProxy<'_>) -> Vec<String> {
 fn script_error(line: &str, now: SystemTime) -> Option<ScriptError> {
     let (head, rest) = line.split_once("script log: [string \"")?;
     let (number, message) = rest.split_once("\"]:")?.1.split_once(": ")?;
-    let (message, age) = (message.chars().take(MAX_MESSAGE_CHARS).collect(), least_age(head, now).unwrap_or_default());
-    Some(ScriptError { line: number.parse().ok()?, message, ages: vec![age] })
+    let (message, age) = (
+        message.chars().take(MAX_MESSAGE_CHARS).collect(),
+        least_age(head, now).unwrap_or_default(),
+    );
+    Some(ScriptError {
+        line: number.parse().ok()?,
+        message,
+        ages: vec![age],
+    })
 }
 
 /// The least age of a log line, in milliseconds. Envoy writes its local time, and time zones differ by quarters of an
@@ -107,7 +130,14 @@ mod tests {
             let line = format!("[2026-01-31 {time}][7][error][lua] script log: [string \"function f(h)...\"]:3: no: x");
             script_error(&line, now).unwrap()
         };
-        assert_eq!(error("12:00:05.250"), ScriptError { line: 3, message: "no: x".to_owned(), ages: vec![4750] });
+        assert_eq!(
+            error("12:00:05.250"),
+            ScriptError {
+                line: 3,
+                message: "no: x".to_owned(),
+                ages: vec![4750]
+            }
+        );
         assert_eq!([error("17:45:05.250").ages, error("12:00:12.000").ages], [[4750], [0]]);
     }
 }

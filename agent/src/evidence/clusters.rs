@@ -46,5 +46,7 @@ pub(super) fn failing_endpoints(
 /// Whether [`failing_endpoints`] saw both new successes and new failures at an endpoint of the cluster `name`.
 pub(super) fn is_mixed(statuses: &ClusterStatuses, node: &str, name: &str, memory: &Mutex<EndpointHistory>) -> bool {
     let memory = memory.lock().unwrap_or_else(PoisonError::into_inner);
-    statuses.addresses(name).any(|address| memory.is_mixed((node, name, address)))
+    statuses
+        .addresses(name)
+        .any(|address| memory.is_mixed((node, name, address)))
 }

@@ -55,9 +55,16 @@ impl CounterTotals {
     fn read(&mut self, line: &str) -> Option<()> {
         let (name, value) = line.rsplit_once(": ")?;
         let (value, (owner, counter)): (u64, _) = (value.parse().ok()?, name.rsplit_once('.')?);
-        let scripts = || Some(CounterGroup::Scripts(owner.strip_prefix("http.")?.split_once(".lua")?.0.to_owned()));
-        let datagrams =
-            || Some(CounterGroup::Datagrams(owner.strip_prefix("cluster.")?.strip_suffix(".udp")?.to_owned()));
+        let scripts = || {
+            Some(CounterGroup::Scripts(
+                owner.strip_prefix("http.")?.split_once(".lua")?.0.to_owned(),
+            ))
+        };
+        let datagrams = || {
+            Some(CounterGroup::Datagrams(
+                owner.strip_prefix("cluster.")?.strip_suffix(".udp")?.to_owned(),
+            ))
+        };
         let (group, counts) = match counter {
             _ if name.contains("proxy_proto.") && datagrams().is_none() => {
                 self.missing_proxy_headers += value;
@@ -116,7 +123,11 @@ fn hash(key: impl std::hash::Hash) -> u64 {
 
 /// Whether successes and errors came in an unknown order, so that a second sample may settle it.
 pub(super) fn is_mixed(counters: &Counters) -> bool {
-    let mut periods = counters.scripts.values().chain(counters.datagrams.values()).chain([&counters.log_entries]);
+    let mut periods = counters
+        .scripts
+        .values()
+        .chain(counters.datagrams.values())
+        .chain([&counters.log_entries]);
     periods.any(|it| it.is_recent && it.errors > 0 && it.errors < it.attempts)
 }
 
@@ -134,12 +145,22 @@ impl CounterHistory {
         if self.periods.len().max(self.successes.len()) > MAX_ENTRIES {
             *self = Self::default();
         }
-        let mut counters = Counters { missing_proxy_headers: totals.missing_proxy_headers, ..Counters::default() };
+        let mut counters = Counters {
+            missing_proxy_headers: totals.missing_proxy_headers,
+            ..Counters::default()
+        };
         for (group, totals) in &totals.groups {
-            let addresses: Vec<&str> =
-                if let CounterGroup::Datagrams(name) = group { statuses.addresses(name).collect() } else { Vec::new() };
-            let period =
-                self.period(hash((node, group)), *totals, (!addresses.is_empty()).then(|| hash(addresses)), now);
+            let addresses: Vec<&str> = if let CounterGroup::Datagrams(name) = group {
+                statuses.addresses(name).collect()
+            } else {
+                Vec::new()
+            };
+            let period = self.period(
+                hash((node, group)),
+                *totals,
+                (!addresses.is_empty()).then(|| hash(addresses)),
+                now,
+            );
             match group {
                 CounterGroup::LogEntries => counters.log_entries = period,
                 CounterGroup::Scripts(prefix) => drop(counters.scripts.insert(prefix.clone(), period)),
@@ -148,14 +169,19 @@ impl CounterHistory {
             }
         }
         for (cluster, total) in statuses.successes().filter(|(_, total)| *total > 0) {
-            counters.successes.insert(cluster.to_owned(), self.growth(hash((node, cluster)), total, now));
+            counters
+                .successes
+                .insert(cluster.to_owned(), self.growth(hash((node, cluster)), total, now));
         }
         counters
     }
 
     fn period(&mut self, key: u64, totals: Counts, endpoints: Option<u64>, now: Instant) -> CounterPeriod {
         // A restarted Envoy resets its counters.
-        let earlier = self.periods.get(&key).filter(|it| it.totals.iter().zip(totals).all(|(old, new)| *old <= new));
+        let earlier = self
+            .periods
+            .get(&key)
+            .filter(|it| it.totals.iter().zip(totals).all(|(old, new)| *old <= new));
         let endpoints = endpoints.or_else(|| earlier.map(|it| it.endpoints)).unwrap_or_default();
         let (period, is_short) = match earlier {
             None => ((totals, Some(now)), false),
@@ -173,17 +199,30 @@ impl CounterHistory {
                     [0, 0, 0] => ((old, seen.filter(|_| is_same)), it.is_short),
                     // Either endpoints may have caused the errors.
                     _ if !is_same => (
-                        (if replies > 0 { [replies, 0, replies] } else { new }, (replies > 0).then_some(now)),
+                        (
+                            if replies > 0 { [replies, 0, replies] } else { new },
+                            (replies > 0).then_some(now),
+                        ),
                         is_short,
                     ),
                     _ if is_new => ((new, Some(now)), is_short),
-                    _ => {
-                        ((combined(old, new, u64::saturating_add), Some(now)), it.is_short || (is_short && errors > 0))
-                    }
+                    _ => (
+                        (combined(old, new, u64::saturating_add), Some(now)),
+                        it.is_short || (is_short && errors > 0),
+                    ),
                 }
             }
         };
-        self.periods.insert(key, SeenPeriod { at: now, totals, endpoints, period, is_short });
+        self.periods.insert(
+            key,
+            SeenPeriod {
+                at: now,
+                totals,
+                endpoints,
+                period,
+                is_short,
+            },
+        );
         let ([attempts, errors, replies], seen) = period;
         CounterPeriod {
             attempts: attempts.max(errors),
@@ -200,9 +239,19 @@ impl CounterHistory {
             Some(it) if it.total < total => (Some(it.at), now),
             _ => (None, now),
         };
-        self.successes.insert(key, SeenGrowth { at: now, total, grew_between });
+        self.successes.insert(
+            key,
+            SeenGrowth {
+                at: now,
+                total,
+                grew_between,
+            },
+        );
         let age = |time: Instant| u64::try_from(now.saturating_duration_since(time).as_millis()).unwrap_or(u64::MAX);
-        LastIncrease { at_least: age(grew_between.1), at_most: grew_between.0.map(age) }
+        LastIncrease {
+            at_least: age(grew_between.1),
+            at_most: grew_between.0.map(age),
+        }
     }
 }
 

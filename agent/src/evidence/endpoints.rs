@@ -72,29 +72,57 @@ impl EndpointHistory {
             _ => counts.bad,
         };
         let is_mixed = bad_before > earlier.map_or(0, |it| it.counts.bad);
-        self.samples.insert(key, EndpointSample { at: now, counts, refusing_since, unsure, bad_before, is_mixed });
-        let EndpointCounters { refused, open: _, requests, good: _, bad } = counts;
+        self.samples.insert(
+            key,
+            EndpointSample {
+                at: now,
+                counts,
+                refusing_since,
+                unsure,
+                bad_before,
+                is_mixed,
+            },
+        );
+        let EndpointCounters {
+            refused,
+            open: _,
+            requests,
+            good: _,
+            bad,
+        } = counts;
         if refused > 0 && requests == 0 {
-            Some(EndpointFailure::Refuses { attempts: refused, seconds: None })
+            Some(EndpointFailure::Refuses {
+                attempts: refused,
+                seconds: None,
+            })
         } else if let Some((since, before)) = refusing_since {
             let seconds = Some(now.saturating_duration_since(since).as_secs());
-            Some(EndpointFailure::Refuses { attempts: refused.saturating_sub(before), seconds })
+            Some(EndpointFailure::Refuses {
+                attempts: refused.saturating_sub(before),
+                seconds,
+            })
         } else if unsure {
             Some(EndpointFailure::MayRefuse { attempts: refused })
         } else {
-            (bad > bad_before).then(|| EndpointFailure::Fails { requests: bad - bad_before })
+            (bad > bad_before).then(|| EndpointFailure::Fails {
+                requests: bad - bad_before,
+            })
         }
     }
 
     /// Whether the last sample of an endpoint, given as for [`Self::diagnose`], had new successes and new failures.
     pub(super) fn is_mixed(&self, endpoint: (&str, &str, &str)) -> bool {
-        self.samples.get(&self.hasher.hash_one(endpoint)).is_some_and(|it| it.is_mixed)
+        self.samples
+            .get(&self.hasher.hash_one(endpoint))
+            .is_some_and(|it| it.is_mixed)
     }
 
     /// Evicts expired entries, and the oldest ones over the limit.
     pub(super) fn evict(&mut self, now: Instant) {
         self.samples.retain(|_, it| it.at + RETENTION > now);
-        let Some(last_gone) = self.samples.len().checked_sub(MAX_ENTRIES + 1) else { return };
+        let Some(last_gone) = self.samples.len().checked_sub(MAX_ENTRIES + 1) else {
+            return;
+        };
         let mut times: Vec<Instant> = self.samples.values().map(|it| it.at).collect();
         let (_, &mut last_gone, _) = times.select_nth_unstable(last_gone);
         self.samples.retain(|_, it| it.at > last_gone);
@@ -112,13 +140,22 @@ mod tests {
 
     impl Endpoint {
         fn new() -> Self {
-            Self { memory: EndpointHistory::default(), now: Instant::now() }
+            Self {
+                memory: EndpointHistory::default(),
+                now: Instant::now(),
+            }
         }
 
         /// The diagnosis `seconds` later, for these counts: refused, open, requests, good.
         fn after(&mut self, seconds: u64, [refused, open, requests, good]: [u64; 4]) -> Option<EndpointFailure> {
             self.now += Duration::from_secs(seconds);
-            let counts = EndpointCounters { refused, open, requests, good, bad: requests - good };
+            let counts = EndpointCounters {
+                refused,
+                open,
+                requests,
+                good,
+                bad: requests - good,
+            };
             self.memory.diagnose(("proxy", "cart", "10.0.0.1:80"), counts, self.now)
         }
     }
@@ -127,7 +164,13 @@ mod tests {
     fn endpoint_with_only_connect_failures_is_refusing() {
         let mut endpoint = Endpoint::new();
         assert_eq!(endpoint.after(0, [0, 0, 0, 0]), None);
-        assert_eq!(endpoint.after(5, [3, 0, 0, 0]), Some(EndpointFailure::Refuses { attempts: 3, seconds: None }));
+        assert_eq!(
+            endpoint.after(5, [3, 0, 0, 0]),
+            Some(EndpointFailure::Refuses {
+                attempts: 3,
+                seconds: None
+            })
+        );
         assert_eq!(endpoint.after(5, [3, 1, 1, 1]), None);
     }
 
@@ -137,15 +180,24 @@ mod tests {
         assert_eq!(endpoint.after(0, [1, 2, 50, 50]), None);
         assert_eq!(
             endpoint.after(10, [4, 0, 50, 50]),
-            Some(EndpointFailure::Refuses { attempts: 3, seconds: Some(10) })
+            Some(EndpointFailure::Refuses {
+                attempts: 3,
+                seconds: Some(10)
+            })
         );
         assert_eq!(
             endpoint.after(10, [4, 0, 50, 50]),
-            Some(EndpointFailure::Refuses { attempts: 3, seconds: Some(20) })
+            Some(EndpointFailure::Refuses {
+                attempts: 3,
+                seconds: Some(20)
+            })
         );
         assert_eq!(
             endpoint.after(10, [5, 0, 50, 50]),
-            Some(EndpointFailure::Refuses { attempts: 4, seconds: Some(30) })
+            Some(EndpointFailure::Refuses {
+                attempts: 4,
+                seconds: Some(30)
+            })
         );
         assert_eq!(endpoint.after(10, [5, 0, 51, 51]), None);
     }
@@ -153,11 +205,26 @@ mod tests {
     #[test]
     fn mixed_first_sample_is_inconclusive_until_the_next_change() {
         let mut endpoint = Endpoint::new();
-        assert_eq!(endpoint.after(0, [2, 0, 9, 9]), Some(EndpointFailure::MayRefuse { attempts: 2 }));
-        assert_eq!(endpoint.after(1, [2, 0, 9, 9]), Some(EndpointFailure::MayRefuse { attempts: 2 }));
-        assert_eq!(endpoint.after(1, [3, 0, 9, 9]), Some(EndpointFailure::Refuses { attempts: 1, seconds: Some(1) }));
+        assert_eq!(
+            endpoint.after(0, [2, 0, 9, 9]),
+            Some(EndpointFailure::MayRefuse { attempts: 2 })
+        );
+        assert_eq!(
+            endpoint.after(1, [2, 0, 9, 9]),
+            Some(EndpointFailure::MayRefuse { attempts: 2 })
+        );
+        assert_eq!(
+            endpoint.after(1, [3, 0, 9, 9]),
+            Some(EndpointFailure::Refuses {
+                attempts: 1,
+                seconds: Some(1)
+            })
+        );
         let mut other = Endpoint::new();
-        assert_eq!(other.after(0, [2, 0, 9, 9]), Some(EndpointFailure::MayRefuse { attempts: 2 }));
+        assert_eq!(
+            other.after(0, [2, 0, 9, 9]),
+            Some(EndpointFailure::MayRefuse { attempts: 2 })
+        );
         assert_eq!(other.after(1, [2, 1, 10, 10]), None);
     }
 
@@ -166,12 +233,27 @@ mod tests {
         let mut endpoint = Endpoint::new();
         assert_eq!(endpoint.after(0, [0, 1, 9, 9]), None);
         // One more request succeeded before the endpoint failed.
-        assert_eq!(endpoint.after(5, [2, 0, 10, 10]), Some(EndpointFailure::MayRefuse { attempts: 2 }));
-        assert_eq!(endpoint.after(5, [3, 0, 10, 10]), Some(EndpointFailure::Refuses { attempts: 1, seconds: Some(5) }));
+        assert_eq!(
+            endpoint.after(5, [2, 0, 10, 10]),
+            Some(EndpointFailure::MayRefuse { attempts: 2 })
+        );
+        assert_eq!(
+            endpoint.after(5, [3, 0, 10, 10]),
+            Some(EndpointFailure::Refuses {
+                attempts: 1,
+                seconds: Some(5)
+            })
+        );
         let mut other = Endpoint::new();
         assert_eq!(other.after(0, [0, 1, 9, 9]), None);
         // The last request was lost with its connection.
-        assert_eq!(other.after(5, [2, 0, 10, 9]), Some(EndpointFailure::Refuses { attempts: 2, seconds: Some(5) }));
+        assert_eq!(
+            other.after(5, [2, 0, 10, 9]),
+            Some(EndpointFailure::Refuses {
+                attempts: 2,
+                seconds: Some(5)
+            })
+        );
         assert_eq!(other.after(5, [2, 1, 11, 10]), None);
     }
 
@@ -185,7 +267,10 @@ mod tests {
 
     #[test]
     fn endpoint_with_only_failed_requests_is_failing_not_refusing() {
-        assert_eq!(Endpoint::new().after(0, [0, 1, 12, 0]), Some(EndpointFailure::Fails { requests: 12 }));
+        assert_eq!(
+            Endpoint::new().after(0, [0, 1, 12, 0]),
+            Some(EndpointFailure::Fails { requests: 12 })
+        );
     }
 
     #[test]

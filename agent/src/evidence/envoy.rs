@@ -48,7 +48,10 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     memory: &Mutex<EndpointHistory>,
     clock: &Clock,
 ) -> Result<AdminFacts, String> {
-    let AdminQuery { clusters, routes: served } = question;
+    let AdminQuery {
+        clusters,
+        routes: served,
+    } = question;
     let mut admin = AdminConnection::open(stream, None).await?;
     let (listeners, warming): (ConfigDump, ConfigDump) =
         (admin.json(LISTENERS).await?, admin.json(WARMING_CLUSTERS).await?);
@@ -64,11 +67,21 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
         }
         ClusterSelection::All | ClusterSelection::Unasked => clusters::all(&mut admin).await?,
     };
-    let mut facts = AdminFacts { routes, ..admin_facts(listeners, warming, &statuses) };
-    let outdated: Vec<&str> =
-        served.iter().filter(|name| !facts.routes.iter().any(|it| *it == ***name)).map(|it| plain_name(it)).collect();
-    let older: Vec<&str> =
-        facts.routes.iter().map(String::as_str).filter(|name| outdated.contains(&plain_name(name))).collect();
+    let mut facts = AdminFacts {
+        routes,
+        ..admin_facts(listeners, warming, &statuses)
+    };
+    let outdated: Vec<&str> = served
+        .iter()
+        .filter(|name| !facts.routes.iter().any(|it| *it == ***name))
+        .map(|it| plain_name(it))
+        .collect();
+    let older: Vec<&str> = facts
+        .routes
+        .iter()
+        .map(String::as_str)
+        .filter(|name| outdated.contains(&plain_name(name)))
+        .collect();
     if !older.is_empty() {
         let older: ConfigDump = admin.json(&by_name(ROUTES_BY_NAME, older.into_iter())).await?;
         facts.older_routes = older.routes().collect();
@@ -81,17 +94,27 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
         memory.counters.compare(node, &totals, &statuses, clock.now())
     };
     facts.counters = compare(CounterTotals::fetch(&mut admin).await?);
-    let unsure = facts.ailing.iter().filter(|it| matches!(it.what, EndpointFailure::MayRefuse { .. }));
+    let unsure = facts
+        .ailing
+        .iter()
+        .filter(|it| matches!(it.what, EndpointFailure::MayRefuse { .. }));
     // Requests that bypass a failing rate limit service succeed, so only its counters show the failure.
     let limiter = Some(rate_limit_service::CLUSTER).filter(|name| clusters::is_mixed(&statuses, node, name, memory));
     // Likewise, retries hide an endpoint that has begun to fail.
-    let asked = if let ClusterSelection::Named(names) = clusters { Some(names) } else { None };
+    let asked = if let ClusterSelection::Named(names) = clusters {
+        Some(names)
+    } else {
+        None
+    };
     let retried = asked.into_iter().flatten().map(String::as_str).filter(|name| {
         RuleId::parse(name).is_some()
             && statuses.addresses(name).count() > 1
             && clusters::is_mixed(&statuses, node, name, memory)
     });
-    let unsure = limiter.into_iter().chain(retried).chain(unsure.map(|it| it.cluster.as_str()));
+    let unsure = limiter
+        .into_iter()
+        .chain(retried)
+        .chain(unsure.map(|it| it.cluster.as_str()));
     let unsure: BTreeSet<String> = unsure.map(str::to_owned).take(MAX_NAMES_PER_QUERY).collect();
     let is_mixed = counters::is_mixed(&facts.counters);
     if is_mixed || !unsure.is_empty() {
@@ -114,7 +137,11 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
 async fn loaded_routes(admin: &mut AdminConnection, served: &[Arc<str>]) -> Result<Vec<String>, String> {
     if (1..=MAX_NAMES_PER_QUERY).contains(&served.len()) {
         let path = by_name(ROUTE_VERSIONS, served.iter().map(AsRef::as_ref));
-        if admin.json::<ConfigDump>(&path).await.is_ok_and(|found| found.count() == served.len()) {
+        if admin
+            .json::<ConfigDump>(&path)
+            .await
+            .is_ok_and(|found| found.count() == served.len())
+        {
             return Ok(served.iter().map(ToString::to_string).collect());
         }
     }
@@ -154,11 +181,17 @@ mod tests {
                     answer.as_str().map_or_else(|| answer.to_string(), str::to_owned),
                     "HTTP/1.1 200 OK\r\ncontent-length:",
                 );
-                envoy.write_all(format!("{head} {}\r\n\r\n{body}", body.len()).as_bytes()).await.unwrap();
+                envoy
+                    .write_all(format!("{head} {}\r\n\r\n{body}", body.len()).as_bytes())
+                    .await
+                    .unwrap();
             }
             seen
         });
-        let question = AdminQuery { clusters: clusters.clone(), routes: Arc::from([Arc::from("infra/edge/http~2")]) };
+        let question = AdminQuery {
+            clusters: clusters.clone(),
+            routes: Arc::from([Arc::from("infra/edge/http~2")]),
+        };
         let time = ManualClock::new();
         let query = async { query_admin(ours, "proxy", &question, &Mutex::default(), &time.clock()).await };
         let facts = completed("the query", time.skip_sleeps_during(query)).await;
@@ -196,17 +229,52 @@ mod tests {
         let clusters = ClusterSelection::Named(["cart".to_owned()].into());
         let (facts, asked) = query_mock_envoy(&clusters, answers).await;
         let facts = facts.unwrap();
-        assert_eq!((facts.active_listeners, facts.warming_listeners), (vec!["http".into()], ["https".into()].into()));
-        assert_eq!((facts.warming_clusters, facts.routes), (["slow".into()].into(), vec!["infra/edge/http~1".into()]));
+        assert_eq!(
+            (facts.active_listeners, facts.warming_listeners),
+            (vec!["http".into()], ["https".into()].into())
+        );
+        assert_eq!(
+            (facts.warming_clusters, facts.routes),
+            (["slow".into()].into(), vec!["infra/edge/http~1".into()])
+        );
         assert_eq!(facts.older_routes, ["httproute/shop/old".to_owned()].into());
-        assert_eq!(facts.endpoints.get("cart"), Some(&EndpointCount { healthy: 1, total: 1 }));
+        assert_eq!(
+            facts.endpoints.get("cart"),
+            Some(&EndpointCount { healthy: 1, total: 1 })
+        );
         assert_eq!(facts.counters.scripts.get("http-80").map(|it| it.errors), Some(3));
         // A second sample shows that the failures came after the successes.
         let dead = facts.ailing.first().unwrap();
-        assert!(matches!(dead.what, EndpointFailure::Refuses { attempts: 3, seconds: Some(_) }), "{dead:?}");
+        assert!(
+            matches!(
+                dead.what,
+                EndpointFailure::Refuses {
+                    attempts: 3,
+                    seconds: Some(_)
+                }
+            ),
+            "{dead:?}"
+        );
         assert_eq!(dead.address, "10.0.0.1:80");
-        assert_eq!(facts.requests.get("cart"), Some(&ClusterRequestCount { since: 1_769_860_805_123, sent: 7 }));
-        assert_eq!(asked.iter().filter(|path| path.contains("mask=")).count(), 6, "{asked:?}");
-        assert_eq!(asked.iter().filter(|path| path.ends_with("?filter=%5E(cart)%24")).count(), 2, "{asked:?}");
+        assert_eq!(
+            facts.requests.get("cart"),
+            Some(&ClusterRequestCount {
+                since: 1_769_860_805_123,
+                sent: 7
+            })
+        );
+        assert_eq!(
+            asked.iter().filter(|path| path.contains("mask=")).count(),
+            6,
+            "{asked:?}"
+        );
+        assert_eq!(
+            asked
+                .iter()
+                .filter(|path| path.ends_with("?filter=%5E(cart)%24"))
+                .count(),
+            2,
+            "{asked:?}"
+        );
     }
 }

@@ -32,7 +32,11 @@ pub struct LogLevelOverrides {
 impl LogLevelOverrides {
     /// Starts with no overrides. They are also reverted on `stop`; shutdown waits for `tasks`.
     pub fn new(tasks: TaskTracker, stop: CancellationToken) -> Self {
-        Self { pending: Arc::default(), tasks, stop }
+        Self {
+            pending: Arc::default(),
+            tasks,
+            stop,
+        }
     }
 
     /// Resolves when the agent stops, for ending unbounded response streams.
@@ -79,8 +83,10 @@ impl LogLevelOverrides {
             }
             let (ir_key, proxy) = &target;
             let levels = configured_levels(&outcome, ir_key);
-            for UnresponsiveProxy { proxy, why } in
-                evidence.levels(&outcome, ir_key, selected_proxy(proxy), &levels).await.1
+            for UnresponsiveProxy { proxy, why } in evidence
+                .levels(&outcome, ir_key, selected_proxy(proxy), &levels)
+                .await
+                .1
             {
                 tracing::warn!(proxy, "can't restore the proxy's log level: {why}");
             }
@@ -120,7 +126,11 @@ fn selected_proxy(proxy: &str) -> Option<&str> {
 
 /// The configured log levels of a fleet's proxies, without overrides.
 pub fn configured_levels(outcome: &PipelineOutput, ir_key: &str) -> BTreeMap<String, String> {
-    let infra = outcome.translation.infra().find(|(key, _)| ***key == *ir_key).map(|(_, infra)| infra);
+    let infra = outcome
+        .translation
+        .infra()
+        .find(|(key, _)| ***key == *ir_key)
+        .map(|(_, infra)| infra);
     let proxy = infra.and_then(|infra| infra.proxy.as_ref()?.config.as_ref());
     configured(&log_levels(&proxy.map(|proxy| proxy.spec.clone()).unwrap_or_default()))
 }
@@ -144,8 +154,12 @@ impl EvidenceSources {
         };
         let (responses, silent) = self.query_each(outcome, ir_key, proxy, ask).await;
         let default = wanted.get("").cloned().unwrap_or_default();
-        let levels =
-            |(proxy, others)| ProxyLevels { proxy, configured: default.clone(), others, resets_in_seconds: None };
+        let levels = |(proxy, others)| ProxyLevels {
+            proxy,
+            configured: default.clone(),
+            others,
+            resets_in_seconds: None,
+        };
         (responses.into_iter().map(levels).collect(), silent)
     }
 }

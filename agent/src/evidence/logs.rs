@@ -45,8 +45,13 @@ impl EvidenceSources {
         let (_, infra) = outcome.translation.infra().find(|(key, _)| ***key == *ir_key)?;
         let labels: &BTreeMap<String, String> = &infra.proxy.as_ref()?.metadata.as_ref()?.labels;
         let owner = [OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, OWNING_GATEWAY_CLASS];
-        let selector = owner.iter().filter_map(|name| Some(format!("{name}={}", labels.get(*name)?)));
-        Some(Pods { namespace, selector: selector.collect::<Vec<_>>().join(",") })
+        let selector = owner
+            .iter()
+            .filter_map(|name| Some(format!("{name}={}", labels.get(*name)?)));
+        Some(Pods {
+            namespace,
+            selector: selector.collect::<Vec<_>>().join(","),
+        })
     }
 
     /// The logs of a fleet on this host.
@@ -65,7 +70,13 @@ impl EvidenceSources {
 
 impl ProxyLogReader {
     pub(super) fn new(proxy: String, admin: AdminAddress, path: PathBuf) -> Self {
-        Self { proxy, admin: AdminClient::new(admin, FLUSH_TIMEOUT), path, position: 0, clock: Clock::System }
+        Self {
+            proxy,
+            admin: AdminClient::new(admin, FLUSH_TIMEOUT),
+            path,
+            position: 0,
+            clock: Clock::System,
+        }
     }
 
     /// Streams the last `tail` lines and, with `follow`, new lines as they are written.
@@ -114,7 +125,10 @@ impl ProxyLogReader {
         };
         let lines: Result<Vec<String>, std::io::Error> = read.await;
         let lines = lines.map_err(|error| format!("can't read {}: {error}", self.path.display()))?;
-        Ok(LogLines { proxy: self.proxy.clone(), lines })
+        Ok(LogLines {
+            proxy: self.proxy.clone(),
+            lines,
+        })
     }
 }
 
@@ -133,8 +147,10 @@ mod tests {
         std::fs::write(&path, "a\nb\nc\nhalf").unwrap();
         let nowhere = AdminAddress::Socket(folder.path().join("admin.sock"));
         let time = ManualClock::new();
-        let log =
-            ProxyLogReader { clock: time.clock(), ..ProxyLogReader::new("edge".to_owned(), nowhere, path.clone()) };
+        let log = ProxyLogReader {
+            clock: time.clock(),
+            ..ProxyLogReader::new("edge".to_owned(), nowhere, path.clone())
+        };
         let mut lines = Box::pin(log.read(2, true));
         assert_eq!(lines.next().await.unwrap().unwrap().lines, ["b", "c"]);
         let mut file = std::fs::File::options().append(true).open(&path).unwrap();

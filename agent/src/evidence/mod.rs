@@ -103,13 +103,23 @@ impl EvidenceSources {
     /// Adds the sources in a cluster, for the agent whose pod is `name`.
     #[must_use]
     pub fn in_cluster(self, name: String, pods: ProxyPods, peers: Option<Peers>) -> Self {
-        Self { pods: Some(pods), peers, name, ..self }
+        Self {
+            pods: Some(pods),
+            peers,
+            name,
+            ..self
+        }
     }
 
     /// Adds the sources for proxies that a remote infrastructure provider runs, for the agent whose pod is `name`.
     #[must_use]
     pub fn with_remote_provider(self, name: String, remote: RemoteStatus, peers: Option<Peers>) -> Self {
-        Self { remote: Some(remote), peers, name, ..self }
+        Self {
+            remote: Some(remote),
+            peers,
+            name,
+            ..self
+        }
     }
 
     /// Adds the state of the rate limit service.
@@ -131,7 +141,9 @@ impl EvidenceSources {
 
     /// Like `requests`, with a sentence for each agent whose requests are missing.
     async fn requests_and_gaps(&self, scope: &RequestScope) -> (Option<RecentRequests>, Vec<String>) {
-        let Some(log) = &self.request_log else { return (None, Vec::new()) };
+        let Some(log) = &self.request_log else {
+            return (None, Vec::new());
+        };
         let of_peers = async {
             match self.peers.as_ref().filter(|_| !scope.fleets.is_empty()) {
                 Some(peers) => peers.query_all(Some(scope)).await,
@@ -139,7 +151,9 @@ impl EvidenceSources {
             }
         };
         let (mut all, PeerResponses { requests, gaps, .. }) = tokio::join!(log.read_after_flush(scope), of_peers);
-        requests.into_iter().for_each(|(id, requests)| all.entry(id).or_default().merge(requests));
+        requests
+            .into_iter()
+            .for_each(|(id, requests)| all.entry(id).or_default().merge(requests));
         (Some(all), gaps)
     }
 
@@ -190,10 +204,23 @@ impl EvidenceSources {
                 None => None,
             }
         };
-        let (fleets, rate_limits, (requests, request_gaps)) =
-            tokio::join!(self.fleets(outcome, concern), rate_limits, self.requests_and_gaps(scope));
-        let now = std::time::UNIX_EPOCH.elapsed().ok().map(|time| time.as_secs().cast_signed());
-        let live = LiveEvidence { now, fleets, rate_limits, requests, request_gaps, ..LiveEvidence::default() };
+        let (fleets, rate_limits, (requests, request_gaps)) = tokio::join!(
+            self.fleets(outcome, concern),
+            rate_limits,
+            self.requests_and_gaps(scope)
+        );
+        let now = std::time::UNIX_EPOCH
+            .elapsed()
+            .ok()
+            .map(|time| time.as_secs().cast_signed());
+        let live = LiveEvidence {
+            now,
+            fleets,
+            rate_limits,
+            requests,
+            request_gaps,
+            ..LiveEvidence::default()
+        };
         self.with_causes(outcome, live).await
     }
 
@@ -207,23 +234,40 @@ impl EvidenceSources {
             }
         };
         let ((all, gaps), ready) = tokio::join!(self.proxies_and_gaps(concern), ready);
-        let concerned = outcome.snapshots.iter().filter_map(|(key, made)| Some((key, made, concern.get(key)?)));
+        let concerned = outcome
+            .snapshots
+            .iter()
+            .filter_map(|(key, made)| Some((key, made, concern.get(key)?)));
         let fleets = concerned.map(|(key, snapshot, clusters)| {
             let (all, gaps, ready, host) = (&all, &gaps, ready.get(&**key), host.as_ref());
             async move {
-                let of_fleet = all.iter().filter(|(ir_key, _)| ir_key == key).map(|(_, proxy)| proxy.clone());
+                let of_fleet = all
+                    .iter()
+                    .filter(|(ir_key, _)| ir_key == key)
+                    .map(|(_, proxy)| proxy.clone());
                 let mut found: Vec<ProxyFacts> = of_fleet.collect();
                 let connected = found.len();
-                let routes = snapshot.table.of(ResourceType::Route).iter().map(|it| Arc::clone(&it.name)).collect();
-                let question = AdminQuery { clusters: clusters.clone(), routes };
+                let routes = snapshot
+                    .table
+                    .of(ResourceType::Route)
+                    .iter()
+                    .map(|it| Arc::clone(&it.name))
+                    .collect();
+                let question = AdminQuery {
+                    clusters: clusters.clone(),
+                    routes,
+                };
                 let (infra, uncounted) = match (&self.remote, &self.pods) {
                     // The number of remote proxies is unknown, so any agent may have more.
-                    (Some(remote), _) => {
-                        (remote_infra(key, remote.borrow().as_deref(), &mut found), gaps.first().cloned())
-                    }
+                    (Some(remote), _) => (
+                        remote_infra(key, remote.borrow().as_deref(), &mut found),
+                        gaps.first().cloned(),
+                    ),
                     (None, Some(pods)) => {
                         let mut admin_facts = pods.query_fleet(outcome, key, &found, &question).await;
-                        found.iter_mut().for_each(|proxy| proxy.admin = admin_facts.remove(&proxy.node));
+                        found
+                            .iter_mut()
+                            .for_each(|proxy| proxy.admin = admin_facts.remove(&proxy.node));
                         let infra = pods.infra_with_remedy(outcome, key);
                         found.extend(pods::not_connected(ready, &infra, &found));
                         let uncounted = match &infra {
@@ -244,13 +288,25 @@ impl EvidenceSources {
                         found.iter_mut().for_each(|proxy| {
                             proxy.admin = Some(admin_facts.clone().unwrap_or_else(unknown));
                         });
-                        found.extend(admin_facts.iter().filter(|_| connected == 0).map(disconnected_local_envoy));
+                        found.extend(
+                            admin_facts
+                                .iter()
+                                .filter(|_| connected == 0)
+                                .map(disconnected_local_envoy),
+                        );
                         (host_infra(key, host), None)
                     }
                 };
                 let why = self.reconnect_note(connected, &infra).or(uncounted);
                 let proxies = why.map_or(MaybeKnown::Is(found), MaybeKnown::Unknown);
-                (Arc::clone(key), FleetEvidence { snapshot: self.snapshot(key, snapshot), proxies, infra })
+                (
+                    Arc::clone(key),
+                    FleetEvidence {
+                        snapshot: self.snapshot(key, snapshot),
+                        proxies,
+                        infra,
+                    },
+                )
             }
         });
         futures::future::join_all(fleets).await.into_iter().collect()
@@ -275,7 +331,9 @@ impl EvidenceSources {
     ) -> Option<MaybeKnown<AdminFacts>> {
         let fleet = host.fleets.get(key)?;
         let instances = || fleet.values().filter(|instance| instance.state.admin.is_some());
-        let instance = instances().find(|instance| instance.ready).or_else(|| instances().next());
+        let instance = instances()
+            .find(|instance| instance.ready)
+            .or_else(|| instances().next());
         let Some(address) = instance.and_then(|instance| instance.state.admin.as_ref()) else {
             return Some(MaybeKnown::unknown("Envoy is not running yet"));
         };
@@ -299,13 +357,22 @@ impl EvidenceSources {
         let Some(served) = self.cache.get(key) else {
             return MaybeKnown::unknown("the snapshot is not in the cache yet");
         };
-        MaybeKnown::Is(SnapshotFacts { table: (*served.table).clone(), held_back: made.stale_reason() })
+        MaybeKnown::Is(SnapshotFacts {
+            table: (*served.table).clone(),
+            held_back: made.stale_reason(),
+        })
     }
 }
 
 /// The ledger's facts about a proxy that is connected to the agent named `agent`.
 fn proxy_facts(delivery: &NodeDelivery, agent: &str, now: SystemTime) -> ProxyFacts {
-    let NodeDelivery { node, connected_since, delta: _, snapshot: _, types } = delivery;
+    let NodeDelivery {
+        node,
+        connected_since,
+        delta: _,
+        snapshot: _,
+        types,
+    } = delivery;
     ProxyFacts {
         node: node.id.to_string(),
         agent: agent.to_owned(),
@@ -313,8 +380,15 @@ fn proxy_facts(delivery: &NodeDelivery, agent: &str, now: SystemTime) -> ProxyFa
         connected: true,
         connected_seconds: seconds_since(*connected_since, now),
         connected_at: milliseconds(*connected_since),
-        deliveries: types.iter().map(|(kind, delivery)| delivery_facts(*kind, delivery, now)).collect(),
-        unsettled: types.iter().filter(|(_, delivery)| delivery.is_unsettled).map(|(kind, _)| *kind).collect(),
+        deliveries: types
+            .iter()
+            .map(|(kind, delivery)| delivery_facts(*kind, delivery, now))
+            .collect(),
+        unsettled: types
+            .iter()
+            .filter(|(_, delivery)| delivery.is_unsettled)
+            .map(|(kind, _)| *kind)
+            .collect(),
         detached: None,
         admin: None,
     }
@@ -332,7 +406,14 @@ fn reconnect_explanation(
     running: Duration,
     reconnect_time: Duration,
 ) -> Option<String> {
-    let nobody_can = matches!(infra, MaybeKnown::Is(InfraFacts { trouble: Some(_), ready: 0, .. }));
+    let nobody_can = matches!(
+        infra,
+        MaybeKnown::Is(InfraFacts {
+            trouble: Some(_),
+            ready: 0,
+            ..
+        })
+    );
     (connected == 0 && running < reconnect_time && !nobody_can).then(|| {
         let more = reconnect_time.saturating_sub(running).as_secs().max(1);
         format!(
@@ -350,22 +431,34 @@ fn none_connected(connected: usize, ready: usize, gaps: &[String]) -> Option<Str
     } else {
         format!("{ready} proxies are ready and none is")
     };
-    let next = gaps.first().map_or("check that proxies can reach the agent's xDS port", String::as_str);
+    let next = gaps
+        .first()
+        .map_or("check that proxies can reach the agent's xDS port", String::as_str);
     (connected == 0 && ready > 0).then(|| format!("{proxies} connected to an agent replica that responds: {next}"))
 }
 
 /// An Envoy that runs on this host and isn't connected.
 fn disconnected_local_envoy(admin: &MaybeKnown<AdminFacts>) -> ProxyFacts {
     let node = "the local Envoy".to_owned();
-    ProxyFacts { node, admin: Some(admin.clone()), ..ProxyFacts::default() }
+    ProxyFacts {
+        node,
+        admin: Some(admin.clone()),
+        ..ProxyFacts::default()
+    }
 }
 
 fn delivery_facts(kind: ResourceType, delivery: &TypeDelivery, now: SystemTime) -> Delivery {
     Delivery {
         kind,
         sent: delivery.sent.as_ref().map(|sent| sent.version.clone()),
-        acked: delivery.acknowledged.as_ref().map(|acknowledged| acknowledged.version.clone()),
-        acked_seconds: delivery.acknowledged.as_ref().map(|acknowledged| seconds_since(acknowledged.at, now)),
+        acked: delivery
+            .acknowledged
+            .as_ref()
+            .map(|acknowledged| acknowledged.version.clone()),
+        acked_seconds: delivery
+            .acknowledged
+            .as_ref()
+            .map(|acknowledged| seconds_since(acknowledged.at, now)),
         rejected: delivery.rejected.as_ref().map(|rejected| ProxyRejection {
             version: rejected.version.clone(),
             error: rejected.text.clone(),
@@ -373,13 +466,19 @@ fn delivery_facts(kind: ResourceType, delivery: &TypeDelivery, now: SystemTime) 
             resources: rejected
                 .resources
                 .iter()
-                .map(|resource| RejectedResource { name: resource.name.to_string(), error: resource.text.to_string() })
+                .map(|resource| RejectedResource {
+                    name: resource.name.to_string(),
+                    error: resource.text.to_string(),
+                })
                 .collect(),
         }),
         held: delivery
             .held
             .iter()
-            .map(|held| PendingUpdate { name: held.name.to_string(), because: held.because.clone() })
+            .map(|held| PendingUpdate {
+                name: held.name.to_string(),
+                because: held.because.clone(),
+            })
             .collect(),
         passages: delivery
             .timings
@@ -399,10 +498,15 @@ fn host_infra(key: &str, host: Option<&HostStatus>) -> MaybeKnown<InfraFacts> {
     };
     let nothing = FleetStatus::new();
     let fleet = host.fleets.get(key).unwrap_or(&nothing);
-    let trouble = fleet.values().find_map(|instance| instance.problem.clone()).or_else(|| {
-        let failing = fleet.values().find(|instance| instance.state.phase == Phase::BackingOff);
-        failing.and_then(|instance| instance.state.last_exit.clone())
-    });
+    let trouble = fleet
+        .values()
+        .find_map(|instance| instance.problem.clone())
+        .or_else(|| {
+            let failing = fleet
+                .values()
+                .find(|instance| instance.state.phase == Phase::BackingOff);
+            failing.and_then(|instance| instance.state.last_exit.clone())
+        });
     MaybeKnown::Is(InfraFacts {
         wanted: 1,
         ready: fleet.values().filter(|instance| instance.ready).count().min(1),
@@ -418,7 +522,11 @@ fn host_infra(key: &str, host: Option<&HostStatus>) -> MaybeKnown<InfraFacts> {
 fn remote_infra(key: &str, results: Option<&RemoteResults>, proxies: &mut [ProxyFacts]) -> MaybeKnown<InfraFacts> {
     let why = match results.map(|results| results.get(key)) {
         Some(Some(Err(error))) if proxies.is_empty() => {
-            return MaybeKnown::Is(InfraFacts { wanted: 1, trouble: Some(error.clone()), ..InfraFacts::default() });
+            return MaybeKnown::Is(InfraFacts {
+                wanted: 1,
+                trouble: Some(error.clone()),
+                ..InfraFacts::default()
+            });
         }
         Some(Some(Err(error))) => error.as_str(),
         Some(Some(Ok(()))) => "a remote infrastructure provider manages this proxy, so the agent can't query it",
@@ -428,7 +536,9 @@ fn remote_infra(key: &str, results: Option<&RemoteResults>, proxies: &mut [Proxy
              condition"
         }
     };
-    proxies.iter_mut().for_each(|proxy| proxy.admin = Some(MaybeKnown::unknown(why)));
+    proxies
+        .iter_mut()
+        .for_each(|proxy| proxy.admin = Some(MaybeKnown::unknown(why)));
     MaybeKnown::unknown(why)
 }
 
@@ -439,7 +549,10 @@ mod tests {
     #[test]
     fn ready_proxies_are_unknown_if_a_replica_does_not_respond() {
         let why = none_connected(0, 2, &["agent replica b did not respond within 2 s".to_owned()]).unwrap();
-        assert!(why.contains("2 proxies are ready and none is connected") && why.contains("replica b"), "{why}");
+        assert!(
+            why.contains("2 proxies are ready and none is connected") && why.contains("replica b"),
+            "{why}"
+        );
         assert_eq!(none_connected(1, 2, &[]), None);
         assert_eq!(none_connected(0, 0, &[]), None);
     }
@@ -458,7 +571,10 @@ mod tests {
             reconnect_explanation(here, &infra, Duration::from_secs(seconds), Duration::from_secs(32))
         };
         let message = after(3, 0, infra(1, None)).unwrap();
-        assert!(message.contains("started 3 s ago") && message.contains("within 29 s"), "{message}");
+        assert!(
+            message.contains("started 3 s ago") && message.contains("within 29 s"),
+            "{message}"
+        );
         assert!(after(3, 0, MaybeKnown::unknown("?")).is_some());
         assert_eq!(after(3, 1, infra(1, None)), None);
         assert_eq!(after(40, 0, infra(1, None)), None);

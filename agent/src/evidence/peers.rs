@@ -53,11 +53,20 @@ pub struct PeerResponses {
 
 impl PeerResponses {
     fn missing(why: String) -> Self {
-        Self { gaps: vec![why], ..Self::default() }
+        Self {
+            gaps: vec![why],
+            ..Self::default()
+        }
     }
 
     fn merged(mut self, other: Self) -> Self {
-        let Self { proxies, rate_limit_services, requests, is_complete, gaps } = other;
+        let Self {
+            proxies,
+            rate_limit_services,
+            requests,
+            is_complete,
+            gaps,
+        } = other;
         self.proxies.extend(proxies);
         self.rate_limit_services += rate_limit_services;
         self.requests.extend(requests);
@@ -91,14 +100,23 @@ pub struct Peers {
 
 impl std::fmt::Debug for Peers {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Peers").field("namespace", &self.namespace).field("pod", &self.pod).finish_non_exhaustive()
+        f.debug_struct("Peers")
+            .field("namespace", &self.namespace)
+            .field("pod", &self.pod)
+            .finish_non_exhaustive()
     }
 }
 
 impl Peers {
     /// The agents in `namespace` other than `pod`, which is this one. They are verified with the CA in `certificates`.
     pub fn new(client: Client, namespace: String, pod: String, certificates: PathBuf) -> Self {
-        Self { client, namespace, pod, certificates, cache: Arc::default() }
+        Self {
+            client,
+            namespace,
+            pod,
+            certificates,
+            cache: Arc::default(),
+        }
     }
 
     /// The proxies and rate limit services connected to the other agents. An agent that doesn't respond is left out,
@@ -119,9 +137,13 @@ impl Peers {
         let why = match tokio::time::timeout(QUERY_TIMEOUT, self.replicas()).await {
             Ok(Ok(replicas)) => {
                 let each = join_all(replicas.iter().map(|replica| self.query_replica(replica, scope))).await;
-                return each
-                    .into_iter()
-                    .fold(PeerResponses { is_complete: true, ..PeerResponses::default() }, PeerResponses::merged);
+                return each.into_iter().fold(
+                    PeerResponses {
+                        is_complete: true,
+                        ..PeerResponses::default()
+                    },
+                    PeerResponses::merged,
+                );
             }
             Ok(Err(error)) => error.to_string(),
             Err(_) => format!("the API server did not respond within {} s", QUERY_TIMEOUT.as_secs()),
@@ -132,7 +154,9 @@ impl Peers {
 
     async fn replicas(&self) -> Result<Vec<Replica>, kube::Error> {
         let slices: Api<EndpointSlice> = Api::namespaced(self.client.clone(), &self.namespace);
-        let slices = slices.list(&ListParams::default().labels(&format!("{SERVICE_NAME_LABEL}={SERVICE}"))).await?;
+        let slices = slices
+            .list(&ListParams::default().labels(&format!("{SERVICE_NAME_LABEL}={SERVICE}")))
+            .await?;
         Ok(other_replicas(&slices.items, &self.pod))
     }
 
@@ -142,7 +166,11 @@ impl Peers {
             Ok(Err(error)) => format!("can't be queried: {error:#}"),
             Err(_) => format!("did not respond within {} s", QUERY_TIMEOUT.as_secs()),
         };
-        tracing::warn!(address, error = why, "can't query another agent replica for its proxies");
+        tracing::warn!(
+            address,
+            error = why,
+            "can't query another agent replica for its proxies"
+        );
         PeerResponses::missing(format!("agent replica {name} {why}"))
     }
 
@@ -154,22 +182,43 @@ impl Peers {
         tcp.set_nodelay(true)?;
         let mut stream = Some(TokioIo::new(tls.connect(ServerName::try_from(SERVICE)?, tcp).await?));
         let connector = tower::service_fn(move |_| {
-            std::future::ready(stream.take().ok_or_else(|| std::io::Error::other("the connection is closed")))
+            std::future::ready(
+                stream
+                    .take()
+                    .ok_or_else(|| std::io::Error::other("the connection is closed")),
+            )
         });
-        let channel = Endpoint::from_static("http://envoy-gateway").connect_with_connector(connector).await?;
+        let channel = Endpoint::from_static("http://envoy-gateway")
+            .connect_with_connector(connector)
+            .await?;
         let requests_of = scope.map(serde_json::to_vec).transpose()?.unwrap_or_default();
         let mut request = Request::new(ConnectedRequest { requests_of });
         let token = tokio::fs::read_to_string(SERVICE_ACCOUNT_TOKEN_PATH).await?;
-        request.metadata_mut().insert("authorization", format!("Bearer {}", token.trim()).parse()?);
-        let answer =
-            AgentClient::new(channel).max_decoding_message_size(64 << 20).connected(request).await?.into_inner();
-        let ConnectedResponse { proxies, rate_limit_services, requests } = answer;
-        let read = proxies.into_iter().map(|proxy| Ok((proxy.ir_key.into(), serde_json::from_slice(&proxy.facts)?)));
+        request
+            .metadata_mut()
+            .insert("authorization", format!("Bearer {}", token.trim()).parse()?);
+        let answer = AgentClient::new(channel)
+            .max_decoding_message_size(64 << 20)
+            .connected(request)
+            .await?
+            .into_inner();
+        let ConnectedResponse {
+            proxies,
+            rate_limit_services,
+            requests,
+        } = answer;
+        let read = proxies
+            .into_iter()
+            .map(|proxy| Ok((proxy.ir_key.into(), serde_json::from_slice(&proxy.facts)?)));
         Ok(PeerResponses {
             proxies: read.collect::<anyhow::Result<_>>()?,
             rate_limit_services: usize::try_from(rate_limit_services)?,
             // An agent without a request log sends none.
-            requests: if requests.is_empty() { Vec::new() } else { serde_json::from_slice(&requests)? },
+            requests: if requests.is_empty() {
+                Vec::new()
+            } else {
+                serde_json::from_slice(&requests)?
+            },
             is_complete: true,
             gaps: Vec::new(),
         })
@@ -183,7 +232,10 @@ fn other_replicas(slices: &[EndpointSlice], own: &str) -> Vec<Replica> {
     let replicas = ready.filter_map(|endpoint| {
         let address = endpoint.addresses.first()?.clone();
         let pod = endpoint.target_ref.as_ref().and_then(|target| target.name.clone());
-        Some(Replica { name: pod.unwrap_or_else(|| address.clone()), address })
+        Some(Replica {
+            name: pod.unwrap_or_else(|| address.clone()),
+            address,
+        })
     });
     let mut replicas: Vec<Replica> = replicas.filter(|replica| replica.name != own).collect();
     replicas.sort_by(|a, b| a.name.cmp(&b.name));
@@ -206,7 +258,10 @@ mod tests {
         ]});
         assert_eq!(
             other_replicas(&[serde_json::from_value(slice).unwrap()], "a"),
-            [Replica { name: "b".into(), address: "10.0.0.2".into() }]
+            [Replica {
+                name: "b".into(),
+                address: "10.0.0.2".into()
+            }]
         );
     }
 }

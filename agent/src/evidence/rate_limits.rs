@@ -19,12 +19,20 @@ pub struct RateLimitStatus {
 impl RateLimitStatus {
     /// The current state.
     pub async fn facts(&self) -> RateLimitFacts {
-        let Self { connections, fail_closed, peers } = self;
+        let Self {
+            connections,
+            fail_closed,
+            peers,
+        } = self;
         let (mut connected, mut is_complete) = (connections.count(), true);
         if connected == 0
             && let Some(peers) = peers
         {
-            PeerResponses { rate_limit_services: connected, is_complete, .. } = peers.responses().await;
+            PeerResponses {
+                rate_limit_services: connected,
+                is_complete,
+                ..
+            } = peers.responses().await;
         }
         let connected = match connections.reconnect_grace() {
             Some(more) if connected == 0 => MaybeKnown::unknown(format!(
@@ -37,6 +45,10 @@ impl RateLimitStatus {
             ),
             _ => MaybeKnown::Is(connected),
         };
-        RateLimitFacts { connected, refused: connections.last_nack(), fail_closed: *fail_closed }
+        RateLimitFacts {
+            connected,
+            refused: connections.last_nack(),
+            fail_closed: *fail_closed,
+        }
     }
 }

@@ -44,7 +44,12 @@ struct DumpSection {
 fn dump_sections(kind: ResourceType) -> Vec<DumpSection> {
     const CERTIFICATES: &str =
         "name,secret.name,secret.tls_certificate.certificate_chain,secret.validation_context.trusted_ca";
-    let section = |list, field, content, warming| DumpSection { list, field, content, warming };
+    let section = |list, field, content, warming| DumpSection {
+        list,
+        field,
+        content,
+        warming,
+    };
     match kind {
         ResourceType::Listener => vec![section("dynamic_listeners", "listener", "", false)],
         ResourceType::Route => vec![section("dynamic_route_configs", "route_config", "", false)],
@@ -71,12 +76,9 @@ impl EvidenceSources {
         kind: ResourceType,
         proxy: Option<&str>,
     ) -> ResourceResponses {
-        self.query_each(
-            outcome,
-            ir_key,
-            proxy,
-            |mut admin| async move { fetch_resources(&mut admin, table, kind).await },
-        )
+        self.query_each(outcome, ir_key, proxy, |mut admin| async move {
+            fetch_resources(&mut admin, table, kind).await
+        })
         .await
     }
 
@@ -100,7 +102,10 @@ impl EvidenceSources {
             "stats_sinks",
             "node.locality",
         ];
-        let path = format!("/config_dump?mask={}", FIELDS.map(|field| format!("bootstrap.{field}")).join(","));
+        let path = format!(
+            "/config_dump?mask={}",
+            FIELDS.map(|field| format!("bootstrap.{field}")).join(",")
+        );
         let path = path.as_str();
         let ask = |mut admin: AdminConnection| async move {
             let dump: Value = admin.json(path).await?;
@@ -124,7 +129,13 @@ impl EvidenceSources {
         let mut proxies = match self.reachable(outcome, ir_key).await {
             Ok(proxies) => proxies,
             Err(why) => {
-                return (Vec::new(), vec![UnresponsiveProxy { proxy: format!("the proxies of {ir_key}"), why }]);
+                return (
+                    Vec::new(),
+                    vec![UnresponsiveProxy {
+                        proxy: format!("the proxies of {ir_key}"),
+                        why,
+                    }],
+                );
             }
         };
         proxies.retain(|(name, _)| named.is_none_or(|wanted| wanted == name));
@@ -160,14 +171,29 @@ async fn fetch_resources(
         // Runs concurrently with the request to Envoy.
         let table = table.clone();
         let backend_names = tokio::task::spawn_blocking(move || {
-            backends(&table, &table.of(ResourceType::Cluster).iter().map(|it| Arc::clone(&it.name)).collect::<Vec<_>>())
+            backends(
+                &table,
+                &table
+                    .of(ResourceType::Cluster)
+                    .iter()
+                    .map(|it| Arc::clone(&it.name))
+                    .collect::<Vec<_>>(),
+            )
         });
         let statuses = clusters::all(admin).await?;
-        return Ok(endpoints(statuses, &backend_names.await.map_err(|broken| broken.to_string())?));
+        return Ok(endpoints(
+            statuses,
+            &backend_names.await.map_err(|broken| broken.to_string())?,
+        ));
     }
     let mut found = Vec::new();
     for section in dump_sections(kind) {
-        let DumpSection { list, field, content: _, warming } = &section;
+        let DumpSection {
+            list,
+            field,
+            content: _,
+            warming,
+        } = &section;
         // To return a name, Envoy unpacks the whole resource, which takes eight times as long.
         if kind == ResourceType::Cluster {
             let path = format!("/config_dump?resource={list}&mask=version_info,last_updated,error_state.details");
@@ -184,9 +210,12 @@ async fn fetch_resources(
         } else {
             format!("{field}.name,version_info,last_updated")
         };
-        let dump: Value = admin.json(&format!("/config_dump?resource={list}&mask={mask},error_state.details")).await?;
-        let mut loaded: Vec<ProxyResource> =
-            configs(&dump).flat_map(|config| parse_entry(config, field, *warming)).collect();
+        let dump: Value = admin
+            .json(&format!("/config_dump?resource={list}&mask={mask},error_state.details"))
+            .await?;
+        let mut loaded: Vec<ProxyResource> = configs(&dump)
+            .flat_map(|config| parse_entry(config, field, *warming))
+            .collect();
         for one in &mut loaded {
             let served = table.of(kind).get(&one.name).map(|resource| resource.version_info());
             // With state-of-the-world xDS, all resources of a type share one version.
@@ -205,9 +234,16 @@ fn identify_by_version(dump: &Value, section: &DumpSection, served: &ResourcesOf
     let mut names: FxHashMap<u64, &str> = served.iter().map(|it| (it.version, &*it.name)).collect();
     let named = |loaded: ProxyResource| {
         let name = names.remove(&u64::from_str_radix(&loaded.version, 16).ok()?)?;
-        Some(ProxyResource { name: name.to_owned(), as_served: true, ..loaded })
+        Some(ProxyResource {
+            name: name.to_owned(),
+            as_served: true,
+            ..loaded
+        })
     };
-    configs(dump).flat_map(|config| parse_entry(config, section.field, section.warming)).map(named).collect()
+    configs(dump)
+        .flat_map(|config| parse_entry(config, section.field, section.warming))
+        .map(named)
+        .collect()
 }
 
 /// Fetches the content of the resources in `loaded` that differ from what is served.
@@ -217,23 +253,49 @@ async fn fetch_contents(
     section: &DumpSection,
     loaded: &mut [ProxyResource],
 ) -> Result<(), String> {
-    let DumpSection { list, field, content, warming: _ } = section;
-    let others: Vec<&str> =
-        loaded.iter().filter(|one| !one.as_served).map(|one| one.name.as_str()).take(MAX_NAMES_PER_QUERY).collect();
+    let DumpSection {
+        list,
+        field,
+        content,
+        warming: _,
+    } = section;
+    let others: Vec<&str> = loaded
+        .iter()
+        .filter(|one| !one.as_served)
+        .map(|one| one.name.as_str())
+        .take(MAX_NAMES_PER_QUERY)
+        .collect();
     if others.is_empty() {
         return Ok(());
     }
-    let mask = if content.is_empty() { String::new() } else { format!("mask={content}&") };
-    let path = by_name(&format!("/config_dump?resource={list}&{mask}name_regex="), others.into_iter());
+    let mask = if content.is_empty() {
+        String::new()
+    } else {
+        format!("mask={content}&")
+    };
+    let path = by_name(
+        &format!("/config_dump?resource={list}&{mask}name_regex="),
+        others.into_iter(),
+    );
     let dump: Value = admin.json(&path).await?;
     for config in configs(&dump) {
-        let holder = config.get("active_state").or_else(|| config.get("warming_state")).unwrap_or(config);
-        let Some(mut resource) = holder.get(*field).cloned() else { continue };
+        let holder = config
+            .get("active_state")
+            .or_else(|| config.get("warming_state"))
+            .unwrap_or(config);
+        let Some(mut resource) = holder.get(*field).cloned() else {
+            continue;
+        };
         if let Some(fields) = resource.as_object_mut() {
             fields.remove("@type");
         }
-        let Ok(resource) = from_json(kind, &resource) else { continue };
-        if let Some(one) = loaded.iter_mut().find(|one| !one.as_served && *one.name == *resource.name) {
+        let Ok(resource) = from_json(kind, &resource) else {
+            continue;
+        };
+        if let Some(one) = loaded
+            .iter_mut()
+            .find(|one| !one.as_served && *one.name == *resource.name)
+        {
             one.content = Some(resource);
         }
     }
@@ -248,10 +310,16 @@ fn configs(dump: &Value) -> impl Iterator<Item = &Value> {
 fn parse_entry(config: &Value, field: &str, warming: bool) -> Vec<ProxyResource> {
     let text = |of: &Value, name: &str| of.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
     let name = match text(config, "name") {
-        name if name.is_empty() => config.get(field).map(|resource| text(resource, "name")).unwrap_or_default(),
+        name if name.is_empty() => config
+            .get(field)
+            .map(|resource| text(resource, "name"))
+            .unwrap_or_default(),
         name => name,
     };
-    let error = config.get("error_state").map(|error| text(error, "details")).unwrap_or_default();
+    let error = config
+        .get("error_state")
+        .map(|error| text(error, "details"))
+        .unwrap_or_default();
     let one = |state: &Value, warming: bool| ProxyResource {
         name: name.clone(),
         version: text(state, "version_info"),
@@ -261,9 +329,15 @@ fn parse_entry(config: &Value, field: &str, warming: bool) -> Vec<ProxyResource>
         ..ProxyResource::default()
     };
     let states = [("active_state", false), ("warming_state", true)];
-    let states: Vec<ProxyResource> =
-        states.iter().filter_map(|(of, warming)| Some(one(config.get(*of)?, *warming))).collect();
-    if states.is_empty() { vec![one(config, warming)] } else { states }
+    let states: Vec<ProxyResource> = states
+        .iter()
+        .filter_map(|(of, warming)| Some(one(config.get(*of)?, *warming)))
+        .collect();
+    if states.is_empty() {
+        vec![one(config, warming)]
+    } else {
+        states
+    }
 }
 
 fn milliseconds(time: &str) -> Option<u64> {
@@ -279,10 +353,19 @@ fn endpoints(
         let cluster: Arc<str> = Arc::from(name.as_str());
         let parts = hosts.into_iter().map(|(region, address, wrong)| ResourcePart {
             what: format!("{address} {wrong}").trim_end().to_owned(),
-            leads_to: backend_names.get(&(Arc::clone(&cluster), region)).map(ToString::to_string).into_iter().collect(),
+            leads_to: backend_names
+                .get(&(Arc::clone(&cluster), region))
+                .map(ToString::to_string)
+                .into_iter()
+                .collect(),
             ..ResourcePart::default()
         });
-        ProxyResource { name, as_served: true, parts: parts.collect(), ..ProxyResource::default() }
+        ProxyResource {
+            name,
+            as_served: true,
+            parts: parts.collect(),
+            ..ProxyResource::default()
+        }
     };
     statuses.endpoints().into_iter().map(one).collect()
 }
@@ -306,7 +389,10 @@ mod tests {
         let cluster =
             json!({"version_info": "3", "cluster": {"name": "cart"}, "last_updated": "2026-01-31T12:00:05.123Z"});
         let read = parse_entry(&cluster, "cluster", true);
-        assert_eq!((read[0].name.as_str(), read[0].warming, read[0].updated), ("cart", true, Some(1_769_860_805_123)));
+        assert_eq!(
+            (read[0].name.as_str(), read[0].warming, read[0].updated),
+            ("cart", true, Some(1_769_860_805_123))
+        );
     }
 
     #[test]
@@ -315,9 +401,15 @@ mod tests {
         let (mut served, version) = (ResourcesOfType::default(), cart.version_info());
         served.insert(cart);
         let names = |versions: &[&str]| {
-            let configs: Vec<Value> = versions.iter().map(|version| json!({"version_info": version})).collect();
-            let loaded =
-                identify_by_version(&json!({"configs": configs}), &dump_sections(ResourceType::Cluster)[0], &served)?;
+            let configs: Vec<Value> = versions
+                .iter()
+                .map(|version| json!({"version_info": version}))
+                .collect();
+            let loaded = identify_by_version(
+                &json!({"configs": configs}),
+                &dump_sections(ResourceType::Cluster)[0],
+                &served,
+            )?;
             Some(loaded.into_iter().map(|it| it.name).collect::<String>())
         };
         assert_eq!(names(&[&version]).as_deref(), Some("cart"));

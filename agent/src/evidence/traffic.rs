@@ -50,8 +50,14 @@ pub struct TrafficSampler {
 
 /// The objects that traffic is counted for.
 pub fn traffic_filter() -> Filter {
-    let kinds = RouteKind::ALL.into_iter().map(ExplainKind::Route).chain([ExplainKind::Gateway]);
-    Filter { objects: kinds.map(|kind| (kind, None)).collect(), ..Filter::default() }
+    let kinds = RouteKind::ALL
+        .into_iter()
+        .map(ExplainKind::Route)
+        .chain([ExplainKind::Gateway]);
+    Filter {
+        objects: kinds.map(|kind| (kind, None)).collect(),
+        ..Filter::default()
+    }
 }
 
 impl EvidenceSources {
@@ -64,7 +70,9 @@ impl EvidenceSources {
     ) -> Sample {
         let mut sample = Sample::default();
         for (ir_key, clusters) in concern {
-            let Some(snapshot) = self.cache.get(ir_key) else { continue };
+            let Some(snapshot) = self.cache.get(ir_key) else {
+                continue;
+            };
             let names = counting.names_of(&snapshot);
             let proxies = match self.reachable(outcome, ir_key).await {
                 Ok(proxies) => proxies,
@@ -93,24 +101,39 @@ impl EvidenceSources {
             let answers = join_all(asked).await;
             let context = ExplainContext::new(outcome, &sources, None);
             for (proxy, at, answer) in answers {
-                let counted = ProxySample { proxy: proxy.clone(), at, ..ProxySample::default() };
+                let counted = ProxySample {
+                    proxy: proxy.clone(),
+                    at,
+                    ..ProxySample::default()
+                };
                 sample.proxies.push(match answer {
                     Ok((admin, figures)) => {
                         counting.open.insert((Arc::clone(ir_key), proxy), admin);
-                        ProxySample { series: names.series(&context, ir_key, &snapshot.table, &figures), ..counted }
+                        ProxySample {
+                            series: names.series(&context, ir_key, &snapshot.table, &figures),
+                            ..counted
+                        }
                     }
-                    Err(why) => ProxySample { unknown: Some(why), ..counted },
+                    Err(why) => ProxySample {
+                        unknown: Some(why),
+                        ..counted
+                    },
                 });
             }
         }
-        sample.proxies.extend(self.rejected(outcome, concern).await.filter(|_| sample.counting() > 0));
+        sample
+            .proxies
+            .extend(self.rejected(outcome, concern).await.filter(|_| sample.counting() > 0));
         sample
     }
 
     /// What only the request log shows of each Route: the requests that filters rejected, which Envoy counts by
     /// listener, and the gRPC errors and cut streams, which it counts as successes.
     async fn rejected(&self, outcome: &PipelineOutput, concern: &EvidenceScope) -> Option<ProxySample> {
-        let scope = RequestScope { fleets: concern.keys().cloned().collect(), routes: None };
+        let scope = RequestScope {
+            fleets: concern.keys().cloned().collect(),
+            routes: None,
+        };
         let mut routes = BTreeMap::<_, Counts>::new();
         for (id, requests) in self
             .requests(&scope)
@@ -124,31 +147,49 @@ impl EvidenceSources {
             };
             if let Some((route, _)) = RuleId::parse(&id.rule).filter(|_| is_meant) {
                 let (total, refused, failed) = (requests.rejected, requests.rejected, requests.failed_below_400);
-                routes.entry(route).or_default().add(&Counts { total, refused, failed, ..Counts::default() });
+                routes.entry(route).or_default().add(&Counts {
+                    total,
+                    refused,
+                    failed,
+                    ..Counts::default()
+                });
             }
         }
         let sources = Sources::default();
         let context = ExplainContext::new(outcome, &sources, None);
         let series = routes.into_iter().map(|(route, counts)| Series {
             place: TrafficPoint {
-                object: ReportedObject { generation: None, ..context.subject(route.kind.kind(), &route.key) },
+                object: ReportedObject {
+                    generation: None,
+                    ..context.subject(route.kind.kind(), &route.key)
+                },
                 port: None,
             },
             route: None,
             counts,
         });
-        Some(ProxySample { proxy: "request log".to_owned(), series: series.collect(), ..ProxySample::default() })
+        Some(ProxySample {
+            proxy: "request log".to_owned(),
+            series: series.collect(),
+            ..ProxySample::default()
+        })
     }
 }
 
 impl TrafficSampler {
     fn names_of(&mut self, snapshot: &Snapshot) -> Arc<ClusterStatNames> {
-        let known = self.names.get(&snapshot.ir_key).filter(|(version, _)| *version == snapshot.version);
+        let known = self
+            .names
+            .get(&snapshot.ir_key)
+            .filter(|(version, _)| *version == snapshot.version);
         if let Some((_, names)) = known {
             return Arc::clone(names);
         }
         let names = Arc::new(ClusterStatNames::of(&snapshot.table));
-        self.names.insert(Arc::clone(&snapshot.ir_key), (snapshot.version.clone(), Arc::clone(&names)));
+        self.names.insert(
+            Arc::clone(&snapshot.ir_key),
+            (snapshot.version.clone(), Arc::clone(&names)),
+        );
         names
     }
 }
@@ -164,7 +205,11 @@ async fn fetch_stats(
     let path = stats_path(clusters, names.chosen);
     let first = match open {
         // If the connection has closed meanwhile, reconnect below.
-        Some(mut admin) => admin.json::<Statistics>(&path).await.ok().map(|statistics| (admin, statistics)),
+        Some(mut admin) => admin
+            .json::<Statistics>(&path)
+            .await
+            .ok()
+            .map(|statistics| (admin, statistics)),
         None => None,
     };
     let (mut admin, statistics) = match first {
@@ -238,7 +283,12 @@ struct Bin {
 impl Statistics {
     fn figures(self) -> EnvoyStats {
         let mut figures = EnvoyStats::default();
-        for Statistic { name, value, histograms } in self.stats {
+        for Statistic {
+            name,
+            value,
+            histograms,
+        } in self.stats
+        {
             if let Some((counts, what)) = counts_for_stat(&mut figures, &name) {
                 match what {
                     "completed" | "total" | "datagrams" => counts.total = value,
@@ -298,7 +348,10 @@ mod tests {
         ]});
         let figures = serde_json::from_value::<Statistics>(statistics).unwrap().figures();
         let route = figures.requests.get("httproute/shop/a.b/rule/0").unwrap();
-        assert_eq!((route.total, route.failed, &route.times), (9, 2, &[(7, 4), (120, 5)].into()));
+        assert_eq!(
+            (route.total, route.failed, &route.times),
+            (9, 2, &[(7, 4), (120, 5)].into())
+        );
         assert_eq!(figures.connections.get("httproute/shop/a.b/rule/0").unwrap().total, 1);
         assert_eq!(figures.datagrams.get("udproute/shop/dns/rule/-1").unwrap().total, 5);
         assert_eq!(figures.listeners.get("https-443").unwrap().refused, 3);
@@ -306,8 +359,14 @@ mod tests {
 
     #[test]
     fn stats_filter_covers_only_the_named_clusters() {
-        let one = stats_path(&ClusterSelection::Named(["httproute/shop/a.b/rule/0".to_owned()].into()), false);
-        assert!(one.contains("filter=%5Ecluster%5C.(httproute/shop/a%5C%2Eb/rule/0)%5C.(upstream_rq_"), "{one}");
+        let one = stats_path(
+            &ClusterSelection::Named(["httproute/shop/a.b/rule/0".to_owned()].into()),
+            false,
+        );
+        assert!(
+            one.contains("filter=%5Ecluster%5C.(httproute/shop/a%5C%2Eb/rule/0)%5C.(upstream_rq_"),
+            "{one}"
+        );
         assert!(!one.contains("downstream"), "{one}");
         assert!(stats_path(&ClusterSelection::All, false).contains("downstream"));
     }

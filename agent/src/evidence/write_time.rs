@@ -58,16 +58,34 @@ impl WriteTimeSource {
         journal: &Journal,
         objects: &[(ExplainKind, ObjectKey)],
     ) -> BTreeMap<KindAndKey, Option<i64>> {
-        let Self::Cluster { client: _, seen } = self else { return BTreeMap::new() };
-        let PipelineOutput { resources, config, translation, snapshots: _ } = outcome;
+        let Self::Cluster { client: _, seen } = self else {
+            return BTreeMap::new();
+        };
+        let PipelineOutput {
+            resources,
+            config,
+            translation,
+            snapshots: _,
+        } = outcome;
         let (held, served) = (HeldFleets::new(), outcome.xds_build_report());
-        let statuses = Statuses { resources, config, translation, live: None, held: &held, served: &served };
+        let statuses = Statuses {
+            resources,
+            config,
+            translation,
+            live: None,
+            held: &held,
+            served: &served,
+        };
         let settled = milliseconds(SystemTime::now() - STATUS_LAG_LIMIT);
         let stale = |(kind, key): &(ExplainKind, ObjectKey)| {
             let generation = Some(resources.metadata(kind.kind(), key)?.generation);
             let observed = seen.get(kind.kind(), key)?.observed_by(&config.controller_name);
             if observed >= generation
-                || journal.history(*kind, key, &[]).1.first().is_some_and(|last| last.seen > settled)
+                || journal
+                    .history(*kind, key, &[])
+                    .1
+                    .first()
+                    .is_some_and(|last| last.seen > settled)
             {
                 return None;
             }
@@ -95,7 +113,10 @@ impl WriteTimeSource {
                 } else {
                     Api::all_with(client.clone(), &resource)
                 };
-                let object = tokio::time::timeout(LOOKUP_TIMEOUT, api.get_metadata(&key.name)).await.ok()?.ok()?;
+                let object = tokio::time::timeout(LOOKUP_TIMEOUT, api.get_metadata(&key.name))
+                    .await
+                    .ok()?
+                    .ok()?;
                 last_write_time(&object.metadata.managed_fields.unwrap_or_default())
             }
         }
@@ -104,8 +125,13 @@ impl WriteTimeSource {
 
 /// The time of the last write that wasn't to a subresource such as the status.
 fn last_write_time(entries: &[ManagedFieldsEntry]) -> Option<u64> {
-    let authors = entries.iter().filter(|entry| entry.subresource.as_deref().unwrap_or_default().is_empty());
-    let latest = authors.filter_map(|entry| entry.time.as_ref()).map(|time| time.0.as_millisecond()).max();
+    let authors = entries
+        .iter()
+        .filter(|entry| entry.subresource.as_deref().unwrap_or_default().is_empty());
+    let latest = authors
+        .filter_map(|entry| entry.time.as_ref())
+        .map(|time| time.0.as_millisecond())
+        .max();
     latest.and_then(|milliseconds| u64::try_from(milliseconds).ok())
 }
 

@@ -46,10 +46,13 @@ impl TlsSecrets {
     /// The Secrets of `server` among `resources`.
     pub(crate) fn of(server: &ServerSettings, resources: &Resources) -> Self {
         let secret = |key| resources.secrets().get(key).cloned();
-        server.tls.as_ref().map_or_else(Self::default, |ServerTls { ca, identity }| Self {
-            ca: secret(ca),
-            identity: identity.as_ref().map(secret),
-        })
+        server
+            .tls
+            .as_ref()
+            .map_or_else(Self::default, |ServerTls { ca, identity }| Self {
+                ca: secret(ca),
+                identity: identity.as_ref().map(secret),
+            })
     }
 }
 
@@ -71,7 +74,15 @@ impl GrpcClient {
     /// # Errors
     /// When its TLS Secrets can't be used.
     pub(crate) fn new(server: &ServerSettings, proofs: &TlsSecrets) -> anyhow::Result<Self> {
-        let ServerSettings { name: _, address, tls, retry, timeout, max_response_bytes, max_request_bytes } = server;
+        let ServerSettings {
+            name: _,
+            address,
+            tls,
+            retry,
+            timeout,
+            max_response_bytes,
+            max_request_bytes,
+        } = server;
         let tls = tls.as_ref().map(|_| tls_config(proofs)).transpose()?;
         let origin = match address {
             ServerAddress::Tcp(host, port) if host.contains(':') => format!("http://[{host}]:{port}"),
@@ -101,9 +112,14 @@ impl GrpcClient {
 
     /// Calls the hook of an extension server.
     pub(super) async fn call_hook(&self, question: &HookRequest) -> HookResponse {
-        match self.call(SERVICE, method(question.hook), question.request.clone()).await {
+        match self
+            .call(SERVICE, method(question.hook), question.request.clone())
+            .await
+        {
             Ok(response) => HookResponse::Given(response),
-            Err(status) => HookResponse::Failed { error: error_message(&status, "hook") },
+            Err(status) => HookResponse::Failed {
+                error: error_message(&status, "hook"),
+            },
         }
     }
 
@@ -129,7 +145,9 @@ impl GrpcClient {
                 return Err(status);
             }
             tokio::time::sleep(pause).await;
-            pause = pause.mul_f64(self.retry.multiplier.clamp(1.0, 100.0)).min(self.retry.max_backoff);
+            pause = pause
+                .mul_f64(self.retry.multiplier.clamp(1.0, 100.0))
+                .min(self.retry.max_backoff);
             attempt += 1;
         }
     }
@@ -138,13 +156,21 @@ impl GrpcClient {
         let mut client = Grpc::new(self.channel.clone())
             .max_decoding_message_size(self.max_response_bytes)
             .max_encoding_message_size(self.max_request_bytes);
-        client.ready().await.map_err(|error| Status::unavailable(root_cause(&error)))?;
+        client
+            .ready()
+            .await
+            .map_err(|error| Status::unavailable(root_cause(&error)))?;
         Ok(client.unary(Request::new(request), path, RawCodec).await?.into_inner())
     }
 }
 
 async fn with_timeout(limit: Duration, call: impl Future<Output = Result<Bytes, Status>>) -> Result<Bytes, Status> {
-    let late = |_| Err(Status::deadline_exceeded(format!("no response within {} s", limit.as_secs_f32())));
+    let late = |_| {
+        Err(Status::deadline_exceeded(format!(
+            "no response within {} s",
+            limit.as_secs_f32()
+        )))
+    };
     tokio::time::timeout(limit, call).await.unwrap_or_else(late)
 }
 
@@ -165,7 +191,9 @@ async fn open_stream(address: &ServerAddress, tls: Option<Arc<ClientConfig>>) ->
 /// A value of the Secret that the field `reference` names.
 fn value<'s>(secret: Option<&'s Secret>, reference: &str, key: &str) -> anyhow::Result<&'s [u8]> {
     let secret = secret.with_context(|| format!("the Secret in service.tls.{reference} does not exist"))?;
-    secret.value(key).with_context(|| format!("the Secret in service.tls.{reference} has no {key}"))
+    secret
+        .value(key)
+        .with_context(|| format!("the Secret in service.tls.{reference} has no {key}"))
 }
 
 /// The client TLS configuration.
@@ -178,10 +206,15 @@ fn tls_config(proofs: &TlsSecrets) -> anyhow::Result<Arc<ClientConfig>> {
         None => None,
         Some(secret) => {
             let value = |key| value(secret.as_deref(), IDENTITY, key);
-            Some(ClientIdentity { certificate: value("tls.crt")?, key: value("tls.key")? })
+            Some(ClientIdentity {
+                certificate: value("tls.crt")?,
+                key: value("tls.key")?,
+            })
         }
     };
-    Ok(Arc::new(client(Trust::Authorities(trusted), identity, &[b"h2"]).map_err(unusable(IDENTITY))?))
+    Ok(Arc::new(
+        client(Trust::Authorities(trusted), identity, &[b"h2"]).map_err(unusable(IDENTITY))?,
+    ))
 }
 
 /// The error message for a failed call: the root cause, since the wrapping errors don't help to fix it. `called`

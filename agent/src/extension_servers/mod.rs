@@ -45,14 +45,25 @@ struct HookCall {
 
 impl HookCall {
     const fn new(question: Arc<HookRequest>, now: Instant) -> Self {
-        Self { question, answer: None, backoff: Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF), due: Some(now) }
+        Self {
+            question,
+            answer: None,
+            backoff: Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF),
+            due: Some(now),
+        }
     }
 
     /// Records a call's result, and returns whether the cached answer changed. A failure never replaces a successful
     /// response.
     fn record(&mut self, answer: HookResponse, now: Instant) -> bool {
         let is_given = matches!(answer, HookResponse::Given(_));
-        self.due = Some(now + if is_given { with_jitter(REFRESH_INTERVAL) } else { self.backoff.next_delay() });
+        self.due = Some(
+            now + if is_given {
+                with_jitter(REFRESH_INTERVAL)
+            } else {
+                self.backoff.next_delay()
+            },
+        );
         if is_given {
             self.backoff.reset();
         }
@@ -78,7 +89,13 @@ struct ServerState {
 
 impl ServerState {
     const fn new(server: ServerSettings) -> Self {
-        Self { server, tls_secrets: None, connection: Err(String::new()), in_flight: 0, is_failing: false }
+        Self {
+            server,
+            tls_secrets: None,
+            connection: Err(String::new()),
+            in_flight: 0,
+            is_failing: false,
+        }
     }
 
     /// Recreates the connection if its TLS Secrets have changed.
@@ -114,8 +131,10 @@ pub async fn run(
     if servers.is_empty() {
         return stop.cancelled().await;
     }
-    let mut servers: BTreeMap<Arc<str>, ServerState> =
-        servers.into_iter().map(|server| (Arc::clone(&server.name), ServerState::new(server))).collect();
+    let mut servers: BTreeMap<Arc<str>, ServerState> = servers
+        .into_iter()
+        .map(|server| (Arc::clone(&server.name), ServerState::new(server)))
+        .collect();
     let mut known: BTreeMap<HookRequestId, HookCall> = BTreeMap::new();
     let mut in_flight = FuturesUnordered::new();
     let mut changed_since: Option<Instant> = None;
@@ -125,12 +144,19 @@ pub async fn run(
         if std::mem::take(&mut is_new) {
             let translated = latest.borrow_and_update().clone();
             if let Some(translated) = translated {
-                servers.values_mut().for_each(|server| server.refresh_connection(&translated.outcome.resources));
+                servers
+                    .values_mut()
+                    .for_each(|server| server.refresh_connection(&translated.outcome.resources));
                 sync_requests(&translated.outcome.snapshots, &mut known, now);
             }
         }
-        for (id, known) in known.iter_mut().filter(|(_, known)| known.due.is_some_and(|due| due <= now)) {
-            let Some(server) = servers.get_mut(&known.question.server).filter(|it| it.in_flight < MAX_CONCURRENT_CALLS)
+        for (id, known) in known
+            .iter_mut()
+            .filter(|(_, known)| known.due.is_some_and(|due| due <= now))
+        {
+            let Some(server) = servers
+                .get_mut(&known.question.server)
+                .filter(|it| it.in_flight < MAX_CONCURRENT_CALLS)
             else {
                 continue;
             };
@@ -142,13 +168,22 @@ pub async fn run(
         let is_complete = known.values().all(|known| known.answer.is_some());
         let publish_at = changed_since.map(|since| if is_complete { now } else { since + BATCH_DELAY });
         if publish_at.is_some_and(|at| at <= now) {
-            let given = known.iter().filter_map(|(id, known)| Some((*id, Arc::clone(known.answer.as_ref()?))));
+            let given = known
+                .iter()
+                .filter_map(|(id, known)| Some((*id, Arc::clone(known.answer.as_ref()?))));
             answers.send_replace(Arc::new(given.collect()));
             changed_since = None;
         }
         // A call to a busy server starts when another call to it completes.
-        let is_free = |name: &Arc<str>| servers.get(name).is_some_and(|server| server.in_flight < MAX_CONCURRENT_CALLS);
-        let due = known.values().filter(|known| is_free(&known.question.server)).filter_map(|known| known.due);
+        let is_free = |name: &Arc<str>| {
+            servers
+                .get(name)
+                .is_some_and(|server| server.in_flight < MAX_CONCURRENT_CALLS)
+        };
+        let due = known
+            .values()
+            .filter(|known| is_free(&known.question.server))
+            .filter_map(|known| known.due);
         let next = due.chain(publish_at.filter(|_| changed_since.is_some())).min();
         tokio::select! {
             () = stop.cancelled() => return,
@@ -179,7 +214,9 @@ async fn call_server(connection: Result<GrpcClient, String>, question: Arc<HookR
         Some(error) => HookResponse::Failed { error },
         None => answer,
     });
-    judged.await.unwrap_or_else(|broken| HookResponse::Failed { error: broken.to_string() })
+    judged.await.unwrap_or_else(|broken| HookResponse::Failed {
+        error: broken.to_string(),
+    })
 }
 
 /// Adds the requests of `snapshots` to `known`, and drops those that are no longer needed.
@@ -191,7 +228,9 @@ fn sync_requests(
     let mut wanted = BTreeSet::new();
     for (id, question) in snapshots.values().flat_map(|snapshot| snapshot.questions.iter()) {
         wanted.insert(*id);
-        known.entry(*id).or_insert_with(|| HookCall::new(Arc::clone(question), now));
+        known
+            .entry(*id)
+            .or_insert_with(|| HookCall::new(Arc::clone(question), now));
     }
     known.retain(|id, _| wanted.contains(id));
 }
@@ -213,7 +252,9 @@ mod tests {
             request: Bytes::new(),
         };
         let mut known = HookCall::new(Arc::new(question), now);
-        let failed = || HookResponse::Failed { error: "connection refused".to_owned() };
+        let failed = || HookResponse::Failed {
+            error: "connection refused".to_owned(),
+        };
         let given = |text: &'static str| HookResponse::Given(Bytes::from_static(text.as_bytes()));
         assert!(known.record(failed(), now) && !known.record(failed(), now));
         assert!(known.record(given("x"), now) && !known.record(failed(), now) && !known.record(given("x"), now));

@@ -90,7 +90,10 @@ impl ServerSettings {
             } else {
                 let name = configured.name.as_deref().unwrap_or_default();
                 ensure!(!name.is_empty(), "extensionManagers[{index}].name is missing");
-                ensure!(names.insert(name), "extensionManagers[{index}].name: duplicate name {name}");
+                ensure!(
+                    names.insert(name),
+                    "extensionManagers[{index}].name: duplicate name {name}"
+                );
                 format!("extensionManagers[{index}]")
             };
             Self::new(configured, namespace).context(field)
@@ -99,16 +102,25 @@ impl ServerSettings {
     }
 
     fn new(configured: &ExtensionManager, namespace: &str) -> anyhow::Result<Self> {
-        let hooks = configured.hooks.as_ref().and_then(|hooks| hooks.xds_translator.as_ref());
+        let hooks = configured
+            .hooks
+            .as_ref()
+            .and_then(|hooks| hooks.xds_translator.as_ref());
         ensure!(
             hooks.is_some_and(|hooks| !hooks.pre.is_empty() || !hooks.post.is_empty()),
             "hooks.xdsTranslator.post is missing: list the hooks that the server implements"
         );
-        let service = configured.service.as_ref().context("service is missing: set the server's address")?;
+        let service = configured
+            .service
+            .as_ref()
+            .context("service is missing: set the server's address")?;
         let limit = match &configured.max_message_size {
             None => None,
             Some(size) => {
-                let bytes = size.value().and_then(|bytes| usize::try_from(bytes).ok()).filter(|bytes| *bytes > 0);
+                let bytes = size
+                    .value()
+                    .and_then(|bytes| usize::try_from(bytes).ok())
+                    .filter(|bytes| *bytes > 0);
                 Some(bytes.with_context(|| format!("maxMessageSize {size} is not a number of bytes"))?)
             }
         };
@@ -123,7 +135,12 @@ impl ServerSettings {
     pub(crate) fn of_service(name: &str, service: &ExtensionService, namespace: &str) -> anyhow::Result<Self> {
         let plain = Self::plain(name, address(service).context("service")?)?;
         Ok(Self {
-            tls: service.tls.as_ref().map(|tls| ServerTls::new(tls, namespace)).transpose().context("service.tls")?,
+            tls: service
+                .tls
+                .as_ref()
+                .map(|tls| ServerTls::new(tls, namespace))
+                .transpose()
+                .context("service.tls")?,
             retry: RetrySettings::new(service.retry.as_ref()).context("service.retry")?,
             timeout: positive(service.timeout, "service.timeout")?,
             ..plain
@@ -145,7 +162,18 @@ impl ServerSettings {
 }
 
 fn address(service: &ExtensionService) -> anyhow::Result<ServerAddress> {
-    let ExtensionService { hostname, fqdn, ip, unix, zone: _, host, port, tls: _, timeout: _, retry: _ } = service;
+    let ExtensionService {
+        hostname,
+        fqdn,
+        ip,
+        unix,
+        zone: _,
+        host,
+        port,
+        tls: _,
+        timeout: _,
+        retry: _,
+    } = service;
     let tcp = |host: &str, port: i32| {
         let port = u16::try_from(port).ok().filter(|port| *port > 0);
         Ok(ServerAddress::Tcp(
@@ -164,9 +192,17 @@ fn address(service: &ExtensionService) -> anyhow::Result<ServerAddress> {
 
 impl ServerTls {
     fn new(configured: &ExtensionTls, namespace: &str) -> anyhow::Result<Self> {
-        let ExtensionTls { certificate_ref, client_certificate_ref } = configured;
+        let ExtensionTls {
+            certificate_ref,
+            client_certificate_ref,
+        } = configured;
         let secret = |reference: &SecretObjectReference| {
-            let SecretObjectReference { group, kind, name, namespace: own } = reference;
+            let SecretObjectReference {
+                group,
+                kind,
+                name,
+                namespace: own,
+            } = reference;
             let is_secret =
                 group.as_deref().is_none_or(str::is_empty) && kind.as_deref().is_none_or(|it| it == "Secret");
             ensure!(is_secret && !name.is_empty(), "must refer to a Secret by name");
@@ -175,7 +211,11 @@ impl ServerTls {
         };
         Ok(Self {
             ca: secret(certificate_ref).context("certificateRef")?,
-            identity: client_certificate_ref.as_ref().map(secret).transpose().context("clientCertificateRef")?,
+            identity: client_certificate_ref
+                .as_ref()
+                .map(secret)
+                .transpose()
+                .context("clientCertificateRef")?,
         })
     }
 }
@@ -210,7 +250,11 @@ impl RetrySettings {
             initial_backoff: pause(*initial_backoff, Duration::from_millis(100)),
             max_backoff: pause(*max_backoff, Duration::from_secs(1)),
             multiplier,
-            retryable_codes: if codes.is_empty() { vec![Code::Unavailable] } else { codes },
+            retryable_codes: if codes.is_empty() {
+                vec![Code::Unavailable]
+            } else {
+                codes
+            },
         })
     }
 }
@@ -240,19 +284,36 @@ mod tests {
     #[test]
     fn extension_server_settings_are_read_from_the_configuration() {
         let hooks = json!({"xdsTranslator": {"post": ["Route"]}});
-        let servers = read(&json!({"extensionManager": {"hooks": hooks, "maxMessageSize": "8M", "service": {
-            "fqdn": {"hostname": "a.example.com", "port": 5005}, "timeout": "3s",
-            "tls": {"certificateRef": {"name": "ca"}, "clientCertificateRef": {"name": "own", "namespace": "x"}},
-            "retry": {"maxAttempts": 2, "initialBackoff": "5ms", "RetryableStatusCodes": ["DEADLINE_EXCEEDED", "CANCELLED"]},
-        }}}));
+        let servers = read(
+            &json!({"extensionManager": {"hooks": hooks, "maxMessageSize": "8M", "service": {
+                "fqdn": {"hostname": "a.example.com", "port": 5005}, "timeout": "3s",
+                "tls": {"certificateRef": {"name": "ca"}, "clientCertificateRef": {"name": "own", "namespace": "x"}},
+                "retry": {"maxAttempts": 2, "initialBackoff": "5ms", "RetryableStatusCodes": ["DEADLINE_EXCEEDED", "CANCELLED"]},
+            }}}),
+        );
         let servers = servers.unwrap();
-        let [ServerSettings { name, address, tls, retry, timeout, max_response_bytes, max_request_bytes }] =
-            servers.as_slice()
+        let [
+            ServerSettings {
+                name,
+                address,
+                tls,
+                retry,
+                timeout,
+                max_response_bytes,
+                max_request_bytes,
+            },
+        ] = servers.as_slice()
         else {
             panic!()
         };
-        assert_eq!((&**name, address), ("extension", &ServerAddress::Tcp("a.example.com".into(), 5005)));
-        let secrets = ServerTls { ca: ObjectKey::new("gw", "ca"), identity: Some(ObjectKey::new("x", "own")) };
+        assert_eq!(
+            (&**name, address),
+            ("extension", &ServerAddress::Tcp("a.example.com".into(), 5005))
+        );
+        let secrets = ServerTls {
+            ca: ObjectKey::new("gw", "ca"),
+            identity: Some(ObjectKey::new("x", "own")),
+        };
         assert_eq!(tls, &Some(secrets));
         assert_eq!((*max_response_bytes, *max_request_bytes), (8_000_000, 8_000_000));
         let wanted = RetrySettings {
@@ -270,14 +331,26 @@ mod tests {
         let hooks = json!({"xdsTranslator": {"post": ["Route"]}});
         let unix = json!({"unix": {"path": "/run/x"}});
         for (file, words) in [
-            (json!({"extensionManager": {"service": unix}}), "extensionManager: hooks.xdsTranslator.post is missing"),
-            (json!({"extensionManager": {"hooks": hooks}}), "extensionManager: service is missing"),
-            (json!({"extensionManager": {"hooks": hooks, "service": {}}}), "extensionManager: service: no address"),
+            (
+                json!({"extensionManager": {"service": unix}}),
+                "extensionManager: hooks.xdsTranslator.post is missing",
+            ),
+            (
+                json!({"extensionManager": {"hooks": hooks}}),
+                "extensionManager: service is missing",
+            ),
+            (
+                json!({"extensionManager": {"hooks": hooks, "service": {}}}),
+                "extensionManager: service: no address",
+            ),
             (
                 json!({"extensionManager": {"hooks": hooks, "service": {"unix": {"path": "/x"}, "timeout": "0s"}}}),
                 "service.timeout must be greater than zero",
             ),
-            (json!({"extensionManagers": [{"hooks": hooks, "service": unix}]}), "extensionManagers[0].name is missing"),
+            (
+                json!({"extensionManagers": [{"hooks": hooks, "service": unix}]}),
+                "extensionManagers[0].name is missing",
+            ),
             (
                 json!({"extensionManagers": [{"name": "a", "hooks": hooks, "service": unix}, {"name": "a", "hooks": hooks, "service": unix}]}),
                 "extensionManagers[1].name: duplicate name a",

@@ -137,7 +137,10 @@ pub(super) struct Resolver {
 
 impl Resolver {
     pub(super) fn new(reaches: &[AllowedAddresses]) -> Self {
-        Self { system: GaiResolver::new(), reaches: reaches.to_vec() }
+        Self {
+            system: GaiResolver::new(),
+            reaches: reaches.to_vec(),
+        }
     }
 }
 
@@ -168,7 +171,10 @@ mod tests {
     #[test]
     fn remote_addresses_exclude_loopback_and_cloud_metadata() {
         let allows = |address: &str| AllowedAddresses::Remote.check(address.parse().unwrap()).is_ok();
-        assert_eq!(["127.0.0.1", "0.0.0.0", "::ffff:127.0.0.1", "169.254.169.254"].map(allows), [false; 4]);
+        assert_eq!(
+            ["127.0.0.1", "0.0.0.0", "::ffff:127.0.0.1", "169.254.169.254"].map(allows),
+            [false; 4]
+        );
         assert_eq!(["10.96.0.7", "93.184.216.34"].map(allows), [true; 2]);
     }
 

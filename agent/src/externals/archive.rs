@@ -57,7 +57,9 @@ fn open(
             Ok(())
         };
     }
-    let Some(depth) = depth.checked_sub(1) else { return Err("the download has too many nested archives".to_owned()) };
+    let Some(depth) = depth.checked_sub(1) else {
+        return Err("the download has too many nested archives".to_owned());
+    };
     if start.starts_with(GZIP) {
         // Also bounds the archive entries that precede the module.
         let inside = GzDecoder::new(rest).take(limit.saturating_mul(2));
@@ -79,7 +81,13 @@ fn open(
                 ArchiveMember::Plugin => path.file_name() == Path::new(PLUGIN).file_name(),
             };
             if is_it {
-                return open(&mut BufReader::with_capacity(1024, &mut entry), ArchiveMember::First, out, limit, depth);
+                return open(
+                    &mut BufReader::with_capacity(1024, &mut entry),
+                    ArchiveMember::First,
+                    out,
+                    limit,
+                    depth,
+                );
             }
             io::copy(&mut entry, &mut io::sink()).map_err(broken)?;
         }
@@ -141,7 +149,12 @@ mod tests {
 
     #[test]
     fn wasm_module_is_extracted_from_gzip_tar_or_both() {
-        for packed in [module(), gzip(&module()), tar(&[("a", &module())]), gzip(&tar(&[("a", &gzip(&module()))]))] {
+        for packed in [
+            module(),
+            gzip(&module()),
+            tar(&[("a", &module())]),
+            gzip(&tar(&[("a", &gzip(&module()))])),
+        ] {
             assert_eq!(unpacked(&packed, ArchiveMember::First), Ok(module()));
         }
         let image = gzip(&tar(&[("a", b"other"), ("./plugin.wasm", &module())]));
@@ -155,7 +168,11 @@ mod tests {
         for (packed, file, wanted) in [
             (b"<html>".to_vec(), ArchiveMember::First, "not a Wasm module"),
             (Vec::new(), ArchiveMember::First, "not a Wasm module"),
-            (gzip(&tar(&[("a.wasm", &module())])), ArchiveMember::Plugin, "no file plugin.wasm"),
+            (
+                gzip(&tar(&[("a.wasm", &module())])),
+                ArchiveMember::Plugin,
+                "no file plugin.wasm",
+            ),
             (bomb, ArchiveMember::First, "larger than 1 MiB"),
             (deep, ArchiveMember::First, "too many nested archives"),
             (gzip(&module())[..12].to_vec(), ArchiveMember::First, "can't unpack"),
@@ -167,7 +184,11 @@ mod tests {
 
     #[test]
     fn oversized_tar_header_is_rejected_before_it_is_read() {
-        for kind in [tar::EntryType::GNULongName, tar::EntryType::GNULongLink, tar::EntryType::XHeader] {
+        for kind in [
+            tar::EntryType::GNULongName,
+            tar::EntryType::GNULongLink,
+            tar::EntryType::XHeader,
+        ] {
             let mut header = tar::Header::new_gnu();
             header.set_entry_type(kind);
             header.set_size(64 * MIB);

@@ -56,8 +56,16 @@ pub(super) fn for_registry(registry: &str, secret: &[u8]) -> Result<Option<Crede
     let config: DockerConfig = serde_json::from_slice(secret).map_err(|_| wrong("has no valid .dockerconfigjson"))?;
     // An exact key takes precedence over keys that name the host in a URL.
     let mut found = config.auths.iter().filter(|(key, _)| host(key) == registry);
-    let Some((_, auth)) = config.auths.get_key_value(registry).or_else(|| found.next()) else { return Ok(None) };
-    let Auth { auth, username, password, identitytoken, registrytoken } = auth;
+    let Some((_, auth)) = config.auths.get_key_value(registry).or_else(|| found.next()) else {
+        return Ok(None);
+    };
+    let Auth {
+        auth,
+        username,
+        password,
+        identitytoken,
+        registrytoken,
+    } = auth;
     if !registrytoken.is_empty() {
         return Ok(Some(Credentials::token(registrytoken)));
     }
@@ -73,12 +81,18 @@ pub(super) fn for_registry(registry: &str, secret: &[u8]) -> Result<Option<Crede
     if username.is_empty() {
         return Ok(None);
     }
-    Ok(Some(Credentials(format!("Basic {}", STANDARD.encode(format!("{username}:{password}"))))))
+    Ok(Some(Credentials(format!(
+        "Basic {}",
+        STANDARD.encode(format!("{username}:{password}"))
+    ))))
 }
 
 /// The host in a key such as `https://index.docker.io/v1/`. Docker Hub's aliases are normalized.
 fn host(key: &str) -> &str {
-    let host = key.strip_prefix("https://").or_else(|| key.strip_prefix("http://")).unwrap_or(key);
+    let host = key
+        .strip_prefix("https://")
+        .or_else(|| key.strip_prefix("http://"))
+        .unwrap_or(key);
     match host.split('/').next().unwrap_or(host) {
         "docker.io" | "registry-1.docker.io" => DOCKER_HUB,
         host => host,
@@ -104,6 +118,9 @@ mod tests {
         assert_eq!(header("index.docker.io"), Ok(Some("Bearer t".to_owned())));
         assert_eq!(header("other.com"), Ok(None));
         assert!(header("c.com").is_err() && header("d.com").is_err() && for_registry("a.com", b"null").is_err());
-        assert_eq!(format!("{:?}", for_registry("a.com", secret).unwrap().unwrap()), "[redacted]");
+        assert_eq!(
+            format!("{:?}", for_registry("a.com", secret).unwrap().unwrap()),
+            "[redacted]"
+        );
     }
 }

@@ -40,13 +40,21 @@ impl FetchRequest for Issuer {
 /// Fetches an issuer's endpoints from its discovery document.
 pub(super) async fn discover(issuer: &Issuer, limits: &FetchLimits) -> Result<OidcEndpoints, FetchError> {
     let late = |_| FetchError::Transient(format!("no response within {} s", DISCOVERY_TIMEOUT.as_secs()));
-    tokio::time::timeout(DISCOVERY_TIMEOUT, fetch(issuer, limits)).await.map_err(late)?
+    tokio::time::timeout(DISCOVERY_TIMEOUT, fetch(issuer, limits))
+        .await
+        .map_err(late)?
 }
 
 async fn fetch(issuer: &Issuer, limits: &FetchLimits) -> Result<OidcEndpoints, FetchError> {
     let url = format!("{}/.well-known/openid-configuration", issuer.url.trim_end_matches('/'));
-    let uri: Uri = url.parse().map_err(|error| FetchError::Permanent(format!("invalid URL: {error}")))?;
-    let http = FetchClient::new(uri.host().unwrap_or_default(), CustomCas::ReplaceSystem(&issuer.authorities), limits)?;
+    let uri: Uri = url
+        .parse()
+        .map_err(|error| FetchError::Permanent(format!("invalid URL: {error}")))?;
+    let http = FetchClient::new(
+        uri.host().unwrap_or_default(),
+        CustomCas::ReplaceSystem(&issuer.authorities),
+        limits,
+    )?;
     let response = http.get(uri, HeaderMap::new(), None).await?;
     expect_ok(&response)?;
     endpoints(&document(response).await?)
@@ -93,9 +101,20 @@ mod tests {
             let mut asked = vec![0; 4096];
             let length = stream.read(&mut asked).await.unwrap();
             stream.write_all(answer.as_bytes()).await.unwrap();
-            String::from_utf8_lossy(&asked[..length]).lines().next().unwrap_or_default().to_owned()
+            String::from_utf8_lossy(&asked[..length])
+                .lines()
+                .next()
+                .unwrap_or_default()
+                .to_owned()
         });
-        let made = discover(&Issuer { url: url.into(), authorities: "".into() }, &LIMITS).await;
+        let made = discover(
+            &Issuer {
+                url: url.into(),
+                authorities: "".into(),
+            },
+            &LIMITS,
+        )
+        .await;
         (made, server.await.unwrap())
     }
 
@@ -107,8 +126,15 @@ mod tests {
         )
         .await;
         assert_eq!(asked, "GET /realm/.well-known/openid-configuration HTTP/1.1");
-        let OidcEndpoints { authorization_endpoint, token_endpoint, end_session_endpoint } = made.unwrap();
-        assert_eq!((&*authorization_endpoint, &*token_endpoint), ("https://a/auth", "https://a/token"));
+        let OidcEndpoints {
+            authorization_endpoint,
+            token_endpoint,
+            end_session_endpoint,
+        } = made.unwrap();
+        assert_eq!(
+            (&*authorization_endpoint, &*token_endpoint),
+            ("https://a/auth", "https://a/token")
+        );
         assert_eq!(end_session_endpoint, None);
     }
 
@@ -119,20 +145,32 @@ mod tests {
                 "HTTP/1.1 302 Found\r\nlocation: http://10.0.0.1/\r\ncontent-length: 0\r\n\r\n",
                 "the server redirects to 10.0.0.1, a private address; the agent's --allow-private-redirects allows it",
             ),
-            ("HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n", "the server responded with status 404"),
+            (
+                "HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n",
+                "the server responded with status 404",
+            ),
             (
                 "HTTP/1.1 200 OK\r\ncontent-length: 6\r\n\r\nsecret",
                 "the response is not an OpenID configuration with authorization_endpoint and token_endpoint",
             ),
         ] {
-            assert_eq!(discover_with_response(answer).await.0, Err(FetchError::Permanent(wanted.to_owned())));
+            assert_eq!(
+                discover_with_response(answer).await.0,
+                Err(FetchError::Permanent(wanted.to_owned()))
+            );
         }
         // A socket that is bound and doesn't listen refuses connections.
         let closed = TcpSocket::new_v4().unwrap();
         closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let url = format!("http://{}", closed.local_addr().unwrap());
-        let unreachable = Issuer { url: url.into(), authorities: "".into() };
-        assert!(matches!(discover(&unreachable, &LIMITS).await, Err(FetchError::Transient(_))));
+        let unreachable = Issuer {
+            url: url.into(),
+            authorities: "".into(),
+        };
+        assert!(matches!(
+            discover(&unreachable, &LIMITS).await,
+            Err(FetchError::Transient(_))
+        ));
     }
 
     proptest! {

@@ -66,8 +66,20 @@ impl FetchClient {
     pub(super) fn new(host: &str, authorities: CustomCas<'_>, limits: &FetchLimits) -> Result<Self, FetchError> {
         let wrong = |error| FetchError::Permanent(format!("the configured CA certificates are invalid: {error}"));
         let tls = tls_config(authorities).map_err(wrong)?;
-        let FetchLimits { named, redirects, insecure_registries: _, proxies } = limits.clone();
-        Ok(Self { tls, host: host.to_owned(), named, redirects, proxies, peer: OnceLock::new() })
+        let FetchLimits {
+            named,
+            redirects,
+            insecure_registries: _,
+            proxies,
+        } = limits.clone();
+        Ok(Self {
+            tls,
+            host: host.to_owned(),
+            named,
+            redirects,
+            proxies,
+            peer: OnceLock::new(),
+        })
     }
 
     /// Sends a GET, follows redirects, and returns the response whatever its status. Only its status and origin may be
@@ -83,13 +95,25 @@ impl FetchClient {
         let is_verified = registry.is_some_and(|registry| registry.is_verified);
         let mut plain_text = registry.map_or(AllowedAddresses::Anywhere, |registry| registry.plain_text);
         for _ in 0..=MAX_REDIRECTS {
-            let by_scheme = if uri.scheme_str() == Some("http") { plain_text } else { AllowedAddresses::Anywhere };
-            let response =
-                self.send(&uri, &headers, &[self.allowed_addresses(&uri, registry.is_some()), by_scheme]).await?;
+            let by_scheme = if uri.scheme_str() == Some("http") {
+                plain_text
+            } else {
+                AllowedAddresses::Anywhere
+            };
+            let response = self
+                .send(
+                    &uri,
+                    &headers,
+                    &[self.allowed_addresses(&uri, registry.is_some()), by_scheme],
+                )
+                .await?;
             if !response.status().is_redirection() {
                 return Ok(response);
             }
-            let location = response.headers().get(LOCATION).and_then(|location| location.to_str().ok());
+            let location = response
+                .headers()
+                .get(LOCATION)
+                .and_then(|location| location.to_str().ok());
             let next = redirected(&uri, location.unwrap_or_default(), is_verified)?;
             if (next.scheme(), next.authority()) != (uri.scheme(), uri.authority()) {
                 headers.remove(AUTHORIZATION);
@@ -99,7 +123,9 @@ impl FetchClient {
             }
             uri = next;
         }
-        Err(FetchError::Permanent(format!("the server redirects more than {MAX_REDIRECTS} times")))
+        Err(FetchError::Permanent(format!(
+            "the server redirects more than {MAX_REDIRECTS} times"
+        )))
     }
 
     /// A private registry usually has its storage and token service at other private addresses.
@@ -122,7 +148,9 @@ impl FetchClient {
         let (scheme, host) = (uri.scheme_str().unwrap_or_default(), uri.host().unwrap_or_default());
         // An IP literal bypasses the resolver, so it is checked here.
         let literal = host.trim_matches(['[', ']']).parse::<IpAddr>().ok();
-        literal.map_or(Ok(()), |ip| check(reaches, ip)).map_err(FetchError::Permanent)?;
+        literal
+            .map_or(Ok(()), |ip| check(reaches, ip))
+            .map_err(FetchError::Permanent)?;
         let mut request = Request::new(Empty::<Bytes>::new());
         (*request.method_mut(), *request.uri_mut(), *request.headers_mut()) =
             (Method::GET, uri.clone(), headers.clone());
@@ -136,7 +164,10 @@ impl FetchClient {
         connector.enforce_http(false);
         connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
         let client = Client::builder(TokioExecutor::new()).build(secured(connector, &self.tls));
-        let response = client.request(request).await.map_err(|error| FetchError::Transient(root_cause(&error)))?;
+        let response = client
+            .request(request)
+            .await
+            .map_err(|error| FetchError::Transient(root_cause(&error)))?;
         if let Some(info) = response.extensions().get::<HttpInfo>().filter(|_| host == self.host) {
             self.peer.get_or_init(|| info.remote_addr().ip());
         }
@@ -148,8 +179,13 @@ impl FetchClient {
 async fn check_proxied(host: &str, reaches: &[AllowedAddresses]) -> Result<(), String> {
     match tokio::time::timeout(Duration::from_secs(2), tokio::net::lookup_host((host, 0))).await {
         Ok(Ok(mut found)) => found.try_for_each(|address| check(reaches, address.ip())),
-        _ if reaches.iter().any(|reach| matches!(reach, AllowedAddresses::Private | AllowedAddresses::Loopback)) => {
-            Err(format!("{host} doesn't serve HTTPS; add the registry to the agent's --insecure-registry"))
+        _ if reaches
+            .iter()
+            .any(|reach| matches!(reach, AllowedAddresses::Private | AllowedAddresses::Loopback)) =>
+        {
+            Err(format!(
+                "{host} doesn't serve HTTPS; add the registry to the agent's --insecure-registry"
+            ))
         }
         _ => Ok(()),
     }
@@ -157,16 +193,24 @@ async fn check_proxied(host: &str, reaches: &[AllowedAddresses]) -> Result<(), S
 
 /// The target of a redirect from `uri`. Only content that is verified by its digest may leave TLS.
 fn redirected(uri: &Uri, location: &str, is_verified: bool) -> Result<Uri, FetchError> {
-    let (scheme, authority) = (uri.scheme_str().unwrap_or_default(), uri.authority().map_or("", |it| it.as_str()));
+    let (scheme, authority) = (
+        uri.scheme_str().unwrap_or_default(),
+        uri.authority().map_or("", |it| it.as_str()),
+    );
     let whole = match location {
         path if path.starts_with("//") => format!("{scheme}:{path}"),
         path if path.starts_with('/') => format!("{scheme}://{authority}{path}"),
         whole => whole.to_owned(),
     };
-    let next = whole.parse::<Uri>().ok().filter(|next| matches!(next.scheme_str(), Some("http" | "https")));
+    let next = whole
+        .parse::<Uri>()
+        .ok()
+        .filter(|next| matches!(next.scheme_str(), Some("http" | "https")));
     let next = next.ok_or_else(|| FetchError::Permanent("the server redirects to an invalid URL".to_owned()))?;
     if (scheme, next.scheme_str()) == ("https", Some("http")) && !is_verified {
-        return Err(FetchError::Permanent("the server redirects from https to http".to_owned()));
+        return Err(FetchError::Permanent(
+            "the server redirects from https to http".to_owned(),
+        ));
     }
     Ok(next)
 }
@@ -196,14 +240,20 @@ pub(super) fn expect_ok(response: &Response<Incoming>) -> Result<(), FetchError>
 /// The wait that `Retry-After` asks for, in seconds or as a date.
 fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     let value = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
-    let until_date = || httpdate::parse_http_date(value).ok()?.duration_since(SystemTime::now()).ok();
+    let until_date = || {
+        httpdate::parse_http_date(value)
+            .ok()?
+            .duration_since(SystemTime::now())
+            .ok()
+    };
     value.parse().ok().map(Duration::from_secs).or_else(until_date)
 }
 
 /// Reads a small response body into memory, up to the size limit.
 pub(super) async fn document(response: Response<Incoming>) -> Result<Bytes, FetchError> {
     let body = Limited::new(response.into_body(), DOCUMENT_LIMIT).collect().await;
-    body.map(|body| body.to_bytes()).map_err(|error| FetchError::Transient(format!("can't read the response: {error}")))
+    body.map(|body| body.to_bytes())
+        .map_err(|error| FetchError::Transient(format!("can't read the response: {error}")))
 }
 
 /// Writes a body of at most `limit` bytes to a file, and returns its SHA-256.
@@ -238,7 +288,11 @@ pub(super) fn hexadecimal(bytes: &[u8]) -> String {
 
 fn tls_config(named: CustomCas<'_>) -> Result<ClientConfig, String> {
     let (CustomCas::ReplaceSystem(pem) | CustomCas::AddToSystem(pem)) = named;
-    let mut trusted = if pem.is_empty() { RootCertStore::empty() } else { authorities(pem.as_bytes())? };
+    let mut trusted = if pem.is_empty() {
+        RootCertStore::empty()
+    } else {
+        authorities(pem.as_bytes())?
+    };
     if pem.is_empty() || matches!(named, CustomCas::AddToSystem(_)) {
         trusted.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     }
@@ -254,13 +308,21 @@ mod tests {
         let to = |from: &'static str, location| {
             redirected(&Uri::from_static(from), location, false).map(|uri| uri.to_string())
         };
-        assert_eq!(to("https://a.com:8443/x", "/y?z=1").unwrap(), "https://a.com:8443/y?z=1");
+        assert_eq!(
+            to("https://a.com:8443/x", "/y?z=1").unwrap(),
+            "https://a.com:8443/y?z=1"
+        );
         assert_eq!(to("http://a.com/x", "//b.com/y").unwrap(), "http://b.com/y");
         assert_eq!(to("http://a.com/x", "https://b.com/y").unwrap(), "https://b.com/y");
-        for (from, location) in
-            [("https://a.com/", "http://a.com/"), ("http://a.com/", "file:///x"), ("http://a.com/", "")]
-        {
-            assert!(matches!(to(from, location), Err(FetchError::Permanent(_))), "{location}");
+        for (from, location) in [
+            ("https://a.com/", "http://a.com/"),
+            ("http://a.com/", "file:///x"),
+            ("http://a.com/", ""),
+        ] {
+            assert!(
+                matches!(to(from, location), Err(FetchError::Permanent(_))),
+                "{location}"
+            );
         }
         assert!(redirected(&Uri::from_static("https://a.com/"), "http://b.com/", true).is_ok());
     }

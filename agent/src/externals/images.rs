@@ -22,8 +22,10 @@ const MANIFEST_MEDIA_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, 
 /// Layers that are the module itself.
 const MODULE_MEDIA_TYPES: [&str; 2] = ["application/vnd.module.wasm.content.layer.v1+wasm", "application/wasm"];
 /// Layers that are tar archives, with the module in a file.
-const TAR_MEDIA_TYPES: [&str; 2] =
-    ["application/vnd.oci.image.layer.v1.tar+gzip", "application/vnd.docker.image.rootfs.diff.tar.gzip"];
+const TAR_MEDIA_TYPES: [&str; 2] = [
+    "application/vnd.oci.image.layer.v1.tar+gzip",
+    "application/vnd.docker.image.rootfs.diff.tar.gzip",
+];
 
 /// A parsed image reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,10 +95,21 @@ pub(super) async fn find(
         .map(|RegistryCredentials(secret)| credentials::for_registry(&name.registry, secret))
         .transpose()?
         .flatten();
-    let host = name.registry.parse::<Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
+    let host = name
+        .registry
+        .parse::<Uri>()
+        .ok()
+        .and_then(|uri| uri.host().map(str::to_owned));
     let http = FetchClient::new(&host.unwrap_or_default(), CustomCas::AddToSystem(authorities), limits)?;
     let plain_text = plain_text(&name, is_pinned, login.is_some(), limits);
-    let mut registry = RegistryClient { http, name, scheme: "https", plain_text, login, authorization: None };
+    let mut registry = RegistryClient {
+        http,
+        name,
+        scheme: "https",
+        plain_text,
+        login,
+        authorization: None,
+    };
     let version = registry.name.version.clone();
     let (mut digest, mut manifest) = registry.manifest(&version).await?;
     let mut digests = Vec::new();
@@ -106,7 +119,11 @@ pub(super) async fn find(
     }
     digests.insert(0, digest);
     let layer = layer(manifest).map_err(FetchError::Permanent)?;
-    Ok(Image { registry, digests, layer })
+    Ok(Image {
+        registry,
+        digests,
+        layer,
+    })
 }
 
 /// Where the registry of `name` may be spoken to in plain text. An attacker on the path can force that fallback, and
@@ -174,22 +191,50 @@ impl RegistryClient {
         if response.status() != StatusCode::UNAUTHORIZED {
             return Ok(response);
         }
-        let challenge = response.headers().get(WWW_AUTHENTICATE).and_then(|it| it.to_str().ok()).unwrap_or_default();
+        let challenge = response
+            .headers()
+            .get(WWW_AUTHENTICATE)
+            .and_then(|it| it.to_str().ok())
+            .unwrap_or_default();
         self.authorization = match token_url(challenge, &self.name.repository) {
             Some(realm) => Some(self.token(&realm).await?),
             None => self.login.clone(),
         };
-        if self.authorization.is_some() { self.send(what, version).await } else { Ok(response) }
+        if self.authorization.is_some() {
+            self.send(what, version).await
+        } else {
+            Ok(response)
+        }
     }
 
     async fn send(&self, what: &str, version: &str) -> Result<Response<Incoming>, FetchError> {
-        let ImageReference { registry, repository, version: _ } = &self.name;
-        let uri = url(&format!("{}://{registry}/v2/{repository}/{what}/{version}", self.scheme))?;
+        let ImageReference {
+            registry,
+            repository,
+            version: _,
+        } = &self.name;
+        let uri = url(&format!(
+            "{}://{registry}/v2/{repository}/{what}/{version}",
+            self.scheme
+        ))?;
         let mut headers = authorized(self.authorization.as_ref())?;
-        headers
-            .insert(ACCEPT, HeaderValue::from_static(if what == "manifests" { MANIFEST_MEDIA_TYPES } else { "*/*" }));
+        headers.insert(
+            ACCEPT,
+            HeaderValue::from_static(if what == "manifests" {
+                MANIFEST_MEDIA_TYPES
+            } else {
+                "*/*"
+            }),
+        );
         self.http
-            .get(uri, headers, Some(RegistryRules { plain_text: self.plain_text, is_verified: what == "blobs" }))
+            .get(
+                uri,
+                headers,
+                Some(RegistryRules {
+                    plain_text: self.plain_text,
+                    is_verified: what == "blobs",
+                }),
+            )
             .await
     }
 
@@ -202,17 +247,23 @@ impl RegistryClient {
             token: Option<String>,
             access_token: Option<String>,
         }
-        let rules = RegistryRules { plain_text: self.plain_text, is_verified: false };
-        let response = self.http.get(url(realm)?, authorized(self.login.as_ref())?, Some(rules)).await?;
+        let rules = RegistryRules {
+            plain_text: self.plain_text,
+            is_verified: false,
+        };
+        let response = self
+            .http
+            .get(url(realm)?, authorized(self.login.as_ref())?, Some(rules))
+            .await?;
         let response = successful(response).await.map_err(|failure| match failure {
             FetchError::Permanent(words) => FetchError::Permanent(format!("registry authentication failed: {words}")),
             passing => passing,
         })?;
         let Token { token, access_token } = serde_json::from_slice(&document(response).await?).unwrap_or_default();
         let token = token.into_iter().chain(access_token).find(|token| !token.is_empty());
-        Ok(Credentials::token(
-            &token.ok_or_else(|| FetchError::Permanent("the registry returned no token".to_owned()))?,
-        ))
+        Ok(Credentials::token(&token.ok_or_else(|| {
+            FetchError::Permanent("the registry returned no token".to_owned())
+        })?))
     }
 }
 
@@ -231,15 +282,27 @@ async fn successful(response: Response<Incoming>) -> Result<Response<Incoming>, 
         #[serde(default)]
         message: String,
     }
-    let Err(failure) = expect_ok(&response) else { return Ok(response) };
-    let errors = document(response).await.ok().and_then(|body| serde_json::from_slice::<Errors>(&body).ok());
-    let Some(Error { code, message }) = errors.and_then(|it| it.errors.into_iter().next()) else { return Err(failure) };
-    let quote: String = format!("{code}: {message}").chars().filter(|c| !c.is_control()).take(LONGEST).collect();
+    let Err(failure) = expect_ok(&response) else {
+        return Ok(response);
+    };
+    let errors = document(response)
+        .await
+        .ok()
+        .and_then(|body| serde_json::from_slice::<Errors>(&body).ok());
+    let Some(Error { code, message }) = errors.and_then(|it| it.errors.into_iter().next()) else {
+        return Err(failure);
+    };
+    let quote: String = format!("{code}: {message}")
+        .chars()
+        .filter(|c| !c.is_control())
+        .take(LONGEST)
+        .collect();
     Err(failure.reworded(|words| format!("{words} ({quote})")))
 }
 
 fn url(text: &str) -> Result<Uri, FetchError> {
-    text.parse().map_err(|_| FetchError::Permanent("invalid registry or token URL".to_owned()))
+    text.parse()
+        .map_err(|_| FetchError::Permanent("invalid registry or token URL".to_owned()))
 }
 
 fn authorized(credentials: Option<&Credentials>) -> Result<HeaderMap, FetchError> {
@@ -259,9 +322,12 @@ fn parse_reference(url: &str) -> Option<ImageReference> {
     let name = url.strip_prefix(OCI_SCHEME)?;
     let (name, version) = match name.split_once('@') {
         // With a digest, the tag is ignored.
-        Some((name, digest)) => {
-            (name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |it| it.0), digest)
-        }
+        Some((name, digest)) => (
+            name.rsplit_once(':')
+                .filter(|(_, tag)| !tag.contains('/'))
+                .map_or(name, |it| it.0),
+            digest,
+        ),
         None => name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'))?,
     };
     let (registry, repository) = match name.split_once('/') {
@@ -272,14 +338,22 @@ fn parse_reference(url: &str) -> Option<ImageReference> {
     };
     let is_hub = [DOCKER_HUB, "docker.io", "registry-1.docker.io"].contains(&registry);
     let registry = if is_hub { DOCKER_HUB } else { registry };
-    let repository = if is_hub && !repository.contains('/') { format!("library/{repository}") } else { repository };
+    let repository = if is_hub && !repository.contains('/') {
+        format!("library/{repository}")
+    } else {
+        repository
+    };
     let is_plain = |text: &str| {
         !text.is_empty()
             && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-/:[]".contains(c))
             && !text.contains("..")
     };
     let all_plain = [registry, &repository, version].into_iter().all(is_plain);
-    all_plain.then(|| ImageReference { registry: registry.to_owned(), repository, version: version.to_owned() })
+    all_plain.then(|| ImageReference {
+        registry: registry.to_owned(),
+        repository,
+        version: version.to_owned(),
+    })
 }
 
 /// The URL of a pull token for `repository`, from a challenge such as `Bearer realm="https://…",service="…"`.
@@ -293,7 +367,9 @@ fn token_url(challenge: &str, repository: &str) -> Option<String> {
         Some(rest.split_once('"')?.0)
     };
     let realm = parameter("realm")?;
-    let service = parameter("service").map(|service| format!("service={}&", escaped(service))).unwrap_or_default();
+    let service = parameter("service")
+        .map(|service| format!("service={}&", escaped(service)))
+        .unwrap_or_default();
     let joined = if realm.contains('?') { '&' } else { '?' };
     Some(format!("{realm}{joined}{service}scope=repository:{repository}:pull"))
 }
@@ -309,17 +385,29 @@ fn escaped(text: &str) -> String {
 
 /// Picks one image from a multi-platform index. Any will do, since a module runs on all platforms.
 fn select_platform(manifests: &[Descriptor]) -> Option<&Descriptor> {
-    let usual = Platform { os: "linux".to_owned(), architecture: "amd64".to_owned() };
+    let usual = Platform {
+        os: "linux".to_owned(),
+        architecture: "amd64".to_owned(),
+    };
     // Provenance attestations have the platform `unknown`.
     let mut images = manifests.iter().filter(|it| it.platform.os != "unknown");
-    manifests.iter().find(|it| it.platform == usual).or_else(|| images.next())
+    manifests
+        .iter()
+        .find(|it| it.platform == usual)
+        .or_else(|| images.next())
 }
 
 /// The layer with the module.
 fn layer(manifest: Manifest) -> Result<Descriptor, String> {
-    let Manifest { media_type, mut layers, manifests: _ } = manifest;
+    let Manifest {
+        media_type,
+        mut layers,
+        manifests: _,
+    } = manifest;
     let is_docker = media_type.as_deref() == Some(DOCKER_MANIFEST);
-    let module = layers.iter().position(|layer| !is_docker && MODULE_MEDIA_TYPES.contains(&layer.media_type.as_str()));
+    let module = layers
+        .iter()
+        .position(|layer| !is_docker && MODULE_MEDIA_TYPES.contains(&layer.media_type.as_str()));
     let last = layers.len().checked_sub(1).ok_or("the image has no layers")?;
     let layer = layers.swap_remove(module.unwrap_or(last));
     if !layer.digest.starts_with("sha256:") {
@@ -391,8 +479,14 @@ mod tests {
             url(r#"Bearer realm="https://auth.docker.io/token",service="registry docker",scope="x""#).unwrap(),
             "https://auth.docker.io/token?service=registry%20docker&scope=repository:a/b:pull"
         );
-        assert_eq!(url(r#"bearer realm="http://a/t?x=1""#).unwrap(), "http://a/t?x=1&scope=repository:a/b:pull");
-        assert_eq!((url(r#"Basic realm="x""#), url("Bearer"), url("Bearer realm=")), (None, None, None));
+        assert_eq!(
+            url(r#"bearer realm="http://a/t?x=1""#).unwrap(),
+            "http://a/t?x=1&scope=repository:a/b:pull"
+        );
+        assert_eq!(
+            (url(r#"Basic realm="x""#), url("Bearer"), url("Bearer realm=")),
+            (None, None, None)
+        );
     }
 
     fn module_layer_digest(manifest: &str) -> Result<String, String> {
@@ -425,7 +519,10 @@ mod tests {
                 .iter()
                 .map(|(os, architecture)| Descriptor {
                     digest: format!("{os}/{architecture}"),
-                    platform: Platform { os: (*os).to_owned(), architecture: (*architecture).to_owned() },
+                    platform: Platform {
+                        os: (*os).to_owned(),
+                        architecture: (*architecture).to_owned(),
+                    },
                     ..Descriptor::default()
                 })
                 .collect();
@@ -458,8 +555,16 @@ mod tests {
 
     #[test]
     fn official_images_of_docker_hub_are_in_library() {
-        for url in ["oci://guard:v1", "oci://docker.io/guard:v1", "oci://index.docker.io/library/guard:v1"] {
-            let ImageReference { registry, repository, version: _ } = parse_reference(url).unwrap();
+        for url in [
+            "oci://guard:v1",
+            "oci://docker.io/guard:v1",
+            "oci://index.docker.io/library/guard:v1",
+        ] {
+            let ImageReference {
+                registry,
+                repository,
+                version: _,
+            } = parse_reference(url).unwrap();
             assert_eq!((&*registry, &*repository), (DOCKER_HUB, "library/guard"), "{url}");
         }
     }

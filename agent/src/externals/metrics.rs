@@ -51,7 +51,11 @@ impl ExternalsMetrics {
             "OIDC issuers and Wasm sources whose last request failed",
             metrics.failing.clone(),
         );
-        registry.register("wasm_cache_lookup", "Wasm module cache lookups, by hit or miss", metrics.look_ups.clone());
+        registry.register(
+            "wasm_cache_lookup",
+            "Wasm module cache lookups, by hit or miss",
+            metrics.look_ups.clone(),
+        );
         registry.register("wasm_remote_fetch", "Wasm module downloads", metrics.fetches.clone());
         registry.register("wasm_cache_entries", "Wasm modules on disk", metrics.modules.clone());
         // These series start at 0, so that `increase` sees their first event.
@@ -63,19 +67,34 @@ impl ExternalsMetrics {
     }
 
     pub(super) fn requests(&self, kind: &'static str, succeeded: bool) {
-        self.requests.get_or_create(&ResultLabels { kind, status: status(succeeded) }).inc();
+        self.requests
+            .get_or_create(&ResultLabels {
+                kind,
+                status: status(succeeded),
+            })
+            .inc();
     }
 
     pub(super) fn failing(&self, kind: &'static str, count: usize) {
-        self.failing.get_or_create(&KindLabels { kind }).set(crate::metrics::count(count));
+        self.failing
+            .get_or_create(&KindLabels { kind })
+            .set(crate::metrics::count(count));
     }
 
     pub(super) fn looked_up(&self, is_there: bool) {
-        self.look_ups.get_or_create(&HitLabels { hit: if is_there { "true" } else { "false" } }).inc();
+        self.look_ups
+            .get_or_create(&HitLabels {
+                hit: if is_there { "true" } else { "false" },
+            })
+            .inc();
     }
 
     pub(super) fn fetched(&self, succeeded: bool) {
-        self.fetches.get_or_create(&DownloadLabels { status: status(succeeded) }).inc();
+        self.fetches
+            .get_or_create(&DownloadLabels {
+                status: status(succeeded),
+            })
+            .inc();
     }
 
     pub(super) fn modules(&self, count: usize) {

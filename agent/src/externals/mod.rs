@@ -174,7 +174,11 @@ pub async fn run<Q: FetchRequest, F: Future<Output = Result<Q::Found, FetchError
         publish(&known, &answers);
         metrics.failing(Q::KIND, known.values().filter(|known| known.failures > 0).count());
         // At the concurrency limit, the next fetch starts when another one completes.
-        let next = known.values().filter_map(|known| known.due).min().filter(|_| in_flight.len() < Q::MAX_CONCURRENT);
+        let next = known
+            .values()
+            .filter_map(|known| known.due)
+            .min()
+            .filter(|_| in_flight.len() < Q::MAX_CONCURRENT);
         tokio::select! {
             () = stop.cancelled() => return,
             () = changed(&mut wanted) => {}
@@ -204,7 +208,11 @@ fn sync_requests<Q: FetchRequest>(
         let answer = before.find_map(|(_, known)| known.answer.clone().filter(Result::is_ok));
         (Arc::clone(question), FetchState::new(answer, now))
     };
-    let new: Vec<_> = wanted.iter().filter(|question| !known.contains_key(*question)).map(with_answer).collect();
+    let new: Vec<_> = wanted
+        .iter()
+        .filter(|question| !known.contains_key(*question))
+        .map(with_answer)
+        .collect();
     known.retain(|question, _| wanted.contains(question));
     known.extend(new);
 }
@@ -218,18 +226,29 @@ fn log_result<Q: FetchRequest>(question: &Q, error: Option<String>, was_good: bo
         }
         return;
     };
-    let wait = known.due.map(|due| due.saturating_duration_since(Instant::now()).as_secs()).unwrap_or_default();
+    let wait = known
+        .due
+        .map(|due| due.saturating_duration_since(Instant::now()).as_secs())
+        .unwrap_or_default();
     let meanwhile = if known.is_good() {
         "still using the last successful response"
     } else {
         "policies that need it fail closed, unless they are set to fail open"
     };
-    warn!(kind, url, error, again_in_seconds = wait, "can't fetch an external dependency of a policy: {meanwhile}");
+    warn!(
+        kind,
+        url,
+        error,
+        again_in_seconds = wait,
+        "can't fetch an external dependency of a policy: {meanwhile}"
+    );
 }
 
 /// Publishes the current results, if they have changed.
 fn publish<Q: FetchRequest>(known: &BTreeMap<Arc<Q>, FetchState<Q::Found>>, answers: &watch::Sender<Arc<Externals>>) {
-    let found = known.iter().filter_map(|(question, known)| Some((Arc::clone(question), known.answer.clone()?)));
+    let found = known
+        .iter()
+        .filter_map(|(question, known)| Some((Arc::clone(question), known.answer.clone()?)));
     let newer: BTreeMap<_, _> = found.collect();
     answers.send_if_modified(|current| {
         let mut next = Externals::clone(current);
@@ -250,7 +269,10 @@ mod tests {
     use super::*;
 
     fn issuer(url: &str, authorities: &str) -> Arc<Issuer> {
-        Arc::new(Issuer { url: url.into(), authorities: authorities.into() })
+        Arc::new(Issuer {
+            url: url.into(),
+            authorities: authorities.into(),
+        })
     }
 
     fn transient_error() -> FetchError {
@@ -277,11 +299,16 @@ mod tests {
         let now = Instant::now();
         let asked = |failures: &[FetchError]| {
             let mut known = BTreeMap::from([(issuer("a", "old"), FetchState::new(None, now))]);
-            known.get_mut(&issuer("a", "old")).unwrap().record(Ok(Default::default()), now);
+            known
+                .get_mut(&issuer("a", "old"))
+                .unwrap()
+                .record(Ok(Default::default()), now);
             sync_requests(&mut known, &[issuer("a", "new"), issuer("b", "")].into(), now);
             assert!(known[&issuer("b", "")].answer.is_none() && known.len() == 2);
             let mut known = known.remove(&issuer("a", "new")).unwrap();
-            failures.iter().for_each(|failure| known.record(Err(failure.clone()), now));
+            failures
+                .iter()
+                .for_each(|failure| known.record(Err(failure.clone()), now));
             known.is_good()
         };
         assert!(asked(&[]));

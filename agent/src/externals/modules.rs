@@ -68,8 +68,10 @@ impl ModuleFetcher {
                         DOWNLOAD_TIMEOUT.as_secs() / 60
                     ))
                 };
-                let fetched =
-                    tokio::time::timeout(DOWNLOAD_TIMEOUT, self.download(source)).await.map_err(late).flatten();
+                let fetched = tokio::time::timeout(DOWNLOAD_TIMEOUT, self.download(source))
+                    .await
+                    .map_err(late)
+                    .flatten();
                 self.metrics.fetched(fetched.is_ok());
                 let cached = fetched?;
                 self.store.index(&key, &cached).map_err(storage_error)?;
@@ -78,17 +80,35 @@ impl ModuleFetcher {
             }
         };
         let CachedModule { sha256, image_sha256 } = cached;
-        Ok(WasmModule { url: None, sha256, image_sha256, is_checked: true })
+        Ok(WasmModule {
+            url: None,
+            sha256,
+            image_sha256,
+            is_checked: true,
+        })
     }
 
     async fn download(&self, source: &ModuleSource) -> Result<CachedModule, FetchError> {
-        let ModuleSource { extension: _, url, sha256: wanted, authorities, login, revision: _ } = source;
+        let ModuleSource {
+            extension: _,
+            url,
+            sha256: wanted,
+            authorities,
+            login,
+            revision: _,
+        } = source;
         let wanted = wanted.as_deref();
         if url.starts_with(OCI_SCHEME) {
             return self.image(url, wanted, login.as_ref(), authorities).await;
         }
-        let uri: Uri = url.parse().map_err(|error| FetchError::Permanent(format!("invalid URL: {error}")))?;
-        let http = FetchClient::new(uri.host().unwrap_or_default(), CustomCas::AddToSystem(authorities), &self.limits)?;
+        let uri: Uri = url
+            .parse()
+            .map_err(|error| FetchError::Permanent(format!("invalid URL: {error}")))?;
+        let http = FetchClient::new(
+            uri.host().unwrap_or_default(),
+            CustomCas::AddToSystem(authorities),
+            &self.limits,
+        )?;
         let response = http.get(uri, HeaderMap::new(), None).await?;
         expect_ok(&response)?;
         let packed = self.store.temporary_file().map_err(storage_error)?;
@@ -97,7 +117,10 @@ impl ModuleFetcher {
         if wanted.is_some_and(|wanted| wanted != sha256) {
             return Err(checksum_mismatch(&sha256));
         }
-        Ok(CachedModule { sha256, image_sha256: None })
+        Ok(CachedModule {
+            sha256,
+            image_sha256: None,
+        })
     }
 
     async fn image(
@@ -121,17 +144,32 @@ impl ModuleFetcher {
             gateway_shared::names::hash(image.repository().as_bytes(), 16)
         );
         if let Some(CachedModule { sha256, .. }) = self.store.find(&of_layer) {
-            return Ok(CachedModule { sha256, image_sha256: Some(digest) });
+            return Ok(CachedModule {
+                sha256,
+                image_sha256: Some(digest),
+            });
         }
         let packed = self.store.temporary_file().map_err(storage_error)?;
-        let found = save(image.content().await?, packed.reopen().map_err(storage_error)?, SIZE_LIMIT).await?;
+        let found = save(
+            image.content().await?,
+            packed.reopen().map_err(storage_error)?,
+            SIZE_LIMIT,
+        )
+        .await?;
         if found != image.content_digest() {
             return Err(FetchError::Transient(
                 "the registry returned a layer that does not match the digest in its manifest".to_owned(),
             ));
         }
-        let file = if image.is_tar() { ArchiveMember::Plugin } else { ArchiveMember::First };
-        let cached = CachedModule { sha256: self.unpack(packed, file).await?, image_sha256: Some(digest) };
+        let file = if image.is_tar() {
+            ArchiveMember::Plugin
+        } else {
+            ArchiveMember::First
+        };
+        let cached = CachedModule {
+            sha256: self.unpack(packed, file).await?,
+            image_sha256: Some(digest),
+        };
         self.store.index(&of_layer, &cached).map_err(storage_error)?;
         Ok(cached)
     }
@@ -157,16 +195,31 @@ fn storage_error(error: impl Into<anyhow::Error>) -> FetchError {
 }
 
 fn checksum_mismatch(found: &str) -> FetchError {
-    FetchError::Permanent(format!("checksum mismatch: the download has SHA-256 {found}, which differs from `sha256`"))
+    FetchError::Permanent(format!(
+        "checksum mismatch: the download has SHA-256 {found}, which differs from `sha256`"
+    ))
 }
 
 /// The cache key of a source. Extensions that request the same module with the same credentials share it.
 fn fingerprint(source: &ModuleSource) -> String {
-    let ModuleSource { extension: _, url, sha256, authorities, login, revision } = source;
+    let ModuleSource {
+        extension: _,
+        url,
+        sha256,
+        authorities,
+        login,
+        revision,
+    } = source;
     let login = login.as_ref().map(|RegistryCredentials(secret)| &**secret);
     let text = |part: &Option<Arc<str>>| part.as_deref().unwrap_or_default().as_bytes().to_vec();
     let mut digest = Context::new(&SHA256);
-    for part in [url.as_bytes(), &text(sha256), authorities.as_bytes(), login.unwrap_or_default(), &text(revision)] {
+    for part in [
+        url.as_bytes(),
+        &text(sha256),
+        authorities.as_bytes(),
+        login.unwrap_or_default(),
+        &text(revision),
+    ] {
         digest.update(&part.len().to_be_bytes());
         digest.update(part);
     }

@@ -26,7 +26,11 @@ pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// `connector`, with TLS for `https` URLs.
 pub(super) fn secured<C>(connector: C, tls: &ClientConfig) -> HttpsConnector<C> {
-    HttpsConnectorBuilder::new().with_tls_config(tls.clone()).https_or_http().enable_http1().wrap_connector(connector)
+    HttpsConnectorBuilder::new()
+        .with_tls_config(tls.clone())
+        .https_or_http()
+        .enable_http1()
+        .wrap_connector(connector)
 }
 
 /// Sends `request` through the proxy at `url`.
@@ -60,13 +64,22 @@ pub(super) async fn send(
         let client = Client::builder(TokioExecutor::new()).build(secured(tunnel, tls));
         return client.request(request).await.map_err(|error| failed(&error));
     }
-    let host = request.uri().authority().and_then(|authority| HeaderValue::from_str(authority.as_str()).ok());
+    let host = request
+        .uri()
+        .authority()
+        .and_then(|authority| HeaderValue::from_str(authority.as_str()).ok());
     request.headers_mut().extend(host.map(|host| (HOST, host)));
-    request.headers_mut().extend(proxy.basic_auth().map(|login| (PROXY_AUTHORIZATION, login.clone())));
-    let stream = connector.oneshot(proxy.uri().clone()).await.map_err(|error| failed(&*error))?;
+    request
+        .headers_mut()
+        .extend(proxy.basic_auth().map(|login| (PROXY_AUTHORIZATION, login.clone())));
+    let stream = connector
+        .oneshot(proxy.uri().clone())
+        .await
+        .map_err(|error| failed(&*error))?;
     let stream: Box<dyn ByteStream> = Box::new(TokioIo::new(stream));
-    let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(|error| failed(&error))?;
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))
+        .await
+        .map_err(|error| failed(&error))?;
     spawn(connection);
     sender.send_request(request).await.map_err(|error| failed(&error))
 }
@@ -95,7 +108,10 @@ mod tests {
                 while !head.ends_with(b"\r\n\r\n") {
                     head.push(stream.read_u8().await.unwrap());
                 }
-                stream.write_all(b"HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n").await.unwrap();
+                stream
+                    .write_all(b"HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n")
+                    .await
+                    .unwrap();
                 String::from_utf8(head).unwrap().to_lowercase()
             });
             match send(&proxy, &tls, Request::get(url).body(Empty::new()).unwrap()).await {
@@ -103,7 +119,10 @@ mod tests {
                 Err(failure) => assert!(failure.to_string().contains("through the proxy 127.0.0.1"), "{failure}"),
             }
             let head = server.await.unwrap();
-            assert!(head.starts_with(first_line) && head.contains("proxy-authorization: basic yw5uomh1c2g="), "{head}");
+            assert!(
+                head.starts_with(first_line) && head.contains("proxy-authorization: basic yw5uomh1c2g="),
+                "{head}"
+            );
         }
     }
 }

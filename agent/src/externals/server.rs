@@ -62,14 +62,19 @@ fn report(served: std::io::Result<()>) {
 }
 
 async fn module(State(store): State<ModuleStore>, Path(file): Path<String>) -> Response {
-    let sha256 =
-        file.strip_suffix(".wasm").filter(|name| name.len() == 64 && name.bytes().all(|it| it.is_ascii_hexdigit()));
-    let Some(sha256) = sha256 else { return StatusCode::NOT_FOUND.into_response() };
+    let sha256 = file
+        .strip_suffix(".wasm")
+        .filter(|name| name.len() == 64 && name.bytes().all(|it| it.is_ascii_hexdigit()));
+    let Some(sha256) = sha256 else {
+        return StatusCode::NOT_FOUND.into_response();
+    };
     match tokio::fs::File::open(store.file(sha256)).await {
         Ok(file) => {
             let length = file.metadata().await.map(|metadata| metadata.len()).unwrap_or_default();
-            let headers =
-                [(header::CONTENT_TYPE, "application/wasm".to_owned()), (header::CONTENT_LENGTH, length.to_string())];
+            let headers = [
+                (header::CONTENT_TYPE, "application/wasm".to_owned()),
+                (header::CONTENT_LENGTH, length.to_string()),
+            ];
             (headers, Body::from_stream(ReaderStream::new(file))).into_response()
         }
         Err(error) => {

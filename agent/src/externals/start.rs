@@ -70,7 +70,13 @@ pub fn start(
     tasks: &Tasks,
     stop: &CancellationToken,
 ) -> anyhow::Result<watch::Receiver<Arc<Externals>>> {
-    let ExternalsSettings { modules, address: _, allow_private_redirects, in_cluster, insecure_registries } = settings;
+    let ExternalsSettings {
+        modules,
+        address: _,
+        allow_private_redirects,
+        in_cluster,
+        insecure_registries,
+    } = settings;
     let metrics = metrics.with_registry(ExternalsMetrics::new);
     let limits = FetchLimits {
         named: if *in_cluster && !allow_private_redirects {
@@ -78,7 +84,11 @@ pub fn start(
         } else {
             AllowedAddresses::Anywhere
         },
-        redirects: if *allow_private_redirects { AllowedAddresses::Anywhere } else { AllowedAddresses::Public },
+        redirects: if *allow_private_redirects {
+            AllowedAddresses::Anywhere
+        } else {
+            AllowedAddresses::Public
+        },
         insecure_registries: insecure_registries.clone(),
         proxies: HttpProxies::from_variables(|name| std::env::var(name).ok()),
     };
@@ -92,15 +102,23 @@ pub fn start(
     let asking = run(wanted.clone(), sender.clone(), ask, metrics.clone(), stop.clone());
     tasks.spawn_essential("OIDC discovery", asking);
 
-    let folder = modules.as_deref().context("HOME is not set: pass a directory with --state-dir");
+    let folder = modules
+        .as_deref()
+        .context("HOME is not set: pass a directory with --state-dir");
     let fetcher = match folder.and_then(ModuleStore::open) {
         Ok(store) => {
             metrics.modules(store.count());
             server::serve(store.clone(), listener, certificates, tasks, stop)?;
-            Ok(ModuleFetcher { store, limits, metrics: metrics.clone() })
+            Ok(ModuleFetcher {
+                store,
+                limits,
+                metrics: metrics.clone(),
+            })
         }
         // Only Wasm fetches fail; the rest of the agent keeps working.
-        Err(error) => Err(FetchError::Permanent(format!("the agent has no directory for Wasm modules: {error:#}"))),
+        Err(error) => Err(FetchError::Permanent(format!(
+            "the agent has no directory for Wasm modules: {error:#}"
+        ))),
     };
     let fetcher = Arc::new(fetcher);
     let fetch = move |source: Arc<ModuleSource>| {
@@ -112,6 +130,9 @@ pub fn start(
             }
         }
     };
-    tasks.spawn_essential("Wasm module downloader", run(wanted.clone(), sender, fetch, metrics, stop.clone()));
+    tasks.spawn_essential(
+        "Wasm module downloader",
+        run(wanted.clone(), sender, fetch, metrics, stop.clone()),
+    );
     Ok(answers)
 }

@@ -49,7 +49,10 @@ impl ModuleStore {
     pub(super) fn open(folder: &Path) -> anyhow::Result<Self> {
         private_folder(&folder.join(INDEX_FOLDER))?;
         private_folder(folder)?;
-        let store = Self { folder: folder.to_owned(), capacity: CAPACITY };
+        let store = Self {
+            folder: folder.to_owned(),
+            capacity: CAPACITY,
+        };
         store.prune_index()?;
         Ok(store)
     }
@@ -65,7 +68,11 @@ impl ModuleStore {
         let cached: CachedModule = serde_json::from_slice(&fs::read(&answer).ok()?).ok()?;
         for file in [self.file(&cached.sha256), answer] {
             // If its modification time can't be set, it may be evicted earlier but is still usable.
-            let _ = File::options().append(true).open(file).ok()?.set_modified(SystemTime::now());
+            let _ = File::options()
+                .append(true)
+                .open(file)
+                .ok()?
+                .set_modified(SystemTime::now());
         }
         Some(cached)
     }
@@ -186,8 +193,14 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let store = ModuleStore::open(folder.path()).unwrap();
         let sha256 = keep(&store, "abc").unwrap();
-        assert_eq!(sha256, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
-        let cached = CachedModule { sha256: sha256.clone(), image_sha256: None };
+        assert_eq!(
+            sha256,
+            "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"
+        );
+        let cached = CachedModule {
+            sha256: sha256.clone(),
+            image_sha256: None,
+        };
         assert_eq!(store.find("q"), None);
         store.index("q", &cached).unwrap();
         assert_eq!(ModuleStore::open(folder.path()).unwrap().find("q"), Some(cached));
@@ -198,11 +211,19 @@ mod tests {
     #[test]
     fn full_module_cache_evicts_only_unused_modules() {
         let folder = tempfile::tempdir().unwrap();
-        let store = ModuleStore { capacity: 8, ..ModuleStore::open(folder.path()).unwrap() };
+        let store = ModuleStore {
+            capacity: 8,
+            ..ModuleStore::open(folder.path()).unwrap()
+        };
         let (old, new) = (keep(&store, "old!").unwrap(), keep(&store, "new!").unwrap());
         assert!(keep(&store, "more").unwrap_err().to_string().contains("modules in use"));
         let long_ago = SystemTime::now() - 2 * IN_USE;
-        File::options().append(true).open(store.file(&old)).unwrap().set_modified(long_ago).unwrap();
+        File::options()
+            .append(true)
+            .open(store.file(&old))
+            .unwrap()
+            .set_modified(long_ago)
+            .unwrap();
         keep(&store, "more").unwrap();
         assert!(!store.file(&old).exists() && store.file(&new).exists());
         assert_eq!(store.count(), 2);

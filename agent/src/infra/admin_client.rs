@@ -163,7 +163,11 @@ impl AdminClient {
                 request,
                 cause: Causes(&*cause).to_string(),
             }),
-            Err(_) => Err(AdminError::TimedOut { address: self.address.clone(), request, limit: self.time_limit }),
+            Err(_) => Err(AdminError::TimedOut {
+                address: self.address.clone(),
+                request,
+                limit: self.time_limit,
+            }),
         }
     }
 
@@ -174,12 +178,18 @@ impl AdminClient {
     ) -> Result<(StatusCode, Bytes), Box<dyn std::error::Error + Send + Sync>> {
         let stream: Box<dyn ByteStream> = Box::new(self.address.connect().await?);
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-        let request =
-            Request::builder().method(method).uri(path).header(HOST, "localhost").body(Empty::<Bytes>::new())?;
+        let request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header(HOST, "localhost")
+            .body(Empty::<Bytes>::new())?;
         let exchange = async {
             let response = sender.send_request(request).await?;
             let status = response.status();
-            let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await?.to_bytes();
+            let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES)
+                .collect()
+                .await?
+                .to_bytes();
             // Dropping the sender ends the connection.
             drop(sender);
             Ok((status, body))

@@ -81,8 +81,9 @@ pub fn manage(args: &ManagerArgs) -> anyhow::Result<()> {
         let mut interrupt = signal(SignalKind::interrupt())?;
         let listener = listen().await?;
         let timeout = args.ready_timeout;
-        let router =
-            Router::new().route("/healthz", get(|| async {})).route("/shutdown/ready", get(move || ready(timeout)));
+        let router = Router::new()
+            .route("/healthz", get(|| async {}))
+            .route("/shutdown/ready", get(move || ready(timeout)));
         log_line(&format!("shutdown manager listening on port {PORT}"));
         let signaled = async move {
             tokio::select! {
@@ -102,8 +103,14 @@ pub fn manage(args: &ManagerArgs) -> anyhow::Result<()> {
 /// When the marker file for the manager can't be written.
 pub fn shut_down(args: &ShutdownArgs) -> anyhow::Result<()> {
     runtime()?.block_on(async {
-        let open = TcpStream::connect(&ADMIN[..]).await.and_then(|stream| stream.peer_addr());
-        drain(args, AdminClient::new(AdminAddress::Port(open.unwrap_or(ADMIN[0])), ADMIN_TIMEOUT)).await;
+        let open = TcpStream::connect(&ADMIN[..])
+            .await
+            .and_then(|stream| stream.peer_addr());
+        drain(
+            args,
+            AdminClient::new(AdminAddress::Port(open.unwrap_or(ADMIN[0])), ADMIN_TIMEOUT),
+        )
+        .await;
         mark_ready()
     })
 }
@@ -142,7 +149,11 @@ fn ready_files() -> impl Iterator<Item = PathBuf> {
 
 fn mark_ready() -> anyhow::Result<()> {
     let made = ready_files().any(|file| std::fs::write(file, "").is_ok());
-    anyhow::ensure!(made, "the drain is complete, but the marker file can't be written in {}", FOLDERS.join(" or "));
+    anyhow::ensure!(
+        made,
+        "the drain is complete, but the marker file can't be written in {}",
+        FOLDERS.join(" or ")
+    );
     Ok(())
 }
 
@@ -247,7 +258,9 @@ fn client_connections(stats: &Value) -> Option<u64> {
 /// Logs a message. A hook's output is discarded, so a hook writes to the manager's stdout instead.
 fn log_line(words: &str) {
     let of_a_hook = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() && std::process::id() != 1;
-    let manager = of_a_hook.then(|| std::fs::File::options().append(true).open("/proc/1/fd/1").ok()).flatten();
+    let manager = of_a_hook
+        .then(|| std::fs::File::options().append(true).open("/proc/1/fd/1").ok())
+        .flatten();
     // There is nowhere to report a failed write.
     let _ = match manager {
         Some(mut file) => writeln!(file, "{words}"),
@@ -273,19 +286,28 @@ mod tests {
     #[test]
     fn drain_lasts_the_minimum_time_and_until_few_connections_or_timeout() {
         let args = args(0);
-        let mut drain = Drain { args: &args, failing: false };
+        let mut drain = Drain {
+            args: &args,
+            failing: false,
+        };
         assert_eq!(drain.next(Duration::ZERO, Some(0)), DrainStep::FailHealthChecks);
         assert_eq!(drain.next(SECOND, Some(0)), DrainStep::Wait);
         assert_eq!(drain.next(SECOND * 11, Some(3)), DrainStep::Wait);
         assert_eq!(drain.next(SECOND * 11, None), DrainStep::Wait);
-        assert_eq!(drain.next(SECOND * 12, Some(2)), DrainStep::Done("connections are drained"));
+        assert_eq!(
+            drain.next(SECOND * 12, Some(2)),
+            DrainStep::Done("connections are drained")
+        );
         assert!(matches!(drain.next(SECOND * 61, Some(9)), DrainStep::Done(_)));
     }
 
     #[test]
     fn health_checks_fail_only_after_the_configured_delay() {
         let args = args(5);
-        let mut drain = Drain { args: &args, failing: false };
+        let mut drain = Drain {
+            args: &args,
+            failing: false,
+        };
         assert_eq!(drain.next(SECOND, Some(0)), DrainStep::Wait);
         assert_eq!(drain.next(SECOND * 5, Some(0)), DrainStep::FailHealthChecks);
         assert_eq!(drain.next(SECOND * 5, Some(0)), DrainStep::Wait);

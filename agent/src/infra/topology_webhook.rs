@@ -74,8 +74,11 @@ impl TopologyWebhook {
             .await
             .with_context(|| format!("can't listen on port {PORT}"))?;
         // The API server presents no client certificate, and neither requests nor responses hold secrets.
-        let (current, refresh) =
-            load_and_watch(certificates, watch::channel(ClientCertPolicy::NotRequested).1, stop.clone())?;
+        let (current, refresh) = load_and_watch(
+            certificates,
+            watch::channel(ClientCertPolicy::NotRequested).1,
+            stop.clone(),
+        )?;
         tasks.spawn(refresh);
         let router = Router::new().route(PATH, post(inject)).with_state(self);
         let encrypted = TlsListener::new(listener, current, &stop)?;
@@ -86,21 +89,36 @@ impl TopologyWebhook {
     /// The zone of the Binding's target node, if the pod is a proxy; otherwise the reason to skip it.
     async fn zone(&self, request: &AdmissionRequest<DynamicObject>) -> Result<String, SkipReason> {
         let binding = request.object.as_ref().ok_or(SkipReason::NoAction)?;
-        let node = binding.data.pointer("/target/name").and_then(Value::as_str).filter(|node| !node.is_empty());
-        let (Some(node), Some(namespace)) = (node, &request.namespace) else { return Err(SkipReason::NoAction) };
+        let node = binding
+            .data
+            .pointer("/target/name")
+            .and_then(Value::as_str)
+            .filter(|node| !node.is_empty());
+        let (Some(node), Some(namespace)) = (node, &request.namespace) else {
+            return Err(SkipReason::NoAction);
+        };
         let failed = |what: &str, error: &kube::Error| {
             tracing::warn!(pod = request.name, node, %error, "can't set a proxy's zone: can't get {what}");
             SkipReason::Failed
         };
         let pods = Api::<Pod>::namespaced(self.client.clone(), namespace);
-        let pod = pods.get_metadata(&request.name).await.map_err(|error| failed("its pod", &error))?;
+        let pod = pods
+            .get_metadata(&request.name)
+            .await
+            .map_err(|error| failed("its pod", &error))?;
         let label = |name: &str| pod.metadata.labels.as_ref()?.get(name).map(String::as_str);
         if !is_proxy(label) {
             return Err(SkipReason::NoAction);
         }
         let nodes = Api::<Node>::all(self.client.clone());
-        let node = nodes.get_metadata(node).await.map_err(|error| failed("its node", &error))?;
-        node.metadata.labels.and_then(|mut labels| labels.remove(ZONE)).ok_or(SkipReason::NoAction)
+        let node = nodes
+            .get_metadata(node)
+            .await
+            .map_err(|error| failed("its node", &error))?;
+        node.metadata
+            .labels
+            .and_then(|mut labels| labels.remove(ZONE))
+            .ok_or(SkipReason::NoAction)
     }
 }
 
@@ -120,10 +138,15 @@ async fn inject(State(webhook): State<TopologyWebhook>, body: Bytes) -> Result<i
     let mut response = AdmissionResponse::from(&request);
     let status = match webhook.zone(&request).await {
         Ok(zone) => {
-            let annotated = request.object.as_ref().is_some_and(|binding| binding.metadata.annotations.is_some());
+            let annotated = request
+                .object
+                .as_ref()
+                .is_some_and(|binding| binding.metadata.annotations.is_some());
             let patch =
                 serde_json::from_value(patch(annotated, &zone)).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
-            response = response.with_patch(patch).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+            response = response
+                .with_patch(patch)
+                .map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
             "success"
         }
         Err(SkipReason::NoAction) => "no_action",
@@ -181,6 +204,8 @@ mod tests {
         assert!(is_proxy(pod("gateway.envoyproxy.io/owning-gateway-name")));
         assert!(is_proxy(pod("gateway.envoyproxy.io/owning-gatewayclass")));
         assert!(!is_proxy(pod("app")));
-        assert!(!is_proxy(|name| pod("gateway.envoyproxy.io/owning-gateway-name")(name).filter(|it| *it != "envoy")));
+        assert!(!is_proxy(
+            |name| pod("gateway.envoyproxy.io/owning-gateway-name")(name).filter(|it| *it != "envoy")
+        ));
     }
 }

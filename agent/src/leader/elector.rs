@@ -48,7 +48,13 @@ impl LeaseRecord {
 
     /// The record as a Lease spec.
     pub(super) fn spec(&self) -> LeaseSpec {
-        let Self { holder, seconds, acquired, renewed, transitions } = self;
+        let Self {
+            holder,
+            seconds,
+            acquired,
+            renewed,
+            transitions,
+        } = self;
         LeaseSpec {
             holder_identity: Some(holder.clone()),
             lease_duration_seconds: Some(*seconds),
@@ -84,17 +90,26 @@ impl Elector {
     /// A candidate that hasn't observed the Lease yet.
     pub(super) fn new(identity: &str, duration: Duration) -> Self {
         let seconds = i32::try_from(duration.as_secs()).unwrap_or(i32::MAX).max(1);
-        Self { identity: identity.to_owned(), seconds, observed: None }
+        Self {
+            identity: identity.to_owned(),
+            seconds,
+            observed: None,
+        }
     }
 
     /// Whether the lease was ours when we last looked.
     pub(super) fn holds(&self) -> bool {
-        self.observed.as_ref().is_some_and(|(record, _)| record.holder == self.identity)
+        self.observed
+            .as_ref()
+            .is_some_and(|(record, _)| record.holder == self.identity)
     }
 
     /// Who held it when we last looked.
     pub(super) fn holder(&self) -> Option<&str> {
-        self.observed.as_ref().map(|(record, _)| record.holder.as_str()).filter(|holder| !holder.is_empty())
+        self.observed
+            .as_ref()
+            .map(|(record, _)| record.holder.as_str())
+            .filter(|holder| !holder.is_empty())
     }
 
     /// The next step for the Lease that was `found` at `now`. `wall` is the wall-clock time.
@@ -174,7 +189,9 @@ mod tests {
     #[test]
     fn missing_lease_is_created_and_held_once_written() {
         let mut elector = Elector::new("a", DURATION);
-        let LeaseAction::Create(made) = elector.next(None, Instant::now(), wall(0)) else { panic!("not made") };
+        let LeaseAction::Create(made) = elector.next(None, Instant::now(), wall(0)) else {
+            panic!("not made")
+        };
         assert_eq!(made, record("a", 0, 0));
         assert!(!elector.holds(), "nothing was written yet");
         elector.wrote(made, Instant::now());
@@ -186,21 +203,45 @@ mod tests {
         let (mut elector, start) = (Elector::new("b", DURATION), Instant::now());
         let after = |seconds| start + Duration::from_secs(seconds);
         // The holder's clock is hours behind, which doesn't expire the lease.
-        assert_eq!(elector.next(Some(record("a", -9_999, 3)), start, wall(0)), LeaseAction::Wait);
-        assert_eq!(elector.next(Some(record("a", -9_999, 3)), after(14), wall(14)), LeaseAction::Wait);
+        assert_eq!(
+            elector.next(Some(record("a", -9_999, 3)), start, wall(0)),
+            LeaseAction::Wait
+        );
+        assert_eq!(
+            elector.next(Some(record("a", -9_999, 3)), after(14), wall(14)),
+            LeaseAction::Wait
+        );
         // The holder has renewed it.
-        assert_eq!(elector.next(Some(record("a", -9_990, 3)), after(14), wall(14)), LeaseAction::Wait);
-        assert_eq!(elector.next(Some(record("a", -9_990, 3)), after(28), wall(28)), LeaseAction::Wait);
-        let taken = LeaseRecord { acquired: Some(wall(29)), ..record("b", 29, 4) };
-        assert_eq!(elector.next(Some(record("a", -9_990, 3)), after(29), wall(29)), LeaseAction::Update(taken));
+        assert_eq!(
+            elector.next(Some(record("a", -9_990, 3)), after(14), wall(14)),
+            LeaseAction::Wait
+        );
+        assert_eq!(
+            elector.next(Some(record("a", -9_990, 3)), after(28), wall(28)),
+            LeaseAction::Wait
+        );
+        let taken = LeaseRecord {
+            acquired: Some(wall(29)),
+            ..record("b", 29, 4)
+        };
+        assert_eq!(
+            elector.next(Some(record("a", -9_990, 3)), after(29), wall(29)),
+            LeaseAction::Update(taken)
+        );
     }
 
     #[test]
     fn lease_expiry_uses_the_duration_in_the_holders_record() {
         let (mut elector, start) = (Elector::new("b", DURATION), Instant::now());
-        let long = LeaseRecord { seconds: 60, ..record("a", 0, 0) };
+        let long = LeaseRecord {
+            seconds: 60,
+            ..record("a", 0, 0)
+        };
         assert_eq!(elector.next(Some(long.clone()), start, wall(0)), LeaseAction::Wait);
-        assert_eq!(elector.next(Some(long), start + Duration::from_secs(59), wall(59)), LeaseAction::Wait);
+        assert_eq!(
+            elector.next(Some(long), start + Duration::from_secs(59), wall(59)),
+            LeaseAction::Wait
+        );
     }
 
     #[test]
@@ -229,7 +270,10 @@ mod tests {
     fn leader_steps_down_when_it_reads_another_holder() {
         let mut elector = Elector::new("a", DURATION);
         elector.wrote(record("a", 0, 0), Instant::now());
-        assert_eq!(elector.next(Some(record("b", 1, 1)), Instant::now(), wall(1)), LeaseAction::Wait);
+        assert_eq!(
+            elector.next(Some(record("b", 1, 1)), Instant::now(), wall(1)),
+            LeaseAction::Wait
+        );
         assert!(!elector.holds());
         assert_eq!((elector.renewal(wall(2)), elector.release(wall(2))), (None, None));
         assert_eq!(elector.holder(), Some("b"));

@@ -62,7 +62,9 @@ pub fn start(
         let help = "Whether this replica is the leader: 1 if it is, 0 if not";
         registry.register("leader_election_master_status", help, status.clone());
     });
-    let gauge = status.get_or_create_owned(&NameLabels { name: election.lease.clone() });
+    let gauge = status.get_or_create_owned(&NameLabels {
+        name: election.lease.clone(),
+    });
     gauge.set(0);
     let leader_status = LeaderStatus { is_leader, gauge };
     // Essential, because if this task died, the replica would consider itself the leader forever.
@@ -118,7 +120,11 @@ impl Candidate {
     /// Waits for the lease, keeps it, and waits again when it is lost.
     async fn run(mut self, stop: &CancellationToken) {
         while stop.run_until_cancelled(self.acquire()).await.is_some() {
-            info!(lease = self.election.lease, identity = self.election.identity, "this replica is the leader");
+            info!(
+                lease = self.election.lease,
+                identity = self.election.identity,
+                "this replica is the leader"
+            );
             self.status.set(true);
             let kept = stop.run_until_cancelled(self.renew_until_lost()).await;
             self.status.set(false);
@@ -164,7 +170,10 @@ impl Candidate {
             let fine = result.is_ok();
             self.report(result);
             if !self.elector.holds() {
-                warn!(holder = self.elector.holder(), "lost leadership: another replica holds the Lease");
+                warn!(
+                    holder = self.elector.holder(),
+                    "lost leadership: another replica holds the Lease"
+                );
                 return;
             }
             if fine {
@@ -190,9 +199,19 @@ impl Candidate {
         {
             return Ok(());
         }
-        self.lease = self.leases.get_opt(&self.election.lease).await.map_err(|error| error.to_string())?;
-        let found = self.lease.as_ref().map(|lease| lease.spec.as_ref().map(LeaseRecord::read).unwrap_or_default());
-        match (self.elector.next(found, Instant::now(), Timestamp::now()), self.lease.clone()) {
+        self.lease = self
+            .leases
+            .get_opt(&self.election.lease)
+            .await
+            .map_err(|error| error.to_string())?;
+        let found = self
+            .lease
+            .as_ref()
+            .map(|lease| lease.spec.as_ref().map(LeaseRecord::read).unwrap_or_default());
+        match (
+            self.elector.next(found, Instant::now(), Timestamp::now()),
+            self.lease.clone(),
+        ) {
             (LeaseAction::Wait, _) => Ok(()),
             (LeaseAction::Create(record), _) => self.create(record).await,
             (LeaseAction::Update(record), lease) => self.write(lease.unwrap_or_default(), record).await.map(|_| ()),
@@ -200,8 +219,14 @@ impl Candidate {
     }
 
     async fn create(&mut self, record: LeaseRecord) -> Result<(), String> {
-        let metadata = ObjectMeta { name: Some(self.election.lease.clone()), ..ObjectMeta::default() };
-        let lease = Lease { metadata, spec: Some(record.spec()) };
+        let metadata = ObjectMeta {
+            name: Some(self.election.lease.clone()),
+            ..ObjectMeta::default()
+        };
+        let lease = Lease {
+            metadata,
+            spec: Some(record.spec()),
+        };
         match self.leases.create(&PostParams::default(), &lease).await {
             Ok(made) => {
                 self.lease = Some(made);
@@ -218,10 +243,20 @@ impl Candidate {
     async fn write(&mut self, lease: Lease, record: LeaseRecord) -> Result<bool, String> {
         let Lease { metadata, spec } = lease;
         let current = spec.unwrap_or_default();
-        let spec =
-            LeaseSpec { strategy: current.strategy, preferred_holder: current.preferred_holder, ..record.spec() };
-        let lease = Lease { metadata, spec: Some(spec) };
-        match self.leases.replace(&self.election.lease, &PostParams::default(), &lease).await {
+        let spec = LeaseSpec {
+            strategy: current.strategy,
+            preferred_holder: current.preferred_holder,
+            ..record.spec()
+        };
+        let lease = Lease {
+            metadata,
+            spec: Some(spec),
+        };
+        match self
+            .leases
+            .replace(&self.election.lease, &PostParams::default(), &lease)
+            .await
+        {
             Ok(written) => {
                 // Use the record as stored: the API server keeps times only to the microsecond.
                 let record = written.spec.as_ref().map_or(record, LeaseRecord::read);
@@ -239,7 +274,10 @@ impl Candidate {
         match tokio::time::timeout(RELEASE_TIMEOUT, self.write_release()).await {
             Ok(Ok(true)) => info!(lease = self.election.lease, "released the Lease"),
             Ok(Ok(false)) => {}
-            given => debug!(?given, "can't release the Lease; another replica acquires it when it expires"),
+            given => debug!(
+                ?given,
+                "can't release the Lease; another replica acquires it when it expires"
+            ),
         }
     }
 
@@ -251,7 +289,11 @@ impl Candidate {
             return Ok(true);
         }
         // A renewal may have been in flight when we were stopped.
-        let lease = self.leases.get(&self.election.lease).await.map_err(|error| error.to_string())?;
+        let lease = self
+            .leases
+            .get(&self.election.lease)
+            .await
+            .map_err(|error| error.to_string())?;
         let found = lease.spec.as_ref().map(LeaseRecord::read);
         self.elector.next(found, Instant::now(), Timestamp::now());
         match self.elector.release(Timestamp::now()) {
@@ -269,7 +311,10 @@ impl Candidate {
                     lease = format!("{}/{}", self.election.namespace, self.election.lease),
                     error, "can't read or update the leader election Lease; retrying"
                 ),
-                None => info!(lease = self.election.lease, "the leader election Lease is accessible again"),
+                None => info!(
+                    lease = self.election.lease,
+                    "the leader election Lease is accessible again"
+                ),
             }
             self.last_error = last_error;
         }

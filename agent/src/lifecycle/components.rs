@@ -84,7 +84,15 @@ impl<'s> Components<'s> {
         log_level: &LogLevel,
     ) -> anyhow::Result<Self> {
         let addresses = listeners.addresses()?;
-        let Listeners { xds, api, admin, rate_limit, metrics, modules, health } = listeners;
+        let Listeners {
+            xds,
+            api,
+            admin,
+            rate_limit,
+            metrics,
+            modules,
+            health,
+        } = listeners;
         let measured = Metrics::default();
         crate::program::metrics::register(&measured);
         let client = match &settings.cluster {
@@ -100,11 +108,18 @@ impl<'s> Components<'s> {
             && settings.remote.is_none()
             && settings.file.runtime_flag(&RuntimeFlag::RequestLog);
         let state = settings.host.as_ref().map(|host| host.state_dir.as_path());
-        let oidc_hmac_key =
-            settings.cluster.is_none().then(|| crate::certificates::standalone_oidc_key(state)).flatten();
+        let oidc_hmac_key = settings
+            .cluster
+            .is_none()
+            .then(|| crate::certificates::standalone_oidc_key(state))
+            .flatten();
         let oidc_hmac_key = oidc_hmac_key.map(|key| SecretKey(key.into()));
         let host_envoy = host.and_then(Host::envoy_version);
-        let translation = Config { host_envoy, host_xds: addresses.xds, ..settings.translation.clone() };
+        let translation = Config {
+            host_envoy,
+            host_xds: addresses.xds,
+            ..settings.translation.clone()
+        };
         let journal = Journal::default();
         let this = Self {
             request_log: request_log.then(|| RequestLog::new(latest.clone(), journal.clone())),
@@ -114,7 +129,12 @@ impl<'s> Components<'s> {
             tasks: Tasks::new(stop.clone()),
             stop,
             settings,
-            config: Arc::new(Config { module_server, request_log, oidc_hmac_key, ..translation }),
+            config: Arc::new(Config {
+                module_server,
+                request_log,
+                oidc_hmac_key,
+                ..translation
+            }),
             client,
             metrics: measured,
             scans: ScanRequests::default(),
@@ -126,7 +146,10 @@ impl<'s> Components<'s> {
             journal,
             metrics: this.metrics.clone(),
             xds_metrics: this.metrics.with_registry(XdsMetrics::new),
-            ports: settings.host.as_ref().map(|host| Arc::new(Mutex::new(PortOwners::read(host.state_dir.clone())))),
+            ports: settings
+                .host
+                .as_ref()
+                .map(|host| Arc::new(Mutex::new(PortOwners::read(host.state_dir.clone())))),
             tracer: telemetry::start(&settings.telemetry, &this.metrics, &this.tasks, &this.stop)?,
         };
 
@@ -162,24 +185,41 @@ impl<'s> Components<'s> {
 
     /// The path of a Unix socket in the state directory.
     fn socket(&self, name: &str) -> PathBuf {
-        self.settings.host.as_ref().map(|host| host.state_dir.join(name)).unwrap_or_default()
+        self.settings
+            .host
+            .as_ref()
+            .map(|host| host.state_dir.join(name))
+            .unwrap_or_default()
     }
 
     fn serve_xds(&self, listener: Option<TcpListener>, metrics: &XdsMetrics) -> anyhow::Result<()> {
-        let Self { settings, tasks, stop, .. } = self;
+        let Self {
+            settings, tasks, stop, ..
+        } = self;
         let by_token = settings.translation.gateway_namespace_mode;
-        let proxies =
-            if by_token { ProxyCredentials::ServiceAccountToken } else { ProxyCredentials::ClientCertificate };
+        let proxies = if by_token {
+            ProxyCredentials::ServiceAccountToken
+        } else {
+            ProxyCredentials::ClientCertificate
+        };
         let transport = settings
             .certificates
             .clone()
-            .map_or(Transport::Plain, |certificates| Transport::Tls { certificates, proxies });
+            .map_or(Transport::Plain, |certificates| Transport::Tls {
+                certificates,
+                proxies,
+            });
         let options = self.xds_options(&transport);
         crate::xds::metrics::register(&self.metrics, self.ledger.clone());
         let server = XdsServer::new(self.snapshots.clone(), self.ledger.clone(), metrics.clone(), options);
         match listener {
             Some(listener) => tls::serve(server, listener, transport, metrics.clone(), tasks, stop)?,
-            None => tls::serve_socket(server, private_files::listen(&self.socket(HOST_XDS_SOCKET))?, tasks, stop),
+            None => tls::serve_socket(
+                server,
+                private_files::listen(&self.socket(HOST_XDS_SOCKET))?,
+                tasks,
+                stop,
+            ),
         }
         Ok(())
     }
@@ -193,7 +233,11 @@ impl<'s> Components<'s> {
                 let translated = latest.borrow().clone()?;
                 authentication::account(&translated.outcome.translation, key)
             };
-            ProxyAuthenticator::by_api_server(client, authentication::audience(&settings.translation), Arc::new(fleets))
+            ProxyAuthenticator::by_api_server(
+                client,
+                authentication::audience(&settings.translation),
+                Arc::new(fleets),
+            )
         });
         XdsOptions {
             max_receive_bytes: settings.xds_max_receive_bytes.unwrap_or(defaults.max_receive_bytes),
@@ -211,7 +255,12 @@ impl<'s> Components<'s> {
     fn peers(&self) -> Option<Peers> {
         let (client, cluster) = (self.client.clone()?, self.settings.cluster.as_ref()?);
         let namespace = self.config.controller_namespace.clone();
-        Some(Peers::new(client, namespace, cluster.pod.clone(), self.settings.certificates.clone()?))
+        Some(Peers::new(
+            client,
+            namespace,
+            cluster.pod.clone(),
+            self.settings.certificates.clone()?,
+        ))
     }
 
     fn serve_rate_limits(
@@ -220,10 +269,22 @@ impl<'s> Components<'s> {
         guard_program: &Path,
         peers: Option<Peers>,
     ) -> anyhow::Result<Option<RateLimitStatus>> {
-        let Self { settings, latest, tasks, stop, .. } = self;
-        let (Some(listener), Some(rate_limit)) = (listener, &settings.rate_limit) else { return Ok(None) };
+        let Self {
+            settings,
+            latest,
+            tasks,
+            stop,
+            ..
+        } = self;
+        let (Some(listener), Some(rate_limit)) = (listener, &settings.rate_limit) else {
+            return Ok(None);
+        };
         let connections = start_rate_limit(settings, listener, latest, guard_program, tasks, stop)?;
-        Ok(Some(RateLimitStatus { connections, fail_closed: rate_limit.service.fail_closed, peers }))
+        Ok(Some(RateLimitStatus {
+            connections,
+            fail_closed: rate_limit.service.fail_closed,
+            peers,
+        }))
     }
 
     fn serve_admin(
@@ -235,9 +296,17 @@ impl<'s> Components<'s> {
     ) {
         let Self { tasks, stop, .. } = self;
         let latest = self.latest.clone();
-        let readiness =
-            Arc::new(move || latest.borrow().is_none().then(|| "the first translation has not finished".to_owned()));
-        let admin = AdminState { metrics: self.metrics.clone(), log_level: log_level.clone(), readiness };
+        let readiness = Arc::new(move || {
+            latest
+                .borrow()
+                .is_none()
+                .then(|| "the first translation has not finished".to_owned())
+        });
+        let admin = AdminState {
+            metrics: self.metrics.clone(),
+            log_level: log_level.clone(),
+            readiness,
+        };
         if let Some(listener) = metrics {
             tasks.spawn(admin::serve_metrics(listener, admin.clone(), stop.clone()));
         }
@@ -255,8 +324,20 @@ impl<'s> Components<'s> {
         let (config, latest, ledger) = (Arc::clone(&self.config), self.latest.clone(), self.ledger.clone());
         // Without a cluster there are no Events, but the log and the metric still report these routes.
         let unprotected = UnprotectedRoutes::start(latest.clone(), &self.metrics, &self.tasks);
-        let feed = ClusterInputs { config, latest, ledger, rate_limits, remote, unprotected };
-        Some(self.settings.cluster.as_ref()?.start(self.client.clone()?, feed, &self.metrics, &self.tasks, &self.stop))
+        let feed = ClusterInputs {
+            config,
+            latest,
+            ledger,
+            rate_limits,
+            remote,
+            unprotected,
+        };
+        Some(
+            self.settings
+                .cluster
+                .as_ref()?
+                .start(self.client.clone()?, feed, &self.metrics, &self.tasks, &self.stop),
+        )
     }
 
     fn start_remote_infrastructure(
@@ -264,7 +345,9 @@ impl<'s> Components<'s> {
         cluster: Option<&ClusterHandles>,
         results: watch::Sender<Option<Arc<RemoteResults>>>,
     ) {
-        let Some(settings) = self.settings.remote.clone() else { return };
+        let Some(settings) = self.settings.remote.clone() else {
+            return;
+        };
         // Without a cluster there is no election.
         let is_leader = cluster.map_or_else(|| watch::channel(true).1, |cluster| cluster.is_leader.clone());
         self.tasks.spawn_endless(
@@ -290,7 +373,11 @@ impl<'s> Components<'s> {
             return evidence;
         };
         let namespace = (!self.config.gateway_namespace_mode).then(|| self.config.controller_namespace.clone());
-        evidence.in_cluster(ours.pod.clone(), ProxyPods::new(client.clone(), live.clone(), namespace), peers)
+        evidence.in_cluster(
+            ours.pod.clone(),
+            ProxyPods::new(client.clone(), live.clone(), namespace),
+            peers,
+        )
     }
 
     fn serve_api(
@@ -300,36 +387,61 @@ impl<'s> Components<'s> {
         cluster: Option<&ClusterHandles>,
         outputs: &TranslationOutputs,
     ) -> anyhow::Result<()> {
-        let Self { settings, config, client, tasks, stop, .. } = self;
+        let Self {
+            settings,
+            config,
+            client,
+            tasks,
+            stop,
+            ..
+        } = self;
         let service = ExplainService {
             latest: self.latest.clone(),
             evidence,
             journal: outputs.journal.clone(),
             previews: Previewer::new(Arc::clone(config), outputs.cache.clone(), client.clone()),
-            write_times: cluster.map_or(WriteTimeSource::Files, |ClusterHandles { client, status_cache, .. }| {
-                WriteTimeSource::Cluster { client: client.clone(), seen: status_cache.clone() }
-            }),
+            write_times: cluster.map_or(
+                WriteTimeSource::Files,
+                |ClusterHandles {
+                     client, status_cache, ..
+                 }| {
+                    WriteTimeSource::Cluster {
+                        client: client.clone(),
+                        seen: status_cache.clone(),
+                    }
+                },
+            ),
             freshness: cluster.map_or_else(
                 || FreshnessCheck::Files(self.scans.clone()),
-                |ClusterHandles { client, status_cache, .. }| {
-                    FreshnessCheck::Cluster(client.clone(), status_cache.clone())
-                },
+                |ClusterHandles {
+                     client, status_cache, ..
+                 }| { FreshnessCheck::Cluster(client.clone(), status_cache.clone()) },
             ),
             configuration: Arc::clone(&settings.file),
             extensions: config.extension_kinds().into(),
             access: match (client, &settings.certificates) {
                 (Some(client), Some(_)) => Access::checked(client),
                 // Only the agent's own user can open the socket.
-                _ => Access::Open { keys: listener.is_none() },
+                _ => Access::Open {
+                    keys: listener.is_none(),
+                },
             },
         };
         match listener {
-            Some(listener) => {
-                query_service::serve(service, listener, settings.certificates.clone(), client.clone(), tasks, stop)?
-            }
-            None => {
-                query_service::serve_socket(service, private_files::listen(&self.socket(HOST_API_SOCKET))?, tasks, stop)
-            }
+            Some(listener) => query_service::serve(
+                service,
+                listener,
+                settings.certificates.clone(),
+                client.clone(),
+                tasks,
+                stop,
+            )?,
+            None => query_service::serve_socket(
+                service,
+                private_files::listen(&self.socket(HOST_API_SOCKET))?,
+                tasks,
+                stop,
+            ),
         }
         Ok(())
     }
@@ -339,7 +451,13 @@ impl<'s> Components<'s> {
             (&self.settings.cluster, &self.client, &self.settings.certificates)
             && !cluster.infra().topology_injector_disabled()
         {
-            TopologyWebhook::start(client.clone(), certificates.clone(), &self.metrics, &self.tasks, &self.stop);
+            TopologyWebhook::start(
+                client.clone(),
+                certificates.clone(),
+                &self.metrics,
+                &self.tasks,
+                &self.stop,
+            );
         }
     }
 
@@ -350,39 +468,90 @@ impl<'s> Components<'s> {
         cluster: Option<&ClusterHandles>,
         outputs: TranslationOutputs,
     ) -> anyhow::Result<()> {
-        let Self { settings, latest, tasks, stop, .. } = self;
+        let Self {
+            settings,
+            latest,
+            tasks,
+            stop,
+            ..
+        } = self;
         let objects = self.start_provider(cluster);
         translation::metrics::register(&self.metrics, objects.clone(), latest);
         let (wanted_sender, wanted) = watch::channel(Arc::default());
         let module_server = (modules, settings.certificates.clone());
         let answers = externals::start::start(&settings.externals, module_server, &wanted, &self.metrics, tasks, stop)?;
         let (hook_sender, servers) = watch::channel(Arc::default());
-        let asking =
-            extension_servers::run(settings.extension_servers.clone(), latest.clone(), hook_sender, stop.clone());
+        let asking = extension_servers::run(
+            settings.extension_servers.clone(),
+            latest.clone(),
+            hook_sender,
+            stop.clone(),
+        );
         tasks.spawn_essential("extension server client", asking);
         let (verdict_sender, verdicts) = mpsc::channel(VERDICT_QUEUE);
         let attributing = attribution::run(latest.clone(), self.ledger.clone(), verdict_sender, stop.clone());
         tasks.spawn_essential("NACK attribution", attributing);
         let (tracked, older_proxies) = watch::channel(Arc::default());
-        tasks.spawn_endless("Envoy version tracker", older_proxies::run(self.ledger.clone(), self.peers(), tracked));
-        let questions = ExternalChannels { wanted: wanted_sender, answers, servers, older_proxies };
-        let refusals = QuarantineInputs { verdicts, remembered: self.quarantine_store().start(tasks) };
-        let translating =
-            translation::run(objects, questions, refusals, Arc::clone(&self.config), outputs, stop.clone());
+        tasks.spawn_endless(
+            "Envoy version tracker",
+            older_proxies::run(self.ledger.clone(), self.peers(), tracked),
+        );
+        let questions = ExternalChannels {
+            wanted: wanted_sender,
+            answers,
+            servers,
+            older_proxies,
+        };
+        let refusals = QuarantineInputs {
+            verdicts,
+            remembered: self.quarantine_store().start(tasks),
+        };
+        let translating = translation::run(
+            objects,
+            questions,
+            refusals,
+            Arc::clone(&self.config),
+            outputs,
+            stop.clone(),
+        );
         tasks.spawn_essential("translation", translating);
         Ok(())
     }
 
     /// Watches the cluster or the files.
     fn start_provider(&self, cluster: Option<&ClusterHandles>) -> watch::Receiver<Option<Arc<LoadedObjects>>> {
-        let Self { settings, tasks, stop, .. } = self;
-        if let (Some(settings), Some(ClusterHandles { client, status_cache, .. })) = (&settings.cluster, cluster) {
-            return provider::kube::start(client.clone(), settings.watch(), status_cache.clone(), tasks, stop.clone());
+        let Self {
+            settings, tasks, stop, ..
+        } = self;
+        if let (
+            Some(settings),
+            Some(ClusterHandles {
+                client, status_cache, ..
+            }),
+        ) = (&settings.cluster, cluster)
+        {
+            return provider::kube::start(
+                client.clone(),
+                settings.watch(),
+                status_cache.clone(),
+                tasks,
+                stop.clone(),
+            );
         }
-        let memory =
-            settings.host.as_ref().map(|host| LastValidFiles::new(host.state_dir.join(LAST_READ))).unwrap_or_default();
+        let memory = settings
+            .host
+            .as_ref()
+            .map(|host| LastValidFiles::new(host.state_dir.join(LAST_READ)))
+            .unwrap_or_default();
         let (extension_kinds, scans) = (self.config.extension_kinds(), self.scans.clone());
-        provider::file::start(settings.files.clone(), extension_kinds, memory, scans, tasks, stop.clone())
+        provider::file::start(
+            settings.files.clone(),
+            extension_kinds,
+            memory,
+            scans,
+            tasks,
+            stop.clone(),
+        )
     }
 
     /// Where objects that proxies rejected are persisted for the next agent.

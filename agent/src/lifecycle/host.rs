@@ -19,7 +19,12 @@ use crate::program::settings::HostSettings;
 use crate::translation::PublishedTranslation;
 
 pub(super) fn start(settings: &HostSettings, guard_program: PathBuf) -> anyhow::Result<Host> {
-    let HostSettings { state_dir, envoy_binary, grace, drain_timeout: _ } = settings;
+    let HostSettings {
+        state_dir,
+        envoy_binary,
+        grace,
+        drain_timeout: _,
+    } = settings;
     let envoy = envoy_binary::find(envoy_binary.as_deref(), std::env::var_os("PATH").as_deref())?;
     if !gateway_shared::reports::proxies::is_supported_envoy(&envoy.version) {
         warn!(
@@ -27,7 +32,12 @@ pub(super) fn start(settings: &HostSettings, guard_program: PathBuf) -> anyhow::
             "the configuration is generated for Envoy {ENVOY_VERSION}; this Envoy version may reject parts of it"
         );
     }
-    Host::start(HostConfig { state_dir: state_dir.clone(), envoy, guard_program, grace: *grace })
+    Host::start(HostConfig {
+        state_dir: state_dir.clone(),
+        envoy,
+        guard_program,
+        grace: *grace,
+    })
 }
 
 pub(super) async fn count_envoys(mut status: watch::Receiver<HostStatus>, metrics: Metrics, stop: CancellationToken) {
@@ -54,7 +64,12 @@ pub(super) fn desired(
     xds: Option<SocketAddr>,
     drain_timeout: Duration,
 ) -> DesiredFleets {
-    let PublishedTranslation { outcome, loaded, at: _, trace: _ } = translated;
+    let PublishedTranslation {
+        outcome,
+        loaded,
+        at: _,
+        trace: _,
+    } = translated;
     // Only the binary counts here: the proxies that it replaces must not change a bootstrap.
     let envoy = outcome.config.host_envoy.unwrap_or(EnvoyVersion::DEFAULT);
     let conventions = Conventions::new(outcome.config.behavior, envoy);
@@ -73,7 +88,11 @@ pub(super) fn desired(
             _ => drop(unknown.insert(key.to_string())),
         }
     }
-    DesiredFleets { proxies, unknown, complete: loaded.complete }
+    DesiredFleets {
+        proxies,
+        unknown,
+        complete: loaded.complete,
+    }
 }
 
 #[cfg(test)]

@@ -39,7 +39,12 @@ impl Listeners {
             xds: optional(settings.xds_address, "the xDS server", "--xds-address").await?,
             api: optional(settings.api_address, "the API", "--api-address").await?,
             admin: bind(settings.admin_address, "the admin interface", "--admin-address").await?,
-            rate_limit: optional(rate_limit, "the rate limit configuration server", "--rate-limit-address").await?,
+            rate_limit: optional(
+                rate_limit,
+                "the rate limit configuration server",
+                "--rate-limit-address",
+            )
+            .await?,
             metrics: optional(settings.metrics_address, "the metrics server", "--metrics-address").await?,
             modules: settings.externals.bind().await?,
             health: optional(settings.health_address, "the health probe server", "--health-address").await?,
@@ -49,7 +54,12 @@ impl Listeners {
     pub(super) fn addresses(&self) -> std::io::Result<BoundAddresses> {
         let of = |listener: &Option<TcpListener>| listener.as_ref().map(TcpListener::local_addr).transpose();
         let admin = self.admin.local_addr()?;
-        Ok(BoundAddresses { xds: of(&self.xds)?, api: of(&self.api)?, admin, metrics: of(&self.metrics)? })
+        Ok(BoundAddresses {
+            xds: of(&self.xds)?,
+            api: of(&self.api)?,
+            admin,
+            metrics: of(&self.metrics)?,
+        })
     }
 }
 
@@ -66,6 +76,10 @@ async fn optional(address: Option<SocketAddr>, what: &str, flag: &str) -> anyhow
 
 /// The address at which Envoys on this host reach a server bound to `address`.
 pub(super) fn local_address_of(address: SocketAddr) -> SocketAddr {
-    let ip = if address.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { address.ip() };
+    let ip = if address.ip().is_unspecified() {
+        Ipv4Addr::LOCALHOST.into()
+    } else {
+        address.ip()
+    };
     SocketAddr::new(ip, address.port())
 }

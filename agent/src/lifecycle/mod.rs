@@ -51,9 +51,19 @@ impl Agent {
         }
         let listeners = Listeners::bind(&settings).await?;
         let addresses = listeners.addresses()?;
-        let host = settings.host.as_ref().map(|host| host::start(host, guard_program.clone())).transpose()?;
-        let Components { latest, snapshots, ledger, tasks, stop, .. } =
-            Components::start(&settings, listeners, host.as_ref(), &guard_program, &log_level).await?;
+        let host = settings
+            .host
+            .as_ref()
+            .map(|host| host::start(host, guard_program.clone()))
+            .transpose()?;
+        let Components {
+            latest,
+            snapshots,
+            ledger,
+            tasks,
+            stop,
+            ..
+        } = Components::start(&settings, listeners, host.as_ref(), &guard_program, &log_level).await?;
         Ok(Self {
             addresses,
             latest,
@@ -155,7 +165,10 @@ impl Agent {
 async fn stop_tasks(tasks: &Tasks, stop: &CancellationToken) {
     stop.cancel();
     tasks.close();
-    if tokio::time::timeout(Duration::from_secs(5), tasks.wait()).await.is_err() {
+    if tokio::time::timeout(Duration::from_secs(5), tasks.wait())
+        .await
+        .is_err()
+    {
         warn!("some connections did not close within 5 s; stopping anyway");
     }
 }

@@ -65,10 +65,15 @@ pub(super) async fn run(ledger: Ledger, peers: Option<Peers>, sender: watch::Sen
 async fn poll(peers: Option<Peers>, found: watch::Sender<Vec<Sighting>>) {
     let Some(peers) = peers else { return };
     loop {
-        let PeerResponses { proxies, is_complete, .. } = peers.responses().await;
-        let versions =
-            proxies.into_iter().filter_map(|(key, proxy)| Some((key, EnvoyVersion::parse(proxy.envoy.as_deref()?)?)));
-        let mut older: Vec<Sighting> = versions.filter(|(_, version)| *version < EnvoyVersion::DEFAULT).collect();
+        let PeerResponses {
+            proxies, is_complete, ..
+        } = peers.responses().await;
+        let versions = proxies
+            .into_iter()
+            .filter_map(|(key, proxy)| Some((key, EnvoyVersion::parse(proxy.envoy.as_deref()?)?)));
+        let mut older: Vec<Sighting> = versions
+            .filter(|(_, version)| *version < EnvoyVersion::DEFAULT)
+            .collect();
         // A replica that didn't respond may still have its proxies.
         if !is_complete {
             older.extend(found.borrow().iter().cloned());
@@ -94,6 +99,9 @@ mod tests {
             sightings.update(connected.into_iter(), now + LINGER, now) != OlderProxies::default()
         };
         let steps = [(0, false), (1, true), (60, true), (64, false), (65, false)];
-        assert_eq!(steps.map(|(at, is_connected)| counts_at(at, is_connected)), [false, true, true, true, false]);
+        assert_eq!(
+            steps.map(|(at, is_connected)| counts_at(at, is_connected)),
+            [false, true, true, true, false]
+        );
     }
 }

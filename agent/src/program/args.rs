@@ -55,7 +55,10 @@ impl Cli {
         let matches = Self::command().get_matches();
         // An environment variable of one of the agent's flags would make all its required flags required.
         let parsed = match matches.subcommand() {
-            Some(_) => Command::from_arg_matches(&matches).map(|command| Self { command: Some(command), agent: None }),
+            Some(_) => Command::from_arg_matches(&matches).map(|command| Self {
+                command: Some(command),
+                agent: None,
+            }),
             None => Self::from_arg_matches(&matches),
         };
         parsed.unwrap_or_else(|error| error.exit())
@@ -125,7 +128,12 @@ pub struct Args {
     pub allow_private_redirects: bool,
 
     /// Allow plain HTTP for this Wasm image registry, given as HOST or HOST:PORT. Can be repeated.
-    #[arg(long, value_name = "REGISTRY", env = "GATEWAY_INSECURE_REGISTRIES", value_delimiter = ',')]
+    #[arg(
+        long,
+        value_name = "REGISTRY",
+        env = "GATEWAY_INSECURE_REGISTRIES",
+        value_delimiter = ','
+    )]
     pub insecure_registry: Vec<String>,
 
     /// Directory with tls.crt, tls.key and ca.crt. The files are reloaded when they change [default: /certs in a

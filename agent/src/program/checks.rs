@@ -18,7 +18,9 @@ use gateway_shared::translate::fleets::envoy_proxy;
 pub(crate) fn positive(time: Option<duration::Duration>, field: &str) -> anyhow::Result<Option<Duration>> {
     let Some(time) = time else { return Ok(None) };
     let nanos = u64::try_from(time.as_nanos()).ok().filter(|nanos| *nanos > 0);
-    nanos.map(|nanos| Some(Duration::from_nanos(nanos))).with_context(|| format!("{field} must be greater than zero"))
+    nanos
+        .map(|nanos| Some(Duration::from_nanos(nanos)))
+        .with_context(|| format!("{field} must be greater than zero"))
 }
 
 /// When a batch of changes ends.
@@ -32,10 +34,15 @@ pub(crate) struct Batching {
 
 /// The `debounce` of `file`, with its defaults.
 pub(crate) fn debounce(file: &EnvoyGateway) -> anyhow::Result<Option<Batching>> {
-    let Some(Debounce { after, max }) = &file.debounce else { return Ok(None) };
+    let Some(Debounce { after, max }) = &file.debounce else {
+        return Ok(None);
+    };
     let after = positive(*after, "debounce.after")?.unwrap_or(Duration::from_millis(100));
     let max = positive(*max, "debounce.max")?.unwrap_or(Duration::from_secs(10));
-    ensure!(max >= after, "debounce.max {max:?} must be at least debounce.after {after:?}");
+    ensure!(
+        max >= after,
+        "debounce.max {max:?} must be at least debounce.after {after:?}"
+    );
     Ok(Some(Batching { after, max }))
 }
 
@@ -51,32 +58,55 @@ pub(super) fn warnings(name: &str, file: &EnvoyGateway, config: &Config) -> anyh
         faults.extend(envoy_proxy::validate(spec, config).into_iter().map(of_proxy));
         warnings.extend(envoy_proxy::warnings(spec, config).into_iter().map(of_proxy));
     }
-    let infrastructure = file.provider.as_ref().and_then(|it| it.custom.as_ref()?.infrastructure.as_ref());
+    let infrastructure = file
+        .provider
+        .as_ref()
+        .and_then(|it| it.custom.as_ref()?.infrastructure.as_ref());
     let remote = infrastructure.and_then(|it| it.remote.as_ref()?.service.as_ref());
     let mut services = vec![("provider.custom.infrastructure.remote".to_owned(), remote)];
     for (index, server) in file.extension_managers().iter().enumerate() {
         let is_listed = !file.extension_managers.is_empty();
-        let field = if is_listed { format!("extensionManagers[{index}]") } else { "extensionManager".to_owned() };
-        for (index, known) in server.backend_resources.iter().enumerate().filter(|(_, it)| is_built_in(it)) {
-            let message =
-                format!("the agent resolves {} backends itself: remove it, and use the Cluster hook", known.kind);
+        let field = if is_listed {
+            format!("extensionManagers[{index}]")
+        } else {
+            "extensionManager".to_owned()
+        };
+        for (index, known) in server
+            .backend_resources
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| is_built_in(it))
+        {
+            let message = format!(
+                "the agent resolves {} backends itself: remove it, and use the Cluster hook",
+                known.kind
+            );
             faults.push((format!("{field}.backendResources[{index}]"), message));
         }
         services.push((field, server.service.as_ref()));
     }
     for (field, service) in services {
         if service.is_some_and(|service| service.host.is_some() || service.port.is_some()) {
-            warnings
-                .push((format!("{field}.service"), "host and port are deprecated: use fqdn, ip or unix".to_owned()));
+            warnings.push((
+                format!("{field}.service"),
+                "host and port are deprecated: use fqdn, ip or unix".to_owned(),
+            ));
         }
     }
     if debounce(file)?.is_some() && !file.runs_on_kubernetes() {
-        warnings.push(("debounce".to_owned(), "has no effect on objects that are read from files".to_owned()));
+        warnings.push((
+            "debounce".to_owned(),
+            "has no effect on objects that are read from files".to_owned(),
+        ));
     }
     ensure!(
         faults.is_empty() || !Conventions::new(config.behavior, EnvoyVersion::DEFAULT).strict_configuration,
         "{}",
-        faults.iter().map(|(path, message)| format!("{path}: {message}")).collect::<Vec<_>>().join("; ")
+        faults
+            .iter()
+            .map(|(path, message)| format!("{path}: {message}"))
+            .collect::<Vec<_>>()
+            .join("; ")
     );
     let finding = |(path, message)| ManifestFinding {
         file: name.to_owned(),
@@ -131,9 +161,15 @@ mod tests {
     #[test]
     fn debounce_has_defaults_and_limits() {
         let file = decode::config("c.yaml", "debounce: {}").unwrap().config;
-        let wanted = Batching { after: Duration::from_millis(100), max: Duration::from_secs(10) };
+        let wanted = Batching {
+            after: Duration::from_millis(100),
+            max: Duration::from_secs(10),
+        };
         assert_eq!(debounce(&file).unwrap(), Some(wanted));
-        assert_eq!(checked("debounce: {after: 0s}").unwrap_err(), "debounce.after must be greater than zero");
+        assert_eq!(
+            checked("debounce: {after: 0s}").unwrap_err(),
+            "debounce.after must be greater than zero"
+        );
         assert_eq!(
             checked("debounce: {after: 11s}").unwrap_err(),
             "debounce.max 10s must be at least debounce.after 11s"

@@ -70,7 +70,11 @@ mod manual {
     impl ManualClock {
         pub(crate) fn new() -> Self {
             let started = Instant::now();
-            Self { started, now: watch::Sender::new(started), deadlines: watch::Sender::default() }
+            Self {
+                started,
+                now: watch::Sender::new(started),
+                deadlines: watch::Sender::default(),
+            }
         }
 
         /// The clock to pass to the code under test.
@@ -96,7 +100,11 @@ mod manual {
             let mut deadlines = self.deadlines.subscribe();
             loop {
                 let now = self.now();
-                let next = deadlines.borrow_and_update().iter().copied().find(|deadline| *deadline > now);
+                let next = deadlines
+                    .borrow_and_update()
+                    .iter()
+                    .copied()
+                    .find(|deadline| *deadline > now);
                 match next {
                     Some(deadline) => return deadline,
                     None => deadlines.changed().await.unwrap(),

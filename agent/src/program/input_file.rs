@@ -10,7 +10,13 @@ use gateway_shared::yaml::{FILE_BYTES, Limit};
 /// # Errors
 /// When it can't be read or exceeds the limit. A regular file that is too large isn't read at all.
 pub(crate) fn read(path: &Path) -> std::io::Result<Vec<u8>> {
-    let within = |size: u64| if size > FILE_BYTES { Err(Error::other(Limit::FileBytes.to_string())) } else { Ok(()) };
+    let within = |size: u64| {
+        if size > FILE_BYTES {
+            Err(Error::other(Limit::FileBytes.to_string()))
+        } else {
+            Ok(())
+        }
+    };
     let file = std::fs::File::open(path)?;
     within(file.metadata()?.len())?;
     let mut content = Vec::new();

@@ -31,19 +31,25 @@ pub fn start(level: &str, format: LogFormat) -> Result<LogLevel, String> {
     let registry = tracing_subscriber::registry().with(filter);
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
     let started = match format {
-        LogFormat::Text => {
-            registry.with(lines.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr()))).try_init()
-        }
+        LogFormat::Text => registry
+            .with(lines.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr())))
+            .try_init(),
         LogFormat::Json => registry.with(lines.json().flatten_event(true)).try_init(),
     };
     started.map_err(|error| error.to_string())?;
-    Ok(LogLevel { filter: Some(handle), level: Arc::new(Mutex::new(level.to_owned())) })
+    Ok(LogLevel {
+        filter: Some(handle),
+        level: Arc::new(Mutex::new(level.to_owned())),
+    })
 }
 
 impl LogLevel {
     /// A handle that controls no logger, for an agent inside a test.
     pub fn unconnected() -> Self {
-        Self { filter: None, level: Arc::new(Mutex::new("off".to_owned())) }
+        Self {
+            filter: None,
+            level: Arc::new(Mutex::new("off".to_owned())),
+        }
     }
 
     /// The level now.
@@ -70,8 +76,10 @@ impl LogLevel {
 const SILENCED_LIBRARIES: &str = "kube_client=off,kube_runtime=off";
 
 /// Log targets of earlier releases, each with the module that has replaced it.
-const RENAMED_TARGETS: [(&str, &str); 2] =
-    [("gateway_agent::api", "gateway_agent::query_service"), ("gateway_agent::agent", "gateway_agent::lifecycle")];
+const RENAMED_TARGETS: [(&str, &str); 2] = [
+    ("gateway_agent::api", "gateway_agent::query_service"),
+    ("gateway_agent::agent", "gateway_agent::lifecycle"),
+];
 
 /// One directive of a filter, with the current name of its target.
 fn with_current_target(directive: &str) -> String {
@@ -84,12 +92,14 @@ fn with_current_target(directive: &str) -> String {
 
 fn parse(level: &str) -> Result<EnvFilter, String> {
     let directives = level.split(',').map(with_current_target).collect::<Vec<_>>().join(",");
-    EnvFilter::builder().parse(format!("{SILENCED_LIBRARIES},{directives}")).map_err(|_| {
-        format!(
-            "`{level}` is not a log level: use error, warn, info, debug or trace, or per-module levels such as \
+    EnvFilter::builder()
+        .parse(format!("{SILENCED_LIBRARIES},{directives}"))
+        .map_err(|_| {
+            format!(
+                "`{level}` is not a log level: use error, warn, info, debug or trace, or per-module levels such as \
              info,gateway_agent::xds=debug"
-        )
-    })
+            )
+        })
 }
 
 #[cfg(test)]
@@ -122,8 +132,14 @@ mod tests {
             ("info,gateway_agent::api=debug", [true, false, false]),
             ("info,gateway_agent::api::preview=debug", [true, false, false]),
             ("gateway_agent::agent", [false, true, false]),
-            ("debug,gateway_agent::api=off,gateway_agent::agent=warn", [false, false, true]),
-            ("info,gateway_agent::query_service=debug,gateway_agent::lifecycle=debug", [true, true, false]),
+            (
+                "debug,gateway_agent::api=off,gateway_agent::agent=warn",
+                [false, false, true],
+            ),
+            (
+                "info,gateway_agent::query_service=debug,gateway_agent::lifecycle=debug",
+                [true, true, false],
+            ),
             ("info,gateway_agent::agents=debug", [false, false, false]),
         ] {
             assert_eq!(debug_enabled(filter), enabled, "{filter}");

@@ -17,20 +17,26 @@ pub(crate) fn register(metrics: &Metrics) {
         vec![GaugeSample::new(1.0).with("version", env!("CARGO_PKG_VERSION"))]
     });
     metrics.sample_counter("process_cpu_seconds", "User and system CPU time, in seconds", || {
-        Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default().as_secs_f64()
+        Duration::try_from(clock_gettime(ClockId::ProcessCPUTime))
+            .unwrap_or_default()
+            .as_secs_f64()
     });
     let started = STARTED.as_secs_f64();
-    metrics.sample("process_start_time_seconds", "Unix time of the start", move || vec![GaugeSample::new(started)]);
+    metrics.sample("process_start_time_seconds", "Unix time of the start", move || {
+        vec![GaugeSample::new(started)]
+    });
     let gauge = |name, help, read: fn() -> Option<f64>| {
         metrics.sample(name, help, move || read().map(GaugeSample::new).into_iter().collect());
     };
-    gauge("process_resident_memory_bytes", "Resident memory, in bytes", || memory("VmRSS:"));
-    gauge("process_virtual_memory_bytes", "Virtual memory, in bytes", || memory("VmSize:"));
-    gauge(
-        "process_open_fds",
-        "Open file descriptors",
-        || Some(std::fs::read_dir("/proc/self/fd").ok()?.count() as f64),
-    );
+    gauge("process_resident_memory_bytes", "Resident memory, in bytes", || {
+        memory("VmRSS:")
+    });
+    gauge("process_virtual_memory_bytes", "Virtual memory, in bytes", || {
+        memory("VmSize:")
+    });
+    gauge("process_open_fds", "Open file descriptors", || {
+        Some(std::fs::read_dir("/proc/self/fd").ok()?.count() as f64)
+    });
     gauge("process_max_fds", "The limit of open file descriptors", || {
         Some(getrlimit(Resource::Nofile).current? as f64)
     });
@@ -39,6 +45,8 @@ pub(crate) fn register(metrics: &Metrics) {
 /// A size in the kernel's status of this process, in bytes.
 fn memory(field: &str) -> Option<f64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let kibibytes = status.lines().find_map(|line| line.strip_prefix(field)?.strip_suffix("kB"))?;
+    let kibibytes = status
+        .lines()
+        .find_map(|line| line.strip_prefix(field)?.strip_suffix("kB"))?;
     Some(kibibytes.trim().parse::<f64>().ok()? * 1024.0)
 }

@@ -32,7 +32,12 @@ pub(crate) fn replace(folder: &Path, name: &str, content: &[u8]) -> anyhow::Resu
         DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         let new = folder.join(format!(".{name}.new"));
         drop(std::fs::remove_file(&new));
-        OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?.write_all(content)?;
+        OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(&new)?
+            .write_all(content)?;
         std::fs::rename(&new, &file)
     };
     write().with_context(|| format!("can't write {}", file.display()))
@@ -68,7 +73,12 @@ fn short_socket_path(path: &Path) -> io::Result<(PathBuf, File)> {
         return Err(io::Error::from(io::ErrorKind::InvalidFilename));
     };
     let folder = File::open(folder)?;
-    Ok((Path::new("/proc/self/fd").join(folder.as_raw_fd().to_string()).join(name), folder))
+    Ok((
+        Path::new("/proc/self/fd")
+            .join(folder.as_raw_fd().to_string())
+            .join(name),
+        folder,
+    ))
 }
 
 #[cfg(test)]

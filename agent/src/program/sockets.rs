@@ -57,6 +57,9 @@ mod tests {
         TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.unwrap();
         let has_ipv6 = TcpListener::bind((ANY, 0)).await.is_ok();
         assert_eq!(listener.local_addr().unwrap().is_ipv6(), has_ipv6);
-        assert_eq!(listen(SocketAddr::new(ANY, port)).await.unwrap_err().kind(), io::ErrorKind::AddrInUse);
+        assert_eq!(
+            listen(SocketAddr::new(ANY, port)).await.unwrap_err().kind(),
+            io::ErrorKind::AddrInUse
+        );
     }
 }

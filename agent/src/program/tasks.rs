@@ -34,7 +34,11 @@ impl Deref for Tasks {
 impl Tasks {
     /// An empty set of tasks, which all end when `stop` is cancelled.
     pub fn new(stop: CancellationToken) -> Self {
-        Self { all: TaskTracker::new(), stop, failure: Arc::new(watch::channel(None).0) }
+        Self {
+            all: TaskTracker::new(),
+            stop,
+            failure: Arc::new(watch::channel(None).0),
+        }
     }
 
     /// Spawns a task that the agent waits for when it stops.
@@ -94,7 +98,10 @@ mod tests {
         let tasks = Tasks::new(stop.clone());
         tasks.spawn_essential("translation", async { panic!("a fault of ours") });
         let why = tasks.failure().await;
-        assert!(why.starts_with("task `translation` failed: ") && why.contains("a fault of ours"), "{why}");
+        assert!(
+            why.starts_with("task `translation` failed: ") && why.contains("a fault of ours"),
+            "{why}"
+        );
         let tasks = Tasks::new(stop.clone());
         tasks.spawn_essential("provider", async {});
         assert_eq!(tasks.failure().await, "task `provider` failed: it exited unexpectedly");

@@ -53,7 +53,11 @@ pub(crate) struct Backoff {
 impl Backoff {
     /// A backoff that begins with `first` and never exceeds `limit`.
     pub(crate) const fn new(first: Duration, limit: Duration) -> Self {
-        Self { first, limit, next: first }
+        Self {
+            first,
+            limit,
+            next: first,
+        }
     }
 
     /// How long to wait now.
@@ -75,7 +79,9 @@ mod tests {
 
     #[test]
     fn jitter_varies_a_period_by_at_most_ten_percent() {
-        let periods: Vec<_> = (0..50).map(|_| with_jitter(Duration::from_secs(10)).as_millis()).collect();
+        let periods: Vec<_> = (0..50)
+            .map(|_| with_jitter(Duration::from_secs(10)).as_millis())
+            .collect();
         assert!(periods.iter().all(|it| (9_000..=11_000).contains(it)), "{periods:?}");
         assert!(periods.iter().any(|it| *it != periods[0]), "{periods:?}");
     }

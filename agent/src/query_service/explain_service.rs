@@ -139,14 +139,21 @@ impl ExplainService {
         let loaded = Arc::clone(&translated.loaded);
         let sources = tokio::task::spawn_blocking(move || sources(&loaded));
         let resolved = |context: &ExplainContext<'_>| {
-            objects.iter().map(|(kind, key)| (*kind, resolve(context, *kind, key))).collect::<Vec<_>>()
+            objects
+                .iter()
+                .map(|(kind, key)| (*kind, resolve(context, *kind, key)))
+                .collect::<Vec<_>>()
         };
         let scope = concern::requests(&concern, &with_explain_context(&translated, resolved));
         let mut live = self.evidence.gather(&translated.outcome, &concern, &scope).await;
         live.stale = self.write_times.stale(&translated.outcome, &self.journal, objects);
         let internal_error = |broken| Status::internal(format!("internal error while handling the request: {broken}"));
         let sources = sources.await.map_err(internal_error)?;
-        let inputs = ResponseInputs { translated, sources, live };
+        let inputs = ResponseInputs {
+            translated,
+            sources,
+            live,
+        };
         tokio::task::spawn_blocking(move || make(&inputs.context().with_visibility(nameable)))
             .await
             .map_err(internal_error)?
@@ -163,24 +170,39 @@ impl ExplainService {
         let translated = self.translated().await?;
         let TraceQuery { request, gateway } = &*wanted;
         let without_addresses = with_explain_context(&translated, |context| {
-            let unclear = gateway.is_none().then(|| gateways_to_tell_by_address(context, request)).flatten();
+            let unclear = gateway
+                .is_none()
+                .then(|| gateways_to_tell_by_address(context, request))
+                .flatten();
             unclear.map_or_else(|| predict(context, request, gateway.as_ref()), Err)
         });
         let prediction = match without_addresses {
             Ok(prediction) => prediction,
-            Err(unclear) => self.resolve_by_address(requester, &translated, request, unclear).await?,
+            Err(unclear) => {
+                self.resolve_by_address(requester, &translated, request, unclear)
+                    .await?
+            }
         };
-        wanted.gateway =
-            prediction.gateway.as_ref().map(|it| ObjectKey::new(&it.namespace, &it.name)).or(wanted.gateway.take());
+        wanted.gateway = prediction
+            .gateway
+            .as_ref()
+            .map(|it| ObjectKey::new(&it.namespace, &it.name))
+            .or(wanted.gateway.take());
         // Only query the fleets that serve the Route, and only for its clusters.
         let taken = prediction.winner().and_then(|route| route.object.as_ref());
         let taken = taken.and_then(|it| Some((ExplainKind::parse(&it.kind)?, ObjectKey::new(&it.namespace, &it.name))));
-        let questions = taken.iter().map(|(kind, key)| ExplainQuery { kind: *kind, key: key.clone(), all: false });
+        let questions = taken.iter().map(|(kind, key)| ExplainQuery {
+            kind: *kind,
+            key: key.clone(),
+            all: false,
+        });
         let nameable = suggestions::nameable(requester, &questions.collect::<Vec<_>>()).await?;
         let objects: Vec<_> = taken.iter().cloned().collect();
         let mut concern = with_explain_context(&translated, |context| concern::of_objects(context, taken));
         if !prediction.fleet.is_empty() {
-            concern.entry(prediction.fleet.into()).or_insert(ClusterSelection::Named(BTreeSet::new()));
+            concern
+                .entry(prediction.fleet.into())
+                .or_insert(ClusterSelection::Named(BTreeSet::new()));
         }
         let TraceQuery { request, gateway } = wanted.clone();
         self.respond_for(&objects, translated, concern, nameable, move |context| {
@@ -205,11 +227,16 @@ impl ExplainService {
     ) -> Result<Trace, Status> {
         let gateways = unclear.0.into_iter().map(|gateway| (ExplainKind::Gateway, gateway));
         let mut concern = with_explain_context(translated, |context| concern::of_objects(context, gateways));
-        concern.values_mut().for_each(|clusters| *clusters = ClusterSelection::Unasked);
+        concern
+            .values_mut()
+            .for_each(|clusters| *clusters = ClusterSelection::Unasked);
         let request = request.clone();
-        let prediction = self.respond(Arc::clone(translated), concern, VisibleObjects::Everything, move |context| {
-            Ok(predict(context, &request, None))
-        });
+        let prediction = self.respond(
+            Arc::clone(translated),
+            concern,
+            VisibleObjects::Everything,
+            move |context| Ok(predict(context, &request, None)),
+        );
         match prediction.await? {
             Ok(prediction) => Ok(prediction),
             Err(unclear) => Err(tracing::ambiguous_gateway_error(&unclear, requester).await?),
@@ -220,55 +247,107 @@ impl ExplainService {
 #[tonic::async_trait]
 impl Agent for ExplainService {
     async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
-        let (requester, ExplainRequest { targets, all, check_freshness }) = self.receive(request).await?;
-        let questions =
-            targets.iter().map(|target| object_query(target, all, &self.extensions)).collect::<Result<Vec<_>, _>>()?;
+        let (
+            requester,
+            ExplainRequest {
+                targets,
+                all,
+                check_freshness,
+            },
+        ) = self.receive(request).await?;
+        let questions = targets
+            .iter()
+            .map(|target| object_query(target, all, &self.extensions))
+            .collect::<Result<Vec<_>, _>>()?;
         for ExplainQuery { kind, key, all: _ } in &questions {
-            requester.require(&RbacPermission::get(*kind, &key.namespace, &key.name)).await?;
+            requester
+                .require(&RbacPermission::get(*kind, &key.namespace, &key.name))
+                .await?;
         }
         let nameable = suggestions::nameable(&requester, &questions).await?;
         let behind = if check_freshness {
-            Some(self.freshness.lag_reason(&self.latest, &questions).await.unwrap_or_default())
+            Some(
+                self.freshness
+                    .lag_reason(&self.latest, &questions)
+                    .await
+                    .unwrap_or_default(),
+            )
         } else {
             None
         };
         let translated = self.translated().await?;
         let concern = with_explain_context(&translated, |context| concern::of_questions(context, &questions));
-        let objects: Vec<_> = questions.iter().map(|question| (question.kind, question.key.clone())).collect();
+        let objects: Vec<_> = questions
+            .iter()
+            .map(|question| (question.kind, question.key.clone()))
+            .collect();
         let reports = self.respond_for(&objects, translated, concern, nameable, move |context| {
             let reports = questions.iter().map(|question| json(&explain(question, context)));
             reports.collect::<Result<_, _>>()
         });
-        Ok(Response::new(ExplainResponse { reports: reports.await?, behind }))
+        Ok(Response::new(ExplainResponse {
+            reports: reports.await?,
+            behind,
+        }))
     }
 
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
-        let (requester, StatusRequest { targets, namespace, selector, at_once }) = self.receive(request).await?;
+        let (
+            requester,
+            StatusRequest {
+                targets,
+                namespace,
+                selector,
+                at_once,
+            },
+        ) = self.receive(request).await?;
         let filter = filter(&targets, namespace, &selector, &self.extensions)?;
         let translated = self.translated().await?;
         let objects = with_explain_context(&translated, |context| concern::objects(context, &filter));
         let objects = listing::readable(objects, &filter, &requester).await?;
         // The row of a referenced object, or of an extension server kind, may name the objects that refer to it.
-        let used = objects.iter().filter(|(kind, _)| matches!(kind, ExplainKind::Used(_)) || *kind == EXTENSION);
-        let used: Vec<ExplainQuery> =
-            used.map(|(kind, key)| ExplainQuery { kind: *kind, key: key.clone(), all: false }).collect();
-        let nameable =
-            if used.is_empty() { VisibleObjects::Everything } else { suggestions::nameable(&requester, &used).await? };
-        let mut concern =
-            with_explain_context(&translated, |context| concern::of_objects(context, objects.iter().cloned()));
+        let used = objects
+            .iter()
+            .filter(|(kind, _)| matches!(kind, ExplainKind::Used(_)) || *kind == EXTENSION);
+        let used: Vec<ExplainQuery> = used
+            .map(|(kind, key)| ExplainQuery {
+                kind: *kind,
+                key: key.clone(),
+                all: false,
+            })
+            .collect();
+        let nameable = if used.is_empty() {
+            VisibleObjects::Everything
+        } else {
+            suggestions::nameable(&requester, &used).await?
+        };
+        let mut concern = with_explain_context(&translated, |context| {
+            concern::of_objects(context, objects.iter().cloned())
+        });
         if at_once {
-            concern.values_mut().for_each(|clusters| *clusters = ClusterSelection::Unasked);
+            concern
+                .values_mut()
+                .for_each(|clusters| *clusters = ClusterSelection::Unasked);
         }
         let asked = filter.clone();
-        let list = self
-            .respond_for(&objects, translated, concern, nameable, move |context| Ok(status::status(context, &filter)));
+        let list = self.respond_for(&objects, translated, concern, nameable, move |context| {
+            Ok(status::status(context, &filter))
+        });
         let mut list = list.await?;
         listing::remove_unreadable(&mut list, &asked, &self.extensions, &requester).await?;
         Ok(Response::new(StatusResponse { list: json(&list)? }))
     }
 
     async fn graph(&self, request: Request<GraphRequest>) -> Result<Response<GraphResponse>, Status> {
-        let (requester, GraphRequest { targets, namespace, limit, selector }) = self.receive(request).await?;
+        let (
+            requester,
+            GraphRequest {
+                targets,
+                namespace,
+                limit,
+                selector,
+            },
+        ) = self.receive(request).await?;
         let filter = filter(&targets, namespace, &selector, &self.extensions)?;
         let translated = self.translated().await?;
         let readable = match &requester {
@@ -280,24 +359,39 @@ impl Agent for ExplainService {
         };
         let selection = with_explain_context(&translated, |context| Selection::new(context, &filter, readable));
         let concern = with_explain_context(&translated, |context| concern::of_objects(context, selection.objects()));
-        let limit = usize::try_from(limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
+        let limit = usize::try_from(limit)
+            .ok()
+            .filter(|limit| *limit > 0)
+            .unwrap_or(usize::MAX);
         let graph = self.respond(translated, concern, VisibleObjects::Everything, move |context| {
             Ok(graph(context, &selection, limit))
         });
-        let graph =
-            Graph { hidden: listing::omission_notes(&filter, &self.extensions, &requester).await?, ..graph.await? };
+        let graph = Graph {
+            hidden: listing::omission_notes(&filter, &self.extensions, &requester).await?,
+            ..graph.await?
+        };
         Ok(Response::new(GraphResponse { graph: json(&graph)? }))
     }
 
     async fn trace(&self, request: Request<TraceRequest>) -> Result<Response<TraceResponse>, Status> {
         let (requester, asked) = self.receive(request).await?;
-        let followed = self.trace_request(&requester, &mut TraceQuery::read(asked)?, Vec::new()).await?;
+        let followed = self
+            .trace_request(&requester, &mut TraceQuery::read(asked)?, Vec::new())
+            .await?;
         let trace = tracing::redact(followed, &requester).await?;
         Ok(Response::new(TraceResponse { trace: json(&trace)? }))
     }
 
     async fn send(&self, request: Request<SendRequest>) -> Result<Response<TraceResponse>, Status> {
-        let (requester, SendRequest { trace, all_proxies, milliseconds, tls }) = self.receive(request).await?;
+        let (
+            requester,
+            SendRequest {
+                trace,
+                all_proxies,
+                milliseconds,
+                tls,
+            },
+        ) = self.receive(request).await?;
         let mut wanted = TraceQuery::read(trace.unwrap_or_default())?;
         wanted.request.client_certificate = tls.as_ref().is_some_and(|tls| !tls.certificate.is_empty());
         let followed = self.trace_request(&requester, &mut wanted, Vec::new()).await?;
@@ -305,22 +399,31 @@ impl Agent for ExplainService {
         let translated = self.translated().await?;
         let TraceQuery { request, gateway } = &wanted;
         let sent = match with_explain_context(&translated, |context| live::target(context, request, gateway.as_ref())) {
-            Ok(target) if tls.is_none() && target.probe != LiveProbe::Request => {
-                Err(format!("port {} doesn't serve HTTP; upgrade the plugin to probe it", request.port))
-            }
+            Ok(target) if tls.is_none() && target.probe != LiveProbe::Request => Err(format!(
+                "port {} doesn't serve HTTP; upgrade the plugin to probe it",
+                request.port
+            )),
             Ok(target) => {
                 // A plugin without TLS settings doesn't expect the chain to be verified.
-                let tls = tls.unwrap_or(ClientTls { insecure: true, ..ClientTls::default() });
+                let tls = tls.unwrap_or(ClientTls {
+                    insecure: true,
+                    ..ClientTls::default()
+                });
                 let client =
                     ProbeClient::new(request, &tls, probe_timeout(milliseconds)).map_err(Status::invalid_argument)?;
-                self.evidence.send(&translated.outcome, &target, &client, all_proxies).await
+                self.evidence
+                    .send(&translated.outcome, &target, &client, all_proxies)
+                    .await
             }
             Err(why) => Err(why),
         };
         let followed = match sent {
             // The evidence now includes this request.
             Ok(results) => self.trace_request(&requester, &mut wanted, results).await?,
-            Err(why) => Trace { unsent: Some(why), ..followed },
+            Err(why) => Trace {
+                unsent: Some(why),
+                ..followed
+            },
         };
         let trace = tracing::redact(followed, &requester).await?;
         Ok(Response::new(TraceResponse { trace: json(&trace)? }))
@@ -329,11 +432,14 @@ impl Agent for ExplainService {
     async fn journey(&self, request: Request<JourneyRequest>) -> Result<Response<JourneyResponse>, Status> {
         let (requester, JourneyRequest { target }) = self.receive(request).await?;
         let ExplainQuery { kind, key, all: _ } = object_query(&target.unwrap_or_default(), false, &[])?;
-        requester.require(&RbacPermission::get(kind, &key.namespace, &key.name)).await?;
+        requester
+            .require(&RbacPermission::get(kind, &key.namespace, &key.name))
+            .await?;
         let translated = self.translated().await?;
         let key = with_explain_context(&translated, |context| resolve(context, kind, &key));
-        let mut concern =
-            with_explain_context(&translated, |context| concern::of_objects(context, [(kind, key.clone())]));
+        let mut concern = with_explain_context(&translated, |context| {
+            concern::of_objects(context, [(kind, key.clone())])
+        });
         let fleets: Vec<Arc<str>> = concern.keys().cloned().collect();
         let (since, mut changes) = self.journal.history(kind, &key, &fleets);
         let reached_proxies = changes.first().is_some_and(|last| !last.publications.is_empty());
@@ -361,20 +467,33 @@ impl Agent for ExplainService {
                 &about,
             ))
         });
-        Ok(Response::new(JourneyResponse { journey: json(&journey.await?)? }))
+        Ok(Response::new(JourneyResponse {
+            journey: json(&journey.await?)?,
+        }))
     }
 
     async fn preview(&self, request: Request<PreviewRequest>) -> Result<Response<PreviewResponse>, Status> {
         let (requester, PreviewRequest { objects }) = self.receive(request).await?;
-        let preview = self.previews.preview(&*self.translated().await?, &objects, &requester).await?;
-        Ok(Response::new(PreviewResponse { preview: json(&preview)? }))
+        let preview = self
+            .previews
+            .preview(&*self.translated().await?, &objects, &requester)
+            .await?;
+        Ok(Response::new(PreviewResponse {
+            preview: json(&preview)?,
+        }))
     }
 
     async fn proxies(&self, request: Request<ProxiesRequest>) -> Result<Response<ProxiesResponse>, Status> {
         let (requester, ProxiesRequest { gateway, selector }) = self.receive(request).await?;
         let gateways = proxies::GatewaySelector::read(&gateway, &selector).map_err(Status::invalid_argument)?;
         if let Some(gateway) = gateways.named() {
-            requester.require(&RbacPermission::get(ExplainKind::Gateway, &gateway.namespace, &gateway.name)).await?;
+            requester
+                .require(&RbacPermission::get(
+                    ExplainKind::Gateway,
+                    &gateway.namespace,
+                    &gateway.name,
+                ))
+                .await?;
         }
         let translated = self.translated().await?;
         let fleets = with_explain_context(&translated, |context| gateways.fleets(context));
@@ -398,15 +517,23 @@ impl Agent for ExplainService {
             ));
         }
         let proxies = self.evidence.connected().into_iter();
-        let proxies =
-            proxies.map(|(ir_key, proxy)| Ok(ConnectedProxy { ir_key: ir_key.to_string(), facts: json(&proxy)? }));
+        let proxies = proxies.map(|(ir_key, proxy)| {
+            Ok(ConnectedProxy {
+                ir_key: ir_key.to_string(),
+                facts: json(&proxy)?,
+            })
+        });
         let rate_limit_services = u32::try_from(self.evidence.rate_limit_services()).unwrap_or(u32::MAX);
         let proxies = proxies.collect::<Result<_, Status>>()?;
         let requests = match (&self.evidence.request_log, serde_json::from_slice(&requests_of)) {
             (Some(log), Ok(scope)) => json(&log.read_after_flush(&scope).await.into_iter().collect::<Vec<_>>())?,
             _ => Vec::new(),
         };
-        Ok(Response::new(ConnectedResponse { proxies, rate_limit_services, requests }))
+        Ok(Response::new(ConnectedResponse {
+            proxies,
+            rate_limit_services,
+            requests,
+        }))
     }
 
     type DumpStream = Pin<Box<dyn Stream<Item = Result<DumpedResource, Status>> + Send>>;
@@ -419,20 +546,36 @@ impl Agent for ExplainService {
                 .ok_or_else(|| Status::invalid_argument(format!("unsupported resource type {url}")))
         };
         let kinds = type_urls.iter().map(known).collect::<Result<Vec<_>, _>>()?;
-        let kinds = if kinds.is_empty() { ResourceType::ALL.to_vec() } else { kinds };
-        let keys = self.evidence.cache.keys().into_iter().filter(|key| ir_key.is_empty() || **key == *ir_key);
+        let kinds = if kinds.is_empty() {
+            ResourceType::ALL.to_vec()
+        } else {
+            kinds
+        };
+        let keys = self
+            .evidence
+            .cache
+            .keys()
+            .into_iter()
+            .filter(|key| ir_key.is_empty() || **key == *ir_key);
         let keys: Vec<Arc<str>> = keys.collect();
         if keys.is_empty() && !ir_key.is_empty() {
             return Err(Status::not_found(format!("fleet {ir_key} not found")));
         }
         let cache = self.evidence.cache.clone();
-        let resources =
-            keys.into_iter().filter_map(move |key| Some((cache.get(&key)?, key))).flat_map(move |(snapshot, key)| {
+        let resources = keys
+            .into_iter()
+            .filter_map(move |key| Some((cache.get(&key)?, key)))
+            .flat_map(move |(snapshot, key)| {
                 let kinds = kinds.clone();
                 kinds
                     .into_iter()
                     .flat_map(|kind| {
-                        snapshot.table.of(kind).iter().map(|it| (kind, Arc::clone(it))).collect::<Vec<_>>()
+                        snapshot
+                            .table
+                            .of(kind)
+                            .iter()
+                            .map(|it| (kind, Arc::clone(it)))
+                            .collect::<Vec<_>>()
                     })
                     .map(|(kind, resource)| {
                         let document = to_json(kind, &resource).map_err(|error| Status::internal(error.to_string()))?;
@@ -473,8 +616,17 @@ fn filter(
     extensions: &[GroupVersionKind],
 ) -> Result<Filter, Status> {
     let labels = LabelTerm::parse_all(selector).map_err(Status::invalid_argument)?;
-    let objects = targets.iter().map(|target| parse_type_and_name(&target.kind, target.name.as_deref())).collect();
-    Filter { objects, namespace, labels }.resolve_extension_kinds(extensions).map_err(Status::invalid_argument)
+    let objects = targets
+        .iter()
+        .map(|target| parse_type_and_name(&target.kind, target.name.as_deref()))
+        .collect();
+    Filter {
+        objects,
+        namespace,
+        labels,
+    }
+    .resolve_extension_kinds(extensions)
+    .map_err(Status::invalid_argument)
 }
 
 /// The query for one object. `extensions` are the extension server kinds that may be queried.
@@ -487,16 +639,32 @@ pub(super) fn object_query(
     let name = name.ok_or_else(|| Status::invalid_argument(format!("the name of the {} is required", target.kind)))?;
     let (kind, name) = parse_type_and_name(&target.kind, Some(name));
     let key = ObjectKey::new(&target.namespace, &name.unwrap_or_default());
-    ExplainQuery { kind, key, all }.resolve_extension_kind(extensions).map_err(Status::invalid_argument)
+    ExplainQuery { kind, key, all }
+        .resolve_extension_kind(extensions)
+        .map_err(Status::invalid_argument)
 }
 
 /// The file and line of each object, for explanations to quote.
 fn sources(loaded: &LoadedObjects) -> Sources {
-    let LoadedObjects { resources: _, origins, errors, warnings, earlier: _, complete: _ } = loaded;
+    let LoadedObjects {
+        resources: _,
+        origins,
+        errors,
+        warnings,
+        earlier: _,
+        complete: _,
+    } = loaded;
     let named = |(kind, key): &ObjectIdentity| ((*kind).to_owned(), key.clone());
     Sources {
-        origins: origins.iter().map(|(id, at)| (named(id), format!("{}:{}", at.file, at.line))).collect(),
-        kept: origins.iter().filter(|(_, origin)| origin.is_kept).map(|(id, _)| named(id)).collect(),
+        origins: origins
+            .iter()
+            .map(|(id, at)| (named(id), format!("{}:{}", at.file, at.line)))
+            .collect(),
+        kept: origins
+            .iter()
+            .filter(|(_, origin)| origin.is_kept)
+            .map(|(id, _)| named(id))
+            .collect(),
         faults: errors.to_vec(),
         warnings: warnings.to_vec(),
         ..Sources::default()

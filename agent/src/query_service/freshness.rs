@@ -46,7 +46,9 @@ impl FreshnessCheck {
                 let Some(translated) = latest.borrow().clone() else {
                     return Some("the agent has not finished its first translation".to_owned());
                 };
-                let objects = in_use(&translated, questions).into_iter().map(|(kind, key)| (kind.row(), key));
+                let objects = in_use(&translated, questions)
+                    .into_iter()
+                    .map(|(kind, key)| (kind.row(), key));
                 first_outdated(client, status_cache, &translated.loaded.resources, objects.collect()).await
             }
         }
@@ -58,15 +60,23 @@ async fn await_file_translation(scans: &ScanRequests, mut latest: LatestTranslat
     let loaded = loaded.unwrap_or_else(|_| Err("the agent is still reading the files".to_owned()))?;
     let has_them =
         |latest: &Option<Arc<PublishedTranslation>>| latest.as_ref().is_some_and(|it| Arc::ptr_eq(&it.loaded, &loaded));
-    let is_translated = tokio::time::timeout(SCAN_TIMEOUT, latest.wait_for(has_them)).await.is_ok_and(|it| it.is_ok());
-    if is_translated { Ok(()) } else { Err("the agent is still translating the files".to_owned()) }
+    let is_translated = tokio::time::timeout(SCAN_TIMEOUT, latest.wait_for(has_them))
+        .await
+        .is_ok_and(|it| it.is_ok());
+    if is_translated {
+        Ok(())
+    } else {
+        Err("the agent is still translating the files".to_owned())
+    }
 }
 
 /// The objects of `questions`, without Secrets, Services and the like that nothing uses: the agent may not read those.
 fn in_use(translated: &PublishedTranslation, questions: &[ExplainQuery]) -> Vec<(ExplainKind, ObjectKey)> {
     let sources = Sources::default();
     let context = ExplainContext::new(&translated.outcome, &sources, None);
-    let objects = questions.iter().map(|question| (question.kind, resolve(&context, question.kind, &question.key)));
+    let objects = questions
+        .iter()
+        .map(|question| (question.kind, resolve(&context, question.kind, &question.key)));
     objects
         .filter(|object| object.0.is_listed() || !concern::of_objects(&context, [object.clone()]).is_empty())
         .collect()

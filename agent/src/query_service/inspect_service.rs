@@ -70,7 +70,11 @@ impl InspectService {
     ) -> Result<Sample, Status> {
         let translated = self.explain_service.translated().await?;
         let concern = concern_of(&translated, requester, target).await?;
-        let sample = self.explain_service.evidence.count(&translated.outcome, &concern, counting).await;
+        let sample = self
+            .explain_service
+            .evidence
+            .count(&translated.outcome, &concern, counting)
+            .await;
         inspection::redact_traffic(sample, target.map(|(_, object)| object), requester).await
     }
 
@@ -85,11 +89,15 @@ impl InspectService {
         let gateways = proxies::GatewaySelector::read(gateway, selector).map_err(Status::invalid_argument)?;
         let named = gateways.named();
         if let Some(key) = &named {
-            requester.require(&RbacPermission::get(ExplainKind::Gateway, &key.namespace, &key.name)).await?;
+            requester
+                .require(&RbacPermission::get(ExplainKind::Gateway, &key.namespace, &key.name))
+                .await?;
         }
         let fleets = with_explain_context(translated, |context| gateways.fleets(context));
         if let (Some(key), true) = (&named, fleets.is_empty()) {
-            return Err(Status::not_found(format!("Gateway {key} not found, or not served by this agent")));
+            return Err(Status::not_found(format!(
+                "Gateway {key} not found, or not served by this agent"
+            )));
         }
         fleets::readable(fleets, requester).await
     }
@@ -101,13 +109,18 @@ impl InspectService {
         requester: &Requester,
     ) -> Result<(ExplainKind, ReportedObject), Status> {
         let ExplainQuery { kind, key, all: _ } = object_query(target, false, &[])?;
-        requester.require(&RbacPermission::get(kind, &key.namespace, &key.name)).await?;
+        requester
+            .require(&RbacPermission::get(kind, &key.namespace, &key.name))
+            .await?;
         let translated = self.explain_service.translated().await?;
         let key = with_explain_context(&translated, |context| resolve(context, kind, &key));
         if translated.outcome.resources.get(kind.kind(), &key).is_none() {
             return Err(Status::not_found(format!("{} {key} not found", kind.kind())));
         }
-        Ok((kind, with_explain_context(&translated, |context| context.subject_of(kind, &key))))
+        Ok((
+            kind,
+            with_explain_context(&translated, |context| context.subject_of(kind, &key)),
+        ))
     }
 }
 
@@ -125,7 +138,9 @@ async fn concern_of(
             listing::readable(all, &filter, requester).await?
         }
     };
-    Ok(with_explain_context(translated, |context| concern::of_objects(context, objects)))
+    Ok(with_explain_context(translated, |context| {
+        concern::of_objects(context, objects)
+    }))
 }
 
 #[tonic::async_trait]
@@ -138,11 +153,18 @@ impl Inspect for InspectService {
         let translated = self.explain_service.translated().await?;
         let config = &translated.outcome.config;
         requester
-            .require(&RbacPermission::on_object("get", ObjectKind::ConfigMap, &config.controller_namespace, CONFIG_MAP))
+            .require(&RbacPermission::on_object(
+                "get",
+                ObjectKind::ConfigMap,
+                &config.controller_namespace,
+                CONFIG_MAP,
+            ))
             .await?;
         let mut configuration = config.with_extras(&self.explain_service.configuration);
         fields::redact(&mut configuration, &mut Placeholders::default());
-        Ok(Response::new(ConfigurationResponse { configuration: configuration.to_string().into() }))
+        Ok(Response::new(ConfigurationResponse {
+            configuration: configuration.to_string().into(),
+        }))
     }
 
     type TrafficStream = ResponseStream<TrafficResponse>;
@@ -153,37 +175,59 @@ impl Inspect for InspectService {
             Some(target) => Some(self.resolve_target(target, &requester).await?),
             None => None,
         };
-        if target.as_ref().is_some_and(|(kind, _)| *kind != ExplainKind::Gateway && kind.route().is_none()) {
-            return Err(Status::invalid_argument("traffic statistics are only available for Gateways and Routes"));
+        if target
+            .as_ref()
+            .is_some_and(|(kind, _)| *kind != ExplainKind::Gateway && kind.route().is_none())
+        {
+            return Err(Status::invalid_argument(
+                "traffic statistics are only available for Gateways and Routes",
+            ));
         }
         let mut ticks = tokio::time::interval(Duration::from_millis(milliseconds).max(MIN_SAMPLE_INTERVAL));
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let state = (self.clone(), requester, target, TrafficSampler::default(), ticks);
-        let samples = stream::unfold(state, |(service, requester, target, mut counting, mut ticks)| async move {
-            ticks.tick().await;
-            let sample = service.sample(&requester, target.as_ref(), &mut counting).await;
-            let answer = sample.and_then(|sample| Ok(TrafficResponse { sample: json(&sample)? }));
-            Some((answer, (service, requester, target, counting, ticks)))
-        });
+        let samples = stream::unfold(
+            state,
+            |(service, requester, target, mut counting, mut ticks)| async move {
+                ticks.tick().await;
+                let sample = service.sample(&requester, target.as_ref(), &mut counting).await;
+                let answer = sample.and_then(|sample| Ok(TrafficResponse { sample: json(&sample)? }));
+                Some((answer, (service, requester, target, counting, ticks)))
+            },
+        );
         Ok(Response::new(Box::pin(samples.take_until(self.overrides.stopped()))))
     }
 
     async fn resources(&self, request: Request<ResourcesRequest>) -> Result<Response<ResourcesResponse>, Status> {
-        let (requester, ResourcesRequest { gateway, proxy, types, held, selector }) =
-            self.explain_service.receive(request).await?;
+        let (
+            requester,
+            ResourcesRequest {
+                gateway,
+                proxy,
+                types,
+                held,
+                selector,
+            },
+        ) = self.explain_service.receive(request).await?;
         let kinds = types.iter().map(|label| {
             let kind = ResourceType::ALL.into_iter().find(|kind| kind.label() == label);
             kind.ok_or_else(|| Status::invalid_argument(format!("unsupported resource type `{label}`")))
         });
         let kinds = kinds.collect::<Result<Vec<_>, _>>()?;
-        let kinds = if kinds.is_empty() { ResourceType::ALL.to_vec() } else { kinds };
+        let kinds = if kinds.is_empty() {
+            ResourceType::ALL.to_vec()
+        } else {
+            kinds
+        };
         let translated = self.explain_service.translated().await?;
         let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
         let fleets = self.fleets(&translated, &gateway, &selector, &requester).await?;
         let (evidence, translated) = (&self.explain_service.evidence, &translated);
         let mut queries = Vec::new();
         for (ir_key, &kind) in fleets.iter().flat_map(|ir_key| std::iter::repeat(ir_key).zip(&kinds)) {
-            let Some(snapshot) = evidence.cache.get(ir_key) else { continue };
+            let Some(snapshot) = evidence.cache.get(ir_key) else {
+                continue;
+            };
             queries.push(async move {
                 let table = &snapshot.table;
                 if !held {
@@ -192,7 +236,9 @@ impl Inspect for InspectService {
                         Vec::new(),
                     );
                 }
-                let (has, silent) = evidence.resources(&translated.outcome, ir_key, table, kind, named).await;
+                let (has, silent) = evidence
+                    .resources(&translated.outcome, ir_key, table, kind, named)
+                    .await;
                 (
                     with_explain_context(translated, |context| {
                         resources::compare_with_proxies(context, ir_key, table, kind, &has)
@@ -209,26 +255,40 @@ impl Inspect for InspectService {
         }
         let list = inspection::redact_resources(ResourceList::new(items, unknown), &requester).await?;
         if held && named.is_some() && list.items.is_empty() && list.unknown.is_empty() {
-            return Err(Status::not_found(format!("proxy {proxy} not found, or it has no matching resources")));
+            return Err(Status::not_found(format!(
+                "proxy {proxy} not found, or it has no matching resources"
+            )));
         }
         Ok(Response::new(ResourcesResponse { list: json(&list)? }))
     }
 
     async fn bootstrap(&self, request: Request<BootstrapRequest>) -> Result<Response<BootstrapResponse>, Status> {
-        let (requester, BootstrapRequest { gateway, proxy, selector }) = self.explain_service.receive(request).await?;
+        let (
+            requester,
+            BootstrapRequest {
+                gateway,
+                proxy,
+                selector,
+            },
+        ) = self.explain_service.receive(request).await?;
         // An EnvoyProxy's bootstrap override may hold credentials.
         requester.require(&RbacPermission::list_all_secrets()).await?;
         let translated = self.explain_service.translated().await?;
         let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
         let mut answer = BootstrapResponse::default();
         let fleets = self.fleets(&translated, &gateway, &selector, &requester).await?;
-        let queries =
-            fleets.iter().map(|ir_key| self.explain_service.evidence.bootstraps(&translated.outcome, ir_key, named));
+        let queries = fleets.iter().map(|ir_key| {
+            self.explain_service
+                .evidence
+                .bootstraps(&translated.outcome, ir_key, named)
+        });
         for (responses, silent) in join_all(queries).await {
             for (proxy, bootstrap) in responses {
                 answer.bootstraps.insert(proxy, json(&bootstrap)?);
             }
-            answer.unknown.extend(silent.into_iter().map(|UnresponsiveProxy { proxy, why }| (proxy, why)));
+            answer
+                .unknown
+                .extend(silent.into_iter().map(|UnresponsiveProxy { proxy, why }| (proxy, why)));
         }
         Ok(Response::new(answer))
     }
@@ -243,7 +303,9 @@ impl Inspect for InspectService {
         let translated = self.explain_service.translated().await?;
         let fleets = self.fleets(&translated, &gateway, &selector, &requester).await?;
         let document = representation::of_fleets(&translated.outcome.translation, Some(&fleets));
-        Ok(Response::new(RepresentationResponse { representation: json(&document)? }))
+        Ok(Response::new(RepresentationResponse {
+            representation: json(&document)?,
+        }))
     }
 
     type LogsStream = ResponseStream<LogsResponse>;
@@ -254,16 +316,25 @@ impl Inspect for InspectService {
         let fleets: Vec<Arc<str>> = match &target {
             Some(target) => {
                 let (kind, object) = self.resolve_target(target, &requester).await?;
-                concern_of(&translated, &requester, Some(&(kind, object))).await?.into_keys().collect()
+                concern_of(&translated, &requester, Some(&(kind, object)))
+                    .await?
+                    .into_keys()
+                    .collect()
             }
             None => self.fleets(&translated, "", "", &requester).await?,
         };
         let (mut pods, mut files) = (Vec::new(), Vec::new());
         for ir_key in &fleets {
             match self.explain_service.evidence.pods_of(&translated.outcome, ir_key) {
-                Some(of_fleet) => pods.push(Ok(LogsResponse { what: Some(What::Pods(of_fleet)) })),
+                Some(of_fleet) => pods.push(Ok(LogsResponse {
+                    what: Some(What::Pods(of_fleet)),
+                })),
                 None => {
-                    let found = self.explain_service.evidence.log_files(&translated.outcome, ir_key).await;
+                    let found = self
+                        .explain_service
+                        .evidence
+                        .log_files(&translated.outcome, ir_key)
+                        .await;
                     files.extend(
                         found.map_err(|why| Status::unavailable(format!("can't get the logs of {ir_key}: {why}")))?,
                     );
@@ -273,15 +344,27 @@ impl Inspect for InspectService {
         let tail = usize::try_from(tail).unwrap_or(usize::MAX);
         let lines = stream::select_all(files.into_iter().map(|file| Box::pin(file.read(tail, follow))));
         let lines = lines.map(|lines| match lines {
-            Ok(lines) => Ok(LogsResponse { what: Some(What::Lines(lines)) }),
+            Ok(lines) => Ok(LogsResponse {
+                what: Some(What::Lines(lines)),
+            }),
             Err(why) => Err(Status::unavailable(why)),
         });
-        Ok(Response::new(Box::pin(stream::iter(pods).chain(lines).take_until(self.overrides.stopped()))))
+        Ok(Response::new(Box::pin(
+            stream::iter(pods).chain(lines).take_until(self.overrides.stopped()),
+        )))
     }
 
     async fn log_levels(&self, request: Request<LogLevelsRequest>) -> Result<Response<LogLevelsResponse>, Status> {
-        let (requester, LogLevelsRequest { gateway, proxy, levels, seconds, reset }) =
-            self.explain_service.receive(request).await?;
+        let (
+            requester,
+            LogLevelsRequest {
+                gateway,
+                proxy,
+                levels,
+                seconds,
+                reset,
+            },
+        ) = self.explain_service.receive(request).await?;
         let levels: BTreeMap<String, String> = levels.into_iter().collect();
         requests(&levels).map_err(Status::invalid_argument)?;
         let translated = self.explain_service.translated().await?;
@@ -292,30 +375,54 @@ impl Inspect for InspectService {
             if is_change {
                 // Merged Gateways share their proxies, and so their log levels.
                 let all = with_explain_context(&translated, proxies::fleets);
-                for key in all.into_iter().filter(|(key, _)| *key == ir_key).flat_map(|(_, gateways)| gateways) {
-                    requester.require(&RbacPermission::update(ExplainKind::Gateway, &key.namespace, &key.name)).await?;
+                for key in all
+                    .into_iter()
+                    .filter(|(key, _)| *key == ir_key)
+                    .flat_map(|(_, gateways)| gateways)
+                {
+                    requester
+                        .require(&RbacPermission::update(ExplainKind::Gateway, &key.namespace, &key.name))
+                        .await?;
                 }
             }
             let proxy_selector = (Arc::clone(&ir_key), proxy.clone());
-            let wanted = if reset { configured_levels(&translated.outcome, &ir_key) } else { levels.clone() };
+            let wanted = if reset {
+                configured_levels(&translated.outcome, &ir_key)
+            } else {
+                levels.clone()
+            };
             let (mut responses, silent) = if is_change && !reset {
                 let after = Duration::from_secs(seconds.clamp(1, MAX_OVERRIDE_SECONDS));
                 let outcome = Arc::clone(&translated.outcome);
                 self.overrides
-                    .apply(self.explain_service.evidence.clone(), outcome, proxy_selector, wanted, after)
+                    .apply(
+                        self.explain_service.evidence.clone(),
+                        outcome,
+                        proxy_selector,
+                        wanted,
+                        after,
+                    )
                     .await
             } else {
-                let answers = self.explain_service.evidence.levels(&translated.outcome, &ir_key, named, &wanted).await;
+                let answers = self
+                    .explain_service
+                    .evidence
+                    .levels(&translated.outcome, &ir_key, named, &wanted)
+                    .await;
                 // A proxy that didn't respond may still have its override, so the scheduled revert stays.
                 if reset && answers.1.is_empty() {
                     self.overrides.cancel_revert(&proxy_selector);
                 }
                 answers
             };
-            responses.iter_mut().for_each(|it| it.resets_in_seconds = self.overrides.seconds_left(&ir_key, &it.proxy));
+            responses
+                .iter_mut()
+                .for_each(|it| it.resets_in_seconds = self.overrides.seconds_left(&ir_key, &it.proxy));
             items.extend(responses);
             unknown.extend(silent);
         }
-        Ok(Response::new(LogLevelsResponse { list: json(&LogLevelList::new(items, unknown))? }))
+        Ok(Response::new(LogLevelsResponse {
+            list: json(&LogLevelList::new(items, unknown))?,
+        }))
     }
 }

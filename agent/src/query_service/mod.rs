@@ -74,8 +74,14 @@ pub fn serve(
 /// The API's routes: the gRPC services for `kubectl gateway`, and the dashboard pages that a browser gets through it.
 fn routes(service: ExplainService, tasks: &Tasks, stop: &CancellationToken) -> Routes {
     let overrides = LogLevelOverrides::new(TaskTracker::clone(tasks), stop.clone());
-    let inspect = InspectService { explain_service: service.clone(), overrides }.into_server();
-    let services = Routes::new(service.clone().into_server()).add_service(inspect).into_axum_router();
+    let inspect = InspectService {
+        explain_service: service.clone(),
+        overrides,
+    }
+    .into_server();
+    let services = Routes::new(service.clone().into_server())
+        .add_service(inspect)
+        .into_axum_router();
     services.merge(pages(service)).into()
 }
 

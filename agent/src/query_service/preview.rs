@@ -38,7 +38,12 @@ impl fmt::Debug for Previewer {
 impl Previewer {
     /// Previews of an agent that translates with `config` and `cache`.
     pub fn new(config: Arc<Config>, cache: SharedCache, client: Option<Client>) -> Self {
-        Self { config, cache, client, permits: Arc::new(Semaphore::new(1)) }
+        Self {
+            config,
+            cache,
+            client,
+            permits: Arc::new(Semaphore::new(1)),
+        }
     }
 
     /// The effect of applying `objects` (each in JSON), redacted for `requester`.
@@ -51,17 +56,31 @@ impl Previewer {
         objects: &[Vec<u8>],
         requester: &Requester,
     ) -> Result<Preview, Status> {
-        let objects = objects.iter().map(|object| read(object)).collect::<Result<Vec<_>, _>>()?;
+        let objects = objects
+            .iter()
+            .map(|object| read(object))
+            .collect::<Result<Vec<_>, _>>()?;
         previewing::may_apply(&objects, requester).await?;
         let questions = objects.iter().filter_map(|object| {
-            Some(ExplainQuery { kind: ExplainKind::of(object.row())?, key: object.key(), all: true })
+            Some(ExplainQuery {
+                kind: ExplainKind::of(object.row())?,
+                key: object.key(),
+                all: true,
+            })
         });
         let nameable = suggestions::nameable(requester, &questions.collect::<Vec<_>>()).await?;
         let mut before = translated.outcome.resources.clone();
         if let Some(client) = &self.client {
-            unread_secrets(client, &objects, &before).await.into_iter().for_each(|secret| before.insert(secret));
+            unread_secrets(client, &objects, &before)
+                .await
+                .into_iter()
+                .for_each(|secret| before.insert(secret));
         }
-        let _room = self.permits.acquire().await.map_err(|_| Status::unavailable("the agent is stopping"))?;
+        let _room = self
+            .permits
+            .acquire()
+            .await
+            .map_err(|_| Status::unavailable("the agent is stopping"))?;
         let (config, cache) = (Arc::clone(&self.config), self.cache.clone());
         let made =
             tokio::task::spawn_blocking(move || preview_with(cache.copy(), &before, &objects, &config, &nameable))

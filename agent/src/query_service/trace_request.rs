@@ -24,13 +24,21 @@ impl TraceQuery {
     pub(super) fn read(TraceRequest { request, gateway }: TraceRequest) -> Result<Self, Status> {
         let request = serde_json::from_slice(&request)
             .map_err(|error| Status::invalid_argument(format!("can't parse the request: {error}")))?;
-        let gateway = gateway.split_once('/').map(|(namespace, name)| ObjectKey::new(namespace, name));
+        let gateway = gateway
+            .split_once('/')
+            .map(|(namespace, name)| ObjectKey::new(namespace, name));
         Ok(Self { request, gateway })
     }
 }
 
 /// The timeout for the proxy's response, given an overall timeout of `milliseconds` (0 for none).
 pub(super) fn probe_timeout(milliseconds: u64) -> Duration {
-    let whole = if milliseconds == 0 { MAX_TIMEOUT } else { Duration::from_millis(milliseconds) };
-    whole.saturating_sub(OVERHEAD).clamp(Duration::from_secs(1), MAX_TIMEOUT)
+    let whole = if milliseconds == 0 {
+        MAX_TIMEOUT
+    } else {
+        Duration::from_millis(milliseconds)
+    };
+    whole
+        .saturating_sub(OVERHEAD)
+        .clamp(Duration::from_secs(1), MAX_TIMEOUT)
 }

@@ -30,32 +30,50 @@ impl RateLimitConfiguration {
         let domains = rate_limit_service::configurations(translation.xds.values().flat_map(|fleet| &fleet.http));
         let mut hash = Xxh3::new();
         domains.iter().for_each(|domain| hash.update(&domain.value));
-        Self { version: format!("{:016x}", hash.digest()), domains }
+        Self {
+            version: format!("{:016x}", hash.digest()),
+            domains,
+        }
     }
 }
 
 /// Whether the two translations may have different configurations. It takes time in proportion to their difference.
 fn limits_may_differ(before: &Translation, after: &Translation) -> bool {
     let has_same_listeners = before.fleets.len() == after.fleets.len()
-        && before.fleets.values().zip(after.fleets.values()).all(|(old, new)| Arc::ptr_eq(&old.frame, &new.frame));
+        && before
+            .fleets
+            .values()
+            .zip(after.fleets.values())
+            .all(|(old, new)| Arc::ptr_eq(&old.frame, &new.frame));
     !has_same_listeners
         || before.routes.diff(&after.routes).any(|item| match item {
             DiffItem::Add(_, route) | DiffItem::Remove(_, route) => global_limits(route).next().is_some(),
-            DiffItem::Update { old: (_, old), new: (_, new) } => global_limits(old).ne(global_limits(new)),
+            DiffItem::Update {
+                old: (_, old),
+                new: (_, new),
+            } => global_limits(old).ne(global_limits(new)),
         })
 }
 
 /// The global rate limits of a route, each with the names of its listener and its IR route.
 fn global_limits(route: &RouteFragment) -> impl Iterator<Item = (&str, &str, &GlobalRateLimit)> {
-    route.parents.iter().flat_map(ParentDecision::listeners).flat_map(|listener| {
-        let routes = match &listener.outcome {
-            ListenerOutcome::Attached { routes, .. } => &routes[..],
-            _ => &[],
-        };
-        routes.iter().filter_map(|route| {
-            Some((&*listener.ir_name, &*route.name, route.traffic.as_ref()?.rate_limit.as_ref()?.global.as_ref()?))
+    route
+        .parents
+        .iter()
+        .flat_map(ParentDecision::listeners)
+        .flat_map(|listener| {
+            let routes = match &listener.outcome {
+                ListenerOutcome::Attached { routes, .. } => &routes[..],
+                _ => &[],
+            };
+            routes.iter().filter_map(|route| {
+                Some((
+                    &*listener.ir_name,
+                    &*route.name,
+                    route.traffic.as_ref()?.rate_limit.as_ref()?.global.as_ref()?,
+                ))
+            })
         })
-    })
 }
 
 /// The current configuration, for the server; `None` until all objects have been loaded once.
@@ -69,9 +87,13 @@ pub async fn follow(mut latest: LatestTranslation, sender: watch::Sender<Option<
         changed(&mut latest).await;
         let translated = latest.borrow_and_update().clone();
         // An incomplete load would remove the limits of objects that haven't been read yet.
-        let Some(translated) = translated.filter(|translated| translated.loaded.complete) else { continue };
-        let (translation, previous) =
-            (&translated.outcome.translation, previous.replace(Arc::clone(&translated.outcome)));
+        let Some(translated) = translated.filter(|translated| translated.loaded.complete) else {
+            continue;
+        };
+        let (translation, previous) = (
+            &translated.outcome.translation,
+            previous.replace(Arc::clone(&translated.outcome)),
+        );
         if previous.is_some_and(|previous| !limits_may_differ(&previous.translation, translation)) {
             continue;
         }
@@ -151,19 +173,36 @@ spec: {clusterIP: 10.0.0.1, ports: [{port: 80}]}";
     /// Whether the change is taken to affect the limits, and whether it does.
     fn predicted_and_actual(before: State, after: State) -> (bool, bool) {
         let settings = Config::new(&decode::config("test", SETTINGS).unwrap().config);
-        let config = Config { input_lacks_control_plane: true, ..settings };
+        let config = Config {
+            input_lacks_control_plane: true,
+            ..settings
+        };
         let mut cache = pipeline::Cache::default();
         let [before, after] = [before, after].map(|state| {
             let objects = decode::manifests("test", &manifests(state)).objects;
-            pipeline::run(&objects.into_iter().map(|found| found.object).collect(), &config, &mut cache).translation
+            pipeline::run(
+                &objects.into_iter().map(|found| found.object).collect(),
+                &config,
+                &mut cache,
+            )
+            .translation
         });
-        (limits_may_differ(&before, &after), RateLimitConfiguration::of(&before) != RateLimitConfiguration::of(&after))
+        (
+            limits_may_differ(&before, &after),
+            RateLimitConfiguration::of(&before) != RateLimitConfiguration::of(&after),
+        )
     }
 
     #[test]
     fn endpoints_and_unlimited_routes_do_not_rebuild_the_configuration() {
-        assert_eq!(predicted_and_actual([0, 0, 1, 1, 1, 0], [0, 1, 1, 2, 1, 0]), (false, false));
-        assert_eq!(predicted_and_actual([0, 0, 1, 1, 1, 0], [0, 0, 1, 1, 2, 0]), (true, true));
+        assert_eq!(
+            predicted_and_actual([0, 0, 1, 1, 1, 0], [0, 1, 1, 2, 1, 0]),
+            (false, false)
+        );
+        assert_eq!(
+            predicted_and_actual([0, 0, 1, 1, 1, 0], [0, 0, 1, 1, 2, 0]),
+            (true, true)
+        );
     }
 
     proptest! {

@@ -22,7 +22,13 @@ struct State {
 
 impl Default for RateLimitConnections {
     fn default() -> Self {
-        Self { state: Arc::new(Mutex::new(State { open: 0, last: Instant::now(), refused: None })) }
+        Self {
+            state: Arc::new(Mutex::new(State {
+                open: 0,
+                last: Instant::now(),
+                refused: None,
+            })),
+        }
     }
 }
 
@@ -46,7 +52,9 @@ impl RateLimitConnections {
     /// The remaining grace period in which having no connection is inconclusive: the agent has just started, or the
     /// service is reconnecting.
     pub fn reconnect_grace(&self) -> Option<Duration> {
-        RECONNECT_TIME.checked_sub(self.state().last.elapsed()).filter(|more| !more.is_zero())
+        RECONNECT_TIME
+            .checked_sub(self.state().last.elapsed())
+            .filter(|more| !more.is_zero())
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -83,7 +91,10 @@ mod tests {
         assert!(connections.reconnect_grace().is_some(), "the agent has just started");
         let (first, second) = (connections.opened(), connections.opened());
         second.record_reply(Some("a domain comes twice"));
-        assert_eq!((connections.count(), connections.last_nack().as_deref()), (2, Some("a domain comes twice")));
+        assert_eq!(
+            (connections.count(), connections.last_nack().as_deref()),
+            (2, Some("a domain comes twice"))
+        );
         first.record_reply(None);
         drop((first, second));
         assert_eq!((connections.count(), connections.last_nack()), (0, None));

@@ -25,8 +25,15 @@ const NAME: &str = "ratelimit";
 /// # Errors
 /// When there is none.
 pub fn find(named: Option<&Path>, search_path: Option<&OsStr>) -> anyhow::Result<PathBuf> {
-    let on_path = || std::env::split_paths(search_path?).map(|directory| directory.join(NAME)).find(|it| it.is_file());
-    let found = named.map(Path::to_owned).or_else(on_path).filter(|program| program.is_file());
+    let on_path = || {
+        std::env::split_paths(search_path?)
+            .map(|directory| directory.join(NAME))
+            .find(|it| it.is_file())
+    };
+    let found = named
+        .map(Path::to_owned)
+        .or_else(on_path)
+        .filter(|program| program.is_file());
     let found = found.ok_or_else(|| {
         anyhow::anyhow!(
             "rateLimit is configured, but the rate limit service binary was not found: build it with `go install \
@@ -112,11 +119,18 @@ impl RateLimitProcess {
             .arg(EXEC_MODE)
             .arg(std::process::id().to_string())
             .arg(&self.path)
-            .envs(environment::common_variables(&self.service, &self.control_plane.to_string()))
+            .envs(environment::common_variables(
+                &self.service,
+                &self.control_plane.to_string(),
+            ))
             .envs(secrets.variables(&self.files)?)
             .envs([("GRPC_HOST", here), ("HOST", here), ("DEBUG_HOST", here)])
             // Nothing uses its health and debug ports here, so any free ports will do.
-            .envs([("GRPC_PORT", PORT.to_string()), ("PORT", "0".to_owned()), ("DEBUG_PORT", "0".to_owned())])
+            .envs([
+                ("GRPC_PORT", PORT.to_string()),
+                ("PORT", "0".to_owned()),
+                ("DEBUG_PORT", "0".to_owned()),
+            ])
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)

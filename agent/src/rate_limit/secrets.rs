@@ -13,8 +13,11 @@ use crate::program::private_files::replace;
 
 /// The keys of a certificate Secret, and the environment variables that name their files. `ca.crt` is optional: without
 /// it, Redis is verified with the system's CAs.
-const FILES: [(&str, &str); 3] =
-    [("tls.crt", "REDIS_TLS_CLIENT_CERT"), ("tls.key", "REDIS_TLS_CLIENT_KEY"), ("ca.crt", "REDIS_TLS_CACERT")];
+const FILES: [(&str, &str); 3] = [
+    ("tls.crt", "REDIS_TLS_CLIENT_CERT"),
+    ("tls.key", "REDIS_TLS_CLIENT_KEY"),
+    ("ca.crt", "REDIS_TLS_CACERT"),
+];
 
 /// The values from the Secrets that the configuration file names.
 #[derive(Clone, Default, PartialEq)]
@@ -91,7 +94,11 @@ kind: Secret
 metadata: {name: redis, namespace: ours}
 stringData: {url: \"a:1,b:2\\n\", tls.crt: c, tls.key: k}
 ";
-        let resources: Resources = decode::manifests("test", text).objects.into_iter().map(|it| it.object).collect();
+        let resources: Resources = decode::manifests("test", text)
+            .objects
+            .into_iter()
+            .map(|it| it.object)
+            .collect();
         let read = |redis: serde_json::Value| {
             let service = serde_json::json!({"backend": {"type": "Redis", "redis": redis}});
             RedisSecrets::read(&serde_json::from_value(service).unwrap(), &resources, "ours")
@@ -99,12 +106,22 @@ stringData: {url: \"a:1,b:2\\n\", tls.crt: c, tls.key: k}
         let url_ref = |key: &str| serde_json::json!({"urlRef": {"secretKeyRef": {"name": "redis", "key": key}}});
         let folder = tempfile::tempdir().unwrap();
         let found = read(url_ref("url")).ok().unwrap().variables(folder.path()).unwrap();
-        assert_eq!(found, [("REDIS_URL", "a:1,b:2".to_owned()), ("REDIS_TYPE", "cluster".to_owned())]);
+        assert_eq!(
+            found,
+            [
+                ("REDIS_URL", "a:1,b:2".to_owned()),
+                ("REDIS_TYPE", "cluster".to_owned())
+            ]
+        );
         assert_eq!(read(url_ref("uri")).err().unwrap(), "Secret ours/redis has no key uri");
         let tls = |name: &str| serde_json::json!({"url": "a:1", "tls": {"certificateRef": {"name": name}}});
         let found = read(tls("redis")).ok().unwrap().variables(folder.path()).unwrap();
         let names: Vec<&str> = found.iter().map(|(name, _)| *name).collect();
-        assert_eq!(names, ["REDIS_TLS_CLIENT_CERT", "REDIS_TLS_CLIENT_KEY"], "the authority may be missing");
+        assert_eq!(
+            names,
+            ["REDIS_TLS_CLIENT_CERT", "REDIS_TLS_CLIENT_KEY"],
+            "the authority may be missing"
+        );
         assert_eq!(std::fs::read(folder.path().join("tls.key")).unwrap(), b"k");
         assert_eq!(read(tls("gone")).err().unwrap(), "Secret ours/gone not found");
     }

@@ -44,20 +44,30 @@ pub fn serve(
     tasks: &Tasks,
     stop: &CancellationToken,
 ) -> Result<(), TlsFilesError> {
-    let service = AggregatedDiscoveryServiceServer::new(Service { current, connections, stop: stop.clone() });
+    let service = AggregatedDiscoveryServiceServer::new(Service {
+        current,
+        connections,
+        stop: stop.clone(),
+    });
     let server = Server::builder().add_service(service);
     let ended = stop.clone().cancelled_owned();
     match certificates {
         None => {
             let connections = TcpIncoming::from(listener).with_nodelay(Some(true));
-            tasks.spawn_essential(SERVER, async move { report(grpc::serve(server, connections, ended).await) });
+            tasks.spawn_essential(
+                SERVER,
+                async move { report(grpc::serve(server, connections, ended).await) },
+            );
         }
         Some(certificates) => {
             let peers = watch::channel(ClientCertPolicy::Required).1;
             let (material, refresh) = load_and_watch(certificates, peers, stop.clone())?;
             tasks.spawn_essential("certificate reloader", refresh);
             let connections = incoming(listener, open(material), || {}, stop.clone());
-            tasks.spawn_essential(SERVER, async move { report(grpc::serve(server, connections, ended).await) });
+            tasks.spawn_essential(
+                SERVER,
+                async move { report(grpc::serve(server, connections, ended).await) },
+            );
         }
     }
     Ok(())
@@ -108,7 +118,11 @@ async fn serve_stream(
     service: Service,
     responses: mpsc::Sender<Result<DiscoveryResponse, Status>>,
 ) {
-    let Service { mut current, connections, stop } = service;
+    let Service {
+        mut current,
+        connections,
+        stop,
+    } = service;
     let mut connection: Option<RateLimitConnection> = None;
     let mut sent = String::new();
     loop {
@@ -131,18 +145,32 @@ async fn serve_stream(
             () = changed(&mut current) => continue,
             request = requests.message() => request,
         };
-        let Ok(Some(DiscoveryRequest { type_url, response_nonce, error_detail, .. })) = request else { return };
+        let Ok(Some(DiscoveryRequest {
+            type_url,
+            response_nonce,
+            error_detail,
+            ..
+        })) = request
+        else {
+            return;
+        };
         if type_url != TYPE_URL {
             continue;
         }
         let connection = connection.get_or_insert_with(|| connections.opened());
         match error_detail {
             Some(error) => {
-                warn!(version = response_nonce, "the rate limit service rejected its configuration: {}", error.message);
+                warn!(
+                    version = response_nonce,
+                    "the rate limit service rejected its configuration: {}", error.message
+                );
                 connection.record_reply(Some(&error.message));
             }
             None if !response_nonce.is_empty() => {
-                info!(version = response_nonce, "the rate limit service accepted its configuration");
+                info!(
+                    version = response_nonce,
+                    "the rate limit service accepted its configuration"
+                );
                 connection.record_reply(None);
             }
             None => {}

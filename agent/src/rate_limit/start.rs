@@ -27,11 +27,28 @@ pub fn start(
     stop: &CancellationToken,
 ) -> anyhow::Result<RateLimitConnections> {
     let connections = RateLimitConnections::default();
-    let Some(RateLimitSettings { service, address: _, program }) = &settings.rate_limit else { return Ok(connections) };
+    let Some(RateLimitSettings {
+        service,
+        address: _,
+        program,
+    }) = &settings.rate_limit
+    else {
+        return Ok(connections);
+    };
     let control_plane = listener.local_addr()?;
     let (sender, current) = watch::channel(None);
-    tasks.spawn_endless("rate limit configuration builder", configuration::follow(latest.clone(), sender));
-    server::serve(current, connections.clone(), listener, settings.certificates.clone(), tasks, stop)?;
+    tasks.spawn_endless(
+        "rate limit configuration builder",
+        configuration::follow(latest.clone(), sender),
+    );
+    server::serve(
+        current,
+        connections.clone(),
+        listener,
+        settings.certificates.clone(),
+        tasks,
+        stop,
+    )?;
     if let Some(host) = &settings.host {
         let running = RateLimitProcess {
             path: process::find(program.as_deref(), std::env::var_os("PATH").as_deref())?,

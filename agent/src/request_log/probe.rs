@@ -37,7 +37,10 @@ pub async fn all(
 
 async fn probe(address: SocketAddr, health: Option<HealthRequest>) -> EndpointProbe {
     if let Some(health) = health {
-        return EndpointProbe { health: health_check(address, &health).await, ..EndpointProbe::default() };
+        return EndpointProbe {
+            health: health_check(address, &health).await,
+            ..EndpointProbe::default()
+        };
     }
     let options = b"OPTIONS * HTTP/1.1\r\nhost: gateway-agent\r\nconnection: close\r\n\r\n";
     let (tls, http2, http1) = tokio::join!(
@@ -64,7 +67,10 @@ async fn health_check(address: SocketAddr, HealthRequest { host, path }: &Health
         format!("GET {path} HTTP/1.1\r\nhost: {host}\r\nuser-agent: gateway-agent\r\nconnection: close\r\n\r\n");
     match exchange(address, request.as_bytes()).await? {
         Ok(response) => {
-            let status: u16 = std::str::from_utf8(response.strip_prefix(b"HTTP/1.")?.get(2..)?).ok()?.parse().ok()?;
+            let status: u16 = std::str::from_utf8(response.strip_prefix(b"HTTP/1.")?.get(2..)?)
+                .ok()?
+                .parse()
+                .ok()?;
             Some(format!("status {status}"))
         }
         Err(error) => (error.kind() == std::io::ErrorKind::ConnectionRefused).then(|| "connection refused".to_owned()),
@@ -91,10 +97,16 @@ async fn exchange(address: SocketAddr, request: &[u8]) -> Option<std::io::Result
 /// the connection.
 async fn handshake(address: SocketAddr) -> Option<(Certificate, bool)> {
     let connector = TlsConnector::from(Arc::new(client(Trust::AnyCertificate, None, &[]).ok()?));
-    let mut tls = connector.connect(address.ip().into(), TcpStream::connect(address).await.ok()?).await.ok()?;
+    let mut tls = connector
+        .connect(address.ip().into(), TcpStream::connect(address).await.ok()?)
+        .await
+        .ok()?;
     let certificate = certificate(tls.get_ref().1.peer_certificates()?.first()?)?;
     // With TLS 1.3 the alert comes after the client has finished the handshake.
-    let alert = timeout(PROBE_TIMEOUT / 4, tls.read(&mut [0])).await.ok().and_then(Result::err);
+    let alert = timeout(PROBE_TIMEOUT / 4, tls.read(&mut [0]))
+        .await
+        .ok()
+        .and_then(Result::err);
     let alert = alert.as_ref().and_then(|error| error.get_ref()?.downcast_ref());
     Some((certificate, matches!(alert, Some(rustls::Error::AlertReceived(_)))))
 }

@@ -44,7 +44,10 @@ struct SampledEntry {
 impl Sampling {
     /// Notes an entry of the log.
     pub(super) fn logged(&mut self, fingerprint: u64, class: LogClass, ended: u64) {
-        self.counts.get_mut(class as usize).into_iter().for_each(|(logged, _)| logged.add(ended));
+        self.counts
+            .get_mut(class as usize)
+            .into_iter()
+            .for_each(|(logged, _)| logged.add(ended));
         let [latest, _] = &mut self.logged;
         if latest.len() < MAX_WAITING {
             latest.insert(fingerprint);
@@ -54,7 +57,12 @@ impl Sampling {
     /// Notes an entry of the sample.
     pub(super) fn sampled(&mut self, fingerprint: u64, class: LogClass, ended: u64, now: u64) {
         if self.waiting.len() < MAX_WAITING {
-            self.waiting.push_back(SampledEntry { fingerprint, class, ended, arrived: now });
+            self.waiting.push_back(SampledEntry {
+                fingerprint,
+                class,
+                ended,
+                arrived: now,
+            });
         }
     }
 
@@ -62,7 +70,10 @@ impl Sampling {
     pub(super) fn settle(&mut self, now: u64) {
         while let Some(entry) = self.waiting.pop_front_if(|it| it.arrived + SAMPLE_WAIT <= now) {
             if self.logged.iter().all(|set| !set.contains(&entry.fingerprint)) {
-                self.counts.get_mut(entry.class as usize).into_iter().for_each(|(_, missing)| missing.add(entry.ended));
+                self.counts
+                    .get_mut(entry.class as usize)
+                    .into_iter()
+                    .for_each(|(_, missing)| missing.add(entry.ended));
                 self.last_missing = self.last_missing.max(Some(entry.ended));
             }
         }
@@ -74,19 +85,25 @@ impl Sampling {
 
     /// `count` entries of `class` in one slot, with those that they stand for.
     fn scaled(&self, count: u64, class: LogClass, slot: u64) -> u64 {
-        let Some((logged, missing)) = self.counts.get(class as usize) else { return count };
+        let Some((logged, missing)) = self.counts.get(class as usize) else {
+            return count;
+        };
         let unlogged = missing.count(slot) * u64::from(SAMPLE_ONE_IN);
         count + (count.saturating_mul(unlogged) / logged.count(slot).max(1))
     }
 
     /// The estimate for the entries in `window`, which ends at `end`.
     pub(super) fn estimate(&self, window: &Window, class: LogClass, end: u64) -> u64 {
-        slots(end).map(|slot| self.scaled(window.count(slot), class, slot)).sum()
+        slots(end)
+            .map(|slot| self.scaled(window.count(slot), class, slot))
+            .sum()
     }
 
     /// How many entries of `class` each logged one stands for in the window that ends at `end`, in thousandths.
     pub(super) fn thousandths(&self, class: LogClass, end: u64) -> u64 {
-        let Some((logged, missing)) = self.counts.get(class as usize) else { return 1000 };
+        let Some((logged, missing)) = self.counts.get(class as usize) else {
+            return 1000;
+        };
         1000 + 1000 * missing.sum(end) * u64::from(SAMPLE_ONE_IN) / logged.sum(end).max(1)
     }
 
@@ -94,7 +111,9 @@ impl Sampling {
     pub(super) fn factor(&self, class: LogClass, end: u64, now: u64) -> u64 {
         // The counts of an older window are gone.
         let may_have_missed = end + WINDOW < now && self.last_missing.is_some_and(|time| time + WINDOW >= end);
-        self.thousandths(class, end).div_ceil(1000).max(1 + u64::from(may_have_missed))
+        self.thousandths(class, end)
+            .div_ceil(1000)
+            .max(1 + u64::from(may_have_missed))
     }
 }
 
@@ -113,7 +132,10 @@ mod tests {
             window.add(at);
         }
         sampling.settle(at + SAMPLE_WAIT);
-        (sampling.estimate(&window, LogClass::Success, at), sampling.factor(LogClass::Success, at, at))
+        (
+            sampling.estimate(&window, LogClass::Success, at),
+            sampling.factor(LogClass::Success, at, at),
+        )
     }
 
     #[test]

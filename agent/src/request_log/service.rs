@@ -44,9 +44,9 @@ fn entry<'t>(name: &str, text: &'t str) -> Option<LogEntry<'t>> {
         }
         _ if name == ERRORS.name => RequestLogLine::parse(text).map(LogEntry::Request),
         // A response with a flag is also in the log of errors.
-        _ if name == OTHERS.name => {
-            RequestLogLine::parse(text).filter(|line| line.flags.is_empty()).map(LogEntry::Request)
-        }
+        _ if name == OTHERS.name => RequestLogLine::parse(text)
+            .filter(|line| line.flags.is_empty())
+            .map(LogEntry::Request),
         _ => None,
     }
 }
@@ -62,8 +62,11 @@ impl LogsService for RequestLogService {
                 let found = resource.iter().flat_map(|it| &it.attributes).find(|it| it.key == key);
                 found.and_then(|it| text(it.value.as_ref())).unwrap_or_default()
             };
-            let node =
-                NodeIdentity { id: label("node_name").into(), ir_key: label("cluster_name").into(), envoy: None };
+            let node = NodeIdentity {
+                id: label("node_name").into(),
+                ir_key: label("cluster_name").into(),
+                envoy: None,
+            };
             if let Some(authentication) = &self.authentication {
                 authentication.check_log(request.metadata(), &node).await?;
             }
@@ -71,7 +74,8 @@ impl LogsService for RequestLogService {
             let records = scope_logs.iter().flat_map(|scope| &scope.log_records);
             let entries = records.filter_map(|it| Some((it.time_unix_nano, entry(name, text(it.body.as_ref())?)?)));
             let is_sample = name == REQUEST_SAMPLE.name || name == CONNECTION_SAMPLE.name;
-            self.log.record(&node, &entries.collect::<Vec<_>>(), is_sample, Instant::now());
+            self.log
+                .record(&node, &entries.collect::<Vec<_>>(), is_sample, Instant::now());
         }
         Ok(Response::new(ExportLogsServiceResponse {}))
     }

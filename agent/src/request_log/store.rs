@@ -98,13 +98,21 @@ struct FleetTranslation<'t> {
 impl FleetTranslation<'_> {
     fn versions(&self, kind: ResourceType) -> String {
         let table = self.outcome.snapshots.get(self.ir_key).map(|snapshot| &snapshot.table);
-        table.map(|it| it.of(ResourceType::Listener).version_info() + &it.of(kind).version_info()).unwrap_or_default()
+        table
+            .map(|it| it.of(ResourceType::Listener).version_info() + &it.of(kind).version_info())
+            .unwrap_or_default()
     }
 }
 
 impl TrackedTally {
     fn new(basis: ServedBy, now: u64) -> Self {
-        Self { basis, compared: now, since: 0, restarted: None, tally: Tally::default() }
+        Self {
+            basis,
+            compared: now,
+            since: 0,
+            restarted: None,
+            tally: Tally::default(),
+        }
     }
 
     /// Restarts the count if the configuration has changed. Returns whether its Route still exists.
@@ -114,8 +122,13 @@ impl TrackedTally {
         }
         let has_changed = match &mut self.basis {
             ServedBy::Route(known) => {
-                let id = RouteId { kind: known.kind, key: known.key.clone() };
-                let Some(route) = current.outcome.translation.routes.get(&id) else { return false };
+                let id = RouteId {
+                    kind: known.kind,
+                    key: known.key.clone(),
+                };
+                let Some(route) = current.outcome.translation.routes.get(&id) else {
+                    return false;
+                };
                 let known = std::mem::replace(known, Arc::clone(route));
                 !Arc::ptr_eq(&known, route) && known != *route
             }
@@ -144,13 +157,33 @@ impl TrackedTally {
 
 impl FleetTraffic {
     fn add_request(&mut self, current: FleetTranslation<'_>, line: RequestLogLine<'_>, at: u64) {
-        let event = FinishedRequest { line, cause: Cause::of(&line), class: LogClass::of_request(&line), at };
-        let listener = ListenerId { counts_connections: false, port: line.port, chain: line.chain };
+        let event = FinishedRequest {
+            line,
+            cause: Cause::of(&line),
+            class: LogClass::of_request(&line),
+            at,
+        };
+        let listener = ListenerId {
+            counts_connections: false,
+            port: line.port,
+            chain: line.chain,
+        };
         // The route for the Host of another listener belongs to no Route.
         if !line.route.is_empty() && event.cause != Some(Cause::NoRoute) {
             self.add_to_rule(current, RuleId::prefix(line.route), &event);
-            let line = RequestLogLine { milliseconds: line.milliseconds, ..RequestLogLine::default() };
-            self.add_to_listener(current, listener, &FinishedRequest { line, cause: None, ..event });
+            let line = RequestLogLine {
+                milliseconds: line.milliseconds,
+                ..RequestLogLine::default()
+            };
+            self.add_to_listener(
+                current,
+                listener,
+                &FinishedRequest {
+                    line,
+                    cause: None,
+                    ..event
+                },
+            );
         } else if !matches!(event.cause, None | Some(Cause::Cancelled)) {
             // Without a cause, it is a health check that a filter answers.
             self.add_to_listener(current, listener, &event);
@@ -158,17 +191,59 @@ impl FleetTraffic {
     }
 
     fn add_connection(&mut self, current: FleetTranslation<'_>, connection: &ConnectionLine<'_>, at: u64) {
-        let &ConnectionLine { port, chain, client, flags, milliseconds, cluster, endpoint, details, .. } = connection;
-        let line = RequestLogLine { flags, milliseconds, route: chain, client, details, ..RequestLogLine::default() };
+        let &ConnectionLine {
+            port,
+            chain,
+            client,
+            flags,
+            milliseconds,
+            cluster,
+            endpoint,
+            details,
+            ..
+        } = connection;
+        let line = RequestLogLine {
+            flags,
+            milliseconds,
+            route: chain,
+            client,
+            details,
+            ..RequestLogLine::default()
+        };
         let (class, cause) = (LogClass::of_connection(connection), Cause::at_listener(connection));
-        let event =
-            FinishedRequest { line: RequestLogLine { reason: connection.downstream_reason, ..line }, cause, class, at };
-        self.add_to_listener(current, ListenerId { counts_connections: true, port, chain }, &event);
+        let event = FinishedRequest {
+            line: RequestLogLine {
+                reason: connection.downstream_reason,
+                ..line
+            },
+            cause,
+            class,
+            at,
+        };
+        self.add_to_listener(
+            current,
+            ListenerId {
+                counts_connections: true,
+                port,
+                chain,
+            },
+            &event,
+        );
         let route = RuleId::route(chain).filter(|route| !route.kind.is_http());
         let at_route = Cause::at_route(connection);
         if let Some(route) = route.filter(|_| cause.is_none() || at_route == Some(Cause::Denied)) {
-            let line = RequestLogLine { cluster, endpoint, reason: connection.upstream_reason, ..line };
-            let event = FinishedRequest { line, cause: at_route, class, at };
+            let line = RequestLogLine {
+                cluster,
+                endpoint,
+                reason: connection.upstream_reason,
+                ..line
+            };
+            let event = FinishedRequest {
+                line,
+                cause: at_route,
+                class,
+                at,
+            };
             self.add_to_rule(current, &RuleId::of_route(route.kind.kind(), &route.key), &event);
         }
     }
@@ -182,9 +257,15 @@ impl FleetTraffic {
                 None => !route.kind.is_http() && rule == RuleId::of_route(route.kind.kind(), &route.key),
             };
             let Some(route) = route.filter(has_rule) else { return };
-            self.rules.insert(rule.into(), TrackedTally::new(ServedBy::Route(Arc::clone(route)), current.now));
+            self.rules.insert(
+                rule.into(),
+                TrackedTally::new(ServedBy::Route(Arc::clone(route)), current.now),
+            );
         }
-        self.rules.get_mut(rule).into_iter().for_each(|counted| counted.add(current, &self.sampling, event));
+        self.rules
+            .get_mut(rule)
+            .into_iter()
+            .for_each(|counted| counted.add(current, &self.sampling, event));
     }
 
     fn add_to_listener(
@@ -193,15 +274,25 @@ impl FleetTraffic {
         listener: ListenerId<'_>,
         event: &FinishedRequest<'_>,
     ) {
-        let name = if listener.port == 0 { String::new() } else { listener.name() };
+        let name = if listener.port == 0 {
+            String::new()
+        } else {
+            listener.name()
+        };
         if !self.listeners.contains_key(name.as_str()) && self.listeners.len() < MAX_FILTER_CHAINS && name.len() < 1024
         {
-            let kind = if listener.counts_connections { ResourceType::Secret } else { ResourceType::Route };
+            let kind = if listener.counts_connections {
+                ResourceType::Secret
+            } else {
+                ResourceType::Route
+            };
             let counted = TrackedTally::new(ServedBy::Versions(kind, current.versions(kind)), current.now);
             self.listeners.insert(name.as_str().into(), counted);
         }
         let counted = self.listeners.get_mut(name.as_str());
-        counted.into_iter().for_each(|counted| counted.add(current, &self.sampling, event));
+        counted
+            .into_iter()
+            .for_each(|counted| counted.add(current, &self.sampling, event));
     }
 
     /// Drops what has had no traffic for long, unless that ended with a failure, and the rules of deleted Routes.
@@ -233,7 +324,12 @@ impl LogEntry<'_> {
 impl RequestLog {
     /// An empty store for the Routes of `latest`.
     pub fn new(latest: LatestTranslation, journal: Journal) -> Self {
-        Self { state: Arc::default(), latest, journal, started: Instant::now() }
+        Self {
+            state: Arc::default(),
+            latest,
+            journal,
+            started: Instant::now(),
+        }
     }
 
     /// `time` on the store's clock, which leaves room for requests that began before the agent did.
@@ -244,14 +340,20 @@ impl RequestLog {
     /// Counts a batch that arrives from one proxy at `now`. Each entry comes with its start, in nanoseconds on the
     /// proxy's clock. Entries of a random sample only show how complete the others are.
     pub fn record(&self, node: &NodeIdentity, entries: &[(u64, LogEntry<'_>)], is_sample: bool, now: Instant) {
-        let Some(translated) = self.latest.borrow().clone() else { return };
+        let Some(translated) = self.latest.borrow().clone() else {
+            return;
+        };
         let outcome = &*translated.outcome;
-        let Some((ir_key, _)) = outcome.translation.fleets.get_key_value(&node.ir_key) else { return };
+        let Some((ir_key, _)) = outcome.translation.fleets.get_key_value(&node.ir_key) else {
+            return;
+        };
         let (now, changed) = (self.milliseconds(now), self.milliseconds(translated.at));
         let end = |(start, entry): &(u64, LogEntry<'_>)| {
             (start / 1_000_000).saturating_add(entry.milliseconds()).cast_signed()
         };
-        let Some(newest) = entries.iter().map(end).max() else { return };
+        let Some(newest) = entries.iter().map(end).max() else {
+            return;
+        };
 
         let state = &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
         // The line with the least delay shows the offset between the clocks best. It may drift by 1 ms a second.
@@ -260,12 +362,29 @@ impl RequestLog {
         let has_jumped = seen.saturating_sub(*offset) > 5_000;
         // Another batch of this proxy may have read the clock later, and got the lock first.
         let drift = (now / 1000).saturating_sub(*updated / 1000);
-        (*offset, *updated) = (if has_jumped { seen } else { offset.saturating_add_unsigned(drift).min(seen) }, now);
+        (*offset, *updated) = (
+            if has_jumped {
+                seen
+            } else {
+                offset.saturating_add_unsigned(drift).min(seen)
+            },
+            now,
+        );
 
-        let (fleet, current) =
-            (state.fleets.entry(Arc::clone(ir_key)).or_default(), FleetTranslation { outcome, ir_key, changed, now });
+        let (fleet, current) = (
+            state.fleets.entry(Arc::clone(ir_key)).or_default(),
+            FleetTranslation {
+                outcome,
+                ir_key,
+                changed,
+                now,
+            },
+        );
         for record @ (start, entry) in entries {
-            let (at, class) = (u64::try_from(end(record).saturating_add(*offset)).unwrap_or_default(), entry.class());
+            let (at, class) = (
+                u64::try_from(end(record).saturating_add(*offset)).unwrap_or_default(),
+                entry.class(),
+            );
             let fingerprint = xxh3_64_with_seed(node.id.as_bytes(), *start ^ class as u64);
             if is_sample {
                 fleet.sampling.sampled(fingerprint, class, at, now);
@@ -281,8 +400,13 @@ impl RequestLog {
         if now > state.swept + SWEEP_INTERVAL {
             state.swept = now;
             state.clocks.retain(|_, (_, updated)| *updated + IDLE_RETENTION > now);
-            state.fleets.retain(|key, _| outcome.translation.fleets.contains_key(key));
-            state.fleets.iter_mut().for_each(|(ir_key, fleet)| fleet.sweep(FleetTranslation { ir_key, ..current }));
+            state
+                .fleets
+                .retain(|key, _| outcome.translation.fleets.contains_key(key));
+            state
+                .fleets
+                .iter_mut()
+                .for_each(|(ir_key, fleet)| fleet.sweep(FleetTranslation { ir_key, ..current }));
         }
     }
 
@@ -293,9 +417,15 @@ impl RequestLog {
             return RecentRequests::new();
         }
         let is_unlimited = |ir_key| {
-            self.state.lock().is_ok_and(|it| it.fleets.get(ir_key).is_some_and(|it| it.listeners.contains_key("")))
+            self.state
+                .lock()
+                .is_ok_and(|it| it.fleets.get(ir_key).is_some_and(|it| it.listeners.contains_key("")))
         };
-        let delay = if scope.fleets.iter().any(is_unlimited) { OTHERS.delay } else { REQUESTS.delay };
+        let delay = if scope.fleets.iter().any(is_unlimited) {
+            OTHERS.delay
+        } else {
+            REQUESTS.delay
+        };
         tokio::time::sleep_until(started + delay + TRANSIT).await;
         self.read(scope, started.into_std(), Instant::now())
     }
@@ -304,28 +434,63 @@ impl RequestLog {
     pub fn read(&self, scope: &RequestScope, asked: Instant, now: Instant) -> RecentRequests {
         let settled = self.milliseconds(now);
         let mut found = RecentRequests::new();
-        let Some(translated) = self.latest.borrow().clone() else { return found };
+        let Some(translated) = self.latest.borrow().clone() else {
+            return found;
+        };
         let (now, changed) = (self.milliseconds(asked), self.milliseconds(translated.at));
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         for ir_key in &scope.fleets {
-            let Some(FleetTraffic { rules, listeners, sampling }) = state.fleets.get_mut(ir_key) else { continue };
+            let Some(FleetTraffic {
+                rules,
+                listeners,
+                sampling,
+            }) = state.fleets.get_mut(ir_key)
+            else {
+                continue;
+            };
             sampling.settle(settled);
-            let current = FleetTranslation { outcome: &translated.outcome, ir_key, changed, now };
+            let current = FleetTranslation {
+                outcome: &translated.outcome,
+                ir_key,
+                changed,
+                now,
+            };
             let mut read = |(name, counted): (&Arc<str>, &mut TrackedTally)| {
                 if counted.sync_configuration(current, sampling) {
-                    let id = RuleId { ir_key: Arc::clone(ir_key), rule: Arc::clone(name) };
+                    let id = RuleId {
+                        ir_key: Arc::clone(ir_key),
+                        rule: Arc::clone(name),
+                    };
                     let restarted = counted.restarted.map(|time| now.saturating_sub(time));
-                    found.insert(id, RuleRequests { restarted, ..counted.tally.read(sampling, now) });
+                    found.insert(
+                        id,
+                        RuleRequests {
+                            restarted,
+                            ..counted.tally.read(sampling, now)
+                        },
+                    );
                 }
             };
             listeners.iter_mut().for_each(&mut read);
-            for prefix in scope.routes.iter().flatten().map(String::as_str).chain(scope.routes.is_none().then_some(""))
+            for prefix in scope
+                .routes
+                .iter()
+                .flatten()
+                .map(String::as_str)
+                .chain(scope.routes.is_none().then_some(""))
             {
                 let after = rules.range_mut::<str, _>((Bound::Included(prefix), Bound::Unbounded));
-                after.take_while(|(rule, _)| rule.starts_with(prefix)).for_each(&mut read);
+                after
+                    .take_while(|(rule, _)| rule.starts_with(prefix))
+                    .for_each(&mut read);
             }
             // An entry shows that the fleet's proxies report their requests, even if none was for these Routes.
-            let whole = found.entry(RuleId { ir_key: Arc::clone(ir_key), rule: Arc::default() }).or_default();
+            let whole = found
+                .entry(RuleId {
+                    ir_key: Arc::clone(ir_key),
+                    rule: Arc::default(),
+                })
+                .or_default();
             whole.sampling = sampling.factor(LogClass::Success, now, now);
         }
         found
@@ -372,7 +537,10 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
     impl Fixture {
         fn new() -> Self {
             let (translations, latest) = watch::channel(None);
-            let fixture = Self { log: RequestLog::new(latest, Journal::default()), translations };
+            let fixture = Self {
+                log: RequestLog::new(latest, Journal::default()),
+                translations,
+            };
             fixture.publish(MANIFESTS, 0);
             fixture
         }
@@ -382,19 +550,37 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
         }
 
         fn publish(&self, manifests: &str, second: u64) {
-            let resources =
-                decode::manifests("test", manifests).objects.into_iter().map(|found| found.object).collect();
-            let outcome = Arc::new(pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default()));
-            let published =
-                PublishedTranslation { outcome, loaded: Arc::default(), at: self.at(second), trace: Trace::default() };
+            let resources = decode::manifests("test", manifests)
+                .objects
+                .into_iter()
+                .map(|found| found.object)
+                .collect();
+            let outcome = Arc::new(pipeline::run(
+                &resources,
+                &Config::default(),
+                &mut pipeline::Cache::default(),
+            ));
+            let published = PublishedTranslation {
+                outcome,
+                loaded: Arc::default(),
+                at: self.at(second),
+                trace: Trace::default(),
+            };
             self.translations.send_replace(Some(Arc::new(published)));
         }
 
         /// Records `count` requests to which the backend responded with `status`.
         fn record(&self, count: usize, status: u16, second: u64) {
             let text = format!("{status} - 0 {RULE}/match/0/* {RULE} 10.0.0.1:80 via_upstream -");
-            let entry = (second * 1_000_000_000, LogEntry::Request(RequestLogLine::parse(&text).unwrap()));
-            let node = NodeIdentity { id: "envoy".into(), ir_key: FLEET.into(), envoy: None };
+            let entry = (
+                second * 1_000_000_000,
+                LogEntry::Request(RequestLogLine::parse(&text).unwrap()),
+            );
+            let node = NodeIdentity {
+                id: "envoy".into(),
+                ir_key: FLEET.into(),
+                envoy: None,
+            };
             self.log.record(&node, &vec![entry; count], false, self.at(second));
         }
 
@@ -404,11 +590,18 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
     }
 
     fn scope() -> RequestScope {
-        RequestScope { fleets: [FLEET.into()].into(), routes: None }
+        RequestScope {
+            fleets: [FLEET.into()].into(),
+            routes: None,
+        }
     }
 
     fn of_rule(mut all: RecentRequests) -> RuleRequests {
-        all.remove(&RuleId { ir_key: FLEET.into(), rule: RULE.into() }).expect("the rule has had requests")
+        all.remove(&RuleId {
+            ir_key: FLEET.into(),
+            rule: RULE.into(),
+        })
+        .expect("the rule has had requests")
     }
 
     /// The status of the outage that is all that is left of `requests`.
@@ -427,7 +620,10 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
 
         fixture.record(1, 200, 38);
         let recovered = fixture.read(38);
-        assert_eq!((recovered.total(), recovered.health(), recovered.outage), (1, TrafficHealth::Fine, None));
+        assert_eq!(
+            (recovered.total(), recovered.health(), recovered.outage),
+            (1, TrafficHealth::Fine, None)
+        );
     }
 
     #[test]
@@ -451,8 +647,10 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
         let fixture = Fixture::new();
         let scope = scope();
         // `join` polls the query first.
-        let (found, ()) =
-            futures::future::join(fixture.log.read_after_flush(&scope), async { fixture.record(6, 500, 0) }).await;
+        let (found, ()) = futures::future::join(fixture.log.read_after_flush(&scope), async {
+            fixture.record(6, 500, 0)
+        })
+        .await;
         assert_eq!(of_rule(found).failed(), 6);
     }
 }

@@ -83,7 +83,11 @@ fn truncated(field: &str) -> &str {
 
 /// The bit of a client in [`ClientSet`]. All replicas hash alike, so their sets can be merged.
 fn client_bit(client: &str) -> u64 {
-    if client.is_empty() { 0 } else { 1 << (xxh3_64(client.as_bytes()) % u64::from(u64::BITS)) }
+    if client.is_empty() {
+        0
+    } else {
+        1 << (xxh3_64(client.as_bytes()) % u64::from(u64::BITS))
+    }
 }
 
 impl Tally {
@@ -119,7 +123,10 @@ impl Tally {
                 self.succeeded.reserve_exact(1);
                 self.succeeded.push((*class, Window::default()));
             }
-            self.succeeded.iter_mut().filter(|(known, _)| known == class).for_each(|(_, window)| window.add(*at));
+            self.succeeded
+                .iter_mut()
+                .filter(|(known, _)| known == class)
+                .for_each(|(_, window)| window.add(*at));
             self.clients.0 |= client_bit(line.client);
             return;
         };
@@ -130,7 +137,14 @@ impl Tally {
         } else if (1..400).contains(&line.status) && cause.is_failure() && !line.endpoint.is_empty() {
             self.failed_below_400 += sampling.thousandths(*class, *at);
         }
-        let Some(OutcomeCount { responses, class: _, window }) = self.outcome_count(event, cause) else { return };
+        let Some(OutcomeCount {
+            responses,
+            class: _,
+            window,
+        }) = self.outcome_count(event, cause)
+        else {
+            return;
+        };
         window.add(*at);
         responses.last = responses.last.max(*at);
         responses.clients.0 |= client_bit(line.client);
@@ -153,7 +167,8 @@ impl Tally {
                 }
             }
             Some(CauseEffect::Failure) => {
-                self.last_failures.insert(self.last_failures.partition_point(|other| *other > at), at);
+                self.last_failures
+                    .insert(self.last_failures.partition_point(|other| *other > at), at);
                 self.last_failures.truncate(MAX_FAILURES);
                 self.failures_since_success += u64::from(self.last_success <= Some(at));
                 if is_after_failures {
@@ -163,18 +178,35 @@ impl Tally {
             Some(CauseEffect::Refusal) => {}
             Some(CauseEffect::Neutral) => return,
         }
-        let Streak { succeeded, length, last } = self.streak;
+        let Streak {
+            succeeded,
+            length,
+            last,
+        } = self.streak;
         if succeeded == effect.is_none() {
-            self.streak = Streak { succeeded, length: length + 1, last: last.max(at) };
+            self.streak = Streak {
+                succeeded,
+                length: length + 1,
+                last: last.max(at),
+            };
         } else if last <= at {
-            self.streak = Streak { succeeded: effect.is_none(), length: 1, last: at };
+            self.streak = Streak {
+                succeeded: effect.is_none(),
+                length: 1,
+                last: at,
+            };
         }
     }
 
     /// Counts the last attempt of a request at its endpoint. Envoy's counters show the endpoints of earlier ones.
     fn note_attempts(
         &mut self,
-        FinishedRequest { line, cause, class: _, at }: &FinishedRequest<'_>,
+        FinishedRequest {
+            line,
+            cause,
+            class: _,
+            at,
+        }: &FinishedRequest<'_>,
         effect: Option<CauseEffect>,
     ) {
         let is_answered = matches!(effect, None | Some(CauseEffect::Answer));
@@ -186,14 +218,22 @@ impl Tally {
         {
             self.endpoints.retain(|it| it.failed.sum(self.last) > 0);
             if self.endpoints.len() < FAILING_ENDPOINTS && self.endpoints.iter().all(|it| it.address != address) {
-                self.endpoints.push(Attempts { address: address.to_owned(), first: *at, ..Attempts::default() });
+                self.endpoints.push(Attempts {
+                    address: address.to_owned(),
+                    first: *at,
+                    ..Attempts::default()
+                });
             }
             for attempts in self.endpoints.iter_mut().filter(|it| it.address == address) {
                 attempts.failed.add(*at);
                 attempts.successes_in_a_row = 0;
             }
         }
-        for attempts in self.endpoints.iter_mut().filter(|it| is_answered && it.address == line.endpoint) {
+        for attempts in self
+            .endpoints
+            .iter_mut()
+            .filter(|it| is_answered && it.address == line.endpoint)
+        {
             attempts.succeeded.add(*at);
             attempts.successes_in_a_row += 1;
         }
@@ -203,11 +243,25 @@ impl Tally {
     /// The entry for the outcome of `event`. When there are too many, it is counted with a similar one.
     fn outcome_count(
         &mut self,
-        FinishedRequest { line, cause: _, class, at }: &FinishedRequest<'_>,
+        FinishedRequest {
+            line,
+            cause: _,
+            class,
+            at,
+        }: &FinishedRequest<'_>,
         cause: Cause,
     ) -> Option<&mut OutcomeCount> {
         let [flags, details, reason, cluster] = [line.flags, line.details, line.reason, line.cluster].map(truncated);
-        let outcome = RequestOutcome::of(&RequestLogLine { flags, details, reason, cluster, ..*line }, cause);
+        let outcome = RequestOutcome::of(
+            &RequestLogLine {
+                flags,
+                details,
+                reason,
+                cluster,
+                ..*line
+            },
+            cause,
+        );
         self.others.retain(|seen| seen.window.sum(self.last) > 0);
         if let Some(index) = self.others.iter().position(|seen| seen.responses.outcome == outcome) {
             return self.others.get_mut(index);
@@ -222,9 +276,19 @@ impl Tally {
             }
         }
         let route = truncated(line.route).to_owned();
-        let responses = OutcomeGroup { outcome, failed, route, first: *at, ..OutcomeGroup::default() };
+        let responses = OutcomeGroup {
+            outcome,
+            failed,
+            route,
+            first: *at,
+            ..OutcomeGroup::default()
+        };
         self.others.reserve_exact(1);
-        self.others.push(OutcomeCount { responses, class: *class, window: Window::default() });
+        self.others.push(OutcomeCount {
+            responses,
+            class: *class,
+            window: Window::default(),
+        });
         self.others.last_mut()
     }
 
@@ -235,7 +299,9 @@ impl Tally {
         let is_outage = is_sure && RuleRequests { sampling: 1, ..counted }.health() == TrafficHealth::Failing;
         let failures = self.others.iter().filter(|seen| is_outage && seen.responses.failed);
         let worst = failures.max_by_key(|seen| seen.window.sum(self.last));
-        worst.map(|seen| seen.responses.clone()).or_else(|| self.earlier_outage.clone())
+        worst
+            .map(|seen| seen.responses.clone())
+            .or_else(|| self.earlier_outage.clone())
     }
 
     /// The requests as of `now`.
@@ -249,7 +315,14 @@ impl Tally {
         if is_recent {
             return RuleRequests { outage, ..counted };
         }
-        let RuleRequests { last_success, last_failures, rejected, failed_below_400, sampling, .. } = counted;
+        let RuleRequests {
+            last_success,
+            last_failures,
+            rejected,
+            failed_below_400,
+            sampling,
+            ..
+        } = counted;
         RuleRequests {
             last_success,
             last_failures,
@@ -265,11 +338,23 @@ impl Tally {
     fn window_counts(&self, sampling: &Sampling, now: u64) -> RuleRequests {
         let (end, ago) = (self.last, |time: u64| now.saturating_sub(time));
         let estimate = |window: &Window, class: LogClass| sampling.estimate(window, class, end);
-        let others = self.others.iter().map(|it| aged(&it.responses, estimate(&it.window, it.class), now));
-        let classes = self.succeeded.iter().map(|(class, _)| *class).chain(self.others.iter().map(|it| it.class));
-        let is_connection =
-            classes.into_iter().any(|it| matches!(it, LogClass::Connection | LogClass::FlaggedConnection));
-        let success = if is_connection { LogClass::Connection } else { LogClass::Success };
+        let others = self
+            .others
+            .iter()
+            .map(|it| aged(&it.responses, estimate(&it.window, it.class), now));
+        let classes = self
+            .succeeded
+            .iter()
+            .map(|(class, _)| *class)
+            .chain(self.others.iter().map(|it| it.class));
+        let is_connection = classes
+            .into_iter()
+            .any(|it| matches!(it, LogClass::Connection | LogClass::FlaggedConnection));
+        let success = if is_connection {
+            LogClass::Connection
+        } else {
+            LogClass::Success
+        };
         let endpoints = self.endpoints.iter().map(|it| EndpointAttempts {
             address: it.address.clone(),
             failed: it.failed.sum(end),
@@ -277,7 +362,11 @@ impl Tally {
             first: ago(it.first),
         });
         RuleRequests {
-            succeeded: self.succeeded.iter().map(|(class, window)| estimate(window, *class)).sum(),
+            succeeded: self
+                .succeeded
+                .iter()
+                .map(|(class, window)| estimate(window, *class))
+                .sum(),
             others: others.filter(|responses| responses.count > 0).collect(),
             last_success: self.last_success.map(ago),
             last_failures: self.last_failures.iter().copied().map(ago).collect(),
@@ -285,7 +374,10 @@ impl Tally {
             rejected: self.rejected / 1000,
             failed_below_400: self.failed_below_400 / 1000,
             failures_since_success: self.failures_since_success,
-            streak: Streak { last: ago(self.streak.last), ..self.streak },
+            streak: Streak {
+                last: ago(self.streak.last),
+                ..self.streak
+            },
             clients: self.clients,
             sampling: sampling.factor(success, end, now),
             retried: estimate(&self.retried, success),
@@ -299,7 +391,12 @@ impl Tally {
 /// `responses` with `count`, and with ages as of `now` for its times.
 fn aged(responses: &OutcomeGroup, count: u64, now: u64) -> OutcomeGroup {
     let (first, last) = (now.saturating_sub(responses.first), now.saturating_sub(responses.last));
-    OutcomeGroup { count, first, last, ..responses.clone() }
+    OutcomeGroup {
+        count,
+        first,
+        last,
+        ..responses.clone()
+    }
 }
 
 #[cfg(test)]
@@ -309,7 +406,12 @@ mod tests {
     fn add(tally: &mut Tally, text: &str, at: u64) {
         let line = RequestLogLine::parse(text).unwrap();
         tally.add(
-            &FinishedRequest { line, cause: Cause::of(&line), class: LogClass::of_request(&line), at },
+            &FinishedRequest {
+                line,
+                cause: Cause::of(&line),
+                class: LogClass::of_request(&line),
+                at,
+            },
             &Sampling::default(),
         );
     }
@@ -325,7 +427,10 @@ mod tests {
     fn an_outage_outlasts_the_window_and_a_new_configuration_until_a_request_succeeds() {
         let mut tally = Tally::default();
         (0..6).for_each(|index| add(&mut tally, BAD, 100_000 + index));
-        assert_eq!([100_010, 124_000, 130_010].map(|now| read(&tally, now).failed()), [6, 6, 0]);
+        assert_eq!(
+            [100_010, 124_000, 130_010].map(|now| read(&tally, now).failed()),
+            [6, 6, 0]
+        );
         assert_eq!(read(&tally, 900_005).outage.unwrap().last, 800_000);
         tally.restart(&Sampling::default(), 900_000);
         assert!(read(&tally, 900_010).outage.is_some());
@@ -340,7 +445,10 @@ mod tests {
         (0..6).for_each(|index| add(&mut tally, BAD, 110_000 + index));
         for now in (111_000..150_000).step_by(1000) {
             let requests = read(&tally, now);
-            assert!(requests.health() != TrafficHealth::Failing && requests.outage.is_none(), "at {now}");
+            assert!(
+                requests.health() != TrafficHealth::Failing && requests.outage.is_none(),
+                "at {now}"
+            );
         }
     }
 
@@ -351,7 +459,10 @@ mod tests {
         for index in 3000..7000 {
             let now = 100_000 + 10 * index;
             add(&mut tally, BAD, now);
-            assert!(index < 3020 || read(&tally, now).health() == TrafficHealth::Failing, "after {index} requests");
+            assert!(
+                index < 3020 || read(&tally, now).health() == TrafficHealth::Failing,
+                "after {index} requests"
+            );
         }
     }
 
@@ -367,7 +478,11 @@ mod tests {
     fn the_size_is_bounded_whatever_a_proxy_sends() {
         let mut tally = Tally::default();
         for index in 0..100 {
-            add(&mut tally, &format!("503 UF 1 r c 10.0.0.{index}:80 {index}{} -", "é".repeat(999)), 1000);
+            add(
+                &mut tally,
+                &format!("503 UF 1 r c 10.0.0.{index}:80 {index}{} -", "é".repeat(999)),
+                1000,
+            );
         }
         let requests = read(&tally, 1000);
         assert_eq!((requests.others.len(), requests.failed()), (MAX_OUTCOMES, 100));

@@ -18,7 +18,10 @@ pub(super) struct Window<const N: usize = SLOTS> {
 
 impl<const N: usize> Default for Window<N> {
     fn default() -> Self {
-        Self { counts: [0; N], newest: 0 }
+        Self {
+            counts: [0; N],
+            newest: 0,
+        }
     }
 }
 
@@ -40,14 +43,18 @@ impl<const N: usize> Window<N> {
         }
         self.newest = self.newest.max(number);
         if number + N as u64 > self.newest {
-            self.slot(number).into_iter().for_each(|count| *count = count.saturating_add(1));
+            self.slot(number)
+                .into_iter()
+                .for_each(|count| *count = count.saturating_add(1));
         }
     }
 
     /// The count of the slot `number`; 0 if it isn't kept.
     pub(super) fn count(&self, number: u64) -> u64 {
         let is_kept = number <= self.newest && number + N as u64 > self.newest;
-        let count = usize::try_from(number % N as u64).ok().and_then(|index| self.counts.get(index));
+        let count = usize::try_from(number % N as u64)
+            .ok()
+            .and_then(|index| self.counts.get(index));
         count.filter(|_| is_kept).map_or(0, |count| u64::from(*count))
     }
 

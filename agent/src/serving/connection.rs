@@ -26,20 +26,29 @@ pub(crate) fn peer(extensions: &Extensions) -> Option<&Peer> {
 
 impl From<TcpStream> for Connection {
     fn from(stream: TcpStream) -> Self {
-        Self { stream: Box::new(stream), peer: None }
+        Self {
+            stream: Box::new(stream),
+            peer: None,
+        }
     }
 }
 
 impl From<UnixStream> for Connection {
     fn from(stream: UnixStream) -> Self {
-        Self { stream: Box::new(stream), peer: None }
+        Self {
+            stream: Box::new(stream),
+            peer: None,
+        }
     }
 }
 
 impl<S: ByteStream + 'static> From<TlsConnection<S>> for Connection {
     fn from(stream: TlsConnection<S>) -> Self {
         let peer = stream.connect_info();
-        Self { stream: Box::new(stream), peer: Some(peer) }
+        Self {
+            stream: Box::new(stream),
+            peer: Some(peer),
+        }
     }
 }
 

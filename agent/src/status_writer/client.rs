@@ -67,7 +67,13 @@ impl StatusClient {
         resource_version: &str,
         status: &Value,
     ) -> Result<String, StatusError> {
-        let ApiLocation { group, version, kind, name, .. } = self.location(subject);
+        let ApiLocation {
+            group,
+            version,
+            kind,
+            name,
+            ..
+        } = self.location(subject);
         let mut metadata = json!({ "name": name, "resourceVersion": resource_version });
         if let (Some(metadata), false) = (metadata.as_object_mut(), subject.key.namespace.is_empty()) {
             metadata.insert("namespace".to_owned(), json!(&*subject.key.namespace));
@@ -75,10 +81,15 @@ impl StatusClient {
         let object = json!({
             "apiVersion": format!("{group}/{version}"), "kind": kind, "metadata": metadata, "status": status,
         });
-        let params = PostParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PostParams::default() };
+        let params = PostParams {
+            field_manager: Some(FIELD_MANAGER.to_owned()),
+            ..PostParams::default()
+        };
         let body = object.to_string().into_bytes();
         let request = Request::new(self.path(subject)).replace_subresource("status", name, &params, body);
-        self.send::<WriteResponse>(request).await.map(|written| written.metadata.resource_version)
+        self.send::<WriteResponse>(request)
+            .await
+            .map(|written| written.metadata.resource_version)
     }
 
     /// Replaces the object's finalizers, if it is still at `resource_version`.
@@ -89,7 +100,10 @@ impl StatusClient {
         finalizers: &[String],
     ) -> Result<(), StatusError> {
         let patch = json!({ "metadata": { "resourceVersion": resource_version, "finalizers": finalizers } });
-        let params = PatchParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() };
+        let params = PatchParams {
+            field_manager: Some(FIELD_MANAGER.to_owned()),
+            ..PatchParams::default()
+        };
         let patch = kube::api::Patch::Merge(patch);
         let request = Request::new(self.path(subject)).patch(self.location(subject).name, &params, &patch);
         self.send::<WriteResponse>(request).await.map(|_| ())
@@ -104,18 +118,37 @@ impl StatusClient {
     }
 
     fn location<'s>(&self, subject: &'s StatusSubject) -> ApiLocation<'s> {
-        let KindNames { group, kind, plural, .. } = subject.kind.names();
+        let KindNames {
+            group, kind, plural, ..
+        } = subject.kind.names();
         if let Some((group, kind, name)) = of_extension_key(&subject.key)
             && let Some((version, plural)) = self.status_cache.extension(&subject.key)
         {
-            return ApiLocation { group, version, kind, plural, name };
+            return ApiLocation {
+                group,
+                version,
+                kind,
+                plural,
+                name,
+            };
         }
-        let version = self.status_cache.version(kind).unwrap_or(subject.kind.names().version());
-        ApiLocation { group, version, kind, plural, name: &subject.key.name }
+        let version = self
+            .status_cache
+            .version(kind)
+            .unwrap_or(subject.kind.names().version());
+        ApiLocation {
+            group,
+            version,
+            kind,
+            plural,
+            name: &subject.key.name,
+        }
     }
 
     fn path(&self, subject: &StatusSubject) -> String {
-        let ApiLocation { group, version, plural, .. } = self.location(subject);
+        let ApiLocation {
+            group, version, plural, ..
+        } = self.location(subject);
         match &*subject.key.namespace {
             "" => format!("/apis/{group}/{version}/{plural}"),
             namespace => format!("/apis/{group}/{version}/namespaces/{namespace}/{plural}"),
@@ -178,7 +211,10 @@ mod tests {
             async move {
                 let path = request.uri().path().to_owned();
                 let body = request.into_body().collect().await.unwrap().to_bytes();
-                requests.lock().unwrap().push((path, String::from_utf8(body.to_vec()).unwrap()));
+                requests
+                    .lock()
+                    .unwrap()
+                    .push((path, String::from_utf8(body.to_vec()).unwrap()));
                 let mut response = Response::new(Body::from(answer.1.as_bytes().to_vec()));
                 *response.status_mut() = StatusCode::from_u16(answer.0).unwrap();
                 Ok::<_, Infallible>(response)
@@ -186,7 +222,10 @@ mod tests {
         };
         let status_cache = StatusCache::default();
         status_cache.watched_in("TCPRoute", "v1alpha2");
-        StatusClient { client: Client::new(tower::service_fn(answer), "default"), status_cache }
+        StatusClient {
+            client: Client::new(tower::service_fn(answer), "default"),
+            status_cache,
+        }
     }
 
     fn route() -> StatusSubject {
@@ -197,11 +236,17 @@ mod tests {
     async fn a_status_is_written_in_the_version_that_is_watched() {
         let requests = Arc::default();
         let written = store(&requests, (200, r#"{"metadata": {"resourceVersion": "8"}}"#));
-        assert_eq!(written.write(&route(), "7", &json!({"parents": []})).await.unwrap(), "8");
+        assert_eq!(
+            written.write(&route(), "7", &json!({"parents": []})).await.unwrap(),
+            "8"
+        );
         written.read(&route()).await.unwrap();
         let requests = requests.lock().unwrap();
         let path = "/apis/gateway.networking.k8s.io/v1alpha2/namespaces/shop/tcproutes/till";
-        assert_eq!((requests[0].0.as_str(), requests[1].0.as_str()), (&*format!("{path}/status"), path));
+        assert_eq!(
+            (requests[0].0.as_str(), requests[1].0.as_str()),
+            (&*format!("{path}/status"), path)
+        );
         let body: Value = serde_json::from_str(&requests[0].1).unwrap();
         assert_eq!(body["apiVersion"], "gateway.networking.k8s.io/v1alpha2");
     }
@@ -210,10 +255,18 @@ mod tests {
     async fn status_404_means_deleted_only_if_it_names_the_object() {
         let requests = Arc::default();
         let named = r#"{"code": 404, "reason": "NotFound", "details": {"name": "till", "kind": "tcproutes"}}"#;
-        let gone = store(&requests, (404, named)).write(&route(), "7", &json!({})).await.unwrap_err();
+        let gone = store(&requests, (404, named))
+            .write(&route(), "7", &json!({}))
+            .await
+            .unwrap_err();
         assert!(matches!(gone, StatusError::Gone), "{gone:?}");
-        let unknown =
-            store(&requests, (404, "404 page not found\n")).write(&route(), "7", &json!({})).await.unwrap_err();
-        assert!(matches!(&unknown, StatusError::Refused(words) if words.contains("install newer CRDs")), "{unknown:?}");
+        let unknown = store(&requests, (404, "404 page not found\n"))
+            .write(&route(), "7", &json!({}))
+            .await
+            .unwrap_err();
+        assert!(
+            matches!(&unknown, StatusError::Refused(words) if words.contains("install newer CRDs")),
+            "{unknown:?}"
+        );
     }
 }

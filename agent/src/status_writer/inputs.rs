@@ -32,7 +32,13 @@ impl StatusInputs {
         let snapshots = translated.outcome.snapshots.iter();
         let held = snapshots.filter_map(|(key, snapshot)| Some((Arc::clone(key), snapshot.stale_reason()?)));
         let served = translated.outcome.xds_build_report();
-        Self { held: held.collect(), served, config, translated: Arc::clone(&translated), live }
+        Self {
+            held: held.collect(),
+            served,
+            config,
+            translated: Arc::clone(&translated),
+            live,
+        }
     }
 
     /// The desired statuses.
@@ -65,7 +71,11 @@ impl StatusInputs {
     /// Whether an object's status can be computed yet. Gateways and GatewayClasses wait for the live status of fleets,
     /// so that a starting agent doesn't revert what another one wrote.
     pub(super) fn can_compute(&self, subject: &StatusSubject) -> bool {
-        self.live.is_some() || !matches!(subject.kind, StatusSubjectKind::Gateway | StatusSubjectKind::GatewayClass)
+        self.live.is_some()
+            || !matches!(
+                subject.kind,
+                StatusSubjectKind::Gateway | StatusSubjectKind::GatewayClass
+            )
     }
 
     /// The trace of the translation, if it is recorded and the translation has replaced that of `before`.

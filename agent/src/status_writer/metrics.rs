@@ -67,7 +67,11 @@ impl StatusMetrics {
             registry.register("status_update", help, this.updates.clone());
             let help = "Time to update a status, in seconds";
             registry.register("status_update_duration_seconds", help, this.seconds.clone());
-            registry.register("workqueue_adds", "Objects added to the status queue, including retries", added);
+            registry.register(
+                "workqueue_adds",
+                "Objects added to the status queue, including retries",
+                added,
+            );
             registry.register("workqueue_depth", "Objects that wait in the status queue", depth);
             let help = "Objects whose latest status update failed";
             registry.register("gateway_stale_statuses", help, this.stale.clone());
@@ -83,7 +87,9 @@ impl StatusMetrics {
             UpdateResult::Conflict => ("failure", "conflict"),
             UpdateResult::Error => ("failure", "error"),
         };
-        self.updates.get_or_create(&StatusUpdateLabels { kind, status, reason }).inc();
+        self.updates
+            .get_or_create(&StatusUpdateLabels { kind, status, reason })
+            .inc();
     }
 
     /// Records the state of the queue.
@@ -95,6 +101,8 @@ impl StatusMetrics {
 
     /// Records the duration of one status update of an object of `kind`.
     pub(super) fn took(&self, kind: &'static str, took: Duration) {
-        self.seconds.get_or_create(&KindLabels { kind }).observe(took.as_secs_f64());
+        self.seconds
+            .get_or_create(&KindLabels { kind })
+            .observe(took.as_secs_f64());
     }
 }

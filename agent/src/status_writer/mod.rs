@@ -59,7 +59,10 @@ impl StatusWriter {
     /// Writes until `stop`, as long as we lead.
     pub async fn run(mut self, stop: CancellationToken) {
         let updater = StatusUpdater {
-            store: StatusClient { client: self.client.clone(), status_cache: self.status_cache.clone() },
+            store: StatusClient {
+                client: self.client.clone(),
+                status_cache: self.status_cache.clone(),
+            },
             status_cache: self.status_cache.clone(),
             metrics: StatusMetrics::new(&self.metrics),
             own_writes: Arc::default(),

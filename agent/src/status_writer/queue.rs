@@ -131,8 +131,12 @@ impl StatusQueue {
             return None;
         }
         self.paused_until = None;
-        let due: Vec<StatusSubject> =
-            self.waiting.iter().filter(|(_, until)| **until <= now).map(|(subject, _)| subject.clone()).collect();
+        let due: Vec<StatusSubject> = self
+            .waiting
+            .iter()
+            .filter(|(_, until)| **until <= now)
+            .map(|(subject, _)| subject.clone())
+            .collect();
         for subject in due {
             self.waiting.remove(&subject);
             self.push(subject);
@@ -171,7 +175,9 @@ impl StatusQueue {
             WriteResult::Failed if requeue == Requeue::Changed => self.push_changed(subject),
             WriteResult::Failed => {
                 let backoff = self.backoffs.entry(subject.clone());
-                let wait = backoff.or_insert_with(|| Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF)).next_delay();
+                let wait = backoff
+                    .or_insert_with(|| Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF))
+                    .next_delay();
                 self.waiting.insert(subject, now + wait);
             }
             WriteResult::ServerUnavailable => {
@@ -194,13 +200,23 @@ impl StatusQueue {
         if self.cooldowns.len() >= COOLDOWN_PRUNE_THRESHOLD {
             self.cooldowns.retain(|_, cooldown| fresh(cooldown));
         }
-        self.cooldowns.insert(subject, Cooldown { until: now + length, length });
+        self.cooldowns.insert(
+            subject,
+            Cooldown {
+                until: now + length,
+                length,
+            },
+        );
     }
 
     /// The current state, and the additions since the last call.
     pub(super) fn report(&mut self) -> QueueStats {
         let depth = self.ready.len().saturating_add(self.waiting.len());
-        QueueStats { added: std::mem::take(&mut self.added), depth, failing: self.failing.len() }
+        QueueStats {
+            added: std::mem::take(&mut self.added),
+            depth,
+            failing: self.failing.len(),
+        }
     }
 
     /// When the next backoff, cooldown or pause ends.
@@ -278,13 +294,27 @@ mod tests {
     fn an_object_is_reported_as_failing_until_an_attempt_succeeds() {
         let start = Instant::now();
         let mut queue = pushed(&["a", "b", "a"]);
-        assert_eq!(queue.report(), QueueStats { added: 2, depth: 2, failing: 0 });
+        assert_eq!(
+            queue.report(),
+            QueueStats {
+                added: 2,
+                depth: 2,
+                failing: 0
+            }
+        );
         queue.next(start);
         queue.next(start);
         queue.done(subject("a"), WriteResult::Failed, start);
         queue.done(subject("b"), WriteResult::ServerUnavailable, start);
         queue.push_changed(subject("a"));
-        assert_eq!(queue.report(), QueueStats { added: 2, depth: 2, failing: 2 });
+        assert_eq!(
+            queue.report(),
+            QueueStats {
+                added: 2,
+                depth: 2,
+                failing: 2
+            }
+        );
         let later = start + INITIAL_PAUSE;
         while let Some(subject) = queue.next(later) {
             queue.done(subject, WriteResult::Written, later);
@@ -301,7 +331,11 @@ mod tests {
         queue.done(subject("a"), WriteResult::ServerUnavailable, start);
         queue.done(subject("b"), WriteResult::ServerUnavailable, start);
         assert_eq!(queue.next(start), None);
-        assert_eq!(queue.wake_at(), Some(start + INITIAL_PAUSE), "two failures at once are one trouble");
+        assert_eq!(
+            queue.wake_at(),
+            Some(start + INITIAL_PAUSE),
+            "two failures at once are one trouble"
+        );
         let later = start + INITIAL_PAUSE;
         let order: Vec<_> = std::iter::from_fn(|| queue.next(later)).collect();
         assert_eq!(order, [subject("c"), subject("a"), subject("b")]);
@@ -335,9 +369,17 @@ mod tests {
         queue.push_changed(subject("a"));
         queue.push(subject("a"));
         queue.done(subject("a"), WriteResult::Failed, start);
-        assert_eq!(queue.next(start), Some(subject("a")), "it was corrected while it was written");
+        assert_eq!(
+            queue.next(start),
+            Some(subject("a")),
+            "it was corrected while it was written"
+        );
         queue.done(subject("a"), WriteResult::Failed, start);
-        assert_eq!(queue.wake_at(), Some(start + INITIAL_BACKOFF), "it fails for the first time as it is now");
+        assert_eq!(
+            queue.wake_at(),
+            Some(start + INITIAL_BACKOFF),
+            "it fails for the first time as it is now"
+        );
     }
 
     #[test]
@@ -347,7 +389,10 @@ mod tests {
         queue.next(start);
         queue.done(subject("a"), WriteResult::Written, start);
         queue.push_changed(subject("a"));
-        assert_eq!((queue.next(start), queue.wake_at()), (None, Some(start + INITIAL_COOLDOWN)));
+        assert_eq!(
+            (queue.next(start), queue.wake_at()),
+            (None, Some(start + INITIAL_COOLDOWN))
+        );
     }
 
     #[test]

@@ -33,7 +33,9 @@ pub(super) struct StatusUpdater {
 impl StatusUpdater {
     /// Whether the change that the watch delivered for an object is our own write.
     pub(super) fn is_own_write(&self, subject: &StatusSubject) -> bool {
-        let Some(written) = self.own_writes().remove(subject) else { return false };
+        let Some(written) = self.own_writes().remove(subject) else {
+            return false;
+        };
         let seen = self.status_cache.get(subject.kind.names().kind, &subject.key);
         seen.is_some_and(|seen| *seen.resource_version == *written)
     }
@@ -119,7 +121,9 @@ impl StatusUpdater {
             return Ok(());
         }
         let outcome = &inputs.translated.outcome;
-        let Some(class) = outcome.translation.classes.get(&subject.key.name) else { return Ok(()) };
+        let Some(class) = outcome.translation.classes.get(&subject.key.name) else {
+            return Ok(());
+        };
         let used = inputs.statuses().class_is_used(&subject.key.name);
         let has = |finalizers: &[String]| finalizers.iter().any(|name| name == FINALIZER);
         if has(&class.class.metadata().finalizers) == used {
@@ -136,7 +140,11 @@ impl StatusUpdater {
             } else {
                 finalizers.retain(|name| name != FINALIZER);
             }
-            match self.store.write_finalizers(subject, &metadata.resource_version, &finalizers).await {
+            match self
+                .store
+                .write_finalizers(subject, &metadata.resource_version, &finalizers)
+                .await
+            {
                 Err(StatusError::Conflict) => {}
                 written => return written,
             }
@@ -166,6 +174,12 @@ fn write_result(subject: &StatusSubject, failure: StatusError) -> WriteResult {
 
 /// The current time, formatted for conditions.
 fn now() -> String {
-    let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-    i64::try_from(seconds).ok().and_then(Timestamp::from_unix_seconds).map(|now| now.to_string()).unwrap_or_default()
+    let seconds = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .map_or(0, |since| since.as_secs());
+    i64::try_from(seconds)
+        .ok()
+        .and_then(Timestamp::from_unix_seconds)
+        .map(|now| now.to_string())
+        .unwrap_or_default()
 }

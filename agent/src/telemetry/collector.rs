@@ -69,7 +69,12 @@ impl Collector {
                 Transport::Http(Box::new(Client::builder(TokioExecutor::new()).build_http()), url)
             }
         };
-        Ok(Self { sink: sink.clone(), signal, transport, failing: false })
+        Ok(Self {
+            sink: sink.clone(),
+            signal,
+            transport,
+            failing: false,
+        })
     }
 
     /// A timer for the export interval. It doesn't catch up after a slow export.
@@ -88,7 +93,10 @@ impl Collector {
             Ok(()) if self.failing => info!(collector, "the export of OpenTelemetry {signal} recovered"),
             Ok(()) => {}
             Err(error) if self.failing => debug!(collector, error, "the export of OpenTelemetry {signal} still fails"),
-            Err(error) => warn!(collector, error, "can't export OpenTelemetry {signal}; the agent keeps trying"),
+            Err(error) => warn!(
+                collector,
+                error, "can't export OpenTelemetry {signal}; the agent keeps trying"
+            ),
         }
         self.failing = sent.is_err();
     }
@@ -102,17 +110,23 @@ impl Collector {
             Transport::Http(client, url) => post(client, url, request).await?,
         };
         // The response for traces has the same fields.
-        match ExportMetricsServiceResponse::decode(response).unwrap_or_default().partial_success {
-            Some(ExportMetricsPartialSuccess { rejected_data_points: rejected @ 1.., error_message }) => {
-                Err(format!("the collector rejected {rejected} items: {error_message}"))
-            }
+        match ExportMetricsServiceResponse::decode(response)
+            .unwrap_or_default()
+            .partial_success
+        {
+            Some(ExportMetricsPartialSuccess {
+                rejected_data_points: rejected @ 1..,
+                error_message,
+            }) => Err(format!("the collector rejected {rejected} items: {error_message}")),
             _ => Ok(()),
         }
     }
 }
 
 async fn post(client: &Client<HttpConnector, Full<Bytes>>, url: &Uri, body: Bytes) -> Result<Bytes, String> {
-    let request = Request::post(url).header(CONTENT_TYPE, "application/x-protobuf").body(Full::new(body));
+    let request = Request::post(url)
+        .header(CONTENT_TYPE, "application/x-protobuf")
+        .body(Full::new(body));
     let request = request.map_err(|error| error.to_string())?;
     let response = client.request(request).await.map_err(|error| root_cause(&error))?;
     if !response.status().is_success() {

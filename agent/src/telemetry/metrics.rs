@@ -24,15 +24,33 @@ use crate::metrics::Metrics;
 /// Exports at every interval, and once more after `stop`.
 pub(super) async fn export(metrics: Metrics, resource: Resource, mut collector: Collector, stop: CancellationToken) {
     let attributes = ResourceAttributesWithSchema::from(&resource).attributes.0;
-    let resource = resource::Resource { attributes, ..resource::Resource::default() };
-    let scope = InstrumentationScope { name: env!("CARGO_PKG_NAME").to_owned(), ..InstrumentationScope::default() };
+    let resource = resource::Resource {
+        attributes,
+        ..resource::Resource::default()
+    };
+    let scope = InstrumentationScope {
+        name: env!("CARGO_PKG_NAME").to_owned(),
+        ..InstrumentationScope::default()
+    };
     let (start, mut ticks) = (unix_nanos(), collector.ticks());
     loop {
         let is_last = stop.run_until_cancelled(ticks.tick()).await.is_none();
         let metrics = convert(&metrics.encode(), start, unix_nanos());
-        let scope_metrics = vec![ScopeMetrics { scope: Some(scope.clone()), metrics, schema_url: String::new() }];
-        let all = ResourceMetrics { resource: Some(resource.clone()), scope_metrics, schema_url: String::new() };
-        collector.export(ExportMetricsServiceRequest { resource_metrics: vec![all] }).await;
+        let scope_metrics = vec![ScopeMetrics {
+            scope: Some(scope.clone()),
+            metrics,
+            schema_url: String::new(),
+        }];
+        let all = ResourceMetrics {
+            resource: Some(resource.clone()),
+            scope_metrics,
+            schema_url: String::new(),
+        };
+        collector
+            .export(ExportMetricsServiceRequest {
+                resource_metrics: vec![all],
+            })
+            .await;
         if is_last {
             return;
         }
@@ -40,7 +58,11 @@ pub(super) async fn export(metrics: Metrics, resource: Resource, mut collector: 
 }
 
 fn unix_nanos() -> u64 {
-    UNIX_EPOCH.elapsed().ok().and_then(|time| u64::try_from(time.as_nanos()).ok()).unwrap_or_default()
+    UNIX_EPOCH
+        .elapsed()
+        .ok()
+        .and_then(|time| u64::try_from(time.as_nanos()).ok())
+        .unwrap_or_default()
 }
 
 /// The metrics in OpenMetrics `text` that have samples. They were counted from `start` to `now`.
@@ -71,14 +93,29 @@ fn convert(text: &str, start: u64, now: u64) -> Vec<Metric> {
 fn empty(sample: &str, help: &str, kind: &str) -> Metric {
     let aggregation_temporality = AggregationTemporality::Cumulative.into();
     let (name, data) = match kind {
-        "counter" => (sample, Data::Sum(Sum { data_points: Vec::new(), aggregation_temporality, is_monotonic: true })),
+        "counter" => (
+            sample,
+            Data::Sum(Sum {
+                data_points: Vec::new(),
+                aggregation_temporality,
+                is_monotonic: true,
+            }),
+        ),
         "histogram" => (
             sample.rsplit_once('_').map_or(sample, |(name, _)| name),
-            Data::Histogram(Histogram { data_points: Vec::new(), aggregation_temporality }),
+            Data::Histogram(Histogram {
+                data_points: Vec::new(),
+                aggregation_temporality,
+            }),
         ),
         _ => (sample, Data::Gauge(Gauge::default())),
     };
-    Metric { name: name.to_owned(), description: help.to_owned(), data: Some(data), ..Metric::default() }
+    Metric {
+        name: name.to_owned(),
+        description: help.to_owned(),
+        data: Some(data),
+        ..Metric::default()
+    }
 }
 
 /// One line of the text: `name{label="value"} 1`.
@@ -105,11 +142,20 @@ impl<'t> Sample<'t> {
                 rest = after;
             };
         }
-        Some(Self { name, labels, value: rest.split_whitespace().next()? })
+        Some(Self {
+            name,
+            labels,
+            value: rest.split_whitespace().next()?,
+        })
     }
 
     fn number(self, start: u64, now: u64) -> Option<NumberDataPoint> {
-        let value = self.value.parse().map(Value::AsInt).or_else(|_| self.value.parse().map(Value::AsDouble)).ok()?;
+        let value = self
+            .value
+            .parse()
+            .map(Value::AsInt)
+            .or_else(|_| self.value.parse().map(Value::AsDouble))
+            .ok()?;
         Some(NumberDataPoint {
             attributes: attributes(self.labels),
             start_time_unix_nano: start,
@@ -121,19 +167,32 @@ impl<'t> Sample<'t> {
 
     /// Adds a `_sum`, `_count` or `_bucket` sample. The samples of a point are adjacent, with ascending buckets.
     fn add_to(mut self, points: &mut Vec<HistogramDataPoint>, start: u64, now: u64) {
-        let bound = self.labels.iter().position(|(label, _)| *label == "le").map(|at| self.labels.remove(at).1);
+        let bound = self
+            .labels
+            .iter()
+            .position(|(label, _)| *label == "le")
+            .map(|at| self.labels.remove(at).1);
         let attributes = attributes(self.labels);
         if points.last().is_none_or(|point| point.attributes != attributes) {
             let (start_time_unix_nano, time_unix_nano) = (start, now);
-            points.push(HistogramDataPoint { attributes, start_time_unix_nano, time_unix_nano, ..Default::default() });
+            points.push(HistogramDataPoint {
+                attributes,
+                start_time_unix_nano,
+                time_unix_nano,
+                ..Default::default()
+            });
         }
         let Some(point) = points.last_mut() else { return };
         let count: u64 = self.value.parse().unwrap_or_default();
         match bound {
             // A bucket in the text includes all lower ones, and a bucket in OTLP doesn't.
             Some(bound) => {
-                point.bucket_counts.push(count.saturating_sub(point.bucket_counts.iter().sum()));
-                point.explicit_bounds.extend(bound.parse::<f64>().ok().filter(|bound| bound.is_finite()));
+                point
+                    .bucket_counts
+                    .push(count.saturating_sub(point.bucket_counts.iter().sum()));
+                point
+                    .explicit_bounds
+                    .extend(bound.parse::<f64>().ok().filter(|bound| bound.is_finite()));
             }
             None if self.name.ends_with("_sum") => point.sum = self.value.parse().ok(),
             None => point.count = count,
@@ -156,7 +215,9 @@ fn unquoted(text: &str) -> Option<(String, &str)> {
 fn attributes(labels: Vec<(&str, String)>) -> Vec<KeyValue> {
     let attribute = |(label, value): (&str, String)| KeyValue {
         key: label.to_owned(),
-        value: Some(AnyValue { value: Some(any_value::Value::StringValue(value)) }),
+        value: Some(AnyValue {
+            value: Some(any_value::Value::StringValue(value)),
+        }),
         ..KeyValue::default()
     };
     labels.into_iter().map(attribute).collect()
@@ -177,8 +238,13 @@ mod tests {
 
     #[test]
     fn counters_gauges_and_histograms_keep_their_names_labels_and_values() {
-        let (calls, unused) = (Family::<Labels, Counter>::default(), Family::<Labels, Counter>::default());
-        calls.get_or_create(&vec![("path", "a b,c={d}"), ("code", "200")]).inc_by(3);
+        let (calls, unused) = (
+            Family::<Labels, Counter>::default(),
+            Family::<Labels, Counter>::default(),
+        );
+        calls
+            .get_or_create(&vec![("path", "a b,c={d}"), ("code", "200")])
+            .inc_by(3);
         let load = gauge::Gauge::<f64, AtomicU64>::default();
         load.set(-0.5);
         let took =
@@ -194,19 +260,46 @@ mod tests {
         prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
 
         let metrics = convert(&text, 1, 2);
-        let names: Vec<_> = metrics.iter().map(|it| (it.name.as_str(), it.description.as_str())).collect();
-        assert_eq!(names, [("calls_total", "Calls made."), ("load", "Load."), ("took_seconds", "Duration.")]);
+        let names: Vec<_> = metrics
+            .iter()
+            .map(|it| (it.name.as_str(), it.description.as_str()))
+            .collect();
+        assert_eq!(
+            names,
+            [
+                ("calls_total", "Calls made."),
+                ("load", "Load."),
+                ("took_seconds", "Duration.")
+            ]
+        );
         let data: Vec<Data> = metrics.into_iter().filter_map(|metric| metric.data).collect();
-        let [Data::Sum(calls), Data::Gauge(load), Data::Histogram(took)] = data.as_slice() else { panic!("{data:?}") };
+        let [Data::Sum(calls), Data::Gauge(load), Data::Histogram(took)] = data.as_slice() else {
+            panic!("{data:?}")
+        };
         let call = &calls.data_points[0];
-        assert_eq!(call.attributes, attributes(vec![("path", "a b,c={d}".into()), ("code", "200".into())]));
-        assert_eq!((call.value, call.start_time_unix_nano, call.time_unix_nano), (Some(Value::AsInt(3)), 1, 2));
+        assert_eq!(
+            call.attributes,
+            attributes(vec![("path", "a b,c={d}".into()), ("code", "200".into())])
+        );
+        assert_eq!(
+            (call.value, call.start_time_unix_nano, call.time_unix_nano),
+            (Some(Value::AsInt(3)), 1, 2)
+        );
         assert!(calls.is_monotonic);
         assert_eq!(load.data_points[0].value, Some(Value::AsDouble(-0.5)));
         let point = |kind: &str| {
             let labels = attributes(vec![("kind", kind.into())]);
-            let point = took.data_points.iter().find(|point| point.attributes == labels).unwrap();
-            (point.count, point.sum, point.explicit_bounds.clone(), point.bucket_counts.clone())
+            let point = took
+                .data_points
+                .iter()
+                .find(|point| point.attributes == labels)
+                .unwrap();
+            (
+                point.count,
+                point.sum,
+                point.explicit_bounds.clone(),
+                point.bucket_counts.clone(),
+            )
         };
         assert_eq!(point("a"), (4, Some(11.5), vec![1.0, 2.0], vec![2, 1, 1]));
         assert_eq!(point("b"), (1, Some(2.0), vec![1.0, 2.0], vec![0, 1, 0]));

@@ -35,20 +35,34 @@ pub fn start(
     tasks: &Tasks,
     stop: &CancellationToken,
 ) -> anyhow::Result<Trace> {
-    let TelemetrySettings { metric_sinks, traces, instance } = settings;
+    let TelemetrySettings {
+        metric_sinks,
+        traces,
+        instance,
+    } = settings;
     let resource = || {
         let version = KeyValue::new("service.version", env!("CARGO_PKG_VERSION"));
         let instance = KeyValue::new("service.instance.id", instance.clone());
-        Resource::builder().with_service_name(SERVICE).with_attributes([version, instance]).build()
+        Resource::builder()
+            .with_service_name(SERVICE)
+            .with_attributes([version, instance])
+            .build()
     };
     for sink in metric_sinks {
         let collector = Collector::new(sink, Signal::Metrics)?;
         let exporting = metrics::export(metrics.clone(), resource(), collector, stop.clone());
         tasks.spawn_essential("OpenTelemetry metrics exporter", flushed(exporting, stop.clone()));
     }
-    let Some(traces) = traces else { return Ok(Trace::default()) };
+    let Some(traces) = traces else {
+        return Ok(Trace::default());
+    };
     let (trace, ended) = traces::tracer(traces.sampling_rate);
-    let exporting = traces::export(ended, resource(), Collector::new(&traces.sink, Signal::Traces)?, stop.clone());
+    let exporting = traces::export(
+        ended,
+        resource(),
+        Collector::new(&traces.sink, Signal::Traces)?,
+        stop.clone(),
+    );
     tasks.spawn_essential("OpenTelemetry traces exporter", flushed(exporting, stop.clone()));
     Ok(trace)
 }

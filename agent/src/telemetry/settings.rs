@@ -69,10 +69,18 @@ impl TelemetrySettings {
     pub fn new(file: &EnvoyGateway, instance: &str) -> anyhow::Result<Self> {
         let EnvoyGatewayTelemetry { metrics, traces } = file.telemetry.clone().unwrap_or_default();
         let sinks = metrics.iter().flat_map(|metrics| &metrics.sinks).enumerate();
-        let sinks = sinks.map(|(index, EnvoyGatewayMetricSink { r#type: _, open_telemetry })| {
-            let path = format!("telemetry.metrics.sinks[{index}].openTelemetry");
-            Sink::new(open_telemetry.as_ref(), &path, METRICS_INTERVAL)
-        });
+        let sinks = sinks.map(
+            |(
+                index,
+                EnvoyGatewayMetricSink {
+                    r#type: _,
+                    open_telemetry,
+                },
+            )| {
+                let path = format!("telemetry.metrics.sinks[{index}].openTelemetry");
+                Sink::new(open_telemetry.as_ref(), &path, METRICS_INTERVAL)
+            },
+        );
         Ok(Self {
             metric_sinks: sinks.collect::<anyhow::Result<_>>()?,
             traces: traces.map(TraceSettings::new).transpose()?,
@@ -83,23 +91,40 @@ impl TelemetrySettings {
 
 impl TraceSettings {
     fn new(EnvoyGatewayTraces { sink, sampling_rate }: EnvoyGatewayTraces) -> anyhow::Result<Self> {
-        let sink = sink.and_then(|EnvoyGatewayTraceSink { r#type: _, open_telemetry }| open_telemetry);
+        let sink = sink.and_then(
+            |EnvoyGatewayTraceSink {
+                 r#type: _,
+                 open_telemetry,
+             }| open_telemetry,
+        );
         let sink = Sink::new(sink.as_ref(), "telemetry.traces.sink.openTelemetry", TRACES_INTERVAL)?;
-        let (numerator, denominator) =
-            sampling_rate.map_or((1, 1), |Fraction { numerator, denominator }| (numerator, denominator.unwrap_or(100)));
-        ensure!(denominator > 0, "telemetry.traces.samplingRate.denominator {denominator} must be greater than zero");
+        let (numerator, denominator) = sampling_rate.map_or((1, 1), |Fraction { numerator, denominator }| {
+            (numerator, denominator.unwrap_or(100))
+        });
+        ensure!(
+            denominator > 0,
+            "telemetry.traces.samplingRate.denominator {denominator} must be greater than zero"
+        );
         ensure!(
             (0..=denominator).contains(&numerator),
             "telemetry.traces.samplingRate.numerator {numerator} must be between 0 and the denominator, {denominator}"
         );
-        Ok(Self { sink, sampling_rate: f64::from(numerator) / f64::from(denominator) })
+        Ok(Self {
+            sink,
+            sampling_rate: f64::from(numerator) / f64::from(denominator),
+        })
     }
 }
 
 impl Sink {
     fn new(sink: Option<&EnvoyGatewayOpenTelemetrySink>, path: &str, interval: Duration) -> anyhow::Result<Self> {
-        let EnvoyGatewayOpenTelemetrySink { host, protocol, port, export_interval, export_timeout } =
-            sink.with_context(|| format!("{path} is missing: set the collector's host and protocol"))?;
+        let EnvoyGatewayOpenTelemetrySink {
+            host,
+            protocol,
+            port,
+            export_interval,
+            export_timeout,
+        } = sink.with_context(|| format!("{path} is missing: set the collector's host and protocol"))?;
         let is_name = !host.is_empty() && host.chars().all(|it| it.is_ascii_alphanumeric() || "-._".contains(it));
         ensure!(
             is_name || host.parse::<Ipv6Addr>().is_ok(),
@@ -125,7 +150,11 @@ impl Sink {
     /// `HOST:PORT`, as in a URL.
     pub(super) fn authority(&self) -> String {
         let Self { host, port, .. } = self;
-        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+        if host.contains(':') {
+            format!("[{host}]:{port}")
+        } else {
+            format!("{host}:{port}")
+        }
     }
 }
 
@@ -141,7 +170,9 @@ mod tests {
 
     fn sink(fields: &Value) -> Value {
         let mut sink = json!({"host": "collector", "protocol": "grpc"});
-        sink.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+        sink.as_object_mut()
+            .unwrap()
+            .extend(fields.as_object().unwrap().clone());
         json!({"type": "OpenTelemetry", "openTelemetry": sink})
     }
 
@@ -152,11 +183,30 @@ mod tests {
             "metrics": {"sinks": [sink(&json!({})), sink(&http)]},
             "traces": {"sink": sink(&json!({"port": 9})), "samplingRate": {"numerator": 25}},
         }));
-        let TelemetrySettings { metric_sinks, traces, instance: _ } = settings.unwrap();
+        let TelemetrySettings {
+            metric_sinks,
+            traces,
+            instance: _,
+        } = settings.unwrap();
         let TraceSettings { sink, sampling_rate } = traces.unwrap();
-        let shown = |it: &Sink| format!("{:?} {} {:?} {:?}", it.protocol, it.authority(), it.interval, it.timeout);
+        let shown = |it: &Sink| {
+            format!(
+                "{:?} {} {:?} {:?}",
+                it.protocol,
+                it.authority(),
+                it.interval,
+                it.timeout
+            )
+        };
         let all: Vec<String> = metric_sinks.iter().chain([&sink]).map(shown).collect();
-        assert_eq!(all, ["Grpc collector:4317 60s 30s", "Http [::1]:4318 2s 1s", "Grpc collector:9 5s 30s"]);
+        assert_eq!(
+            all,
+            [
+                "Grpc collector:4317 60s 30s",
+                "Http [::1]:4318 2s 1s",
+                "Grpc collector:9 5s 30s"
+            ]
+        );
         assert_eq!(sampling_rate, 0.25);
     }
 
@@ -165,16 +215,37 @@ mod tests {
         let second = |fields: Value| json!({"metrics": {"sinks": [sink(&json!({})), sink(&fields)]}});
         let sampled = |rate: Value| json!({"traces": {"sink": sink(&json!({})), "samplingRate": rate}});
         for (telemetry, start) in [
-            (second(json!({"host": "http://a"})), "metrics.sinks[1].openTelemetry.host \"http://a\""),
+            (
+                second(json!({"host": "http://a"})),
+                "metrics.sinks[1].openTelemetry.host \"http://a\"",
+            ),
             (second(json!({"host": ""})), "metrics.sinks[1].openTelemetry.host \"\""),
-            (second(json!({"protocol": "udp"})), "metrics.sinks[1].openTelemetry.protocol \"udp\""),
-            (second(json!({"port": 70000})), "metrics.sinks[1].openTelemetry.port 70000"),
-            (second(json!({"exportInterval": "0s"})), "metrics.sinks[1].openTelemetry.exportInterval"),
-            (second(json!({"exportTimeout": "0s"})), "metrics.sinks[1].openTelemetry.exportTimeout"),
-            (json!({"metrics": {"sinks": [{"type": "OpenTelemetry"}]}}), "metrics.sinks[0].openTelemetry is missing"),
+            (
+                second(json!({"protocol": "udp"})),
+                "metrics.sinks[1].openTelemetry.protocol \"udp\"",
+            ),
+            (
+                second(json!({"port": 70000})),
+                "metrics.sinks[1].openTelemetry.port 70000",
+            ),
+            (
+                second(json!({"exportInterval": "0s"})),
+                "metrics.sinks[1].openTelemetry.exportInterval",
+            ),
+            (
+                second(json!({"exportTimeout": "0s"})),
+                "metrics.sinks[1].openTelemetry.exportTimeout",
+            ),
+            (
+                json!({"metrics": {"sinks": [{"type": "OpenTelemetry"}]}}),
+                "metrics.sinks[0].openTelemetry is missing",
+            ),
             (json!({"traces": {}}), "traces.sink.openTelemetry is missing"),
             (sampled(json!({"numerator": 101})), "traces.samplingRate.numerator 101"),
-            (sampled(json!({"numerator": 0, "denominator": 0})), "traces.samplingRate.denominator 0"),
+            (
+                sampled(json!({"numerator": 0, "denominator": 0})),
+                "traces.samplingRate.denominator 0",
+            ),
         ] {
             let error = read(&telemetry).unwrap_err().to_string();
             assert!(error.starts_with(&format!("telemetry.{start}")), "{error}");

@@ -41,7 +41,10 @@ impl Span {
     /// The handle for its child spans, which may outlive it.
     pub fn children(&self) -> Trace {
         Trace(self.0.as_deref().map(|(tracer, span)| {
-            Arc::new((tracer.clone(), Context::new().with_remote_span_context(span.span_context().clone())))
+            Arc::new((
+                tracer.clone(),
+                Context::new().with_remote_span_context(span.span_context().clone()),
+            ))
         }))
     }
 

@@ -47,7 +47,10 @@ impl SpanProcessor for Queue {
 pub(super) fn tracer(sampling_rate: f64) -> (Trace, mpsc::Receiver<SpanData>) {
     let (queue, ended) = mpsc::channel(QUEUE);
     let sampler = Sampler::ParentBased(Box::new(Sampler::TraceIdRatioBased(sampling_rate)));
-    let provider = SdkTracerProvider::builder().with_sampler(sampler).with_span_processor(Queue(queue)).build();
+    let provider = SdkTracerProvider::builder()
+        .with_sampler(sampler)
+        .with_span_processor(Queue(queue))
+        .build();
     (Trace::root(provider.tracer(env!("CARGO_PKG_NAME"))), ended)
 }
 

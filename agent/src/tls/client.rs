@@ -41,9 +41,9 @@ pub fn client(trust: Trust, identity: Option<ClientIdentity<'_>>, protocols: &[&
     let builder = builder.with_safe_default_protocol_versions().map_err(message)?;
     let builder = match trust {
         Trust::Authorities(trusted) => builder.with_root_certificates(trusted),
-        Trust::AnyCertificate => {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate(provider)))
-        }
+        Trust::AnyCertificate => builder
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate(provider))),
     };
     let mut config = match identity {
         None => builder.with_no_client_auth(),

@@ -30,7 +30,10 @@ impl<S> TlsConnection<S> {
     /// The connection of a finished handshake.
     pub fn new(stream: TlsStream<S>, address: SocketAddr) -> Self {
         let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-        let peer = Peer { address, certificate: shown.map(|shown| shown.clone().into_owned()) };
+        let peer = Peer {
+            address,
+            certificate: shown.map(|shown| shown.clone().into_owned()),
+        };
         Self { stream, peer }
     }
 }

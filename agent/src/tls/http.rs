@@ -26,7 +26,10 @@ impl TlsListener {
     /// When it has no address.
     pub fn new(listener: TcpListener, current: ServerConfigWatch, stop: &CancellationToken) -> io::Result<Self> {
         let address = listener.local_addr()?;
-        Ok(Self { address, connections: incoming(listener, open(current), || {}, stop.clone()) })
+        Ok(Self {
+            address,
+            connections: incoming(listener, open(current), || {}, stop.clone()),
+        })
     }
 }
 

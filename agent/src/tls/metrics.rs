@@ -30,14 +30,23 @@ impl CertificateMetrics {
         let help = "Attempts to load certificate files that failed";
         registry.register("certwatcher_read_certificate_errors", help, this.errors.clone());
         let help = "Unix time at which the first certificate of a file in use expires";
-        registry.register("gateway_control_plane_certificate_expiry_timestamp_seconds", help, this.expiry.clone());
+        registry.register(
+            "gateway_control_plane_certificate_expiry_timestamp_seconds",
+            help,
+            this.expiry.clone(),
+        );
         this
     }
 
     /// Records the files that took effect, or with `None` that the previous ones stay in use.
     pub(crate) fn loaded(&self, material: Option<&TlsFiles>) {
         self.reads.inc();
-        let Some(TlsFiles { certificate, key: _, authorities }) = material else {
+        let Some(TlsFiles {
+            certificate,
+            key: _,
+            authorities,
+        }) = material
+        else {
             self.errors.inc();
             return;
         };
@@ -68,7 +77,11 @@ mod tests {
         let metrics = Metrics::default();
         let certificates = metrics.with_registry(CertificateMetrics::new);
         let authorities = [until(2040), until(2031)].concat().into_bytes();
-        certificates.loaded(Some(&TlsFiles { certificate: until(2030).into_bytes(), key: Vec::new(), authorities }));
+        certificates.loaded(Some(&TlsFiles {
+            certificate: until(2030).into_bytes(),
+            key: Vec::new(),
+            authorities,
+        }));
         certificates.loaded(None);
         let text = metrics.encode();
         for line in [

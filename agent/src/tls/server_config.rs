@@ -81,7 +81,11 @@ impl TlsFiles {
             let file = directory.join(name);
             std::fs::read(&file).map_err(|cause| TlsFilesError::Unreadable { file, cause })
         };
-        Ok(Self { certificate: file("tls.crt")?, key: file("tls.key")?, authorities: file("ca.crt")? })
+        Ok(Self {
+            certificate: file("tls.crt")?,
+            key: file("tls.key")?,
+            authorities: file("ca.crt")?,
+        })
     }
 
     /// The server configuration with this certificate and the client policy `policy`: TLS 1.3, HTTP/2 preferred.
@@ -89,8 +93,16 @@ impl TlsFiles {
     /// # Errors
     /// When a file's content is invalid, or the key doesn't match the certificate.
     pub fn server(&self, directory: &Path, policy: &ClientCertPolicy) -> Result<ServerConfig, TlsFilesError> {
-        let Self { certificate, key, authorities } = self;
-        let unusable = |file, why: String| TlsFilesError::Unusable { directory: directory.to_path_buf(), file, why };
+        let Self {
+            certificate,
+            key,
+            authorities,
+        } = self;
+        let unusable = |file, why: String| TlsFilesError::Unusable {
+            directory: directory.to_path_buf(),
+            file,
+            why,
+        };
         let chain = certificates(certificate).map_err(|why| unusable("tls.crt", why))?;
         let key = PrivateKeyDer::from_pem_slice(key)
             .map_err(|error| unusable("tls.key", format!("no PEM private key found ({error})")))?;
@@ -140,7 +152,10 @@ pub(crate) fn first_expiry(pem: &[u8]) -> Option<i64> {
         let (_, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;
         Some(certificate.validity().not_after.timestamp())
     };
-    CertificateDer::pem_slice_iter(pem).map_while(Result::ok).filter_map(expiry).min()
+    CertificateDer::pem_slice_iter(pem)
+        .map_while(Result::ok)
+        .filter_map(expiry)
+        .min()
 }
 
 /// The CAs as a rustls root store. CAs that can't be parsed are skipped, so they trust no one; errors are reported
@@ -186,13 +201,17 @@ pub(crate) fn load_and_watch_observed(
                 () = clock.sleep(POLL_INTERVAL) => {}
             }
             let (from, current_policy) = (directory.clone(), policy.borrow().clone());
-            let Ok(read) = tokio::task::spawn_blocking(move || TlsFiles::read(&from)).await else { continue };
+            let Ok(read) = tokio::task::spawn_blocking(move || TlsFiles::read(&from)).await else {
+                continue;
+            };
             let newer = match read {
                 Ok(material) if (&material, &current_policy) == (&used.0, &used.1) => {
                     last_error.clear();
                     continue;
                 }
-                Ok(material) => material.server(&directory, &current_policy).map(|config| (config, material)),
+                Ok(material) => material
+                    .server(&directory, &current_policy)
+                    .map(|config| (config, material)),
                 Err(error) => Err(error),
             };
             observe(newer.as_ref().ok().map(|(_, material)| material));

@@ -23,7 +23,11 @@ use crate::program::clock::ManualClock;
 use crate::program::test_waiting::completed;
 
 fn fresh() -> GeneratedCertificates {
-    let place = ControlPlaneLocation { namespace: "eg".into(), dns_domain: "cluster.local".into(), local: false };
+    let place = ControlPlaneLocation {
+        namespace: "eg".into(),
+        dns_domain: "cluster.local".into(),
+        local: false,
+    };
     GeneratedCertificates::generate(&place, SystemTime::now()).unwrap()
 }
 
@@ -39,13 +43,23 @@ async fn call(server: SocketAddr, pair: Option<&CertificatePair>, authority: &st
         certificate: certificate.as_bytes(),
         key: key.as_bytes(),
     });
-    let config = client(Trust::Authorities(authorities(authority.as_bytes())?), identity, &[b"h2"])?;
+    let config = client(
+        Trust::Authorities(authorities(authority.as_bytes())?),
+        identity,
+        &[b"h2"],
+    )?;
     let stream = TcpStream::connect(server).await.map_err(|error| error.to_string())?;
     let name = ServerName::try_from("envoy-gateway").map_err(|error| error.to_string())?;
     let connector = TlsConnector::from(Arc::new(config));
-    let mut stream = connector.connect(name, stream).await.map_err(|error| error.to_string())?;
+    let mut stream = connector
+        .connect(name, stream)
+        .await
+        .map_err(|error| error.to_string())?;
     let mut greeting = String::new();
-    stream.read_to_string(&mut greeting).await.map_err(|error| error.to_string())?;
+    stream
+        .read_to_string(&mut greeting)
+        .await
+        .map_err(|error| error.to_string())?;
     Ok(greeting)
 }
 
@@ -74,11 +88,18 @@ async fn server(directory: &Path, peers: ClientCertPolicy, stop: &CancellationTo
     tokio::spawn(async move {
         while let Some(Ok(mut connection)) = connections.next().await {
             let known = connection.connect_info().certificate.is_some();
-            connection.write_all(if known { b"known" } else { b"unknown" }).await.unwrap();
+            connection
+                .write_all(if known { b"known" } else { b"unknown" })
+                .await
+                .unwrap();
             connection.shutdown().await.unwrap();
         }
     });
-    Server { address, failures, time }
+    Server {
+        address,
+        failures,
+        time,
+    }
 }
 
 /// Lets a server poll its files once. It has finished when it sleeps again.
@@ -101,7 +122,10 @@ async fn mtls_accepts_only_our_ca_and_an_idle_client_blocks_no_other() {
     plain.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
     assert!(call(address, None, &ours.ca_certificate).await.is_err());
     assert!(call(address, Some(&foreign.proxy), &ours.ca_certificate).await.is_err());
-    assert_eq!(call(address, Some(&ours.proxy), &ours.ca_certificate).await.as_deref(), Ok("known"));
+    assert_eq!(
+        call(address, Some(&ours.proxy), &ours.ca_certificate).await.as_deref(),
+        Ok("known")
+    );
     assert_eq!(failures.load(Ordering::SeqCst), 3);
     drop(silent);
 }
@@ -118,7 +142,10 @@ async fn oldest_pending_handshake_is_dropped_for_a_new_client() {
     for _ in 0..MAX_PENDING_HANDSHAKES + 10 {
         silent.push(TcpStream::connect(address).await.unwrap());
     }
-    assert_eq!(call(address, Some(&ours.proxy), &ours.ca_certificate).await.as_deref(), Ok("known"));
+    assert_eq!(
+        call(address, Some(&ours.proxy), &ours.ca_certificate).await.as_deref(),
+        Ok("known")
+    );
     // The oldest handshakes were dropped for the last ten and the real client.
     assert_eq!(failures.load(Ordering::SeqCst), 11);
 }
@@ -132,9 +159,20 @@ async fn optional_client_certificate_may_be_absent_but_not_untrusted() {
     let _stop = stop.clone().drop_guard();
     let known = ClientCertPolicy::Optional(Arc::new(certificates(callers.ca_certificate.as_bytes()).unwrap()));
     let Server { address, .. } = server(directory.path(), known, &stop).await;
-    assert_eq!(call(address, None, &ours.ca_certificate).await.as_deref(), Ok("unknown"));
-    assert_eq!(call(address, Some(&callers.proxy), &ours.ca_certificate).await.as_deref(), Ok("known"));
-    assert!(call(address, Some(&ours.proxy), &ours.ca_certificate).await.is_err(), "of an authority nobody asked for");
+    assert_eq!(
+        call(address, None, &ours.ca_certificate).await.as_deref(),
+        Ok("unknown")
+    );
+    assert_eq!(
+        call(address, Some(&callers.proxy), &ours.ca_certificate)
+            .await
+            .as_deref(),
+        Ok("known")
+    );
+    assert!(
+        call(address, Some(&ours.proxy), &ours.ca_certificate).await.is_err(),
+        "of an authority nobody asked for"
+    );
 }
 
 #[tokio::test]
@@ -145,14 +183,33 @@ async fn changed_certificate_files_are_reloaded_unless_invalid() {
     let stop = CancellationToken::new();
     let _stop = stop.clone().drop_guard();
     let Server { address, time, .. } = server(directory.path(), ClientCertPolicy::Required, &stop).await;
-    write(directory.path(), &CertificatePair { key: "broken".into(), ..new.server.clone() }, &new.ca_certificate);
+    write(
+        directory.path(),
+        &CertificatePair {
+            key: "broken".into(),
+            ..new.server.clone()
+        },
+        &new.ca_certificate,
+    );
     poll_files(&time).await;
-    assert_eq!(call(address, Some(&old.proxy), &old.ca_certificate).await.as_deref(), Ok("known"));
-    write(directory.path(), &new.server, &format!("{}{}", new.ca_certificate, old.ca_certificate));
-    poll_files(&time).await;
-    assert_eq!(call(address, Some(&old.proxy), &new.ca_certificate).await.as_deref(), Ok("known"));
     assert_eq!(
-        call(address, Some(new.pair(CertificateOwner::Proxy)), &new.ca_certificate).await.as_deref(),
+        call(address, Some(&old.proxy), &old.ca_certificate).await.as_deref(),
+        Ok("known")
+    );
+    write(
+        directory.path(),
+        &new.server,
+        &format!("{}{}", new.ca_certificate, old.ca_certificate),
+    );
+    poll_files(&time).await;
+    assert_eq!(
+        call(address, Some(&old.proxy), &new.ca_certificate).await.as_deref(),
+        Ok("known")
+    );
+    assert_eq!(
+        call(address, Some(new.pair(CertificateOwner::Proxy)), &new.ca_certificate)
+            .await
+            .as_deref(),
         Ok("known")
     );
 }

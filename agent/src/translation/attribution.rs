@@ -53,7 +53,10 @@ struct NackedResource {
 impl NackedResource {
     /// Whether `translation` gave the fleet exactly this version of the resource.
     fn is_in(&self, translation: &PastTranslation) -> bool {
-        let resource = translation.tables.get(&self.ir_key).and_then(|table| table.of(self.kind).get(&self.name));
+        let resource = translation
+            .tables
+            .get(&self.ir_key)
+            .and_then(|table| table.of(self.kind).get(&self.name));
         resource.is_some_and(|resource| resource.version_info() == self.version)
     }
 }
@@ -97,10 +100,13 @@ pub async fn run(
         if is_open {
             let refused = nacked_resources(&ledger);
             // A proxy may NACK before its translation arrives here, and a newer version may have been sent since.
-            let (served, other): (Vec<_>, Vec<_>) =
-                refused.into_iter().partition(|refused| history.back().is_some_and(|last| refused.is_in(last)));
+            let (served, other): (Vec<_>, Vec<_>) = refused
+                .into_iter()
+                .partition(|refused| history.back().is_some_and(|last| refused.is_in(last)));
             is_open = !other.is_empty();
-            let Some(translated) = latest.borrow().clone() else { continue };
+            let Some(translated) = latest.borrow().clone() else {
+                continue;
+            };
             for refused in served {
                 if !judged.insert(refused.clone()) {
                     continue;
@@ -123,7 +129,10 @@ pub async fn run(
             && let Some(since) = bisection.since
             && (since.elapsed() > BISECTION_STEP_TIMEOUT || history.back().is_some_and(|last| is_acked(&ledger, last)))
         {
-            bisection = Bisection { waiting: bisection.waiting - 1, since: None };
+            bisection = Bisection {
+                waiting: bisection.waiting - 1,
+                since: None,
+            };
             if verdicts.send(NackVerdict::Acked).await.is_err() {
                 return;
             }
@@ -132,29 +141,55 @@ pub async fn run(
 }
 
 fn push_history(history: &mut VecDeque<PastTranslation>, translated: Option<&PublishedTranslation>) {
-    let Some(PublishedTranslation { outcome, loaded, at: _, trace: _ }) = translated else { return };
+    let Some(PublishedTranslation {
+        outcome,
+        loaded,
+        at: _,
+        trace: _,
+    }) = translated
+    else {
+        return;
+    };
     if let (true, Some(earlier)) = (history.is_empty(), &loaded.earlier) {
         let resources = Resources::clone(earlier);
-        history.push_back(PastTranslation { resources, tables: BTreeMap::new(), refused: BTreeSet::new() });
+        history.push_back(PastTranslation {
+            resources,
+            tables: BTreeMap::new(),
+            refused: BTreeSet::new(),
+        });
     }
-    let PipelineOutput { resources, snapshots, .. } = &**outcome;
+    let PipelineOutput {
+        resources, snapshots, ..
+    } = &**outcome;
     let tables = snapshots.iter().map(|(key, snapshot)| {
-        let same =
-            history.back().and_then(|last| last.tables.get(key)).filter(|it| it.has_versions_of(&snapshot.table));
-        (Arc::clone(key), same.map_or_else(|| Arc::new(without_routes(&snapshot.table)), Arc::clone))
+        let same = history
+            .back()
+            .and_then(|last| last.tables.get(key))
+            .filter(|it| it.has_versions_of(&snapshot.table));
+        (
+            Arc::clone(key),
+            same.map_or_else(|| Arc::new(without_routes(&snapshot.table)), Arc::clone),
+        )
     });
     let tables = tables.collect();
     if history.len() == HISTORY_LENGTH {
         history.pop_front();
     }
-    history.push_back(PastTranslation { resources: resources.clone(), tables, refused: BTreeSet::new() });
+    history.push_back(PastTranslation {
+        resources: resources.clone(),
+        tables,
+        refused: BTreeSet::new(),
+    });
 }
 
 /// `table` with only the names and versions of its route configurations: each version of one is a full copy.
 fn without_routes(table: &XdsResources) -> XdsResources {
     let mut small = table.clone();
     for resource in table.of(ResourceType::Route).iter() {
-        let empty = Resource { body: Bytes::new(), ..Resource::clone(resource) };
+        let empty = Resource {
+            body: Bytes::new(),
+            ..Resource::clone(resource)
+        };
         small.of_mut(ResourceType::Route).insert(Arc::new(empty));
     }
     small
@@ -167,13 +202,15 @@ fn nacked_resources(ledger: &Ledger) -> BTreeSet<NackedResource> {
         for (kind, delivery) in &node.types {
             let resources = delivery.rejected.iter().flat_map(|rejection| &rejection.resources);
             let resources = resources.filter(|resource| taken_address(&resource.text).is_none());
-            found.extend(resources.map(|RejectedResource { name, text, version }| NackedResource {
-                ir_key: Arc::clone(&node.node.ir_key),
-                kind: *kind,
-                name: Arc::clone(name),
-                version: version.clone(),
-                text: Arc::clone(text),
-            }));
+            found.extend(
+                resources.map(|RejectedResource { name, text, version }| NackedResource {
+                    ir_key: Arc::clone(&node.node.ir_key),
+                    kind: *kind,
+                    name: Arc::clone(name),
+                    version: version.clone(),
+                    text: Arc::clone(text),
+                }),
+            );
         }
     }
     found
@@ -182,7 +219,9 @@ fn nacked_resources(ledger: &Ledger) -> BTreeSet<NackedResource> {
 /// Whether every connected proxy has ACKed all of a translation.
 fn is_acked(ledger: &Ledger, translation: &PastTranslation) -> bool {
     ledger.read().iter().all(|node| {
-        let Some(table) = translation.tables.get(&node.node.ir_key) else { return true };
+        let Some(table) = translation.tables.get(&node.node.ir_key) else {
+            return true;
+        };
         node.types.iter().all(|(kind, delivery)| {
             let acked = delivery.acknowledged.as_ref().map(|acked| &acked.version);
             delivery.rejected.is_none() && (delivery.subscribed == 0 || acked == Some(&table.of(*kind).version_info()))
@@ -198,7 +237,10 @@ fn find_suspects(
     refused: &NackedResource,
 ) -> Vec<Suspect> {
     // A rejected version may be served more than once: consider only its latest unbroken run.
-    let first = history.iter().rposition(|it| !refused.is_in(it)).map_or(0, |other| other + 1);
+    let first = history
+        .iter()
+        .rposition(|it| !refused.is_in(it))
+        .map_or(0, |other| other + 1);
     let acked = last_acked(history, first, &acked_versions(ledger, refused), refused);
     let to_suspect = |(kind, key, path): (ObjectKind, ObjectKey, String)| {
         let object = outcome.resources.get(kind.names().kind, &key)?;
@@ -206,7 +248,10 @@ fn find_suspects(
             ir_key: Arc::clone(&refused.ir_key),
             spec: spec_of(&object)?,
             last_acked: acked.and_then(|acked| acked.resources.get(kind.names().kind, &key)),
-            refusal: AdmissionError { path, message: format!("rejected by Envoy: {}", refused.text) },
+            refusal: AdmissionError {
+                path,
+                message: format!("rejected by Envoy: {}", refused.text),
+            },
             kind,
             key,
         };
@@ -217,10 +262,15 @@ fn find_suspects(
     if let Some(proven) = quoted_object(&context, refused).and_then(to_suspect) {
         return vec![proven];
     }
-    let Some((acked, new)) = acked.zip(history.get(first)) else { return Vec::new() };
+    let Some((acked, new)) = acked.zip(history.get(first)) else {
+        return Vec::new();
+    };
     let (old, new) = (&acked.resources, &new.resources);
     let policies = old.changed_policies(new);
-    let changed = old.changed_objects(new).chain(policies).filter(|(kind, _)| !kind.has(Capability::NeverQuarantined));
+    let changed = old
+        .changed_objects(new)
+        .chain(policies)
+        .filter(|(kind, _)| !kind.has(Capability::NeverQuarantined));
     let behind = objects_in_fleet(&context, &refused.ir_key);
     let of_the_fleet = |(kind, key): &(ObjectKind, &ObjectKey)| {
         !can_be_marked(*kind) || behind.contains(&(kind.names().kind.to_owned(), (*key).clone()))
@@ -241,14 +291,24 @@ fn find_suspects(
 fn quoted_object(context: &ExplainContext<'_>, refused: &NackedResource) -> Option<(ObjectKind, ObjectKey, String)> {
     let culprit = culprit(context, &refused.ir_key, &refused.text).filter(|culprit| culprit.proven)?;
     let key = ObjectKey::new(&culprit.object.namespace, &culprit.object.name);
-    Some((ObjectKind::named(&culprit.object.kind)?, key, culprit.path.unwrap_or_default()))
+    Some((
+        ObjectKind::named(&culprit.object.kind)?,
+        key,
+        culprit.path.unwrap_or_default(),
+    ))
 }
 
 /// The versions of the rejected resource's type that the fleet's proxies have ACKed.
 fn acked_versions(ledger: &Ledger, refused: &NackedResource) -> BTreeSet<String> {
     let mut versions = BTreeSet::new();
-    for node in ledger.read().into_iter().filter(|node| node.node.ir_key == refused.ir_key) {
-        let Some(delivery) = node.types.get(&refused.kind) else { continue };
+    for node in ledger
+        .read()
+        .into_iter()
+        .filter(|node| node.node.ir_key == refused.ir_key)
+    {
+        let Some(delivery) = node.types.get(&refused.kind) else {
+            continue;
+        };
         versions.extend(delivery.acknowledged.iter().map(|acked| acked.version.clone()));
         let passages = delivery.timings.iter().filter(|passage| passage.acknowledged.is_some());
         versions.extend(passages.map(|passage| passage.version.clone()));
@@ -274,7 +334,17 @@ fn last_acked<'b>(
             (&other.ir_key, other.kind) == (&refused.ir_key, refused.kind)
                 && plain_name(&other.name) == plain_name(&refused.name)
         };
-        history.iter().flat_map(|it| &it.refused).filter(of_it).any(|other| other.is_in(translation))
+        history
+            .iter()
+            .flat_map(|it| &it.refused)
+            .filter(of_it)
+            .any(|other| other.is_in(translation))
     };
-    acked.or_else(|| history.iter().take(first).rev().find(|translation| !was_refused(translation)))
+    acked.or_else(|| {
+        history
+            .iter()
+            .take(first)
+            .rev()
+            .find(|translation| !was_refused(translation))
+    })
 }

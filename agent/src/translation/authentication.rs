@@ -41,11 +41,23 @@ enum Requirement {
 
 /// The fields of a SecurityPolicy that authenticate requests, each with whether it is in effect.
 fn policy_fields(features: &SecurityFeatures) -> [(&'static str, bool); 5] {
-    let SecurityFeatures { cors: _, csrf: _, jwt, oidc, api_key_auth, basic_auth, ext_auth, authorization: _ } =
-        features;
+    let SecurityFeatures {
+        cors: _,
+        csrf: _,
+        jwt,
+        oidc,
+        api_key_auth,
+        basic_auth,
+        ext_auth,
+        authorization: _,
+    } = features;
     [
         ("oidc", oidc.is_some()),
-        ("jwt", jwt.as_ref().is_some_and(|jwt| !jwt.allow_missing && !jwt.allow_missing_or_failed)),
+        (
+            "jwt",
+            jwt.as_ref()
+                .is_some_and(|jwt| !jwt.allow_missing && !jwt.allow_missing_or_failed),
+        ),
         ("apiKeyAuth", api_key_auth.is_some()),
         ("basicAuth", basic_auth.is_some()),
         ("extAuth", ext_auth.is_some()),
@@ -92,9 +104,15 @@ struct Entry<'a> {
 impl Entry<'_> {
     /// Identifies the requests that it matches. The index of a rule would change when another rule is inserted.
     fn id(&self) -> u64 {
-        let matches = self
-            .route
-            .map(|it| (&it.hostname, &it.path_match, &it.header_matches, &it.query_param_matches, &it.cookie_matches));
+        let matches = self.route.map(|it| {
+            (
+                &it.hostname,
+                &it.path_match,
+                &it.header_matches,
+                &it.query_param_matches,
+                &it.cookie_matches,
+            )
+        });
         xxh3_64(format!("{:?}", (self.listener, matches)).as_bytes())
     }
 }
@@ -116,8 +134,10 @@ impl AuthenticationHistory {
     /// unless the listeners have changed.
     pub(super) fn update(&mut self, outcome: &PipelineOutput) -> Vec<UnprotectedRoute> {
         let routes = &outcome.translation.routes;
-        let (before, listeners) =
-            (std::mem::replace(&mut self.routes, routes.clone()), listeners(&outcome.translation));
+        let (before, listeners) = (
+            std::mem::replace(&mut self.routes, routes.clone()),
+            listeners(&outcome.translation),
+        );
         let mut changed = BTreeSet::new();
         for item in before.diff(routes) {
             match item {
@@ -129,7 +149,10 @@ impl AuthenticationHistory {
             changed.extend(routes.keys());
             self.listeners = listeners;
         }
-        changed.into_iter().filter_map(|id| self.update_route(id, routes.get(id)?, &outcome.resources)).collect()
+        changed
+            .into_iter()
+            .filter_map(|id| self.update_route(id, routes.get(id)?, &outcome.resources))
+            .collect()
     }
 
     fn update_route(&mut self, id: &RouteId, route: &RouteFragment, resources: &Resources) -> Option<UnprotectedRoute> {
@@ -165,8 +188,14 @@ impl AuthenticationHistory {
             self.protected.insert(id.clone(), before);
         }
         let (listener, requirement) = lost?;
-        let uid = resources.metadata(id.kind.kind(), &id.key).and_then(|metadata| metadata.uid.as_deref());
-        Some(UnprotectedRoute { id: id.clone(), uid: uid.map(str::to_owned), message: requirement.message(listener) })
+        let uid = resources
+            .metadata(id.kind.kind(), &id.key)
+            .and_then(|metadata| metadata.uid.as_deref());
+        Some(UnprotectedRoute {
+            id: id.clone(),
+            uid: uid.map(str::to_owned),
+            message: requirement.message(listener),
+        })
     }
 }
 
@@ -174,8 +203,18 @@ fn listeners(translation: &Translation) -> ClientCertificates {
     let requires = |tls: Option<&TlsConfig>| CertificateRequirement::of(tls) == CertificateRequirement::Verified;
     let mut listeners = ClientCertificates::new();
     for frame in translation.fleets.values().map(|fleet| &fleet.frame) {
-        listeners.extend(frame.http.iter().map(|it| (it.core.name.clone(), requires(it.tls.as_ref()))));
-        listeners.extend(frame.tcp.iter().map(|it| (it.core.name.clone(), requires(it.tls.as_ref()))));
+        listeners.extend(
+            frame
+                .http
+                .iter()
+                .map(|it| (it.core.name.clone(), requires(it.tls.as_ref()))),
+        );
+        listeners.extend(
+            frame
+                .tcp
+                .iter()
+                .map(|it| (it.core.name.clone(), requires(it.tls.as_ref()))),
+        );
     }
     listeners
 }
@@ -198,7 +237,10 @@ fn entries<'a>(route: &'a RouteFragment, listeners: &ClientCertificates, resourc
             });
         }
         for route in routes {
-            let fails = route.direct_response.as_ref().is_some_and(|response| response.status_code >= Some(500));
+            let fails = route
+                .direct_response
+                .as_ref()
+                .is_some_and(|response| response.status_code >= Some(500));
             let access = match requirement(route) {
                 Some(requirement) => Access::Protected(requirement),
                 None if fails => {
@@ -206,7 +248,11 @@ fn entries<'a>(route: &'a RouteFragment, listeners: &ClientCertificates, resourc
                 }
                 None => of_listener,
             };
-            entries.push(Entry { listener, route: Some(route), access });
+            entries.push(Entry {
+                listener,
+                route: Some(route),
+                access,
+            });
         }
     }
     entries
@@ -214,9 +260,17 @@ fn entries<'a>(route: &'a RouteFragment, listeners: &ClientCertificates, resourc
 
 fn requirement(route: &HttpRoute) -> Option<Requirement> {
     let mut fields = route.security.as_deref().into_iter().flat_map(policy_fields);
-    let of_policy = fields.find(|(_, in_effect)| *in_effect).map(|(field, _)| Requirement::Policy(field));
-    let backends = route.destination.as_ref().map_or(0, |destination| destination.settings.len());
-    let checked = route.backend_filters().filter(|(_, filters)| !filters.external_auth.is_empty()).count();
+    let of_policy = fields
+        .find(|(_, in_effect)| *in_effect)
+        .map(|(field, _)| Requirement::Policy(field));
+    let backends = route
+        .destination
+        .as_ref()
+        .map_or(0, |destination| destination.settings.len());
+    let checked = route
+        .backend_filters()
+        .filter(|(_, filters)| !filters.external_auth.is_empty())
+        .count();
     let has_filter = !route.external_auth.is_empty() || (backends > 0 && checked == backends);
     of_policy.or_else(|| has_filter.then_some(Requirement::Filter))
 }
@@ -226,8 +280,13 @@ fn unenforced_requirement(decision: &ListenerDecision, resources: &Resources) ->
     let owners = decision.closed.iter().filter_map(|rule| rule.because.by.policy());
     owners.filter(|id| id.kind == RawKind::SecurityPolicy).find_map(|id| {
         let spec = &resources.raw_objects().with_id(id)?.spec;
-        let mut fields = policy_fields(&SecurityFeatures::default()).into_iter().map(|(field, _)| field);
-        let is_required = |field: &&str| spec.get(field).is_some_and(|it| it.get("optional") != Some(&true.into()));
+        let mut fields = policy_fields(&SecurityFeatures::default())
+            .into_iter()
+            .map(|(field, _)| field);
+        let is_required = |field: &&str| {
+            spec.get(field)
+                .is_some_and(|it| it.get("optional") != Some(&true.into()))
+        };
         fields.find(is_required).map(Requirement::Policy)
     })
 }
@@ -309,7 +368,10 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
     #[track_caller]
     fn assert_reported_once(states: &[&[&str]], index: usize, text: &str) {
         let found = reports(states);
-        assert!(matches!(found.as_slice(), [(at, message)] if *at == index && message.contains(text)), "{found:?}");
+        assert!(
+            matches!(found.as_slice(), [(at, message)] if *at == index && message.contains(text)),
+            "{found:?}"
+        );
     }
 
     #[test]
@@ -318,7 +380,11 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
         let open: &[&str] = &[GATEWAY, &cart];
         let text = "on listener shop/edge/http. It required spec.apiKeyAuth of a SecurityPolicy";
         assert_reported_once(&[open, &[GATEWAY, &cart, &keys], open, open], 2, text);
-        assert_reported_once(&[&[GATEWAY, &cart, &policy("kind: Gateway, name: edge", API_KEY)], open], 1, text);
+        assert_reported_once(
+            &[&[GATEWAY, &cart, &policy("kind: Gateway, name: edge", API_KEY)], open],
+            1,
+            text,
+        );
         for after in [
             policy("kind: HTTPRoute, name: typo", JWT),
             policy("kind: HTTPRoute, name: cart, sectionName: a", JWT),
@@ -342,7 +408,10 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
 
     #[test]
     fn route_is_not_reported_for_another_method_a_new_rule_or_its_deletion() {
-        let (cart, keys) = (route(&["a"]), policy("kind: HTTPRoute, name: cart, sectionName: a", API_KEY));
+        let (cart, keys) = (
+            route(&["a"]),
+            policy("kind: HTTPRoute, name: cart, sectionName: a", API_KEY),
+        );
         let states: [&[&str]; 6] = [
             &[GATEWAY, &cart, &policy(ON_ROUTE, JWT)],
             &[GATEWAY, &cart, &keys],

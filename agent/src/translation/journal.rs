@@ -56,8 +56,12 @@ struct JournalEntry {
 impl Default for Journal {
     fn default() -> Self {
         let since = milliseconds(SystemTime::now());
-        let state =
-            JournalState { since, translation: 0, objects: FxHashMap::default(), publications: BTreeMap::new() };
+        let state = JournalState {
+            since,
+            translation: 0,
+            objects: FxHashMap::default(),
+            publications: BTreeMap::new(),
+        };
         Self(Arc::new(Mutex::new(state)))
     }
 }
@@ -93,7 +97,11 @@ impl Journal {
             let version = new.of(kind).version_info();
             (old.of(kind).version_info() != version).then_some((kind, version))
         });
-        let publication = Publication { at: milliseconds(at), version: new.version(), types: changed.collect() };
+        let publication = Publication {
+            at: milliseconds(at),
+            version: new.version(),
+            types: changed.collect(),
+        };
         self.with(|state| {
             let translation = state.translation;
             let of_fleet = state.publications.entry(Arc::clone(ir_key)).or_default();
@@ -114,7 +122,13 @@ impl Journal {
         self.with(|state| {
             let changes = state.objects.get(&(kind, key.clone())).into_iter().flatten().rev();
             let noted = changes.map(|change| {
-                let JournalEntry { generation, removal, seen, translated, translation } = *change;
+                let JournalEntry {
+                    generation,
+                    removal,
+                    seen,
+                    translated,
+                    translation,
+                } = *change;
                 let publication = |ir_key: &Arc<str>| {
                     let of_fleet = state.publications.get(ir_key)?;
                     let (_, publication) = of_fleet.iter().find(|(of, _)| *of == translation)?;
@@ -122,7 +136,14 @@ impl Journal {
                 };
                 let generation = Some(generation).filter(|generation| *generation > 0);
                 let publications = fleets.iter().filter_map(publication).collect();
-                RecordedChange { generation, removal, written: None, seen, translated, publications }
+                RecordedChange {
+                    generation,
+                    removal,
+                    written: None,
+                    seen,
+                    translated,
+                    publications,
+                }
             });
             (state.since, noted.collect())
         })
@@ -137,7 +158,11 @@ impl Journal {
                 .iter()
                 .flat_map(|(id, changes)| changes.iter().map(move |it| (id, now.saturating_sub(it.translated))));
             all.filter(|(_, age)| *age < RECENT)
-                .map(|((kind, key), age)| ObjectChange { kind: *kind, key: key.clone(), age })
+                .map(|((kind, key), age)| ObjectChange {
+                    kind: *kind,
+                    key: key.clone(),
+                    age,
+                })
                 .collect()
         });
         recent.sort_by_key(|change| change.age);
@@ -162,7 +187,11 @@ impl JournalState {
             changes.pop_front();
         }
         let generation = new.or(old).unwrap_or_default();
-        changes.push_back(JournalEntry { generation, removal: new.is_none(), ..change });
+        changes.push_back(JournalEntry {
+            generation,
+            removal: new.is_none(),
+            ..change
+        });
     }
 
     /// Evicts the least recently changed objects when there are too many.
@@ -217,9 +246,16 @@ mod tests {
         let mut table = XdsResources::default();
         for generation in 1..=5_u64 {
             let now = i64::try_from(generation).unwrap();
-            journal.changed(&edge(now - 1), &edge(now), at(generation * 100), at(generation * 100 + 5));
+            journal.changed(
+                &edge(now - 1),
+                &edge(now),
+                at(generation * 100),
+                at(generation * 100 + 5),
+            );
             let before = table.clone();
-            table.of_mut(ResourceType::Listener).insert(Arc::new(Resource::new("l", generation.to_string())));
+            table
+                .of_mut(ResourceType::Listener)
+                .insert(Arc::new(Resource::new("l", generation.to_string())));
             // The last one changes nothing for proxies.
             if generation < 5 {
                 journal.published(&fleet, Some(&before), &table, at(generation * 100 + 6));
@@ -228,7 +264,10 @@ mod tests {
         let (_, noted) = journal.history(ExplainKind::Gateway, &key, std::slice::from_ref(&fleet));
         let generations: Vec<_> = noted.iter().map(|change| change.generation).collect();
         assert_eq!(generations, [Some(5), Some(4), Some(3)]);
-        let of_fleet: Vec<_> = noted.iter().map(|change| change.publications.get(&fleet).map(|it| it.at)).collect();
+        let of_fleet: Vec<_> = noted
+            .iter()
+            .map(|change| change.publications.get(&fleet).map(|it| it.at))
+            .collect();
         assert_eq!(of_fleet, [None, Some(406), Some(306)]);
         let types: Vec<_> = noted[1].publications[&fleet].types.keys().copied().collect();
         assert_eq!(types, [ResourceType::Listener]);
@@ -242,14 +281,18 @@ mod tests {
         let mut labelled = json!({"metadata": {"name": "edge", "namespace": "infra", "generation": 2, "labels": {"a": "b"}},
             "spec": {"gatewayClassName": "eg", "listeners": []}});
         labelled["metadata"]["labels"]["a"] = "c".into();
-        let labelled: Resources =
-            [AnyObject::from(serde_json::from_value::<Gateway>(labelled).unwrap())].into_iter().collect();
+        let labelled: Resources = [AnyObject::from(serde_json::from_value::<Gateway>(labelled).unwrap())]
+            .into_iter()
+            .collect();
         let key = ObjectKey::new("infra", "edge");
         journal.changed(&edge, &labelled, at(1), at(2));
         assert_eq!(journal.history(ExplainKind::Gateway, &key, &[]).1, []);
         journal.changed(&labelled, &Resources::default(), at(3), at(4));
         let (_, noted) = journal.history(ExplainKind::Gateway, &key, &[]);
-        assert_eq!(noted.first().map(|change| (change.removal, change.generation)), Some((true, Some(2))));
+        assert_eq!(
+            noted.first().map(|change| (change.removal, change.generation)),
+            Some((true, Some(2)))
+        );
     }
 
     #[test]

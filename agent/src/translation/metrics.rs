@@ -27,8 +27,13 @@ impl EarliestExpiry {
     fn of(frame: &Arc<Xds>) -> Self {
         let (http, tcp) = (frame.http.iter().map(|it| &it.tls), frame.tcp.iter().map(|it| &it.tls));
         let certificates = http.chain(tcp).flatten().flat_map(|tls| &tls.certificates);
-        let found = certificates.filter_map(|it| Some((first_expiry(it.certificate.as_slice())?, &it.name))).min();
-        Self { frame: Arc::downgrade(frame), found: found.map(|(expiry, secret)| (expiry, secret.clone())) }
+        let found = certificates
+            .filter_map(|it| Some((first_expiry(it.certificate.as_slice())?, &it.name)))
+            .min();
+        Self {
+            frame: Arc::downgrade(frame),
+            found: found.map(|(expiry, secret)| (expiry, secret.clone())),
+        }
     }
 }
 
@@ -40,44 +45,76 @@ pub(crate) fn register(
 ) {
     let translated = latest.clone();
     metrics.sample_depth(move || {
-        let Some(loaded) = objects.borrow().clone() else { return false };
-        translated.borrow().as_ref().is_none_or(|translated| !Arc::ptr_eq(&translated.loaded, &loaded))
+        let Some(loaded) = objects.borrow().clone() else {
+            return false;
+        };
+        translated
+            .borrow()
+            .as_ref()
+            .is_none_or(|translated| !Arc::ptr_eq(&translated.loaded, &loaded))
     });
 
     let (translated, known) = (latest.clone(), Mutex::new(BTreeMap::new()));
     let help = "Unix time at which the first certificate of a fleet's listeners expires";
-    metrics.sample("gateway_listener_certificate_expiry_timestamp_seconds", help, move || {
-        expiries(&fleets(&translated), &mut known.lock().unwrap_or_else(PoisonError::into_inner))
-    });
+    metrics.sample(
+        "gateway_listener_certificate_expiry_timestamp_seconds",
+        help,
+        move || {
+            expiries(
+                &fleets(&translated),
+                &mut known.lock().unwrap_or_else(PoisonError::into_inner),
+            )
+        },
+    );
 
     let translated = latest.clone();
     let help = "Listeners that refer to an expired, missing or malformed certificate";
     metrics.sample("gateway_listeners_with_invalid_certificate", help, move || {
-        fleets(&translated).iter().map(|fleet| with_invalid_certificate(fleet)).collect()
+        fleets(&translated)
+            .iter()
+            .map(|fleet| with_invalid_certificate(fleet))
+            .collect()
     });
 }
 
 fn fleets(latest: &LatestTranslation) -> Vec<Arc<Fleet>> {
-    latest.borrow().iter().flat_map(|translated| translated.outcome.translation.fleets.values().cloned()).collect()
+    latest
+        .borrow()
+        .iter()
+        .flat_map(|translated| translated.outcome.translation.fleets.values().cloned())
+        .collect()
 }
 
 /// One series for each fleet that terminates TLS. `known` has the results of the previous scrape.
 fn expiries(fleets: &[Arc<Fleet>], known: &mut BTreeMap<Arc<str>, EarliestExpiry>) -> Vec<GaugeSample> {
     let mut before = std::mem::take(known);
     for fleet in fleets {
-        let kept = before.remove(&fleet.ir_key).filter(|kept| kept.frame.as_ptr() == Arc::as_ptr(&fleet.frame));
-        known.insert(Arc::clone(&fleet.ir_key), kept.unwrap_or_else(|| EarliestExpiry::of(&fleet.frame)));
+        let kept = before
+            .remove(&fleet.ir_key)
+            .filter(|kept| kept.frame.as_ptr() == Arc::as_ptr(&fleet.frame));
+        known.insert(
+            Arc::clone(&fleet.ir_key),
+            kept.unwrap_or_else(|| EarliestExpiry::of(&fleet.frame)),
+        );
     }
     let sample = |(fleet, soonest): (&Arc<str>, &EarliestExpiry)| {
         let (expiry, secret) = soonest.found.as_ref()?;
-        Some(GaugeSample::new(*expiry as f64).with("fleet", fleet).with("secret", secret))
+        Some(
+            GaugeSample::new(*expiry as f64)
+                .with("fleet", fleet)
+                .with("secret", secret),
+        )
     };
     known.iter().filter_map(sample).collect()
 }
 
 fn with_invalid_certificate(fleet: &Fleet) -> GaugeSample {
     let listeners = fleet.gateways.iter().flat_map(|gateway| &gateway.listeners);
-    let invalid = listeners.filter(|it| it.faults.iter().any(|fault| INVALID_CERTIFICATE.contains(&fault.reason)));
+    let invalid = listeners.filter(|it| {
+        it.faults
+            .iter()
+            .any(|fault| INVALID_CERTIFICATE.contains(&fault.reason))
+    });
     GaugeSample::new(invalid.count() as f64).with("fleet", &fleet.ir_key)
 }
 
@@ -105,7 +142,11 @@ mod tests {
         let loaded = Arc::new(LoadedObjects::default());
         provide.send_replace(Some(Arc::clone(&loaded)));
         assert_eq!(depth(), 1.0);
-        let outcome = Arc::new(pipeline::run(&loaded.resources, &Config::default(), &mut pipeline::Cache::default()));
+        let outcome = Arc::new(pipeline::run(
+            &loaded.resources,
+            &Config::default(),
+            &mut pipeline::Cache::default(),
+        ));
         publish.send_replace(Some(Arc::new(PublishedTranslation {
             outcome,
             loaded,

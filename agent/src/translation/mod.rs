@@ -148,7 +148,10 @@ pub struct QuarantineInputs {
 pub async fn run(
     mut objects: watch::Receiver<Option<Arc<LoadedObjects>>>,
     mut external: ExternalChannels,
-    QuarantineInputs { mut verdicts, remembered: QuarantineChannels { mut known, held } }: QuarantineInputs,
+    QuarantineInputs {
+        mut verdicts,
+        remembered: QuarantineChannels { mut known, held },
+    }: QuarantineInputs,
     config: Arc<Config>,
     outputs: TranslationOutputs,
     stop: CancellationToken,
@@ -163,7 +166,9 @@ pub async fn run(
         let configured = Arc::clone(&config);
         let (mut holds_for, mut cooldown, mut replaced) = (MAX_INTERVAL, Duration::ZERO, Vec::new());
         if let Some(loaded) = loaded {
-            outputs.metrics.loaded(loaded.resources.len(), loaded.errors.len(), loaded.warnings.len());
+            outputs
+                .metrics
+                .loaded(loaded.resources.len(), loaded.errors.len(), loaded.warnings.len());
             let started = Instant::now();
             let mut change = outputs.tracer.span("change", started);
             change.text("gateway.trigger", trigger);
@@ -274,7 +279,9 @@ fn now() -> Option<Timestamp> {
 /// How long a translation made at `now` stays valid if nothing changes: until a certificate expires or becomes valid.
 fn valid_for(translation: &Translation, now: Option<Timestamp>) -> Duration {
     let until = translation.fleets.values().filter_map(|fleet| fleet.holds_until).min();
-    let seconds = until.zip(now).map(|(until, now)| until.saturating_sub(now.unix_seconds()).max(1));
+    let seconds = until
+        .zip(now)
+        .map(|(until, now)| until.saturating_sub(now.unix_seconds()).max(1));
     seconds
         .and_then(|seconds| u64::try_from(seconds).ok())
         .map_or(MAX_INTERVAL, |it| Duration::from_secs(it).min(MAX_INTERVAL))
@@ -293,11 +300,15 @@ fn publish(
     let now = SystemTime::now();
     let before = outputs.latest.borrow().clone();
     if let Some(before) = &before {
-        outputs.journal.changed(&before.outcome.resources, &outcome.resources, seen, now);
+        outputs
+            .journal
+            .changed(&before.outcome.resources, &outcome.resources, seen, now);
     }
     if let Some(ports) = &outputs.ports {
         let mut ports = ports.lock().unwrap_or_else(PoisonError::into_inner);
-        ports.assign(&mut outcome.snapshots, |key| outcome.translation.keeps_current_config(key));
+        ports.assign(&mut outcome.snapshots, |key| {
+            outcome.translation.keeps_current_config(key)
+        });
     }
     let mut problems = 0_usize;
     let mut held = 0_usize;
@@ -321,10 +332,15 @@ fn publish(
             continue;
         }
         let (before, publishing) = (outputs.snapshots.get(key), Instant::now());
-        match outputs.snapshots.publish_for(Some(outcome.envoy_version(key)), key, Arc::clone(&snapshot.table), now) {
+        match outputs
+            .snapshots
+            .publish_for(Some(outcome.envoy_version(key)), key, Arc::clone(&snapshot.table), now)
+        {
             PublishResult::Unchanged => {}
             PublishResult::Created | PublishResult::Replaced => {
-                outputs.journal.published(key, before.as_ref().map(|it| &*it.table), &snapshot.table, now);
+                outputs
+                    .journal
+                    .published(key, before.as_ref().map(|it| &*it.table), &snapshot.table, now);
                 info!(ir_key = %key, version = snapshot.table.version(), "published a snapshot");
                 outputs.xds_metrics.snapshot_created(true);
                 trace_publication(&trace, key, &snapshot.table, publishing);
@@ -340,14 +356,22 @@ fn publish(
             info!(ir_key = %key, "removed the snapshot: no Gateway needs it");
             outputs.snapshots.remove(&key, now);
             outputs.journal.remove_fleet(&key);
-        } else if before.as_ref().is_some_and(|before| before.outcome.snapshots.contains_key(&key)) {
+        } else if before
+            .as_ref()
+            .is_some_and(|before| before.outcome.snapshots.contains_key(&key))
+        {
             warn!(ir_key = %key, "the GatewayClass is deleted or invalid; still serving the previous snapshot");
         }
     }
     outputs.xds_metrics.snapshots(outcome.snapshots.len());
     outputs.metrics.translated(started.elapsed(), problems, held);
     debug!(took = ?started.elapsed(), "translated");
-    let translated = PublishedTranslation { outcome: Arc::new(outcome), loaded, at: Instant::now(), trace };
+    let translated = PublishedTranslation {
+        outcome: Arc::new(outcome),
+        loaded,
+        at: Instant::now(),
+        trace,
+    };
     outputs.latest.send_replace(Some(Arc::new(translated)));
     replaced
 }
@@ -362,7 +386,10 @@ fn trace_publication(trace: &Trace, key: &str, table: &XdsResources, started: In
     span.text("gateway.fleet", key);
     span.text("gateway.xds.version", table.version());
     span.count("gateway.xds.resources", resources().count());
-    span.count("gateway.xds.bytes", resources().map(|resource| resource.body.len()).sum());
+    span.count(
+        "gateway.xds.bytes",
+        resources().map(|resource| resource.body.len()).sum(),
+    );
 }
 
 #[cfg(test)]
@@ -423,7 +450,14 @@ mod tests {
         for (spec, key) in [(json!({"mergeGateways": true}), "eg"), (json!({}), "n/g")] {
             let (outputs, mut cache) = (test_outputs(), pipeline::Cache::default());
             let published = |outcome| {
-                publish(outcome, Arc::default(), SystemTime::now(), Instant::now(), Trace::default(), &outputs);
+                publish(
+                    outcome,
+                    Arc::default(),
+                    SystemTime::now(),
+                    Instant::now(),
+                    Trace::default(),
+                    &outputs,
+                );
                 let keys = outputs.snapshots.keys();
                 assert_eq!(keys.iter().map(|key| &**key).collect::<Vec<_>>(), [key]);
                 outputs.snapshots.get(key).unwrap()
@@ -438,8 +472,16 @@ mod tests {
     #[test]
     fn invalid_fleet_without_earlier_snapshot_gets_no_empty_one() {
         let outputs = test_outputs();
-        let publish =
-            |outcome| publish(outcome, Arc::default(), SystemTime::now(), Instant::now(), Trace::default(), &outputs);
+        let publish = |outcome| {
+            publish(
+                outcome,
+                Arc::default(),
+                SystemTime::now(),
+                Instant::now(),
+                Trace::default(),
+                &outputs,
+            )
+        };
         publish(outcome(None, &mut pipeline::Cache::default()));
         assert!(outputs.snapshots.keys().is_empty());
 
@@ -459,7 +501,10 @@ mod tests {
         let time = ManualClock::new();
         let clock = time.clock();
         let paced = || pace(time.now(), Duration::ZERO, &keys, &snapshots, &clock);
-        assert!(futures::FutureExt::now_or_never(paced()).is_some(), "no proxy is connected");
+        assert!(
+            futures::FutureExt::now_or_never(paced()).is_some(),
+            "no proxy is connected"
+        );
         let _follower = snapshots.follow(&keys[0]);
         completed("the wait for the proxy", time.skip_sleeps_during(paced())).await;
         assert_eq!(time.elapsed(), APPLY_TIMEOUT);
@@ -492,7 +537,10 @@ mod tests {
             ..Translation::default()
         };
         let now = Timestamp::from_unix_seconds(1000);
-        assert_eq!(valid_for(&of(&[None, Some(1070), Some(1030)]), now), Duration::from_secs(30));
+        assert_eq!(
+            valid_for(&of(&[None, Some(1070), Some(1030)]), now),
+            Duration::from_secs(30)
+        );
         assert_eq!(valid_for(&of(&[Some(990)]), now), Duration::from_secs(1));
         assert_eq!(valid_for(&of(&[Some(999_999)]), now), MAX_INTERVAL);
         assert_eq!(valid_for(&of(&[None]), now), MAX_INTERVAL);

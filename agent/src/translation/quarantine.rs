@@ -86,7 +86,14 @@ impl Quarantine {
 
     /// Quarantines an object. If it is rejected again while quarantined, it loses all its rules.
     fn hold(&mut self, mut suspect: Suspect) {
-        let Suspect { ir_key, kind, key, spec, last_acked: _, refusal } = &mut suspect;
+        let Suspect {
+            ir_key,
+            kind,
+            key,
+            spec,
+            last_acked: _,
+            refusal,
+        } = &mut suspect;
         let place = (*kind, key.clone());
         if self.held.get(&place).is_some_and(|held| held.spec == *spec) {
             "spec".clone_into(&mut refusal.path);
@@ -99,7 +106,9 @@ impl Quarantine {
     /// Adds the objects quarantined by other or earlier agents. Those that have changed since are released by `apply`.
     pub(super) fn restore(&mut self, known: &[Suspect]) {
         for suspect in known {
-            self.held.entry((suspect.kind, suspect.key.clone())).or_insert_with(|| suspect.clone());
+            self.held
+                .entry((suspect.kind, suspect.key.clone()))
+                .or_insert_with(|| suspect.clone());
         }
     }
 
@@ -124,7 +133,8 @@ impl Quarantine {
             match suspect.last_acked.as_ref().filter(|_| !can_be_marked(*kind)) {
                 Some(last_acked) => {
                     resources.insert(last_acked.clone());
-                    why.entry(Arc::clone(&suspect.ir_key)).or_insert_with(|| suspect.rollback_message());
+                    why.entry(Arc::clone(&suspect.ir_key))
+                        .or_insert_with(|| suspect.rollback_message());
                 }
                 None => resources.insert(marked(object, &suspect.refusal)),
             }
@@ -132,7 +142,9 @@ impl Quarantine {
         });
         for group in &mut self.waiting {
             group.retain(|suspect| {
-                let Some(object) = suspect.unchanged(resources) else { return false };
+                let Some(object) = suspect.unchanged(resources) else {
+                    return false;
+                };
                 match &suspect.last_acked {
                     // Fail closed: omitting a policy or using its previous version could allow unauthorized access.
                     _ if is_policy(suspect.kind) => resources.insert(marked(object, &suspect.refusal)),
@@ -153,7 +165,11 @@ impl Quarantine {
 fn second_half(mut suspects: Vec<Suspect>) -> Vec<Suspect> {
     suspects.sort_by_key(|suspects| !is_policy(suspects.kind));
     let policies = suspects.iter().filter(|suspects| is_policy(suspects.kind)).count();
-    let half = if (1..suspects.len()).contains(&policies) { policies } else { suspects.len() / 2 };
+    let half = if (1..suspects.len()).contains(&policies) {
+        policies
+    } else {
+        suspects.len() / 2
+    };
     suspects.split_off(half)
 }
 
@@ -171,7 +187,9 @@ fn is_policy(kind: ObjectKind) -> bool {
 /// An object's manifest without `metadata` and `status`.
 pub(super) fn spec_of(object: &AnyObject) -> Option<Value> {
     let mut manifest = object.manifest().ok()?;
-    manifest.as_object_mut()?.retain(|name, _| !matches!(name.as_str(), "metadata" | "status"));
+    manifest
+        .as_object_mut()?
+        .retain(|name, _| !matches!(name.as_str(), "metadata" | "status"));
     Some(manifest)
 }
 
@@ -223,14 +241,31 @@ spec:
 ";
 
     fn resources(manifests: &str) -> Resources {
-        decode::manifests("test", manifests).objects.into_iter().map(|found| found.object).collect()
+        decode::manifests("test", manifests)
+            .objects
+            .into_iter()
+            .map(|found| found.object)
+            .collect()
     }
 
     fn route_suspect(resources: &Resources, path: &str) -> Suspect {
         let key = ObjectKey::new("shop", "cart");
-        let spec = resources.get("HTTPRoute", &key).and_then(|route| spec_of(&route)).unwrap();
-        let refusal = AdmissionError { path: path.to_owned(), message: "no".to_owned() };
-        Suspect { ir_key: "shop/edge".into(), kind: ObjectKind::HttpRoute, key, spec, last_acked: None, refusal }
+        let spec = resources
+            .get("HTTPRoute", &key)
+            .and_then(|route| spec_of(&route))
+            .unwrap();
+        let refusal = AdmissionError {
+            path: path.to_owned(),
+            message: "no".to_owned(),
+        };
+        Suspect {
+            ir_key: "shop/edge".into(),
+            kind: ObjectKind::HttpRoute,
+            key,
+            spec,
+            last_acked: None,
+            refusal,
+        }
     }
 
     /// For each route that is served: its prefix, and whether it answers 500.
@@ -238,8 +273,24 @@ spec:
         let mut resources = resources(manifests);
         quarantine.apply(&mut resources, true);
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
-        let listener = outcome.translation.xds.get("shop/edge").and_then(|xds| xds.http.first()).unwrap();
-        assert_eq!(outcome.snapshots.values().next().unwrap().table.of(ResourceType::Listener).iter().count(), 2);
+        let listener = outcome
+            .translation
+            .xds
+            .get("shop/edge")
+            .and_then(|xds| xds.http.first())
+            .unwrap();
+        assert_eq!(
+            outcome
+                .snapshots
+                .values()
+                .next()
+                .unwrap()
+                .table
+                .of(ResourceType::Listener)
+                .iter()
+                .count(),
+            2
+        );
         let route = |route: &Arc<gateway_shared::ir::route::http::HttpRoute>| {
             let prefix = route.path_match.as_ref().and_then(|path| path.prefix.clone());
             (prefix.unwrap_or_default(), route.direct_response.is_some())
@@ -253,11 +304,25 @@ spec:
         let mut quarantine = Quarantine::default();
         quarantine.add(vec![route_suspect(&resources(MANIFESTS), "spec.rules[1].filters[0]")]);
         assert_eq!(served(&mut quarantine, MANIFESTS), pair(false, true));
-        assert_eq!(served(&mut quarantine, MANIFESTS), pair(false, true), "it isn't tried again");
-        assert_eq!(served(&mut quarantine, &MANIFESTS.replace("https", "http")), pair(false, false));
-        assert_eq!(served(&mut quarantine, MANIFESTS), pair(false, false), "and is forgotten");
+        assert_eq!(
+            served(&mut quarantine, MANIFESTS),
+            pair(false, true),
+            "it isn't tried again"
+        );
+        assert_eq!(
+            served(&mut quarantine, &MANIFESTS.replace("https", "http")),
+            pair(false, false)
+        );
+        assert_eq!(
+            served(&mut quarantine, MANIFESTS),
+            pair(false, false),
+            "and is forgotten"
+        );
 
-        quarantine.add(vec![route_suspect(&resources(MANIFESTS), "spec.rules[0].matches[0].path.value")]);
+        quarantine.add(vec![route_suspect(
+            &resources(MANIFESTS),
+            "spec.rules[0].matches[0].path.value",
+        )]);
         assert_eq!(served(&mut quarantine, MANIFESTS), [("/b".to_owned(), false)]);
         quarantine.add(vec![route_suspect(&resources(MANIFESTS), "")]);
         assert_eq!(served(&mut quarantine, MANIFESTS), [], "it was refused once more");

@@ -96,7 +96,9 @@ impl QuarantineStore {
 
 /// Loads the quarantine that an earlier agent saved in the folder.
 fn read_file(folder: &Path) -> Arc<[Suspect]> {
-    let Ok(text) = std::fs::read(folder.join(FILE)) else { return Arc::default() };
+    let Ok(text) = std::fs::read(folder.join(FILE)) else {
+        return Arc::default();
+    };
     let records: Vec<QuarantineRecord> = serde_json::from_slice(&text).unwrap_or_else(|error| {
         warn!(%error, "can't read {}: starting with an empty quarantine", folder.join(FILE).display());
         Vec::new()
@@ -151,8 +153,11 @@ async fn sync_config_map(
 
 /// The quarantined objects in the ConfigMap.
 fn read_map(map: ConfigMap) -> Arc<[Suspect]> {
-    let records =
-        map.data.into_iter().flatten().filter_map(|(_, text)| serde_json::from_str::<QuarantineRecord>(&text).ok());
+    let records = map
+        .data
+        .into_iter()
+        .flatten()
+        .filter_map(|(_, text)| serde_json::from_str::<QuarantineRecord>(&text).ok());
     records.filter_map(QuarantineRecord::into_suspect).collect()
 }
 
@@ -164,14 +169,21 @@ fn entries(held: &[Suspect]) -> BTreeMap<String, String> {
         let name = format!("{kind}.{:016x}", xxh3_64(suspect.key.to_string().as_bytes()));
         Some((name, serde_json::to_string_pretty(&QuarantineRecord::of(suspect)).ok()?))
     };
-    held.iter().filter(|suspect| suspect.kind != Secret::ROW).filter_map(entry).collect()
+    held.iter()
+        .filter(|suspect| suspect.kind != Secret::ROW)
+        .filter_map(entry)
+        .collect()
 }
 
 /// The merge patch from `before` to `now`. It leaves other agents' entries alone.
 fn changes(before: &BTreeMap<String, String>, now: &BTreeMap<String, String>) -> BTreeMap<String, Option<String>> {
-    let gone = before.keys().filter(|name| !now.contains_key(*name)).map(|name| (name.clone(), None));
+    let gone = before
+        .keys()
+        .filter(|name| !now.contains_key(*name))
+        .map(|name| (name.clone(), None));
     let new = now.iter().filter(|(name, text)| before.get(*name) != Some(text));
-    gone.chain(new.map(|(name, text)| (name.clone(), Some(text.clone())))).collect()
+    gone.chain(new.map(|(name, text)| (name.clone(), Some(text.clone()))))
+        .collect()
 }
 
 async fn write(maps: &Api<ConfigMap>, changes: &BTreeMap<String, Option<String>>) -> kube::Result<()> {
@@ -189,7 +201,12 @@ async fn write(maps: &Api<ConfigMap>, changes: &BTreeMap<String, Option<String>>
             labels: Some([(MANAGED_BY.to_owned(), MANAGER.to_owned())].into()),
             ..ObjectMeta::default()
         },
-        data: Some(changes.iter().filter_map(|(name, text)| Some((name.clone(), text.clone()?))).collect()),
+        data: Some(
+            changes
+                .iter()
+                .filter_map(|(name, text)| Some((name.clone(), text.clone()?)))
+                .collect(),
+        ),
         ..ConfigMap::default()
     };
     maps.create(&PostParams::default(), &map).await.map(drop)
@@ -197,7 +214,14 @@ async fn write(maps: &Api<ConfigMap>, changes: &BTreeMap<String, Option<String>>
 
 impl QuarantineRecord {
     fn of(suspect: &Suspect) -> Self {
-        let Suspect { ir_key, kind, key, spec, last_acked, refusal: AdmissionError { path, message } } = suspect;
+        let Suspect {
+            ir_key,
+            kind,
+            key,
+            spec,
+            last_acked,
+            refusal: AdmissionError { path, message },
+        } = suspect;
         Self {
             fleet: Arc::clone(ir_key),
             kind: kind.names().kind.to_owned(),
@@ -212,9 +236,21 @@ impl QuarantineRecord {
 
     /// The quarantine entry, if this agent can decode the object and hold it back.
     fn into_suspect(self) -> Option<Suspect> {
-        let Self { fleet, kind, namespace, name, field, message, spec, served_as } = self;
+        let Self {
+            fleet,
+            kind,
+            namespace,
+            name,
+            field,
+            message,
+            spec,
+            served_as,
+        } = self;
         let kind = ObjectKind::named(&kind)?;
-        let last_acked = served_as.map(|manifest| decode::object(kind, &manifest)).transpose().ok()?;
+        let last_acked = served_as
+            .map(|manifest| decode::object(kind, &manifest))
+            .transpose()
+            .ok()?;
         let suspect = Suspect {
             ir_key: fleet,
             kind,
@@ -286,7 +322,10 @@ mod tests {
             key: now.key(),
             spec: super::super::quarantine::spec_of(&now).unwrap(),
             last_acked: Some(taken),
-            refusal: AdmissionError { path: "spec".to_owned(), message: "rejected by Envoy: no".to_owned() },
+            refusal: AdmissionError {
+                path: "spec".to_owned(),
+                message: "rejected by Envoy: no".to_owned(),
+            },
         }
     }
 
@@ -305,7 +344,9 @@ mod tests {
             let has_count = |map: &Value| map["data"].as_object().is_some_and(|data| data.len() == count);
             let mut versions = stored.subscribe();
             let wanted = versions.wait_for(|map| map.as_ref().is_some_and(has_count));
-            completed(&format!("a ConfigMap with {count} entries"), wanted).await.unwrap();
+            completed(&format!("a ConfigMap with {count} entries"), wanted)
+                .await
+                .unwrap();
         };
 
         let first = start();
@@ -317,13 +358,18 @@ mod tests {
         second.known.changed().await.unwrap();
         assert_eq!(**second.known.borrow(), [proxy_suspect("b")]);
         // A second agent adds its entry to those of the first.
-        second.held.send_replace([proxy_suspect("b"), proxy_suspect("c")].into());
+        second
+            .held
+            .send_replace([proxy_suspect("b"), proxy_suspect("c")].into());
         written(2).await;
     }
 
     #[test]
     fn quarantined_secret_is_not_written_to_the_config_map() {
-        let secret = Suspect { kind: Secret::ROW, ..proxy_suspect("a") };
+        let secret = Suspect {
+            kind: Secret::ROW,
+            ..proxy_suspect("a")
+        };
         assert_eq!(entries(&[secret]), BTreeMap::new());
     }
 
@@ -335,6 +381,9 @@ mod tests {
         let first = start();
         assert_eq!(**first.known.borrow(), []);
         first.held.send_replace([proxy_suspect("a")].into());
-        until("the file has the entry", async || **start().known.borrow() == [proxy_suspect("a")]).await;
+        until("the file has the entry", async || {
+            **start().known.borrow() == [proxy_suspect("a")]
+        })
+        .await;
     }
 }

@@ -33,11 +33,21 @@ impl RetainedProxies {
 /// Whether a Gateway refers to this EnvoyProxy and no GatewayClass does: a class whose parameters are missing isn't
 /// accepted, and its fleets stay unchanged.
 fn is_named_by_a_gateway(resources: &Resources, key: &ObjectKey) -> bool {
-    let by_class = resources.gateway_classes().iter().filter_map(|class| class.spec.parameters_ref.as_ref());
+    let by_class = resources
+        .gateway_classes()
+        .iter()
+        .filter_map(|class| class.spec.parameters_ref.as_ref());
     let mut by_class = by_class.filter(|named| named.kind == EnvoyProxy::KIND);
-    let mut by_gateway = resources.gateways().iter().filter(|gateway| gateway.key().namespace == key.namespace);
+    let mut by_gateway = resources
+        .gateways()
+        .iter()
+        .filter(|gateway| gateway.key().namespace == key.namespace);
     by_gateway.any(|gateway| {
-        let named = gateway.spec.infrastructure.as_ref().and_then(|it| it.parameters_ref.as_ref());
+        let named = gateway
+            .spec
+            .infrastructure
+            .as_ref()
+            .and_then(|it| it.parameters_ref.as_ref());
         named.is_some_and(|named| named.kind == EnvoyProxy::KIND && *named.name == *key.name)
     }) && !by_class.any(|named| *named.name == *key.name && named.namespace.as_deref() == Some(&key.namespace))
 }
@@ -94,8 +104,11 @@ mod tests {
 
     /// Translates each set of objects in turn, and returns the last output.
     fn translate_in_turn(steps: Vec<Vec<AnyObject>>, config: &Config) -> PipelineOutput {
-        let (mut held, mut cache, mut outcome) =
-            (RetainedProxies::default(), pipeline::Cache::default(), PipelineOutput::default());
+        let (mut held, mut cache, mut outcome) = (
+            RetainedProxies::default(),
+            pipeline::Cache::default(),
+            PipelineOutput::default(),
+        );
         for objects in steps {
             let mut resources: Resources = objects.into_iter().collect();
             held.restore(&mut resources);
@@ -112,31 +125,46 @@ mod tests {
     #[test]
     fn a_gateway_without_a_class_keeps_its_fleet() {
         let config = Config::default();
-        let outcome = translate_in_turn(vec![vec![class(), gateway(json!({}))], vec![gateway(json!({}))]], &config);
+        let outcome = translate_in_turn(
+            vec![vec![class(), gateway(json!({}))], vec![gateway(json!({}))]],
+            &config,
+        );
         assert!(
             outcome.translation.keeps_current_config("n/g") && outcome.translation.keeps_current_config("eg"),
             "merged or not"
         );
         let outcome = translate_in_turn(vec![vec![class(), gateway(json!({}))], Vec::new()], &config);
-        assert!(!outcome.translation.keeps_current_config("n/g"), "the Gateway went, too");
+        assert!(
+            !outcome.translation.keeps_current_config("n/g"),
+            "the Gateway went, too"
+        );
     }
 
     #[test]
     fn fleet_keeps_its_settings_when_its_envoy_proxy_is_deleted() {
         let config = Config::default();
         let outcome = translate_in_turn(
-            vec![vec![class(), with_settings(), settings()], vec![class(), with_settings()]],
+            vec![
+                vec![class(), with_settings(), settings()],
+                vec![class(), with_settings()],
+            ],
             &config,
         );
         let fleet = outcome.translation.fleets.get("n/g").unwrap();
         let used = fleet.infra.proxy.as_ref().unwrap().config.as_ref().unwrap();
-        assert!(serde_json::to_string(&used.spec).unwrap().contains("ClusterIP"), "and isn't made public");
+        assert!(
+            serde_json::to_string(&used.spec).unwrap().contains("ClusterIP"),
+            "and isn't made public"
+        );
         assert!(
             rejected(&outcome).starts_with("EnvoyProxy n/p was deleted, and the Gateway keeps its previous settings")
         );
 
         let outcome = translate_in_turn(vec![vec![class(), with_settings()]], &config);
-        assert!(outcome.translation.keeps_current_config("n/g"), "nobody knows them any more");
+        assert!(
+            outcome.translation.keeps_current_config("n/g"),
+            "nobody knows them any more"
+        );
         assert!(rejected(&outcome).contains("there is no EnvoyProxy n/p"));
     }
 

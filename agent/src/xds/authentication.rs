@@ -30,10 +30,16 @@ struct Lifetimes {
 }
 
 /// For xDS streams. A revoked token is refused on new streams after this time.
-const FOR_STREAMS: Lifetimes = Lifetimes { accepted: Duration::from_secs(30), failed: Duration::ZERO };
+const FOR_STREAMS: Lifetimes = Lifetimes {
+    accepted: Duration::from_secs(30),
+    failed: Duration::ZERO,
+};
 
 /// For batches of the request log. They come many times a second, also after an error, and are answered with no data.
-const FOR_LOGS: Lifetimes = Lifetimes { accepted: LONGEST_USE, failed: Duration::from_secs(10) };
+const FOR_LOGS: Lifetimes = Lifetimes {
+    accepted: LONGEST_USE,
+    failed: Duration::from_secs(10),
+};
 
 /// The key in the TokenReview's `user.extra` that holds the token's pod.
 const POD_NAME: &str = "authentication.kubernetes.io/pod-name";
@@ -102,9 +108,15 @@ pub fn audience(config: &Config) -> String {
 pub fn account(translation: &Translation, ir_key: &str) -> Option<FleetAccount> {
     let (_, infra) = translation.infra().find(|(key, _)| ***key == *ir_key)?;
     let proxy = infra.proxy.as_ref()?;
-    let provider = proxy.config.as_ref().and_then(|config| config.spec.provider.as_ref()?.kubernetes.as_ref());
+    let provider = proxy
+        .config
+        .as_ref()
+        .and_then(|config| config.spec.provider.as_ref()?.kubernetes.as_ref());
     let configured = provider.and_then(|kubernetes| kubernetes.envoy_service_account.as_ref()?.name.clone());
-    Some(FleetAccount { namespace: proxy.namespace.clone(), name: configured.unwrap_or_else(|| proxy.name.clone()) })
+    Some(FleetAccount {
+        namespace: proxy.namespace.clone(),
+        name: configured.unwrap_or_else(|| proxy.name.clone()),
+    })
 }
 
 /// Reads the TokenReview status of a token for `audience`.
@@ -112,7 +124,12 @@ pub fn account(translation: &Translation, ir_key: &str) -> Option<FleetAccount> 
 /// # Errors
 /// When it is not a valid service account token for that audience.
 pub fn token_identity(status: Option<TokenReviewStatus>, audience: &str) -> Result<TokenIdentity, TokenError> {
-    let TokenReviewStatus { authenticated, error, user, audiences } = status.unwrap_or_default();
+    let TokenReviewStatus {
+        authenticated,
+        error,
+        user,
+        audiences,
+    } = status.unwrap_or_default();
     if let Some(error) = error.filter(|error| !error.is_empty()) {
         return Err(TokenError::Invalid(error));
     }
@@ -123,12 +140,28 @@ pub fn token_identity(status: Option<TokenReviewStatus>, audience: &str) -> Resu
     if !audiences.unwrap_or_default().iter().any(|it| it == audience) {
         return Err(TokenError::Invalid(format!("its audience is not {audience}")));
     }
-    let UserInfo { username, groups: _, uid: _, extra } = user.unwrap_or_default();
+    let UserInfo {
+        username,
+        groups: _,
+        uid: _,
+        extra,
+    } = user.unwrap_or_default();
     let username = username.unwrap_or_default();
-    let account = username.strip_prefix(SERVICE_ACCOUNT_PREFIX).and_then(|rest| rest.split_once(':'));
-    let Some((namespace, account)) = account else { return Err(TokenError::NoAccount(username)) };
-    let pod = extra.unwrap_or_default().remove(POD_NAME).and_then(|names| names.into_iter().next());
-    Ok(TokenIdentity { namespace: namespace.to_owned(), account: account.to_owned(), pod })
+    let account = username
+        .strip_prefix(SERVICE_ACCOUNT_PREFIX)
+        .and_then(|rest| rest.split_once(':'));
+    let Some((namespace, account)) = account else {
+        return Err(TokenError::NoAccount(username));
+    };
+    let pod = extra
+        .unwrap_or_default()
+        .remove(POD_NAME)
+        .and_then(|names| names.into_iter().next());
+    Ok(TokenIdentity {
+        namespace: namespace.to_owned(),
+        account: account.to_owned(),
+        pod,
+    })
 }
 
 /// Authorizes `bearer` for the proxy and fleet that `node` claims. `fleet` is the fleet's account, if known; before the
@@ -137,10 +170,17 @@ pub fn token_identity(status: Option<TokenReviewStatus>, audience: &str) -> Resu
 /// # Errors
 /// The reason for refusing.
 pub fn admit(bearer: &TokenIdentity, node: &NodeIdentity, fleet: Option<&FleetAccount>) -> Result<(), TokenError> {
-    let TokenIdentity { namespace, account, pod } = bearer;
+    let TokenIdentity {
+        namespace,
+        account,
+        pod,
+    } = bearer;
     let pod = pod.as_deref().filter(|pod| !pod.is_empty()).ok_or(TokenError::NoPod)?;
     if pod != &*node.id {
-        return Err(TokenError::OtherPod { pod: pod.to_owned(), claimed: node.id.to_string() });
+        return Err(TokenError::OtherPod {
+            pod: pod.to_owned(),
+            claimed: node.id.to_string(),
+        });
     }
     let owns = match (fleet, node.ir_key.split_once('/')) {
         (Some(fleet), _) => fleet.namespace == *namespace && fleet.name == *account,
@@ -151,7 +191,11 @@ pub fn admit(bearer: &TokenIdentity, node: &NodeIdentity, fleet: Option<&FleetAc
         return Ok(());
     }
     let (namespace, account) = (namespace.clone(), account.clone());
-    Err(TokenError::OtherFleet { namespace, account, claimed: node.ir_key.to_string() })
+    Err(TokenError::OtherFleet {
+        namespace,
+        account,
+        claimed: node.ir_key.to_string(),
+    })
 }
 
 /// The token of a request. Envoy's credential injector sends the content of the token's file as it is, without a
@@ -191,7 +235,11 @@ impl std::fmt::Debug for ProxyAuthenticator {
 impl ProxyAuthenticator {
     /// Uses `review` to verify tokens and `fleets` to look up accounts.
     pub fn new(review: Arc<TokenReviewer>, fleets: Arc<FleetAccounts>) -> Self {
-        Self { review, fleets, reviews: Arc::default() }
+        Self {
+            review,
+            fleets,
+            reviews: Arc::default(),
+        }
     }
 
     /// Verifies tokens for `audience` with the API server's TokenReview API.
@@ -229,12 +277,22 @@ impl ProxyAuthenticator {
         node: &NodeIdentity,
     ) -> Result<(), Status> {
         let token = token(metadata).ok_or_else(|| unauthenticated(TokenError::NoToken))?;
-        let lifetime = |result: &Result<_, _>| if result.is_ok() { lifetimes.accepted } else { lifetimes.failed };
+        let lifetime = |result: &Result<_, _>| {
+            if result.is_ok() {
+                lifetimes.accepted
+            } else {
+                lifetimes.failed
+            }
+        };
         let mut review = {
             let mut reviews = self.reviews.lock().unwrap_or_else(PoisonError::into_inner);
             reviews.review(token, Instant::now(), lifetime, || self.start_review(token))
         };
-        let result = review.wait_for(Option::is_some).await.ok().and_then(|result| result.clone());
+        let result = review
+            .wait_for(Option::is_some)
+            .await
+            .ok()
+            .and_then(|result| result.clone());
         let bearer = result.unwrap_or_else(|| Err(unverified("it was cancelled")))?;
         admit(&bearer, node, (self.fleets)(&node.ir_key).as_ref()).map_err(unauthenticated)
     }
@@ -255,7 +313,9 @@ fn unauthenticated(refusal: TokenError) -> Status {
 }
 
 fn unverified(why: &str) -> Status {
-    Status::unavailable(format!("can't verify the token: the TokenReview request to the API server failed: {why}"))
+    Status::unavailable(format!(
+        "can't verify the token: the TokenReview request to the API server failed: {why}"
+    ))
 }
 
 #[cfg(test)]
@@ -271,17 +331,28 @@ mod tests {
         TokenReviewStatus {
             authenticated: Some(true),
             audiences: Some(vec![audience.to_owned()]),
-            user: Some(UserInfo { username: Some(username.to_owned()), extra, ..UserInfo::default() }),
+            user: Some(UserInfo {
+                username: Some(username.to_owned()),
+                extra,
+                ..UserInfo::default()
+            }),
             error: None,
         }
     }
 
     fn node(id: &str, ir_key: &str) -> NodeIdentity {
-        NodeIdentity { id: id.into(), ir_key: ir_key.into(), envoy: None }
+        NodeIdentity {
+            id: id.into(),
+            ir_key: ir_key.into(),
+            envoy: None,
+        }
     }
 
     fn verdict(status: TokenReviewStatus, id: &str, ir_key: &str, fleet: Option<(&str, &str)>) -> String {
-        let fleet = fleet.map(|(namespace, name)| FleetAccount { namespace: namespace.into(), name: name.into() });
+        let fleet = fleet.map(|(namespace, name)| FleetAccount {
+            namespace: namespace.into(),
+            name: name.into(),
+        });
         match token_identity(Some(status), AUDIENCE).and_then(|it| admit(&it, &node(id, ir_key), fleet.as_ref())) {
             Ok(()) => "admitted".to_owned(),
             Err(refusal) => refusal.to_string(),
@@ -306,7 +377,10 @@ mod tests {
     fn a_proxy_gets_the_configuration_of_its_own_gateway_and_no_other() {
         let edge = || review_status("system:serviceaccount:shop:edge", Some("edge-1"), AUDIENCE);
         assert_eq!(verdict(edge(), "edge-1", "shop/edge", None), "admitted");
-        assert_eq!(verdict(edge(), "edge-1", "shop/edge", Some(("shop", "edge"))), "admitted");
+        assert_eq!(
+            verdict(edge(), "edge-1", "shop/edge", Some(("shop", "edge"))),
+            "admitted"
+        );
         assert!(verdict(edge(), "edge-1", "shop/inner", None).contains("doesn't run the proxies of shop/inner"));
         assert!(verdict(edge(), "edge-1", "bank/edge", None).contains("shop/edge, which doesn't run"));
         assert!(verdict(edge(), "edge-1", "shop/edge", Some(("shop", "own"))).contains("doesn't run"));
@@ -360,7 +434,10 @@ mod tests {
         let authentication = ProxyAuthenticator::new(Arc::new(review), Arc::new(|_: &str| None));
         let node = node("edge-1", "shop/edge");
         for _ in 0..3 {
-            authentication.check(&authorization_header("Bearer good"), &node).await.unwrap();
+            authentication
+                .check(&authorization_header("Bearer good"), &node)
+                .await
+                .unwrap();
         }
         assert_eq!(*review_count.lock().unwrap(), 1);
         for (header, code) in [
@@ -369,7 +446,10 @@ mod tests {
             ("Basic good", tonic::Code::Unauthenticated),
             ("Bearer ", tonic::Code::Unauthenticated),
         ] {
-            let status = authentication.check(&authorization_header(header), &node).await.unwrap_err();
+            let status = authentication
+                .check(&authorization_header(header), &node)
+                .await
+                .unwrap_err();
             assert_eq!(status.code(), code, "{header}: {status}");
         }
         assert!(authentication.check(&MetadataMap::new(), &node).await.is_err());
@@ -377,7 +457,11 @@ mod tests {
 
     #[tokio::test]
     async fn log_batches_share_one_review_whatever_its_result() {
-        let bearer = TokenIdentity { namespace: "shop".into(), account: "edge".into(), pod: Some("edge-1".into()) };
+        let bearer = TokenIdentity {
+            namespace: "shop".into(),
+            account: "edge".into(),
+            pod: Some("edge-1".into()),
+        };
         let rejected = TokenError::Invalid("expired".into());
         for result in [Ok(Ok(bearer)), Ok(Err(rejected)), Err("connection refused".to_owned())] {
             let is_accepted = matches!(result, Ok(Ok(_)));
@@ -396,7 +480,12 @@ mod tests {
             let concurrent = futures::future::join5(batch(), batch(), batch(), batch(), async { respond.send(true) });
             let (a, b, c, d, _) = concurrent.await;
             assert_eq!([a, b, c, d, batch().await].map(|it| it.is_ok()), [is_accepted; 5]);
-            assert!(authentication.check_log(&token, &node("edge-1", "bank/vault")).await.is_err());
+            assert!(
+                authentication
+                    .check_log(&token, &node("edge-1", "bank/vault"))
+                    .await
+                    .is_err()
+            );
             assert_eq!(*reviews.lock().unwrap(), 1);
             // A stream doesn't wait for a cached failure to expire.
             assert_eq!(authentication.check(&token, &edge).await.is_ok(), is_accepted);

@@ -59,7 +59,10 @@ impl Snapshot {
         let mut references = self.references.lock().unwrap_or_else(PoisonError::into_inner);
         let clusters = self.table.of(ResourceType::Cluster);
         let found = references.entry(key).or_insert_with(|| {
-            mentioned(&resource.body, |name| clusters.get(name).map(|cluster| Arc::clone(&cluster.name))).into()
+            mentioned(&resource.body, |name| {
+                clusters.get(name).map(|cluster| Arc::clone(&cluster.name))
+            })
+            .into()
         });
         Arc::clone(found)
     }
@@ -118,7 +121,12 @@ impl SnapshotCache {
         table: Arc<XdsResources>,
         at: SystemTime,
     ) -> PublishResult {
-        let snapshot = |table, at| Some(Arc::new(Snapshot { envoy, ..Snapshot::new(Arc::clone(ir_key), table, at) }));
+        let snapshot = |table, at| {
+            Some(Arc::new(Snapshot {
+                envoy,
+                ..Snapshot::new(Arc::clone(ir_key), table, at)
+            }))
+        };
         self.with_slots(|slots| {
             let slot = slots.entry(Arc::clone(ir_key)).or_insert_with(Slot::empty);
             let was_live = std::mem::replace(&mut slot.live, true);
@@ -128,10 +136,18 @@ impl SnapshotCache {
                 if envoy < current.envoy {
                     slot.sender.send_replace(snapshot(table, current.published_at));
                 }
-                return if was_live { PublishResult::Unchanged } else { PublishResult::Created };
+                return if was_live {
+                    PublishResult::Unchanged
+                } else {
+                    PublishResult::Created
+                };
             }
             slot.sender.send_replace(snapshot(table, at));
-            if was_live { PublishResult::Replaced } else { PublishResult::Created }
+            if was_live {
+                PublishResult::Replaced
+            } else {
+                PublishResult::Created
+            }
         })
     }
 
@@ -139,7 +155,9 @@ impl SnapshotCache {
     /// Returns whether there was something to forget.
     pub fn remove(&self, ir_key: &str, at: SystemTime) -> bool {
         self.with_slots(|slots| {
-            let Some(slot) = slots.get_mut(ir_key) else { return false };
+            let Some(slot) = slots.get_mut(ir_key) else {
+                return false;
+            };
             let was_live = std::mem::replace(&mut slot.live, false);
             if slot.sender.receiver_count() == 0 {
                 slots.remove(ir_key);
@@ -154,7 +172,10 @@ impl SnapshotCache {
     /// The current snapshot of `ir_key`.
     pub fn get(&self, ir_key: &str) -> Option<Arc<Snapshot>> {
         self.with_slots(|slots| {
-            slots.get(ir_key).filter(|slot| slot.live).and_then(|slot| slot.sender.borrow().clone())
+            slots
+                .get(ir_key)
+                .filter(|slot| slot.live)
+                .and_then(|slot| slot.sender.borrow().clone())
         })
     }
 
@@ -171,14 +192,24 @@ impl SnapshotCache {
 
     /// All keys that have a snapshot, in order.
     pub fn keys(&self) -> Vec<Arc<str>> {
-        self.with_slots(|slots| slots.iter().filter(|(_, slot)| slot.live).map(|(key, _)| Arc::clone(key)).collect())
+        self.with_slots(|slots| {
+            slots
+                .iter()
+                .filter(|(_, slot)| slot.live)
+                .map(|(key, _)| Arc::clone(key))
+                .collect()
+        })
     }
 
     /// Follows `ir_key`, which need not exist yet. A slow follower misses snapshots, never the latest.
     pub fn follow(&self, ir_key: &Arc<str>) -> SnapshotWatch {
         self.with_slots(|slots| {
             slots.retain(|_, slot| slot.live || slot.sender.receiver_count() > 0);
-            slots.entry(Arc::clone(ir_key)).or_insert_with(Slot::empty).sender.subscribe()
+            slots
+                .entry(Arc::clone(ir_key))
+                .or_insert_with(Slot::empty)
+                .sender
+                .subscribe()
         })
     }
 
@@ -189,7 +220,10 @@ impl SnapshotCache {
 
 impl Slot {
     fn empty() -> Self {
-        Self { sender: watch::Sender::new(None), live: false }
+        Self {
+            sender: watch::Sender::new(None),
+            live: false,
+        }
     }
 }
 
@@ -199,7 +233,9 @@ mod tests {
 
     fn table(body: &'static [u8]) -> Arc<XdsResources> {
         let mut table = XdsResources::default();
-        table.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new("a", body)));
+        table
+            .of_mut(ResourceType::Cluster)
+            .insert(Arc::new(Resource::new("a", body)));
         Arc::new(table)
     }
 
@@ -217,20 +253,31 @@ mod tests {
         assert_eq!(cache.publish(&key(), table(b"1"), AT), PublishResult::Created);
         assert_eq!(cache.publish(&key(), table(b"2"), AT), PublishResult::Replaced);
         assert_eq!(follower.has_changed().ok(), Some(true));
-        assert_eq!(follower.borrow_and_update().as_ref().map(|it| it.table.clone()), Some(table(b"2")));
+        assert_eq!(
+            follower.borrow_and_update().as_ref().map(|it| it.table.clone()),
+            Some(table(b"2"))
+        );
         assert_eq!(cache.publish(&key(), table(b"2"), AT), PublishResult::Unchanged);
         assert_eq!(follower.has_changed().ok(), Some(false));
     }
 
     #[test]
     fn unchanged_snapshot_keeps_its_oldest_envoy_version() {
-        let (cache, old, new) = (SnapshotCache::new(), Some(EnvoyVersion::OLDEST), Some(EnvoyVersion::DEFAULT));
+        let (cache, old, new) = (
+            SnapshotCache::new(),
+            Some(EnvoyVersion::OLDEST),
+            Some(EnvoyVersion::DEFAULT),
+        );
         cache.publish_for(new, &key(), table(b"1"), AT);
         let mut follower = cache.follow(&key());
         let mut publish = |envoy, body| {
             let published = cache.publish_for(envoy, &key(), table(body), AT);
             let is_notified = follower.has_changed().unwrap();
-            (published, is_notified, follower.borrow_and_update().as_ref().unwrap().envoy)
+            (
+                published,
+                is_notified,
+                follower.borrow_and_update().as_ref().unwrap().envoy,
+            )
         };
         assert_eq!(publish(old, b"1"), (PublishResult::Unchanged, true, old));
         assert_eq!(publish(new, b"1"), (PublishResult::Unchanged, false, old));
@@ -244,7 +291,10 @@ mod tests {
         let connected = cache.follow(&key());
         assert!(cache.remove("infra/edge", AT));
         assert!(!cache.remove("infra/edge", AT));
-        assert_eq!(connected.borrow().as_ref().map(|it| XdsResources::clone(&it.table)), Some(XdsResources::default()));
+        assert_eq!(
+            connected.borrow().as_ref().map(|it| XdsResources::clone(&it.table)),
+            Some(XdsResources::default())
+        );
         assert!(cache.get("infra/edge").is_none());
         assert!(cache.keys().is_empty());
         drop(connected);
@@ -258,6 +308,9 @@ mod tests {
         cache.publish(&key(), table(b"1"), AT);
         cache.remove("infra/edge", AT);
         assert_eq!(cache.publish(&key(), table(b"1"), AT), PublishResult::Created);
-        assert_eq!(connected.borrow().as_ref().map(|it| it.table.clone()), Some(table(b"1")));
+        assert_eq!(
+            connected.borrow().as_ref().map(|it| it.table.clone()),
+            Some(table(b"1"))
+        );
     }
 }

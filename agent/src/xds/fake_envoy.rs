@@ -25,18 +25,30 @@ pub(super) fn table(lines: &[&str]) -> XdsResources {
         let mut words = line.split(' ');
         let kind = kind_of(words.next().unwrap_or_default());
         let name = words.next().unwrap_or_default();
-        table.of_mut(kind).insert(Arc::new(Resource::new(name, body(&words.collect::<Vec<_>>()))));
+        table
+            .of_mut(kind)
+            .insert(Arc::new(Resource::new(name, body(&words.collect::<Vec<_>>()))));
     }
     table
 }
 
 fn kind_of(word: &str) -> ResourceType {
-    ResourceType::ALL.into_iter().find(|kind| kind.label().starts_with(word)).unwrap()
+    ResourceType::ALL
+        .into_iter()
+        .find(|kind| kind.label().starts_with(word))
+        .unwrap()
 }
 
 /// A message of text fields.
 fn body(words: &[&str]) -> Vec<u8> {
-    words.iter().flat_map(|word| [10, u8::try_from(word.len()).unwrap_or(0)].into_iter().chain(word.bytes())).collect()
+    words
+        .iter()
+        .flat_map(|word| {
+            [10, u8::try_from(word.len()).unwrap_or(0)]
+                .into_iter()
+                .chain(word.bytes())
+        })
+        .collect()
 }
 
 pub(super) struct FakeEnvoy {
@@ -53,7 +65,11 @@ pub(super) struct FakeEnvoy {
 
 impl FakeEnvoy {
     pub(super) fn new(variant: XdsVariant) -> Self {
-        let options = StreamOptions { variant, ordered: true, hold_limit: HOLD_LIMIT };
+        let options = StreamOptions {
+            variant,
+            ordered: true,
+            hold_limit: HOLD_LIMIT,
+        };
         Self {
             stream: XdsStream::new(options),
             now: Instant::now(),
@@ -113,7 +129,10 @@ impl FakeEnvoy {
         let list = self.names.entry(kind).or_default();
         list.retain(|name| !drop.contains(&name.as_str()));
         list.extend(
-            add.iter().filter(|name| !list.iter().any(|it| it == *name)).map(ToString::to_string).collect::<Vec<_>>(),
+            add.iter()
+                .filter(|name| !list.iter().any(|it| it == *name))
+                .map(ToString::to_string)
+                .collect::<Vec<_>>(),
         );
         for name in drop {
             self.loaded.entry(kind).or_default().remove(*name);
@@ -148,7 +167,11 @@ impl FakeEnvoy {
     }
 
     pub(super) fn waiting_for_answer(&self) -> Vec<ResourceType> {
-        self.unanswered.iter().filter(|(_, queue)| !queue.is_empty()).map(|(kind, _)| *kind).collect()
+        self.unanswered
+            .iter()
+            .filter(|(_, queue)| !queue.is_empty())
+            .map(|(kind, _)| *kind)
+            .collect()
     }
 
     /// Accepts the oldest unanswered response of `kind`.
@@ -203,7 +226,10 @@ impl FakeEnvoy {
         error: Option<&str>,
     ) -> Option<ProxyReply> {
         let owned = |names: &[&str]| names.iter().map(ToString::to_string).collect::<Vec<_>>();
-        let error_detail = error.map(|text| Status { message: text.to_owned(), ..Status::default() });
+        let error_detail = error.map(|text| Status {
+            message: text.to_owned(),
+            ..Status::default()
+        });
         match self.dialect {
             XdsVariant::Delta => {
                 let first = self.stream.subscribed(kind).is_none();
@@ -222,7 +248,9 @@ impl FakeEnvoy {
                 let request = DiscoveryRequest {
                     version_info: self.versions.get(&kind).cloned().unwrap_or_default(),
                     resource_names: self.names.get(&kind).cloned().unwrap_or_default(),
-                    response_nonce: nonce.or_else(|| self.last_nonce.get(&kind).cloned()).unwrap_or_default(),
+                    response_nonce: nonce
+                        .or_else(|| self.last_nonce.get(&kind).cloned())
+                        .unwrap_or_default(),
                     error_detail,
                     ..DiscoveryRequest::default()
                 };
@@ -241,7 +269,13 @@ impl FakeEnvoy {
     }
 
     pub(super) fn names_of(&self, kind: ResourceType) -> String {
-        let names: Vec<&str> = self.loaded.get(&kind).into_iter().flatten().map(|(name, _)| name.as_str()).collect();
+        let names: Vec<&str> = self
+            .loaded
+            .get(&kind)
+            .into_iter()
+            .flatten()
+            .map(|(name, _)| name.as_str())
+            .collect();
         names.join(" ")
     }
 }

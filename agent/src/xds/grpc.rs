@@ -20,8 +20,13 @@ const RESERVED: usize = 1 << 20;
 
 /// The messages of a request body, each of at most `limit` bytes. They end when the connection does.
 pub(super) fn requests<R: Message + Default>(body: Body, limit: usize) -> impl Stream<Item = Result<R, Status>> {
-    let reader = Reader { data: body.into_data_stream(), rest: Bytes::new() };
-    stream::unfold(reader, move |mut reader| async move { Some((reader.message(limit).await?, reader)) })
+    let reader = Reader {
+        data: body.into_data_stream(),
+        rest: Bytes::new(),
+    };
+    stream::unfold(reader, move |mut reader| async move {
+        Some((reader.message(limit).await?, reader))
+    })
 }
 
 struct Reader {
@@ -88,7 +93,9 @@ where
         Some((Frame::trailers(trailers), None))
     });
     let mut response = Response::new(Body::new(StreamBody::new(frames.map(Ok::<_, Infallible>))));
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+    response
+        .headers_mut()
+        .insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     response
 }
 
@@ -99,7 +106,10 @@ mod tests {
     use super::*;
 
     async fn read(bytes: &[u8], size: usize) -> Vec<Result<String, Code>> {
-        let chunks: Vec<_> = bytes.chunks(size).map(|chunk| Ok::<_, Infallible>(chunk.to_vec())).collect();
+        let chunks: Vec<_> = bytes
+            .chunks(size)
+            .map(|chunk| Ok::<_, Infallible>(chunk.to_vec()))
+            .collect();
         requests(Body::from_stream(stream::iter(chunks)), 9)
             .map(|it| it.map_err(|it| it.code()))
             .take(2)
@@ -110,7 +120,10 @@ mod tests {
     #[tokio::test]
     async fn messages_are_read_however_they_are_split() {
         for size in 1..16 {
-            assert_eq!(read(b"\0\0\0\0\x04\x0a\x02hi\0\0\0\0\0", size).await, [Ok("hi".into()), Ok(String::new())]);
+            assert_eq!(
+                read(b"\0\0\0\0\x04\x0a\x02hi\0\0\0\0\0", size).await,
+                [Ok("hi".into()), Ok(String::new())]
+            );
         }
     }
 

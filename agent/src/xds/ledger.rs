@@ -64,17 +64,28 @@ pub struct ResponseTiming {
 impl TypeDelivery {
     /// Notes that a response went out.
     pub fn send(&mut self, sent: SentResponse) {
-        self.push_timing(ResponseTiming { version: sent.version.clone(), sent: sent.at, acknowledged: None });
+        self.push_timing(ResponseTiming {
+            version: sent.version.clone(),
+            sent: sent.at,
+            acknowledged: None,
+        });
         self.sent = Some(sent);
         self.is_unsettled = true;
     }
 
     /// Records that the proxy has `version`: it ACKed a response, or was already up to date with nothing to send.
     pub fn acknowledge(&mut self, version: String, at: SystemTime) {
-        let answered = self.timings.iter_mut().find(|it| it.version == version && it.acknowledged.is_none());
+        let answered = self
+            .timings
+            .iter_mut()
+            .find(|it| it.version == version && it.acknowledged.is_none());
         match answered {
             Some(timing) => timing.acknowledged = Some(at),
-            None => self.push_timing(ResponseTiming { version: version.clone(), sent: at, acknowledged: Some(at) }),
+            None => self.push_timing(ResponseTiming {
+                version: version.clone(),
+                sent: at,
+                acknowledged: Some(at),
+            }),
         }
         self.acknowledged = Some(AckedResponse { version, at });
     }
@@ -175,14 +186,23 @@ impl Ledger {
         let stream = self.with(|streams| {
             let stream = streams.next;
             streams.next = stream.wrapping_add(1);
-            let delivery = NodeDelivery { node, connected_since: at, delta, snapshot: None, types: BTreeMap::new() };
+            let delivery = NodeDelivery {
+                node,
+                connected_since: at,
+                delta,
+                snapshot: None,
+                types: BTreeMap::new(),
+            };
             streams.open.insert(stream, delivery);
             stream
         });
         if is_older {
             self.older_connected.notify_one();
         }
-        StreamEntry { ledger: self.clone(), stream }
+        StreamEntry {
+            ledger: self.clone(),
+            stream,
+        }
     }
 
     /// The IR key and version of each connected proxy that is older than the default version.
@@ -230,13 +250,20 @@ impl Ledger {
 impl NodeDelivery {
     /// Merges in the state of a newer stream of the same proxy.
     fn merge(&mut self, younger: &Self) {
-        let Self { node: _, connected_since, delta, snapshot, types } = younger;
+        let Self {
+            node: _,
+            connected_since,
+            delta,
+            snapshot,
+            types,
+        } = younger;
         self.connected_since = self.connected_since.min(*connected_since);
         self.delta = *delta;
         if snapshot.is_some() {
             self.snapshot.clone_from(snapshot);
         }
-        self.types.extend(types.iter().map(|(kind, delivery)| (*kind, delivery.clone())));
+        self.types
+            .extend(types.iter().map(|(kind, delivery)| (*kind, delivery.clone())));
     }
 }
 
@@ -277,21 +304,31 @@ mod tests {
     use super::*;
 
     fn node(id: &str) -> NodeIdentity {
-        NodeIdentity { id: Arc::from(id), ir_key: Arc::from("infra/edge"), envoy: None }
+        NodeIdentity {
+            id: Arc::from(id),
+            ir_key: Arc::from("infra/edge"),
+            envoy: None,
+        }
     }
 
     #[test]
     fn ledger_records_send_and_ack_times_of_recent_responses() {
         let at = |seconds| SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
-        let sent =
-            |version: &str, seconds| SentResponse { version: version.into(), nonce: String::new(), at: at(seconds) };
+        let sent = |version: &str, seconds| SentResponse {
+            version: version.into(),
+            nonce: String::new(),
+            at: at(seconds),
+        };
         let mut delivery = TypeDelivery::default();
         delivery.send(sent("a", 1));
         delivery.send(sent("b", 2));
         delivery.acknowledge("b".into(), at(3));
         delivery.acknowledge("c".into(), at(4));
         let passages = delivery.timings.iter().map(|it| (it.sent, it.acknowledged));
-        assert_eq!(passages.collect::<Vec<_>>(), [(at(1), None), (at(2), Some(at(3))), (at(4), Some(at(4)))]);
+        assert_eq!(
+            passages.collect::<Vec<_>>(),
+            [(at(1), None), (at(2), Some(at(3))), (at(4), Some(at(4)))]
+        );
         (0..100).for_each(|second| delivery.send(sent("d", second)));
         assert_eq!(delivery.timings.len(), MAX_TIMINGS);
     }
@@ -300,7 +337,12 @@ mod tests {
     fn a_stream_is_rejecting_until_its_nack_is_resolved() {
         let (ledger, at) = (Ledger::new(), SystemTime::UNIX_EPOCH);
         let (stream, _other) = (ledger.connect(node("a"), true, at), ledger.connect(node("b"), true, at));
-        let rejection = NackedResponse { version: "1".into(), text: "no".into(), at, resources: Vec::new() };
+        let rejection = NackedResponse {
+            version: "1".into(),
+            text: "no".into(),
+            at,
+            resources: Vec::new(),
+        };
         stream.record_nack(ResourceType::Route, rejection);
         assert_eq!(ledger.rejecting(), 1);
         stream.update(ResourceType::Route, |it| it.rejected = None);

@@ -104,7 +104,11 @@ impl XdsMetrics {
             metrics.stream_seconds.clone(),
         );
         registry.register("xds_streams_open", "Open xDS streams", metrics.streams_open.clone());
-        registry.register("xds_snapshots", "IR keys that have a snapshot", metrics.snapshots.clone());
+        registry.register(
+            "xds_snapshots",
+            "IR keys that have a snapshot",
+            metrics.snapshots.clone(),
+        );
         registry.register(
             "xds_tls_handshake_failed",
             "Connections to the xDS server whose TLS handshake failed",
@@ -145,32 +149,55 @@ impl XdsMetrics {
 
     /// A stream of `node` received a new snapshot.
     pub(super) fn snapshot_delivered(&self, node: &str) {
-        let labels = UpdateLabels { nodeID: escaped(node), status: "success" };
+        let labels = UpdateLabels {
+            nodeID: escaped(node),
+            status: "success",
+        };
         self.snapshots_delivered.get_or_create(&labels).inc();
     }
 
     /// `node` rejected a response.
     pub(super) fn nack(&self, node: &str, type_url: &'static str) {
-        self.nacks.get_or_create(&NackLabels { nodeID: escaped(node), typeURL: type_url }).inc();
+        self.nacks
+            .get_or_create(&NackLabels {
+                nodeID: escaped(node),
+                typeURL: type_url,
+            })
+            .inc();
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
         self.last_nack.set(i64::try_from(now).unwrap_or(i64::MAX));
     }
 
     pub(super) fn stream_opened(&self, delta: bool) {
-        self.streams_open.get_or_create(&VariantLabels { isDeltaStream: bool_label(delta) }).inc();
+        self.streams_open
+            .get_or_create(&VariantLabels {
+                isDeltaStream: bool_label(delta),
+            })
+            .inc();
     }
 
     pub(super) fn stream_closed(&self, node: &str, delta: bool, open_for: Duration) {
-        self.streams_open.get_or_create(&VariantLabels { isDeltaStream: bool_label(delta) }).dec();
-        let labels = StreamLabels { nodeID: escaped(node), isDeltaStream: bool_label(delta) };
-        self.stream_seconds.get_or_create(&labels).observe(open_for.as_secs_f64());
+        self.streams_open
+            .get_or_create(&VariantLabels {
+                isDeltaStream: bool_label(delta),
+            })
+            .dec();
+        let labels = StreamLabels {
+            nodeID: escaped(node),
+            isDeltaStream: bool_label(delta),
+        };
+        self.stream_seconds
+            .get_or_create(&labels)
+            .observe(open_for.as_secs_f64());
     }
 }
 
 /// Registers the metrics that are read from `ledger` at each scrape.
 pub(crate) fn register(metrics: &Metrics, ledger: Ledger) {
     let help = "Open xDS streams with a NACK that no accepted update has resolved";
-    metrics.sample("xds_streams_rejecting", help, move || vec![GaugeSample::new(ledger.rejecting() as f64)]);
+    metrics.sample("xds_streams_rejecting", help, move || {
+        vec![GaugeSample::new(ledger.rejecting() as f64)]
+    });
 }
 
 const fn bool_label(value: bool) -> &'static str {

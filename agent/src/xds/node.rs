@@ -38,7 +38,11 @@ impl NodeIdentity {
         match node {
             Some(node) if !node.id.is_empty() => {
                 let envoy = node.user_agent_version_type.as_ref().and_then(version);
-                Ok(Self { id: Arc::from(node.id.as_str()), ir_key: Arc::from(node.cluster.as_str()), envoy })
+                Ok(Self {
+                    id: Arc::from(node.id.as_str()),
+                    ir_key: Arc::from(node.cluster.as_str()),
+                    envoy,
+                })
             }
             _ => Err(NodeError::NoId),
         }
@@ -69,24 +73,42 @@ mod tests {
 
     #[test]
     fn the_cluster_of_the_node_is_the_ir_key() {
-        let node = Node { id: "pod-1".into(), cluster: "infra/edge".into(), ..Node::default() };
+        let node = Node {
+            id: "pod-1".into(),
+            cluster: "infra/edge".into(),
+            ..Node::default()
+        };
         let identity = NodeIdentity::from_node(Some(&node)).ok();
         assert_eq!(identity.map(|it| it.ir_key), Some(Arc::from("infra/edge")));
     }
 
     #[test]
     fn envoy_version_is_read_from_the_node_build_version() {
-        let version = SemanticVersion { major_number: 1, minor_number: 39, patch: 2 };
-        let build = BuildVersion { version: Some(version), ..BuildVersion::default() };
+        let version = SemanticVersion {
+            major_number: 1,
+            minor_number: 39,
+            patch: 2,
+        };
+        let build = BuildVersion {
+            version: Some(version),
+            ..BuildVersion::default()
+        };
         let reported = Some(UserAgentVersionType::UserAgentBuildVersion(build));
-        let node = Node { id: "pod-1".into(), user_agent_version_type: reported, ..Node::default() };
+        let node = Node {
+            id: "pod-1".into(),
+            user_agent_version_type: reported,
+            ..Node::default()
+        };
         let identity = NodeIdentity::from_node(Some(&node)).ok();
         assert_eq!(identity.and_then(|it| it.envoy).as_deref(), Some("1.39.2"));
     }
 
     #[test]
     fn a_node_without_id_is_refused() {
-        let node = Node { cluster: "infra/edge".into(), ..Node::default() };
+        let node = Node {
+            cluster: "infra/edge".into(),
+            ..Node::default()
+        };
         assert_eq!(NodeIdentity::from_node(Some(&node)), Err(NodeError::NoId));
         assert_eq!(NodeIdentity::from_node(None), Err(NodeError::NoId));
     }

@@ -111,13 +111,16 @@ impl XdsServer {
             Status::unimplemented("resources are served on streams only; set api_type to GRPC or DELTA_GRPC")
                 .into_http::<Body>()
         };
-        let router = SERVICES.iter().fold(Routes::default().into_axum_router(), |router, (package, name, of, only)| {
-            let path = |verb: &str| format!("/envoy.service.{package}.v3.{name}DiscoveryService/{verb}{of}");
-            router
-                .route(&path("Stream"), self.method::<DiscoveryRequest>(*only))
-                .route(&path("Delta"), self.method::<DeltaDiscoveryRequest>(*only))
-                .route(&path("Fetch"), post(fetch))
-        });
+        let router = SERVICES.iter().fold(
+            Routes::default().into_axum_router(),
+            |router, (package, name, of, only)| {
+                let path = |verb: &str| format!("/envoy.service.{package}.v3.{name}DiscoveryService/{verb}{of}");
+                router
+                    .route(&path("Stream"), self.method::<DiscoveryRequest>(*only))
+                    .route(&path("Delta"), self.method::<DeltaDiscoveryRequest>(*only))
+                    .route(&path("Fetch"), post(fetch))
+            },
+        );
         let routes = Routes::from(router);
         match self.options.request_log.clone() {
             Some(log) => routes.add_service(request_log::server(log, self.options.authentication.clone())),
@@ -131,7 +134,10 @@ impl XdsServer {
         post(move |request: axum::extract::Request| async move {
             let (sender, receiver) = mpsc::channel(RESPONSES_AHEAD);
             let (head, body) = request.into_parts();
-            let (metadata, requests) = (MetadataMap::from_headers(head.headers), grpc::requests::<R>(body, limit));
+            let (metadata, requests) = (
+                MetadataMap::from_headers(head.headers),
+                grpc::requests::<R>(body, limit),
+            );
             // The task ends with the stream: it watches both directions.
             spawn(session::serve(shared, only, metadata, requests, sender));
             grpc::response(receiver)
@@ -147,7 +153,8 @@ impl XdsServer {
         listener: TcpListener,
         shutdown: impl Future<Output = ()> + Send + 'static,
     ) -> Result<(), tonic::transport::Error> {
-        self.serve_connections(TcpIncoming::from(listener).with_nodelay(Some(true)), shutdown).await
+        self.serve_connections(TcpIncoming::from(listener).with_nodelay(Some(true)), shutdown)
+            .await
     }
 
     /// Serves the connections that come in, encrypted or not, until `shutdown` is ready, as [`Self::serve`] does.
@@ -159,7 +166,11 @@ impl XdsServer {
         incoming: impl AsyncStream<Item = std::io::Result<C>> + Send + 'static,
         shutdown: impl Future<Output = ()> + Send + 'static,
     ) -> Result<(), tonic::transport::Error> {
-        let XdsOptions { max_connection_age: age, max_connection_age_grace: grace, .. } = self.options;
+        let XdsOptions {
+            max_connection_age: age,
+            max_connection_age_grace: grace,
+            ..
+        } = self.options;
         let mut server = Server::builder()
             .http2_keepalive_interval(Some(self.options.keepalive_interval))
             .http2_keepalive_timeout(Some(self.options.keepalive_timeout))

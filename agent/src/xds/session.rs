@@ -133,7 +133,9 @@ async fn run<R: Request>(
         first = requests.next() => first,
         _ = stopping.wait_for(|stopping| *stopping) => None,
     };
-    let Some(first) = first.transpose().inspect_err(log_invalid_request)? else { return Ok(()) };
+    let Some(first) = first.transpose().inspect_err(log_invalid_request)? else {
+        return Ok(());
+    };
     let node = NodeIdentity::from_node(first.node()).map_err(|error| Status::invalid_argument(error.to_string()))?;
     if let Some(authentication) = &shared.authentication
         && let Err(refused) = authentication.check(metadata, &node).await
@@ -153,7 +155,11 @@ async fn run<R: Request>(
     let mut idle = false;
     loop {
         let deadline = session.stream.next_deadline();
-        let end = if idle && session.stream.is_quiet() { old } else { old + shared.grace };
+        let end = if idle && session.stream.is_quiet() {
+            old
+        } else {
+            old + shared.grace
+        };
         tokio::select! {
             request = requests.next() => match request {
                 Some(request) => session.on_request(&request.inspect_err(log_invalid_request)?)?,
@@ -216,7 +222,11 @@ impl<R: Request> Session<R> {
         let ledger_entry = shared.ledger.connect(node.clone(), delta, SystemTime::now());
         shared.metrics.stream_opened(delta);
         tracing::debug!(node = %node.id, ir_key = %node.ir_key, delta, "a proxy connected");
-        let options = StreamOptions { variant: R::VARIANT, ordered: only.is_none(), hold_limit: shared.hold_limit };
+        let options = StreamOptions {
+            variant: R::VARIANT,
+            ordered: only.is_none(),
+            hold_limit: shared.hold_limit,
+        };
         Self {
             stream: XdsStream::new(options),
             node,
@@ -235,15 +245,19 @@ impl<R: Request> Session<R> {
         if self.only.is_none() && request.type_url() == TOKEN_BUCKET_TYPE_URL {
             self.token_buckets.extend(request.token_buckets());
             // A client that doesn't read can't make the queue grow.
-            self.token_buckets.drain(..self.token_buckets.len().saturating_sub(4 * LogClass::ALL.len()));
+            self.token_buckets
+                .drain(..self.token_buckets.len().saturating_sub(4 * LogClass::ALL.len()));
             return Ok(());
         }
-        let Some(kind) = self.kind(request.type_url())? else { return Ok(()) };
+        let Some(kind) = self.kind(request.type_url())? else {
+            return Ok(());
+        };
         let event = request.apply(&mut self.stream, kind, Instant::now());
         let at = SystemTime::now();
         let subscribed = self.stream.subscribed(kind).unwrap_or(0);
         let settled = self.stream.rejected(kind).next().is_none();
-        self.ledger_entry.update(kind, |delivery| delivery.subscribed = subscribed);
+        self.ledger_entry
+            .update(kind, |delivery| delivery.subscribed = subscribed);
         match event {
             Some(ProxyReply::Accepted { kind, version }) => self.ledger_entry.update(kind, |delivery| {
                 delivery.acknowledge(version, at);
@@ -251,7 +265,12 @@ impl<R: Request> Session<R> {
                     delivery.rejected = None;
                 }
             }),
-            Some(ProxyReply::Rejected { kind, version, text, guilty }) => {
+            Some(ProxyReply::Rejected {
+                kind,
+                version,
+                text,
+                guilty,
+            }) => {
                 self.metrics.nack(&self.node.id, kind.type_url());
                 let node = &*self.node.id;
                 tracing::warn!(
@@ -271,7 +290,15 @@ impl<R: Request> Session<R> {
                     })
                     .collect();
                 self.rejecting.insert(kind);
-                self.ledger_entry.record_nack(kind, NackedResponse { version, text, at, resources });
+                self.ledger_entry.record_nack(
+                    kind,
+                    NackedResponse {
+                        version,
+                        text,
+                        at,
+                        resources,
+                    },
+                );
             }
             Some(ProxyReply::Stale { .. }) | None => {}
         }
@@ -287,9 +314,9 @@ impl<R: Request> Session<R> {
                 only.label(),
                 only.type_url()
             ))),
-            None if type_url.is_empty() => {
-                Err(Status::invalid_argument("type_url is required on an aggregated (ADS) stream"))
-            }
+            None if type_url.is_empty() => Err(Status::invalid_argument(
+                "type_url is required on an aggregated (ADS) stream",
+            )),
             None => {
                 let kind = ResourceType::from_type_url(type_url);
                 if kind.is_none() {
@@ -301,8 +328,14 @@ impl<R: Request> Session<R> {
     }
 
     fn on_snapshot(&mut self, follower: &mut SnapshotWatch) {
-        let Some(snapshot) = follower.borrow_and_update().clone() else { return };
-        if self.node.older_envoy().is_some_and(|envoy| Some(envoy) < snapshot.envoy) {
+        let Some(snapshot) = follower.borrow_and_update().clone() else {
+            return;
+        };
+        if self
+            .node
+            .older_envoy()
+            .is_some_and(|envoy| Some(envoy) < snapshot.envoy)
+        {
             // Its connection causes a translation for its version.
             tracing::debug!(node = %self.node.id, "the snapshot is for a newer Envoy; the proxy waits for the next one");
             return;
@@ -313,7 +346,8 @@ impl<R: Request> Session<R> {
         for kind in ResourceType::ALL {
             // A wildcard subscription's resource count changes with the snapshot.
             if let Some(subscribed) = self.stream.subscribed(kind) {
-                self.ledger_entry.update(kind, |delivery| delivery.subscribed = subscribed);
+                self.ledger_entry
+                    .update(kind, |delivery| delivery.subscribed = subscribed);
             }
         }
     }
@@ -324,8 +358,11 @@ impl<R: Request> Session<R> {
         }
         let push = self.stream.poll(Instant::now())?;
         let subscribed = self.stream.subscribed(push.kind).unwrap_or(0);
-        let sent =
-            SentResponse { version: push.version_info.clone(), nonce: push.nonce.clone(), at: SystemTime::now() };
+        let sent = SentResponse {
+            version: push.version_info.clone(),
+            nonce: push.nonce.clone(),
+            at: SystemTime::now(),
+        };
         self.ledger_entry.update(push.kind, |delivery| {
             delivery.subscribed = subscribed;
             delivery.send(sent);
@@ -345,21 +382,39 @@ impl<R: Request> Session<R> {
             if let Some(version) = stream.settled(kind) {
                 self.ledger_entry.update(kind, |delivery| {
                     delivery.is_unsettled = false;
-                    if delivery.acknowledged.as_ref().is_none_or(|known| known.version != version) {
+                    if delivery
+                        .acknowledged
+                        .as_ref()
+                        .is_none_or(|known| known.version != version)
+                    {
                         delivery.acknowledge(version, SystemTime::now());
                     }
                 });
             }
         }
         let line = |(kind, name, hold): (ResourceType, &Arc<str>, &Hold)| {
-            (kind, HeldChange { name: Arc::clone(name), removal: hold.removal, because: hold.because.to_string() })
+            (
+                kind,
+                HeldChange {
+                    name: Arc::clone(name),
+                    removal: hold.removal,
+                    because: hold.because.to_string(),
+                },
+            )
         };
         let held: Vec<_> = self.stream.held().map(line).collect();
         if held == self.held {
             return;
         }
-        for kind in ResourceType::ALL.into_iter().filter(|kind| self.stream.subscribed(*kind).is_some()) {
-            let of_kind = held.iter().filter(|(it, _)| *it == kind).map(|(_, held)| held.clone()).collect();
+        for kind in ResourceType::ALL
+            .into_iter()
+            .filter(|kind| self.stream.subscribed(*kind).is_some())
+        {
+            let of_kind = held
+                .iter()
+                .filter(|(it, _)| *it == kind)
+                .map(|(_, held)| held.clone())
+                .collect();
             self.ledger_entry.update(kind, |delivery| delivery.held = of_kind);
         }
         self.held = held;

@@ -36,7 +36,10 @@ impl Transport {
     pub const fn proxies(&self) -> Option<ProxyCredentials> {
         match self {
             Self::Plain => None,
-            Self::Tls { certificates: _, proxies } => Some(*proxies),
+            Self::Tls {
+                certificates: _,
+                proxies,
+            } => Some(*proxies),
         }
     }
 }
@@ -53,7 +56,9 @@ pub enum ProxyCredentials {
 /// Serves Envoys of this host over a socket until `stop`.
 pub fn serve_socket(server: XdsServer, listener: UnixListener, tasks: &Tasks, stop: &CancellationToken) {
     let (connections, ended) = (UnixListenerStream::new(listener), stop.clone().cancelled_owned());
-    tasks.spawn_essential(SERVER, async move { report(server.serve_connections(connections, ended).await) });
+    tasks.spawn_essential(SERVER, async move {
+        report(server.serve_connections(connections, ended).await)
+    });
 }
 
 /// Serves until `stop`.
@@ -71,7 +76,9 @@ pub fn serve(
     let ended = stop.clone();
     match transport {
         Transport::Plain => {
-            tasks.spawn_essential(SERVER, async move { report(server.serve(listener, ended.cancelled_owned()).await) });
+            tasks.spawn_essential(SERVER, async move {
+                report(server.serve(listener, ended.cancelled_owned()).await)
+            });
         }
         Transport::Tls { certificates, proxies } => {
             let peers = match proxies {
@@ -83,7 +90,12 @@ pub fn serve(
             let (current, refresh) =
                 load_and_watch_observed(certificates, peers, Clock::System, stop.clone(), observe)?;
             tasks.spawn_essential("certificate reloader", refresh);
-            let connections = incoming(listener, open(current), move || metrics.handshake_failed(), stop.clone());
+            let connections = incoming(
+                listener,
+                open(current),
+                move || metrics.handshake_failed(),
+                stop.clone(),
+            );
             let serving = async move { report(server.serve_connections(connections, ended.cancelled_owned()).await) };
             tasks.spawn_essential(SERVER, serving);
         }

@@ -11,7 +11,9 @@ const VERSION: &str = "1";
 
 /// The buckets among `names`. A bucket has no name of its own, so it is always wrapped.
 fn resources(names: &[String]) -> impl Iterator<Item = Resource> {
-    let known = LogClass::ALL.into_iter().filter(|class| names.iter().any(|name| name == class.bucket_name()));
+    let known = LogClass::ALL
+        .into_iter()
+        .filter(|class| names.iter().any(|name| name == class.bucket_name()));
     known.map(|class| Resource {
         name: class.bucket_name().to_owned(),
         version: VERSION.to_owned(),
@@ -35,7 +37,11 @@ pub(super) fn delta(request: &DeltaDiscoveryRequest) -> Option<Vec<u8>> {
 pub(super) fn sotw(request: &DiscoveryRequest) -> Option<Vec<u8>> {
     let resources: Vec<Resource> = resources(&request.resource_names).collect();
     // The nonce records what was sent, so that a request for more buckets differs from an ACK.
-    let nonce = resources.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(",");
+    let nonce = resources
+        .iter()
+        .map(|it| it.name.as_str())
+        .collect::<Vec<_>>()
+        .join(",");
     let wrap = |it: &Resource| envoy_types::pb::google::protobuf::Any {
         type_url: Resource::type_url(),
         value: it.encode_to_vec(),
@@ -60,12 +66,21 @@ mod tests {
     fn a_sotw_proxy_gets_a_response_for_each_new_subscription_and_none_for_an_ack() {
         let respond = |classes: &[LogClass], response_nonce: &str| {
             let resource_names = classes.iter().map(|class| class.bucket_name().to_owned()).collect();
-            let request =
-                DiscoveryRequest { resource_names, response_nonce: response_nonce.to_owned(), ..Default::default() };
+            let request = DiscoveryRequest {
+                resource_names,
+                response_nonce: response_nonce.to_owned(),
+                ..Default::default()
+            };
             sotw(&request).map(|bytes| DiscoveryResponse::decode(bytes.as_slice()).unwrap())
         };
         let first = respond(&[LogClass::Success], "").unwrap();
         assert_eq!(respond(&[LogClass::Success], &first.nonce), None);
-        assert_eq!(respond(&[LogClass::Success, LogClass::Failure], &first.nonce).unwrap().resources.len(), 2);
+        assert_eq!(
+            respond(&[LogClass::Success, LogClass::Failure], &first.nonce)
+                .unwrap()
+                .resources
+                .len(),
+            2
+        );
     }
 }

@@ -23,7 +23,10 @@ pub(super) struct TokenCache<T, E> {
 
 impl<T, E> Default for TokenCache<T, E> {
     fn default() -> Self {
-        Self { reviews: HashMap::new(), swept_at: None }
+        Self {
+            reviews: HashMap::new(),
+            swept_at: None,
+        }
     }
 }
 
@@ -40,7 +43,11 @@ impl<T, E> TokenCache<T, E> {
         let key = ring::digest::digest(&ring::digest::SHA256, token.as_bytes());
         if let Some((at, review)) = self.reviews.get(key.as_ref()) {
             let is_running = review.has_changed().is_ok();
-            if review.borrow().as_ref().map_or(is_running, |result| now.duration_since(*at) < lifetime(result)) {
+            if review
+                .borrow()
+                .as_ref()
+                .map_or(is_running, |result| now.duration_since(*at) < lifetime(result))
+            {
                 return review.clone();
             }
         }
@@ -84,7 +91,10 @@ mod tests {
     fn a_result_is_used_until_its_lifetime_ends() {
         let (mut cache, now) = (TokenCache::default(), Instant::now());
         let times = [now, now + LONGEST_USE / 2, now + LONGEST_USE];
-        assert_eq!(times.map(|time| starts_review(&mut cache, "good", time)), [true, false, true]);
+        assert_eq!(
+            times.map(|time| starts_review(&mut cache, "good", time)),
+            [true, false, true]
+        );
     }
 
     #[test]
@@ -97,6 +107,9 @@ mod tests {
         }
         assert!(cache.reviews.len() <= CAPACITY);
         let tokens = ["good-old", "good-new", "good-new"];
-        assert_eq!(tokens.map(|token| starts_review(&mut cache, token, later)), [false, true, false]);
+        assert_eq!(
+            tokens.map(|token| starts_review(&mut cache, token, later)),
+            [false, true, false]
+        );
     }
 }

@@ -31,7 +31,12 @@ pub struct ConnectionFlags {
     pub token: Option<String>,
 
     /// Bearer token for the agent only. Needed when a proxy such as Rancher authenticates you to the API server
-    #[arg(long, value_name = "TOKEN", env = "KUBECTL_GATEWAY_AGENT_TOKEN", hide_env_values = true)]
+    #[arg(
+        long,
+        value_name = "TOKEN",
+        env = "KUBECTL_GATEWAY_AGENT_TOKEN",
+        hide_env_values = true
+    )]
     pub agent_token: Option<String>,
 
     /// User to impersonate. Requires the RBAC permission to impersonate

@@ -112,7 +112,12 @@ impl GatewayAddress {
             Some(rest) => rest.split_once(']').ok_or(FORM)?,
             None => text.split_at(text.find(':').unwrap_or(text.len())),
         };
-        let ports: Vec<u16> = ports.split(':').skip(1).map(str::parse).collect::<Result<_, _>>().map_err(|_| FORM)?;
+        let ports: Vec<u16> = ports
+            .split(':')
+            .skip(1)
+            .map(str::parse)
+            .collect::<Result<_, _>>()
+            .map_err(|_| FORM)?;
         let (http, https) = match ports.as_slice() {
             _ if host.is_empty() || host.contains('/') => return Err(FORM),
             [] => (80, 443),
@@ -120,14 +125,22 @@ impl GatewayAddress {
             [http, https] => (*http, *https),
             _ => return Err(FORM),
         };
-        Ok(Self { host: host.to_owned(), http, https })
+        Ok(Self {
+            host: host.to_owned(),
+            http,
+            https,
+        })
     }
 }
 
 fn name(text: &str) -> Result<String, &'static str> {
-    let is_valid =
-        !text.is_empty() && text.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || "-.".contains(it));
-    is_valid.then(|| text.to_owned()).ok_or("a name has only lowercase letters, digits, - and .")
+    let is_valid = !text.is_empty()
+        && text
+            .chars()
+            .all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || "-.".contains(it));
+    is_valid
+        .then(|| text.to_owned())
+        .ok_or("a name has only lowercase letters, digits, - and .")
 }
 
 fn key(text: &str) -> Result<ObjectKey, &'static str> {

@@ -159,8 +159,14 @@ pub enum Command {
 
 /// How the program calls itself, from the name it was started by.
 pub fn program_name(argv0: Option<&OsString>) -> &'static str {
-    let stem = argv0.and_then(|word| Path::new(word).file_stem()).and_then(|name| name.to_str());
-    if stem.is_some_and(|name| name.starts_with("kubectl-")) { AS_PLUGIN } else { AS_PROGRAM }
+    let stem = argv0
+        .and_then(|word| Path::new(word).file_stem())
+        .and_then(|name| name.to_str());
+    if stem.is_some_and(|name| name.starts_with("kubectl-")) {
+        AS_PLUGIN
+    } else {
+        AS_PROGRAM
+    }
 }
 
 /// The whole command line, calling itself `program` in help.
@@ -170,7 +176,9 @@ pub fn command(program: &'static str) -> clap::Command {
 
 /// Gives `command` and what is below it the name `path` in usage, and `program` in examples.
 fn with_program_name(command: clap::Command, program: &str, path: String) -> clap::Command {
-    let examples = command.get_before_help().map(|text| text.to_string().replace(NAME, program));
+    let examples = command
+        .get_before_help()
+        .map(|text| text.to_string().replace(NAME, program));
     let below: Vec<String> = command.get_subcommands().map(|sub| sub.get_name().to_owned()).collect();
     let mut command = command.bin_name(path.clone()).help_template(HELP);
     if let Some(examples) = examples {
@@ -205,8 +213,14 @@ mod tests {
 
     #[test]
     fn program_name_is_kubectl_gateway_only_for_kubectl_prefixed_binary() {
-        assert_eq!(program_name(Some(&OsString::from("/usr/local/bin/kubectl-gateway"))), "kubectl gateway");
-        assert_eq!(program_name(Some(&OsString::from("kubectl-envoy_gateway.exe"))), "kubectl gateway");
+        assert_eq!(
+            program_name(Some(&OsString::from("/usr/local/bin/kubectl-gateway"))),
+            "kubectl gateway"
+        );
+        assert_eq!(
+            program_name(Some(&OsString::from("kubectl-envoy_gateway.exe"))),
+            "kubectl gateway"
+        );
         assert_eq!(program_name(Some(&OsString::from("gateway"))), "gateway");
         assert_eq!(program_name(None), "gateway");
     }
@@ -214,10 +228,15 @@ mod tests {
     #[test]
     fn help_shows_examples_with_program_name_before_options() {
         for verb in command(AS_PLUGIN).get_subcommands().filter(|verb| !verb.is_hide_set()) {
-            let words = ["kubectl-gateway", verb.get_name(), "--help"].map(OsString::from).to_vec();
+            let words = ["kubectl-gateway", verb.get_name(), "--help"]
+                .map(OsString::from)
+                .to_vec();
             let help = parse(words, AS_PLUGIN).unwrap_err().to_string();
             let examples = help.find("Examples:").unwrap();
-            let options = help.find("\nOptions:").or_else(|| help.find("\nGlobal options:")).unwrap();
+            let options = help
+                .find("\nOptions:")
+                .or_else(|| help.find("\nGlobal options:"))
+                .unwrap();
             let usage = help.find("\nUsage:").unwrap();
             assert!(examples < options && options < usage, "{help}");
             assert!(help.contains(&format!("kubectl gateway {}", verb.get_name())), "{help}");

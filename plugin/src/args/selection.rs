@@ -24,14 +24,24 @@ pub struct ScopeFlags {
     pub all_namespaces: bool,
 
     /// Label selector: key=value, key!=value, key, !key
-    #[arg(short = 'l', long, value_name = "SELECTOR", default_value = "", hide_default_value = true)]
+    #[arg(
+        short = 'l',
+        long,
+        value_name = "SELECTOR",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub selector: String,
 }
 
 impl ScopeFlags {
     /// The selected namespace; `None` for all. `here` is the context's namespace, which files don't have.
     pub fn namespace_or(&self, here: Option<&str>) -> Option<String> {
-        self.namespace.as_deref().or(here).filter(|_| !self.all_namespaces).map(str::to_owned)
+        self.namespace
+            .as_deref()
+            .or(here)
+            .filter(|_| !self.all_namespaces)
+            .map(str::to_owned)
     }
 
     /// The Gateways to query, as `namespace/name`; an empty part matches all. Gateways are often in another namespace
@@ -40,7 +50,11 @@ impl ScopeFlags {
         match named.map(|name| name.trim_start_matches("gateway/")) {
             Some(key) if key.contains('/') => key.to_owned(),
             name => {
-                format!("{}/{}", self.namespace_or(name.and(Some(here))).unwrap_or_default(), name.unwrap_or_default())
+                format!(
+                    "{}/{}",
+                    self.namespace_or(name.and(Some(here))).unwrap_or_default(),
+                    name.unwrap_or_default()
+                )
             }
         }
     }
@@ -60,7 +74,12 @@ pub struct ObjectArgument {
 /// # Errors
 /// What can't be read, and what could be written instead.
 pub fn targets(words: &[String]) -> Result<Vec<ObjectArgument>, String> {
-    read(words, |word, name| Ok(ObjectArgument { kind: kind(word)?, name: name.map(str::to_owned) }))
+    read(words, |word, name| {
+        Ok(ObjectArgument {
+            kind: kind(word)?,
+            name: name.map(str::to_owned),
+        })
+    })
 }
 
 /// Like [`targets`], but an unknown type is kept as an extension server's kind, to be resolved later.
@@ -79,7 +98,9 @@ fn read(
     target: impl Fn(&str, Option<&str>) -> Result<ObjectArgument, String>,
 ) -> Result<Vec<ObjectArgument>, String> {
     let mut targets = Vec::new();
-    let Some((first, rest)) = words.split_first() else { return Ok(targets) };
+    let Some((first, rest)) = words.split_first() else {
+        return Ok(targets);
+    };
     if first.contains('/') {
         for word in words.iter().flat_map(|word| word.split(',')) {
             let Some((kind, name)) = word.split_once('/') else {
@@ -93,11 +114,16 @@ fn read(
         return Ok(targets);
     }
     for kind in first.split(',') {
-        let names = rest.iter().flat_map(|word| word.split(',')).filter(|name| !name.is_empty());
+        let names = rest
+            .iter()
+            .flat_map(|word| word.split(','))
+            .filter(|name| !name.is_empty());
         let before = targets.len();
         for name in names {
             if name.contains('/') {
-                return Err(format!("`{name}` must be a name without a type, because it follows `{first}`"));
+                return Err(format!(
+                    "`{name}` must be a name without a type, because it follows `{first}`"
+                ));
             }
             targets.push(target(kind, Some(name))?);
         }
@@ -125,7 +151,11 @@ mod tests {
         match targets(&words) {
             Ok(targets) => {
                 let name = |target: &ObjectArgument| target.name.clone().unwrap_or_else(|| "*".to_owned());
-                targets.iter().map(|t| format!("{}:{}", t.kind.kind(), name(t))).collect::<Vec<_>>().join(" ")
+                targets
+                    .iter()
+                    .map(|t| format!("{}:{}", t.kind.kind(), name(t)))
+                    .collect::<Vec<_>>()
+                    .join(" ")
             }
             Err(error) => error,
         }

@@ -83,17 +83,25 @@ pub struct KustomizeFlags {
 
 impl From<&TreeFlags> for KustomizeFlags {
     fn from(flags: &TreeFlags) -> Self {
-        Self { download: flags.download, render_timeout: flags.render_timeout }
+        Self {
+            download: flags.download,
+            render_timeout: flags.render_timeout,
+        }
     }
 }
 
 fn variable(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("use NAME=VALUE")?;
+    let (name, value) = text
+        .split_once('=')
+        .filter(|(name, _)| !name.is_empty())
+        .ok_or("use NAME=VALUE")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
 fn directory(text: &str) -> Result<PathBuf, &'static str> {
-    Some(PathBuf::from(text)).filter(|path| path.is_dir()).ok_or("it is no directory")
+    Some(PathBuf::from(text))
+        .filter(|path| path.is_dir())
+        .ok_or("it is no directory")
 }
 
 impl FileFlags {

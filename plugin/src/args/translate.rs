@@ -41,7 +41,13 @@ pub struct Translate {
     pub from: TranslateInput,
 
     /// Outputs to print
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "status,ir", value_name = "WHAT,…")]
+    #[arg(
+        long,
+        value_enum,
+        value_delimiter = ',',
+        default_value = "status,ir",
+        value_name = "WHAT,…"
+    )]
     pub to: Vec<TranslateOutput>,
 
     /// Print only Envoy resources of this type
@@ -74,7 +80,9 @@ impl TranslateInput {
             "gateway-api" => Ok(Self::GatewayApi),
             "ir" => Ok(Self::Ir),
             path if path.contains(['.', '/', '\\']) => Ok(Self::Bundle(path.into())),
-            other => Err(format!("`{other}` is not gateway-api, ir or the path of a support bundle")),
+            other => Err(format!(
+                "`{other}` is not gateway-api, ir or the path of a support bundle"
+            )),
         }
     }
 }

@@ -20,7 +20,10 @@ pub type BundleFiles = BTreeMap<String, String>;
 /// When the file can't be written, or already exists.
 pub fn write(path: &Path, texts: &BundleFiles, seconds: u64) -> Result<(), Failure> {
     let failed = |error: std::io::Error| {
-        Failure::new(Exit::Undetermined, format!("{} can't be written: {error}", path.display()))
+        Failure::new(
+            Exit::Undetermined,
+            format!("{} can't be written: {error}", path.display()),
+        )
     };
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
@@ -29,7 +32,11 @@ pub fn write(path: &Path, texts: &BundleFiles, seconds: u64) -> Result<(), Failu
     let file = options.open(path).map_err(failed)?;
     let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::default()));
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-    let folder = name.split('.').next().filter(|name| !name.is_empty()).unwrap_or("bundle");
+    let folder = name
+        .split('.')
+        .next()
+        .filter(|name| !name.is_empty())
+        .unwrap_or("bundle");
     let mut add = |name: &str, text: &str| {
         let mut header = tar::Header::new_gnu();
         header.set_size(text.len() as u64);
@@ -37,7 +44,10 @@ pub fn write(path: &Path, texts: &BundleFiles, seconds: u64) -> Result<(), Failu
         header.set_mtime(seconds);
         archive.append_data(&mut header, format!("{folder}/{name}"), text.as_bytes())
     };
-    texts.iter().try_for_each(|(name, text)| add(name, text)).map_err(failed)?;
+    texts
+        .iter()
+        .try_for_each(|(name, text)| add(name, text))
+        .map_err(failed)?;
     archive.into_inner().and_then(GzEncoder::finish).map_err(failed)?;
     Ok(())
 }
@@ -48,13 +58,14 @@ pub fn write(path: &Path, texts: &BundleFiles, seconds: u64) -> Result<(), Failu
 /// When the file doesn't exist, isn't an archive, or exceeds a limit.
 pub fn read(path: &Path) -> Result<BundleFiles, Failure> {
     let file = File::open(path).map_err(UnpackError::Unreadable);
-    file.and_then(|file| unpack(GzDecoder::new(file))).map_err(|error| match error {
-        UnpackError::Unreadable(error) => {
-            Failure::new(Exit::BadInput, format!("{} can't be read: {error}", path.display()))
-                .hint("expected a support bundle created by `kubectl gateway bundle`")
-        }
-        UnpackError::TooLarge(why) => Failure::new(Exit::BadInput, format!("{}: {why}", path.display())),
-    })
+    file.and_then(|file| unpack(GzDecoder::new(file)))
+        .map_err(|error| match error {
+            UnpackError::Unreadable(error) => {
+                Failure::new(Exit::BadInput, format!("{} can't be read: {error}", path.display()))
+                    .hint("expected a support bundle created by `kubectl gateway bundle`")
+            }
+            UnpackError::TooLarge(why) => Failure::new(Exit::BadInput, format!("{}: {why}", path.display())),
+        })
 }
 
 #[cfg(test)]

@@ -59,7 +59,10 @@ pub(crate) struct RedactedBundle {
 impl BundleContents {
     /// Records that `what` could not be read.
     pub(crate) fn record_missing(&mut self, what: impl Into<String>, why: impl Into<String>) {
-        self.missing.push(UnreadItem { what: what.into(), why: why.into() });
+        self.missing.push(UnreadItem {
+            what: what.into(),
+            why: why.into(),
+        });
     }
 
     /// Adds a document, or records why it is missing.
@@ -94,11 +97,17 @@ impl BundleContents {
             texts.insert(CONFIGURATION.to_owned(), pretty_json(configuration));
         }
         if let Some(mut bootstraps) = bootstraps {
-            bootstraps.values_mut().for_each(|bootstrap| fields::redact(bootstrap, placeholders));
+            bootstraps
+                .values_mut()
+                .for_each(|bootstrap| fields::redact(bootstrap, placeholders));
             texts.insert(BOOTSTRAPS.to_owned(), pretty_json(&bootstraps));
         }
         for kind in ObjectKind::ALL {
-            let items: Vec<&Value> = objects.iter().filter(|(of, _)| of == kind).map(|(_, object)| object).collect();
+            let items: Vec<&Value> = objects
+                .iter()
+                .filter(|(of, _)| of == kind)
+                .map(|(_, object)| object)
+                .collect();
             if !items.is_empty() {
                 let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
                 texts.insert(format!("{OBJECTS}/{}.json", kind.names().plural), pretty_json(&list));
@@ -114,11 +123,18 @@ impl BundleContents {
         for (pod, log) in agent_logs {
             texts.insert(format!("control-plane/{pod}.log"), logs::of_agent(&log, placeholders));
         }
-        missing.iter_mut().for_each(|it| it.why = gateway_shared::redaction::text(&it.why));
+        missing
+            .iter_mut()
+            .for_each(|it| it.why = gateway_shared::redaction::text(&it.why));
 
-        let recorded = decoded(objects.iter().map(|(kind, it)| (*kind, it))).map(as_redacted).collect();
+        let recorded = decoded(objects.iter().map(|(kind, it)| (*kind, it)))
+            .map(as_redacted)
+            .collect();
         let after = object_states(recorded, configuration.as_ref(), namespace, at);
-        let altered: BTreeSet<_> = before.symmetric_difference(&after).map(|(object, _)| object.clone()).collect();
+        let altered: BTreeSet<_> = before
+            .symmetric_difference(&after)
+            .map(|(object, _)| object.clone())
+            .collect();
         let subject = |[kind, namespace, name]: [String; 3]| ReportedObject {
             kind,
             namespace,
@@ -126,7 +142,11 @@ impl BundleContents {
             generation: None,
             origin: None,
         };
-        RedactedBundle { texts, missing, altered: altered.into_iter().map(subject).collect() }
+        RedactedBundle {
+            texts,
+            missing,
+            altered: altered.into_iter().map(subject).collect(),
+        }
     }
 }
 
@@ -160,9 +180,17 @@ fn object_states(
 ) -> BTreeSet<([String; 3], String)> {
     resources.set_now(at);
     let read = configuration.and_then(|it| offline::configuration_in(CONFIGURATION, &it.to_string()).ok());
-    let settings = Config { controller_namespace: namespace.to_owned(), ..read.unwrap_or_default().settings };
+    let settings = Config {
+        controller_namespace: namespace.to_owned(),
+        ..read.unwrap_or_default().settings
+    };
     let outcome = pipeline::run(&resources, &settings, &mut pipeline::Cache::default());
-    let rows = status(&ExplainContext::new(&outcome, &Sources::default(), None), &Filter::default()).items.into_iter();
+    let rows = status(
+        &ExplainContext::new(&outcome, &Sources::default(), None),
+        &Filter::default(),
+    )
+    .items
+    .into_iter();
     rows.map(|row| {
         let state = format!("{} {}", row.state.name(), row.code.unwrap_or_default());
         ([row.object.kind, row.object.namespace, row.object.name], state)

@@ -30,7 +30,10 @@ pub(super) fn unpack(stream: impl Read) -> Result<BTreeMap<String, String>, Unpa
     for entry in headers.entries(archive.entries().map_err(Unreadable)?) {
         let mut entry = entry.map_err(Unreadable)?;
         if entry.raw_file_position().saturating_add(entry.size()) > MAX_UNPACKED_BYTES {
-            return Err(TooLarge(format!("it unpacks to more than the limit of {} GiB", MAX_UNPACKED_BYTES >> 30)));
+            return Err(TooLarge(format!(
+                "it unpacks to more than the limit of {} GiB",
+                MAX_UNPACKED_BYTES >> 30
+            )));
         }
         // Its holes are not in the stream, so the limit doesn't add them up.
         if entry.header().entry_type().is_gnu_sparse() {
@@ -43,7 +46,12 @@ pub(super) fn unpack(stream: impl Read) -> Result<BTreeMap<String, String>, Unpa
         let name = entry.path().map_err(Unreadable)?.to_string_lossy().into_owned();
         let mut text = String::new();
         let room = text.try_reserve_exact(usize::try_from(entry.size()).unwrap_or(usize::MAX));
-        room.map_err(|_| TooLarge(format!("{name}: there is not enough memory for its {} bytes", entry.size())))?;
+        room.map_err(|_| {
+            TooLarge(format!(
+                "{name}: there is not enough memory for its {} bytes",
+                entry.size()
+            ))
+        })?;
         entry.read_to_string(&mut text).map_err(Unreadable)?;
         let name = name.split_once('/').map_or(name.as_str(), |(_, name)| name).to_owned();
         yaml::check_json(&text, MAX_JSON_VALUES).map_err(|limit| TooLarge(format!("{name}: {limit}")))?;
@@ -87,7 +95,9 @@ mod tests {
     fn entries_larger_than_the_header_limit_are_read_or_skipped() {
         let (mut archive, large) = (tar::Builder::new(Vec::new()), "a".repeat(2 << 20));
         for (kind, name) in [(EntryType::Continuous, "b/skipped"), (EntryType::Regular, "b/read")] {
-            archive.append_data(&mut header(kind, 2 << 20), name, large.as_bytes()).unwrap();
+            archive
+                .append_data(&mut header(kind, 2 << 20), name, large.as_bytes())
+                .unwrap();
         }
         let texts = unpack(archive.into_inner().unwrap().as_slice()).unwrap();
         assert!(texts == BTreeMap::from([("read".to_owned(), large)]));

@@ -95,11 +95,20 @@ impl Queries for RunningAgent<'_> {
     ) -> Result<StatusList, Failure> {
         let meanwhile = &RefCell::new(meanwhile);
         let response = self.call(|mut client| async move {
-            let (mut other, at_once) = (client.clone(), StatusRequest { at_once: true, ..request.clone() });
+            let (mut other, at_once) = (
+                client.clone(),
+                StatusRequest {
+                    at_once: true,
+                    ..request.clone()
+                },
+            );
             let early = async {
                 tokio::time::sleep(PARTIAL_RESPONSE_DELAY).await;
-                if let Some(list) =
-                    other.status(at_once).await.ok().and_then(|it| parse_response(&it.into_inner().list).ok())
+                if let Some(list) = other
+                    .status(at_once)
+                    .await
+                    .ok()
+                    .and_then(|it| parse_response(&it.into_inner().list).ok())
                 {
                     meanwhile.borrow_mut()(list);
                 }
@@ -122,8 +131,12 @@ impl Queries for RunningAgent<'_> {
     }
 
     fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
-        let manifests = objects.iter().filter_map(|object| serde_json::to_vec(&object.manifest().ok()?).ok());
-        let request = PreviewRequest { objects: manifests.collect() };
+        let manifests = objects
+            .iter()
+            .filter_map(|object| serde_json::to_vec(&object.manifest().ok()?).ok());
+        let request = PreviewRequest {
+            objects: manifests.collect(),
+        };
         let response = self.call(|mut client| async move { client.preview(request).await })?;
         parse_response(&response.into_inner().preview)
     }
@@ -149,7 +162,9 @@ impl Queries for RunningAgent<'_> {
     ) -> Result<(BTreeMap<String, Value>, Vec<UnresponsiveProxy>), Failure> {
         let response = self.call_inspect(|mut client| async move { client.bootstrap(request).await })?;
         let BootstrapResponse { bootstraps, unknown } = response.into_inner();
-        let read = bootstraps.into_iter().map(|(proxy, bootstrap)| Ok((proxy, parse_response(&bootstrap)?)));
+        let read = bootstraps
+            .into_iter()
+            .map(|(proxy, bootstrap)| Ok((proxy, parse_response(&bootstrap)?)));
         let unknown = unknown.into_iter().map(|(proxy, why)| UnresponsiveProxy { proxy, why });
         Ok((read.collect::<Result<_, Failure>>()?, unknown.collect()))
     }
@@ -184,16 +199,30 @@ impl RunningAgent<'_> {
         check_freshness: bool,
     ) -> Result<(Vec<Report>, Freshness), Failure> {
         let all = questions.iter().any(|question| question.all);
-        let targets =
-            questions.iter().map(|ExplainQuery { kind, key, all: _ }| target(*kind, &key.namespace, Some(&key.name)));
-        let request = ExplainRequest { targets: targets.collect(), all, check_freshness };
-        let response = self.call(|mut client| async move { client.explain(request).await })?.into_inner();
+        let targets = questions
+            .iter()
+            .map(|ExplainQuery { kind, key, all: _ }| target(*kind, &key.namespace, Some(&key.name)));
+        let request = ExplainRequest {
+            targets: targets.collect(),
+            all,
+            check_freshness,
+        };
+        let response = self
+            .call(|mut client| async move { client.explain(request).await })?
+            .into_inner();
         let freshness = match response.behind {
             Some(why) if why.is_empty() => Freshness::Current,
             Some(why) => Freshness::Behind(why),
             None => Freshness::Unchecked,
         };
-        Ok((response.reports.iter().map(|report| parse_response(report)).collect::<Result<_, _>>()?, freshness))
+        Ok((
+            response
+                .reports
+                .iter()
+                .map(|report| parse_response(report))
+                .collect::<Result<_, _>>()?,
+            freshness,
+        ))
     }
 
     /// Why the agent can't be reached; `None` if it responds, be it with a refusal.
@@ -201,7 +230,10 @@ impl RunningAgent<'_> {
         let result = cluster::block_on(self.with_timeout(Duration::ZERO, async {
             match AgentClient::new(self.connect().await?).version(VersionRequest {}).await {
                 Err(status) if matches!(status.code(), Code::Unknown | Code::Unavailable | Code::Cancelled) => {
-                    Err(Failure::new(Exit::Undetermined, format!("{}: {}", self.location, error_chain(&status))))
+                    Err(Failure::new(
+                        Exit::Undetermined,
+                        format!("{}: {}", self.location, error_chain(&status)),
+                    ))
                 }
                 Ok(_) | Err(_) => Ok(()),
             }
@@ -225,12 +257,19 @@ impl RunningAgent<'_> {
     ) -> Result<Trace, Failure> {
         let limit = self.connection.request_timeout.as_millis();
         let milliseconds = u64::try_from(limit).unwrap_or(u64::MAX);
-        let message =
-            SendRequest { trace: Some(trace_request(request, gateway)?), all_proxies, milliseconds, tls: Some(tls) };
+        let message = SendRequest {
+            trace: Some(trace_request(request, gateway)?),
+            all_proxies,
+            milliseconds,
+            tls: Some(tls),
+        };
         // It isn't repeated, because the backend may already have got the request.
         let response = cluster::block_on(self.with_timeout(Duration::ZERO, async {
             let mut client = AgentClient::new(self.connect().await?).max_decoding_message_size(MAX_RESPONSE_BYTES);
-            client.send(message).await.map_err(|status| self.failure_from_status(&status))
+            client
+                .send(message)
+                .await
+                .map_err(|status| self.failure_from_status(&status))
         }))?;
         check_traced_request(request, parse_response(&response.into_inner().trace)?)
     }
@@ -240,7 +279,9 @@ impl RunningAgent<'_> {
     /// # Errors
     /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn journey(&self, kind: ExplainKind, key: &ObjectKey) -> Result<Journey, Failure> {
-        let request = JourneyRequest { target: Some(target(kind, &key.namespace, Some(&key.name))) };
+        let request = JourneyRequest {
+            target: Some(target(kind, &key.namespace, Some(&key.name))),
+        };
         let response = self.call(|mut client| async move { client.journey(request).await })?;
         parse_response(&response.into_inner().journey)
     }
@@ -282,10 +323,15 @@ impl RunningAgent<'_> {
         if limit.is_zero() {
             return future.await;
         }
-        tokio::time::timeout(limit.saturating_add(more), future).await.unwrap_or_else(|_| {
-            Err(Failure::new(Exit::TimedOut, format!("{} didn't respond within {limit:?}", self.location))
+        tokio::time::timeout(limit.saturating_add(more), future)
+            .await
+            .unwrap_or_else(|_| {
+                Err(Failure::new(
+                    Exit::TimedOut,
+                    format!("{} didn't respond within {limit:?}", self.location),
+                )
                 .hint("increase the timeout: --request-timeout=1m"))
-        })
+            })
     }
 
     /// Turns an error status from the agent into a failure with hints.
@@ -305,12 +351,14 @@ impl RunningAgent<'_> {
     /// When the agent is unreachable.
     pub async fn channel(&self) -> Result<(Channel, MetadataMap), Failure> {
         Ok(match &self.location {
-            AgentLocation::Address(address) => {
-                (plaintext_channel(std::slice::from_ref(address)).await?, MetadataMap::new())
-            }
-            AgentLocation::Local => {
-                (plaintext_channel(&local(std::env::home_dir().as_deref())).await?, MetadataMap::new())
-            }
+            AgentLocation::Address(address) => (
+                plaintext_channel(std::slice::from_ref(address)).await?,
+                MetadataMap::new(),
+            ),
+            AgentLocation::Local => (
+                plaintext_channel(&local(std::env::home_dir().as_deref())).await?,
+                MetadataMap::new(),
+            ),
             AgentLocation::Cluster { namespace } => {
                 let cluster = Cluster::connect(self.connection).await?;
                 let (tunnel, identity) = tunnel::open(&cluster, namespace).await?;
@@ -331,7 +379,10 @@ impl RunningAgent<'_> {
         mut each: impl FnMut(Sample) -> Result<ControlFlow<()>, Failure>,
     ) -> Result<(), Failure> {
         let milliseconds = u64::try_from(every.as_millis()).unwrap_or(u64::MAX);
-        let request = TrafficRequest { target: target.cloned(), milliseconds };
+        let request = TrafficRequest {
+            target: target.cloned(),
+            milliseconds,
+        };
         let rpc = |mut client: InspectClient<Service>| async move { client.traffic(request).await };
         self.stream_responses(rpc, Some(every), |response| each(parse_response(&response.sample)?))
     }
@@ -356,7 +407,9 @@ impl RunningAgent<'_> {
         mut each: impl FnMut(What) -> Result<ControlFlow<()>, Failure>,
     ) -> Result<(), Failure> {
         let rpc = |mut client: InspectClient<Service>| async move { client.logs(request).await };
-        self.stream_responses(rpc, None, |response| response.what.map_or(Ok(ControlFlow::Continue(())), &mut each))
+        self.stream_responses(rpc, None, |response| {
+            response.what.map_or(Ok(ControlFlow::Continue(())), &mut each)
+        })
     }
 
     /// Connects and makes one call, within `--request-timeout`.
@@ -389,7 +442,12 @@ impl RunningAgent<'_> {
             };
             let mut responses = self.with_timeout(Duration::ZERO, begun).await?.into_inner();
             loop {
-                let next = async { responses.message().await.map_err(|status| self.failure_from_status(&status)) };
+                let next = async {
+                    responses
+                        .message()
+                        .await
+                        .map_err(|status| self.failure_from_status(&status))
+                };
                 let next = match pause {
                     Some(pause) => self.with_timeout(pause, next).await?,
                     None => next.await?,
@@ -416,13 +474,20 @@ fn check_traced_request(request: &Traced, trace: Trace) -> Result<Trace, Failure
 fn trace_request(request: &Traced, gateway: Option<&ObjectKey>) -> Result<TraceRequest, Failure> {
     let request =
         serde_json::to_vec(request).map_err(|error| Failure::usage(format!("the request can't be sent: {error}")))?;
-    Ok(TraceRequest { request, gateway: gateway.map(ToString::to_string).unwrap_or_default() })
+    Ok(TraceRequest {
+        request,
+        gateway: gateway.map(ToString::to_string).unwrap_or_default(),
+    })
 }
 
 /// The API target for one object, or for all objects of a kind if `name` is `None`.
 pub(crate) fn target(kind: ExplainKind, namespace: &str, name: Option<&str>) -> Target {
     let (kind, name) = as_typed(kind, name);
-    Target { kind: kind.to_owned(), namespace: namespace.to_owned(), name: name.map(str::to_owned) }
+    Target {
+        kind: kind.to_owned(),
+        namespace: namespace.to_owned(),
+        name: name.map(str::to_owned),
+    }
 }
 
 /// A plaintext channel to the first of these addresses that accepts a connection.
@@ -430,29 +495,44 @@ async fn plaintext_channel(addresses: &[String]) -> Result<Channel, Failure> {
     let mut silent = Vec::new();
     for address in addresses {
         let endpoint = Endpoint::from_shared(url(address)).map_err(|_| {
-            Failure::usage(format!("`{address}` is not a valid address; use HOST:PORT or a socket path"))
+            Failure::usage(format!(
+                "`{address}` is not a valid address; use HOST:PORT or a socket path"
+            ))
         })?;
         match endpoint.connect().await {
             Ok(channel) => return Ok(channel),
             Err(error) => silent.push(format!("{address} ({})", error_chain(&error))),
         }
     }
-    Err(Failure::new(Exit::Undetermined, format!("can't connect to an agent at {}", silent.join(" or ")))
-        .hint("start one: gateway-agent --config envoy-gateway.yaml")
-        .hint("or pass its address: --agent STATE_DIR/sockets/api.sock or --agent HOST:PORT (see the agent's log)")
-        .hint("or use a cluster: --kubeconfig")
-        .hint("or read manifests without an agent: -f manifests/"))
+    Err(Failure::new(
+        Exit::Undetermined,
+        format!("can't connect to an agent at {}", silent.join(" or ")),
+    )
+    .hint("start one: gateway-agent --config envoy-gateway.yaml")
+    .hint("or pass its address: --agent STATE_DIR/sockets/api.sock or --agent HOST:PORT (see the agent's log)")
+    .hint("or use a cluster: --kubeconfig")
+    .hint("or read manifests without an agent: -f manifests/"))
 }
 
 /// A channel over a tunnel. It can't reconnect once the tunnel closes.
 async fn tunnel_channel(tunnel: tunnel::Tunnel) -> Result<Channel, Failure> {
     let mut tunnel = Some(TokioIo::new(tunnel));
     let connector = tower::service_fn(move |_| {
-        std::future::ready(tunnel.take().ok_or_else(|| std::io::Error::other("the tunnel to the agent is closed")))
+        std::future::ready(
+            tunnel
+                .take()
+                .ok_or_else(|| std::io::Error::other("the tunnel to the agent is closed")),
+        )
     });
-    Endpoint::from_static("http://envoy-gateway").connect_with_connector(connector).await.map_err(|error| {
-        Failure::new(Exit::Undetermined, format!("the agent doesn't respond: {}", error_chain(&error)))
-    })
+    Endpoint::from_static("http://envoy-gateway")
+        .connect_with_connector(connector)
+        .await
+        .map_err(|error| {
+            Failure::new(
+                Exit::Undetermined,
+                format!("the agent doesn't respond: {}", error_chain(&error)),
+            )
+        })
 }
 
 /// Whether the connection failed. A status that the agent sent has no source.

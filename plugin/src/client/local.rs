@@ -21,23 +21,40 @@ pub(crate) fn filter(
     selector: &str,
     config: &Config,
 ) -> Result<Filter, Failure> {
-    let objects = targets.iter().map(|target| parse_type_and_name(&target.kind, target.name.as_deref())).collect();
+    let objects = targets
+        .iter()
+        .map(|target| parse_type_and_name(&target.kind, target.name.as_deref()))
+        .collect();
     let labels = LabelTerm::parse_all(selector).map_err(Failure::usage)?;
-    Filter { objects, namespace: namespace.cloned(), labels }
-        .resolve_extension_kinds(&config.extension_kinds())
-        .map_err(Failure::usage)
+    Filter {
+        objects,
+        namespace: namespace.cloned(),
+        labels,
+    }
+    .resolve_extension_kinds(&config.extension_kinds())
+    .map_err(Failure::usage)
 }
 
 /// `questions`, with their types resolved among those of the extension servers in `config`.
 pub(crate) fn questions(questions: &[ExplainQuery], config: &Config) -> Result<Vec<ExplainQuery>, Failure> {
     let kinds = config.extension_kinds();
-    questions.iter().map(|question| question.clone().resolve_extension_kind(&kinds).map_err(Failure::usage)).collect()
+    questions
+        .iter()
+        .map(|question| question.clone().resolve_extension_kind(&kinds).map_err(Failure::usage))
+        .collect()
 }
 
 /// The graph of the objects that match `filter`, with at most `limit` nodes in a tier unless that is 0.
 pub(crate) fn graph(context: &ExplainContext<'_>, filter: &Filter, limit: u32) -> Graph {
-    let limit = usize::try_from(limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-    graph::graph(context, &Selection::new(context, filter, ReadableObjects::Everything), limit)
+    let limit = usize::try_from(limit)
+        .ok()
+        .filter(|limit| *limit > 0)
+        .unwrap_or(usize::MAX);
+    graph::graph(
+        context,
+        &Selection::new(context, filter, ReadableObjects::Everything),
+        limit,
+    )
 }
 
 /// Traces `request`.

@@ -36,11 +36,18 @@ impl std::fmt::Display for AgentLocation {
 
 /// Selects the agent: the one at the given address, else the cluster's, else the one on this host.
 pub(super) fn locate(flags: &AgentFlags, cluster_is_configured: bool) -> AgentLocation {
-    let AgentFlags { agent, from: _, control_plane_namespace, connection: _ } = flags;
+    let AgentFlags {
+        agent,
+        from: _,
+        control_plane_namespace,
+        connection: _,
+    } = flags;
     match agent {
         Some(address) if address == LOCAL_AGENT => AgentLocation::Local,
         Some(address) => AgentLocation::Address(address.clone()),
-        None if cluster_is_configured => AgentLocation::Cluster { namespace: control_plane_namespace.clone() },
+        None if cluster_is_configured => AgentLocation::Cluster {
+            namespace: control_plane_namespace.clone(),
+        },
         None => AgentLocation::Local,
     }
 }
@@ -86,10 +93,32 @@ mod tests {
 
     #[test]
     fn agent_address_becomes_http_or_unix_url() {
-        let urls = ["10.0.0.1:1", "http://h:1", "/run/api.sock", "./api.sock", "unix:api.sock"].map(url);
-        assert_eq!(urls, ["http://10.0.0.1:1", "http://h:1", "unix:/run/api.sock", "unix:./api.sock", "unix:api.sock"]);
+        let urls = [
+            "10.0.0.1:1",
+            "http://h:1",
+            "/run/api.sock",
+            "./api.sock",
+            "unix:api.sock",
+        ]
+        .map(url);
+        assert_eq!(
+            urls,
+            [
+                "http://10.0.0.1:1",
+                "http://h:1",
+                "unix:/run/api.sock",
+                "unix:./api.sock",
+                "unix:api.sock"
+            ]
+        );
         let local = local(Some(Path::new("/home/me")));
-        assert_eq!(local, ["/home/me/.local/state/envoy-gateway/sockets/api.sock", "127.0.0.1:19010"]);
+        assert_eq!(
+            local,
+            [
+                "/home/me/.local/state/envoy-gateway/sockets/api.sock",
+                "127.0.0.1:19010"
+            ]
+        );
     }
 
     #[test]
@@ -101,7 +130,12 @@ mod tests {
         };
         let there = AgentLocation::Address("10.0.0.1:1".to_owned());
         assert_eq!(locate(&flags(Some("10.0.0.1:1")), true), there);
-        assert_eq!(locate(&flags(None), true), AgentLocation::Cluster { namespace: "eg".to_owned() });
+        assert_eq!(
+            locate(&flags(None), true),
+            AgentLocation::Cluster {
+                namespace: "eg".to_owned()
+            }
+        );
         assert_eq!(locate(&flags(None), false), AgentLocation::Local);
         assert_eq!(locate(&flags(Some("local")), true), AgentLocation::Local);
     }

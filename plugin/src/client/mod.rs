@@ -76,8 +76,15 @@ impl<'a> QueryClient<'a> {
                 cluster::block_on(async { Ok(Cluster::connect(&flags.connection).await?.namespace) })?
             }
         };
-        let source = QuerySource::Agent(RunningAgent { location: location.clone(), connection: &flags.connection });
-        Ok(Self { location, namespace, source })
+        let source = QuerySource::Agent(RunningAgent {
+            location: location.clone(),
+            connection: &flags.connection,
+        });
+        Ok(Self {
+            location,
+            namespace,
+            source,
+        })
     }
 
     /// A client for the selected agent, or `None` if `files` are given instead.
@@ -103,17 +110,24 @@ impl<'a> QueryClient<'a> {
         namespace: Option<&str>,
         printer: &mut Printer<'_>,
     ) -> Result<Self, Failure> {
-        let (AgentLocation::Cluster { namespace: control_plane }, QuerySource::Agent(agent)) =
-            (&self.location, &self.source)
+        let (
+            AgentLocation::Cluster {
+                namespace: control_plane,
+            },
+            QuerySource::Agent(agent),
+        ) = (&self.location, &self.source)
         else {
             return Ok(self);
         };
         let absence = cluster::block_on(async {
             check_agent_installed(&Cluster::connect(&flags.connection).await?, control_plane).await
         })?;
-        let Some(absence) =
-            absence.or_else(|| Some(AgentAbsence { failure: agent.unreachable_reason()?, is_installed: true }))
-        else {
+        let Some(absence) = absence.or_else(|| {
+            Some(AgentAbsence {
+                failure: agent.unreachable_reason()?,
+                is_installed: true,
+            })
+        }) else {
             return Ok(self);
         };
         match &absence.failure {
@@ -124,8 +138,15 @@ impl<'a> QueryClient<'a> {
             failure => printer.note(&failure.to_string()),
         }
         printer.note("source: the cluster's objects, read with your permissions and translated locally");
-        let namespaces = namespace.into_iter().chain([self.namespace()]).map(str::to_owned).collect();
-        Ok(Self { source: QuerySource::Cluster(Box::new(DirectClient::new(flags, absence, namespaces))), ..self })
+        let namespaces = namespace
+            .into_iter()
+            .chain([self.namespace()])
+            .map(str::to_owned)
+            .collect();
+        Ok(Self {
+            source: QuerySource::Cluster(Box::new(DirectClient::new(flags, absence, namespaces))),
+            ..self
+        })
     }
 
     /// Like [`QueryClient::unless_files`], followed by [`QueryClient::or_cluster`].
@@ -138,7 +159,9 @@ impl<'a> QueryClient<'a> {
         namespace: Option<&str>,
         printer: &mut Printer<'_>,
     ) -> Result<Option<Self>, Failure> {
-        Self::unless_files(files, flags)?.map(|client| client.or_cluster(flags, namespace, printer)).transpose()
+        Self::unless_files(files, flags)?
+            .map(|client| client.or_cluster(flags, namespace, printer))
+            .transpose()
     }
 
     /// How it is reached.
@@ -201,9 +224,20 @@ impl<'a> QueryClient<'a> {
 
 /// Says on stderr what an answer without an agent lacks, and returns the lowest exit code that this allows.
 pub(crate) fn report_gaps(source: Option<&report::ReportSource>, printer: &mut Printer<'_>) -> Exit {
-    let Some(report::ReportSource { kind: _, why: _, unread, unknown }) = source else { return Exit::Success };
+    let Some(report::ReportSource {
+        kind: _,
+        why: _,
+        unread,
+        unknown,
+    }) = source
+    else {
+        return Exit::Success;
+    };
     if !unread.is_empty() {
-        printer.note(&format!("not read: {} (-o json lists all)", list(unread.iter().map(|it| &it.what), "and")));
+        printer.note(&format!(
+            "not read: {} (-o json lists all)",
+            list(unread.iter().map(|it| &it.what), "and")
+        ));
     }
     if unknown.is_empty() {
         return Exit::Success;

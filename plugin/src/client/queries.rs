@@ -75,5 +75,8 @@ pub trait Queries {
 
 /// The failure of a query that the bundle `name` can't answer.
 pub(crate) fn needs_agent(name: impl std::fmt::Display) -> Failure {
-    Failure::usage(format!("{name} is a support bundle, and this query needs a running agent")).hint("remove --from")
+    Failure::usage(format!(
+        "{name} is a support bundle, and this query needs a running agent"
+    ))
+    .hint("remove --from")
 }

@@ -60,16 +60,28 @@ const LOG_LINES: i64 = 5_000;
 /// # Errors
 /// When nothing could be read at all, or the file can't be written.
 pub fn run(args: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Bundle { output, with_proxies, files, agent, build } = args;
+    let Bundle {
+        output,
+        with_proxies,
+        files,
+        agent,
+        build,
+    } = args;
     if agent.from.is_some() {
-        return Err(Failure::usage("`bundle` creates a support bundle and can't read one: remove --from"));
+        return Err(Failure::usage(
+            "`bundle` creates a support bundle and can't read one: remove --from",
+        ));
     }
     if let Some(path) = output.as_ref().filter(|path| path.exists()) {
         return Err(Failure::usage(format!("{} already exists", path.display())).hint("choose another file: -o FILE"));
     }
     let at = offline::now().ok_or_else(|| Failure::new(Exit::Undetermined, "can't read the system clock"))?;
     let client = QueryClient::new(agent)?;
-    let client = if files.is_empty() { client.or_cluster(agent, None, printer)? } else { client };
+    let client = if files.is_empty() {
+        client.or_cluster(agent, None, printer)?
+    } else {
+        client
+    };
     let mut contents = BundleContents::default();
     if client.direct().is_none() {
         printer.note("querying the agent");
@@ -104,29 +116,46 @@ pub fn run(args: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
                 Some(offline::read(manifests, files, reader, printer)?)
             };
             let of_files = read.as_ref().map(|read| &read.configuration);
-            contents.configuration =
-                contents.configuration.take().or_else(|| of_files.map(|it| it.settings.with_extras(&it.file)));
-            let stated = contents.configuration.as_ref().and_then(|it| it.get("x-namespace")?.as_str());
+            contents.configuration = contents
+                .configuration
+                .take()
+                .or_else(|| of_files.map(|it| it.settings.with_extras(&it.file)));
+            let stated = contents
+                .configuration
+                .as_ref()
+                .and_then(|it| it.get("x-namespace")?.as_str());
             if let Some(stated) = stated.filter(|stated| *stated != DEFAULT_CONTROLLER_NAMESPACE) {
                 stated.clone_into(&mut namespace);
             }
             match read {
                 Some(read) => collect_from_files(read, &namespace, &mut contents),
-                None => {
-                    contents.record_missing("objects", "a standalone agent reads them from files; pass those with -f")
-                }
+                None => contents.record_missing(
+                    "objects",
+                    "a standalone agent reads them from files; pass those with -f",
+                ),
             }
         }
     }
-    let RedactedBundle { mut texts, missing, altered } = contents.redacted(&namespace, at);
+    let RedactedBundle {
+        mut texts,
+        missing,
+        altered,
+    } = contents.redacted(&namespace, at);
     if texts.is_empty() {
-        let failure = Failure::new(Exit::Undetermined, "no data could be collected, so no bundle was written");
-        return Err(missing.iter().fold(failure, |failure, it| failure.hint(format!("{}: {}", it.what, it.why))));
+        let failure = Failure::new(
+            Exit::Undetermined,
+            "no data could be collected, so no bundle was written",
+        );
+        return Err(missing
+            .iter()
+            .fold(failure, |failure, it| failure.hint(format!("{}: {}", it.what, it.why))));
     }
     let path = output
         .clone()
         .unwrap_or_else(|| PathBuf::from(format!("gateway-bundle-{}.tar.gz", at.to_string().replace(':', "-"))));
-    missing.iter().for_each(|UnreadItem { what, why }| printer.warning(&format!("not in the bundle: {what}: {why}")));
+    missing
+        .iter()
+        .for_each(|UnreadItem { what, why }| printer.warning(&format!("not in the bundle: {what}: {why}")));
     for object in &altered {
         printer.warning(&format!(
             "redaction changes the status of {object}; only `status` and `explain` are exact for it"
@@ -159,20 +188,29 @@ pub fn run(args: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
 fn collect_from_files(read: ParsedInput, namespace: &str, contents: &mut BundleContents) {
     let mut found: Vec<AnyObject> = read.objects.found.into_iter().map(|found| found.object).collect();
     let manifest = |object: &AnyObject| Some((object.row(), object.manifest().ok()?));
-    contents.objects =
-        found.iter().filter(|it| !it.row().has(Capability::ReadByReference)).filter_map(manifest).collect();
+    contents.objects = found
+        .iter()
+        .filter(|it| !it.row().has(Capability::ReadByReference))
+        .filter_map(manifest)
+        .collect();
     for kind in ObjectKind::with(Capability::ReadByReference) {
         let wanted = referenced_keys(kind, namespace, contents);
         found.retain(|object| object.row() != kind || wanted.contains(&object.key()));
-        contents.objects.extend(found.iter().filter(|object| object.row() == kind).filter_map(manifest));
+        contents
+            .objects
+            .extend(found.iter().filter(|object| object.row() == kind).filter_map(manifest));
     }
     contents.from_files = Some(found.into_iter().collect());
 }
 
 /// The Secrets or ConfigMaps that belong in the bundle of a control plane in `namespace`.
 fn referenced_keys(kind: ObjectKind, namespace: &str, contents: &BundleContents) -> BTreeSet<ObjectKey> {
-    let mut keys =
-        referenced(kind, &contents.objects, contents.configuration.as_ref().unwrap_or(&Value::Null), namespace);
+    let mut keys = referenced(
+        kind,
+        &contents.objects,
+        contents.configuration.as_ref().unwrap_or(&Value::Null),
+        namespace,
+    );
     if kind == ObjectKind::Secret {
         keys.extend(SECRETS.iter().map(|name| ObjectKey::new(namespace, name)));
     }
@@ -194,7 +232,9 @@ fn collect_from_agent(client: &QueryClient<'_>, contents: &mut BundleContents) {
     }
     let status = client.status(StatusRequest::default());
     if let Ok(StatusList { items, hidden, .. }) = &status {
-        hidden.iter().for_each(|what| contents.record_missing(what.clone(), "you may not read them"));
+        hidden
+            .iter()
+            .for_each(|what| contents.record_missing(what.clone(), "you may not read them"));
         let questions = super::explain::questions_for_rows(items, true).into_iter();
         // One unknown type fails the whole request, so extension resources are requested one by one.
         let (others, ours): (Vec<ExplainQuery>, Vec<_>) = questions.partition(|question| question.kind == EXTENSION);
@@ -218,7 +258,12 @@ fn collect_from_agent(client: &QueryClient<'_>, contents: &mut BundleContents) {
     let proxies = client.proxies(ProxiesRequest::default());
     contents.add_document(PROXIES, proxies.as_ref().map_err(Failure::clone));
     for (file, held) in [(SERVED_RESOURCES, false), (LOADED_RESOURCES, true)] {
-        let list = client.resources(ResourcesRequest { held, ..ResourcesRequest::default() }).map(without_values);
+        let list = client
+            .resources(ResourcesRequest {
+                held,
+                ..ResourcesRequest::default()
+            })
+            .map(without_values);
         contents.add_document(file, list.as_ref().map_err(Failure::clone));
     }
     let levels = client.log_levels(LogLevelsRequest::default());
@@ -229,18 +274,29 @@ fn collect_from_agent(client: &QueryClient<'_>, contents: &mut BundleContents) {
 
 /// Records the bootstraps and logs of the proxies.
 fn collect_from_proxies(client: &QueryClient<'_>, connection: &ConnectionFlags, contents: &mut BundleContents) {
-    let bootstraps = client.bootstraps(BootstrapRequest::default()).map(|(by_proxy, silent)| {
-        silent.into_iter().for_each(|it| contents.record_missing(format!("the bootstrap of {}", it.proxy), it.why));
-        by_proxy
-    });
-    contents.bootstraps = bootstraps.map_err(|failure| contents.record_missing(BOOTSTRAPS, failure.to_string())).ok();
+    let bootstraps = client
+        .bootstraps(BootstrapRequest::default())
+        .map(|(by_proxy, silent)| {
+            silent
+                .into_iter()
+                .for_each(|it| contents.record_missing(format!("the bootstrap of {}", it.proxy), it.why));
+            by_proxy
+        });
+    contents.bootstraps = bootstraps
+        .map_err(|failure| contents.record_missing(BOOTSTRAPS, failure.to_string()))
+        .ok();
     let mut logs: BundleFiles = BundleFiles::new();
-    let request = LogsRequest { target: None, tail: LOG_LINES.unsigned_abs(), follow: false };
+    let request = LogsRequest {
+        target: None,
+        tail: LOG_LINES.unsigned_abs(),
+        follow: false,
+    };
     let read = logs::read(client, connection, request, None, |logged| {
         match logged {
-            LogEvent::Lines(LogLines { proxy, lines }) => {
-                logs.entry(proxy).or_default().extend(lines.into_iter().map(|line| line + "\n"))
-            }
+            LogEvent::Lines(LogLines { proxy, lines }) => logs
+                .entry(proxy)
+                .or_default()
+                .extend(lines.into_iter().map(|line| line + "\n")),
             LogEvent::Unread(why) => contents.record_missing("a proxy's log", why),
             LogEvent::Sources(_) => {}
         }
@@ -268,34 +324,47 @@ fn without_values(mut list: ResourceList) -> ResourceList {
 fn sample_traffic(client: &QueryClient<'_>) -> Result<Traffic, Failure> {
     let mut first: Option<Sample> = None;
     let mut traffic = None;
-    client.agent()?.traffic(None, TRAFFIC_SAMPLE_PERIOD, |sample| match &first {
-        Some(first) => {
-            traffic = Some(Traffic::between(first, &sample));
-            Ok(ControlFlow::Break(()))
-        }
-        None => {
-            first = Some(sample);
-            Ok(ControlFlow::Continue(()))
-        }
-    })?;
+    client
+        .agent()?
+        .traffic(None, TRAFFIC_SAMPLE_PERIOD, |sample| match &first {
+            Some(first) => {
+                traffic = Some(Traffic::between(first, &sample));
+                Ok(ControlFlow::Break(()))
+            }
+            None => {
+                first = Some(sample);
+                Ok(ControlFlow::Continue(()))
+            }
+        })?;
     traffic.ok_or_else(|| {
-        Failure::new(Exit::Undetermined, "the agent closed the stream before it sent traffic statistics")
+        Failure::new(
+            Exit::Undetermined,
+            "the agent closed the stream before it sent traffic statistics",
+        )
     })
 }
 
 /// Records data from the API server: objects, the configuration, and the state of the control plane.
 async fn collect_from_cluster(cluster: &Cluster, namespace: &str, contents: &mut BundleContents) {
     // Stop early if the API server is unreachable, or every request would wait for its timeout.
-    match cluster.request("get the version", cluster.client.apiserver_version()).await {
+    match cluster
+        .request("get the version", cluster.client.apiserver_version())
+        .await
+    {
         Ok(info) => contents.add_document("kubernetes.json", Ok(&json!({"version": info.git_version}))),
         Err(failure) => return contents.record_missing("the cluster's objects", failure.to_string()),
     }
     let configuration = cluster_objects::configuration(cluster, namespace).await;
-    let configuration =
-        configuration.map_err(|why| contents.record_missing("the configuration", why.to_string())).ok().flatten();
+    let configuration = configuration
+        .map_err(|why| contents.record_missing("the configuration", why.to_string()))
+        .ok()
+        .flatten();
     contents.configuration = configuration.as_ref().map(|it| it.settings.with_extras(&it.file));
-    let mut wanted =
-        configuration.as_ref().map(ReadScope::by_configuration).unwrap_or_default().with_own_secrets(namespace);
+    let mut wanted = configuration
+        .as_ref()
+        .map(ReadScope::by_configuration)
+        .unwrap_or_default()
+        .with_own_secrets(namespace);
     wanted.namespaces.insert(cluster.namespace.clone());
     let ClusterObjects { objects, unread, .. } = ClusterObjects::read(cluster, wanted).await;
     contents.objects = objects;
@@ -321,12 +390,18 @@ async fn collect_from_control_plane(cluster: &Cluster, namespace: &str, contents
         Ok(pods) => pods,
         Err(failure) => return contents.record_missing("control plane pods and their logs", failure.to_string()),
     };
-    let summaries: Vec<Value> =
-        pods.iter().map(|pod| json!({"name": pod.metadata.name, "status": pod.status})).collect();
+    let summaries: Vec<Value> = pods
+        .iter()
+        .map(|pod| json!({"name": pod.metadata.name, "status": pod.status}))
+        .collect();
     contents.add_document("control-plane/pods.json", Ok(&summaries));
     let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
     for name in pods.iter().filter_map(|pod| pod.metadata.name.as_deref()) {
-        let params = LogParams { tail_lines: Some(LOG_LINES), timestamps: true, ..LogParams::default() };
+        let params = LogParams {
+            tail_lines: Some(LOG_LINES),
+            timestamps: true,
+            ..LogParams::default()
+        };
         match cluster.request("read a log", api.logs(name, &params)).await {
             Ok(log) => drop(contents.agent_logs.insert(name.to_owned(), log)),
             Err(failure) => contents.record_missing(format!("the log of {name}"), failure.to_string()),
@@ -373,11 +448,18 @@ mod tests {
         collect_from_cluster(&cluster, "gw", &mut contents).await;
         let contents = contents.redacted("gw", offline::now().unwrap());
         let text = |name: &str| contents.texts.get(name).cloned().unwrap_or_default();
-        assert!(text("objects/gateways.json").contains("\"kind\": \"Gateway\""), "{:?}", contents.texts.keys());
+        assert!(
+            text("objects/gateways.json").contains("\"kind\": \"Gateway\""),
+            "{:?}",
+            contents.texts.keys()
+        );
         assert!(text("objects/httproutes.json").contains("home"));
         let secrets = text("objects/secrets.json");
         assert!(secrets.contains("\"tls\"") && !secrets.contains("aHVzaA"), "{secrets}");
         let missing: Vec<&str> = contents.missing.iter().map(|missing| missing.what.as_str()).collect();
-        assert!(missing.contains(&"httproutes outside of namespace default"), "{missing:?}");
+        assert!(
+            missing.contains(&"httproutes outside of namespace default"),
+            "{missing:?}"
+        );
     }
 }

@@ -52,8 +52,16 @@ pub(super) struct TraceCaseResult {
 impl TraceCase {
     /// The request.
     pub(super) fn request(&self) -> Result<Request, String> {
-        let headers: Vec<String> = self.headers.iter().map(|(name, value)| format!("{name}: {value}")).collect();
-        let (method, url) = self.request.trim().split_once(' ').unwrap_or(("GET", self.request.trim()));
+        let headers: Vec<String> = self
+            .headers
+            .iter()
+            .map(|(name, value)| format!("{name}: {value}"))
+            .collect();
+        let (method, url) = self
+            .request
+            .trim()
+            .split_once(' ')
+            .unwrap_or(("GET", self.request.trim()));
         Ok(Request::parse(method, url.trim(), &headers, None)?.from(self.from))
     }
 
@@ -71,7 +79,12 @@ impl Expectation {
     /// How the outcome differs from the expectation; empty if it matches. Without an expectation, the request has to
     /// succeed.
     pub(super) fn differences(&self, trace: &Trace) -> Vec<String> {
-        let Self { status, route, backend, location } = self;
+        let Self {
+            status,
+            route,
+            backend,
+            location,
+        } = self;
         let mut wrong = Vec::new();
         if !self.is_set() {
             wrong.extend((!trace.succeeds()).then(|| trace.answer.text.clone()));
@@ -85,30 +98,49 @@ impl Expectation {
                 None => (0, format!("no response from {}", observed.proxy)),
             };
             // Observed responses take precedence over the prediction.
-            let answers =
-                if trace.live.is_empty() { vec![predicted] } else { trace.live.iter().map(observed_status).collect() };
-            let others = answers.into_iter().filter(|(got, text)| *got != status || text.is_empty());
+            let answers = if trace.live.is_empty() {
+                vec![predicted]
+            } else {
+                trace.live.iter().map(observed_status).collect()
+            };
+            let others = answers
+                .into_iter()
+                .filter(|(got, text)| *got != status || text.is_empty());
             wrong.extend(others.map(|(_, text)| format!("expected status {status}, got {text}")));
         }
         if self.is_set() {
             wrong.extend(trace.live.iter().filter_map(|observed| observed.problem.clone()));
         }
-        let object =
-            |route: &RouteCandidate| route.object.as_ref().map_or_else(|| "another Route".to_owned(), |it| it.key());
+        let object = |route: &RouteCandidate| {
+            route
+                .object
+                .as_ref()
+                .map_or_else(|| "another Route".to_owned(), |it| it.key())
+        };
         let taken = trace.winner().map(object);
         if route.is_some() && *route != taken {
             let taken = taken.unwrap_or_else(|| "none".to_owned());
-            wrong.push(format!("expected Route {}, got {taken}", route.as_deref().unwrap_or_default()));
+            wrong.push(format!(
+                "expected Route {}, got {taken}",
+                route.as_deref().unwrap_or_default()
+            ));
         }
         let leads_to = |name: &String| trace.backends.iter().any(|it| includes_backend(&it.name, name));
         if let Some(backend) = backend.as_ref().filter(|name| !leads_to(name)) {
             let all: Vec<&str> = trace.backends.iter().map(|backend| backend.name.as_str()).collect();
-            let all = if all.is_empty() { "none".to_owned() } else { all.join(" and ") };
+            let all = if all.is_empty() {
+                "none".to_owned()
+            } else {
+                all.join(" and ")
+            };
             wrong.push(format!("expected backend {backend}, got {all}"));
         }
         if location.is_some() && *location != trace.answer.location {
             let found = trace.answer.location.as_deref().unwrap_or("no redirect");
-            wrong.push(format!("expected a redirect to {}, got {found}", location.as_deref().unwrap_or_default()));
+            wrong.push(format!(
+                "expected a redirect to {}, got {found}",
+                location.as_deref().unwrap_or_default()
+            ));
         }
         wrong
     }
@@ -116,7 +148,9 @@ impl Expectation {
 
 /// Whether `backend`, like `Service shop/cart:80` (or a list of such), includes `wanted`, like `shop/cart`.
 fn includes_backend(backend: &str, wanted: &str) -> bool {
-    backend.split(' ').any(|word| word == wanted || word.split(':').next() == Some(wanted))
+    backend
+        .split(' ')
+        .any(|word| word == wanted || word.split(':').next() == Some(wanted))
 }
 
 #[cfg(test)]
@@ -136,7 +170,10 @@ mod tests {
 
     #[test]
     fn expected_backend_matches_whole_namespace_and_name() {
-        assert!(includes_backend("Service shop/cart:80 and Backend shop/out", "shop/cart"));
+        assert!(includes_backend(
+            "Service shop/cart:80 and Backend shop/out",
+            "shop/cart"
+        ));
         assert!(!includes_backend("Service shop/cart-v2:80", "shop/cart"));
     }
 }

@@ -25,8 +25,14 @@ const FILES: &str = ":0";
 /// # Errors
 /// When the shim or stdout can't be written.
 pub fn run(args: &Completion, program: &'static str, printer: &mut Printer<'_>) -> CommandResult {
-    let Completion { shell, install: _, into } = args;
-    let Some(shell) = shell else { return install(into.as_deref(), program, printer) };
+    let Completion {
+        shell,
+        install: _,
+        into,
+    } = args;
+    let Some(shell) = shell else {
+        return install(into.as_deref(), program, printer);
+    };
     printer.unescaped(&script(*shell))?;
     Ok(Exit::Success)
 }
@@ -48,19 +54,30 @@ fn script(shell: Shell) -> String {
 /// changes with each upgrade.
 fn invoked_path() -> std::io::Result<PathBuf> {
     let name = std::env::args_os().next().map(PathBuf::from);
-    name.filter(|name| name.is_absolute()).map_or_else(std::env::current_exe, Ok)
+    name.filter(|name| name.is_absolute())
+        .map_or_else(std::env::current_exe, Ok)
 }
 
 /// The name under which kubectl looks for the completions of the plugin `program`.
 fn shim_name(program: &Path) -> String {
-    let name = program.file_stem().and_then(|name| name.to_str()).and_then(|name| name.strip_prefix("kubectl-"));
-    format!("kubectl_complete-{}{}", name.unwrap_or("gateway"), if cfg!(windows) { ".cmd" } else { "" })
+    let name = program
+        .file_stem()
+        .and_then(|name| name.to_str())
+        .and_then(|name| name.strip_prefix("kubectl-"));
+    format!(
+        "kubectl_complete-{}{}",
+        name.unwrap_or("gateway"),
+        if cfg!(windows) { ".cmd" } else { "" }
+    )
 }
 
 /// Writes the shim, which only calls this program again.
 fn install(into: Option<&Path>, program: &str, printer: &mut Printer<'_>) -> CommandResult {
     let here = invoked_path().map_err(|error| {
-        Failure::new(Exit::Undetermined, format!("can't find the path of the plugin binary: {error}"))
+        Failure::new(
+            Exit::Undetermined,
+            format!("can't find the path of the plugin binary: {error}"),
+        )
     })?;
     let folder = match into {
         Some(folder) => folder.to_path_buf(),
@@ -70,15 +87,26 @@ fn install(into: Option<&Path>, program: &str, printer: &mut Printer<'_>) -> Com
     let text = if cfg!(windows) {
         format!("@\"{}\" __complete %*\r\n", here.display())
     } else {
-        format!("#!/bin/sh\nexec '{}' __complete \"$@\"\n", here.display().to_string().replace('\'', r"'\''"))
+        format!(
+            "#!/bin/sh\nexec '{}' __complete \"$@\"\n",
+            here.display().to_string().replace('\'', r"'\''")
+        )
     };
     write_executable(&shim, &text).map_err(|error| {
-        Failure::new(Exit::Undetermined, format!("{} could not be written: {error}", shim.display()))
-            .hint(format!("choose a writable directory on PATH: {program} completion --install --into ~/bin"))
+        Failure::new(
+            Exit::Undetermined,
+            format!("{} could not be written: {error}", shim.display()),
+        )
+        .hint(format!(
+            "choose a writable directory on PATH: {program} completion --install --into ~/bin"
+        ))
     })?;
     printer.note(&format!("wrote {}", shim.display()));
     if !is_on_path(&folder) {
-        printer.warning(&format!("{} is not on PATH, so kubectl will not find it there", folder.display()));
+        printer.warning(&format!(
+            "{} is not on PATH, so kubectl will not find it there",
+            folder.display()
+        ));
     }
     Ok(Exit::Success)
 }
@@ -96,7 +124,9 @@ fn write_executable(path: &Path, text: &str) -> std::io::Result<()> {
 
 /// Whether `folder` is on `PATH`.
 fn is_on_path(folder: &Path) -> bool {
-    let Some(path) = std::env::var_os("PATH") else { return false };
+    let Some(path) = std::env::var_os("PATH") else {
+        return false;
+    };
     let canonical = |path: PathBuf| path.canonicalize().unwrap_or(path);
     let wanted = canonical(folder.to_path_buf());
     std::env::split_paths(&path).any(|entry| canonical(entry) == wanted)
@@ -131,9 +161,16 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The completions for `TYPE/`: the objects of that type. Empty for an unknown type.
 fn objects(before: &[String], last: &str) -> Vec<String> {
-    let Some((word, _)) = last.split_once('/') else { return Vec::new() };
-    let Some(kind) = ExplainKind::parse(word) else { return Vec::new() };
-    names(before, &NameSource::InNamespace(kind)).into_iter().map(|name| format!("{word}/{name}")).collect()
+    let Some((word, _)) = last.split_once('/') else {
+        return Vec::new();
+    };
+    let Some(kind) = ExplainKind::parse(word) else {
+        return Vec::new();
+    };
+    names(before, &NameSource::InNamespace(kind))
+        .into_iter()
+        .map(|name| format!("{word}/{name}"))
+        .collect()
 }
 
 /// Objects whose names can be offered.
@@ -148,11 +185,14 @@ enum NameSource {
 /// Lists object names in the cluster that the words `before` select. Empty if it doesn't respond in time.
 fn names(before: &[String], listed: &NameSource) -> Vec<String> {
     let value = |names: &[&str]| {
-        before.iter().enumerate().find_map(|(index, word)| match word.split_once('=') {
-            Some((name, value)) if names.contains(&name) => Some(value.to_owned()),
-            _ if names.contains(&word.as_str()) => before.get(index + 1).cloned(),
-            _ => None,
-        })
+        before
+            .iter()
+            .enumerate()
+            .find_map(|(index, word)| match word.split_once('=') {
+                Some((name, value)) if names.contains(&name) => Some(value.to_owned()),
+                _ if names.contains(&word.as_str()) => before.get(index + 1).cloned(),
+                _ => None,
+            })
     };
     let connection = ConnectionFlags {
         kubeconfig: value(&["--kubeconfig"]).map(PathBuf::from),
@@ -175,11 +215,17 @@ fn names(before: &[String], listed: &NameSource) -> Vec<String> {
             NameSource::Namespaces => (ApiResource::erase::<Namespace>(&()), String::new()),
         };
         let objects = cluster.objects(&resource, &namespace);
-        cluster.request("list names", objects.list_metadata(&ListParams::default())).await
+        cluster
+            .request("list names", objects.list_metadata(&ListParams::default()))
+            .await
     });
     let name = |object: PartialObjectMeta<DynamicObject>| {
         let (namespace, name) = (object.metadata.namespace.unwrap_or_default(), object.metadata.name?);
-        Some(if matches!(listed, NameSource::Gateways) { format!("{namespace}/{name}") } else { name })
+        Some(if matches!(listed, NameSource::Gateways) {
+            format!("{namespace}/{name}")
+        } else {
+            name
+        })
     };
     found.into_iter().flat_map(|list| list.items).filter_map(name).collect()
 }
@@ -211,28 +257,45 @@ fn choices(root: &clap::Command, before: &[String], last: &str) -> (Vec<String>,
         return values(flag, before, typed, &format!("{name}="));
     }
     if last.starts_with('-') {
-        let longs = flags(command, root).filter_map(clap::Arg::get_long).map(|long| format!("--{long}"));
+        let longs = flags(command, root)
+            .filter_map(clap::Arg::get_long)
+            .map(|long| format!("--{long}"));
         return (longs.filter(|choice| choice.starts_with(last)).collect(), NO_FILES);
     }
-    let verbs = command.get_subcommands().filter(|sub| !sub.is_hide_set()).map(|sub| sub.get_name().to_owned());
+    let verbs = command
+        .get_subcommands()
+        .filter(|sub| !sub.is_hide_set())
+        .map(|sub| sub.get_name().to_owned());
     // The last positional argument may be repeated.
-    let positional = command.get_positionals().nth(given).or_else(|| command.get_positionals().last());
+    let positional = command
+        .get_positionals()
+        .nth(given)
+        .or_else(|| command.get_positionals().last());
     let values = positional.map(clap::Arg::get_possible_values).unwrap_or_default();
     let values = values.into_iter().map(|value| value.get_name().to_owned());
     let asks = |names: &[&str]| positional.is_some_and(|argument| names.contains(&argument.get_id().as_str()));
-    let gateways =
-        if asks(&["gateway"]) { names(before, &NameSource::InNamespace(ExplainKind::Gateway)) } else { Vec::new() };
+    let gateways = if asks(&["gateway"]) {
+        names(before, &NameSource::InNamespace(ExplainKind::Gateway))
+    } else {
+        Vec::new()
+    };
     let asks_kind = asks(&["object", "request"]);
     let objects = if asks_kind { objects(before, last) } else { Vec::new() };
     let kinds = ExplainKind::all().filter(|_| asks_kind && objects.is_empty());
     let kinds = kinds.map(|kind| format!("{}/", kind.kind().to_lowercase()));
-    let choices = verbs.chain(values).chain(gateways).chain(kinds).chain(objects.iter().cloned());
+    let choices = verbs
+        .chain(values)
+        .chain(gateways)
+        .chain(kinds)
+        .chain(objects.iter().cloned());
     (choices.filter(|choice| choice.starts_with(last)).collect(), NO_FILES)
 }
 
 /// The flags of `command`, and the global flags of the root.
 fn flags<'a>(command: &'a clap::Command, root: &'a clap::Command) -> impl Iterator<Item = &'a clap::Arg> {
-    let own = command.get_arguments().filter(|argument| !argument.is_positional() && !argument.is_hide_set());
+    let own = command
+        .get_arguments()
+        .filter(|argument| !argument.is_positional() && !argument.is_hide_set());
     let global = root.get_arguments().filter(move |argument| {
         argument.is_global_set() && !command.get_arguments().any(|own| own.get_id() == argument.get_id())
     });
@@ -242,7 +305,10 @@ fn flags<'a>(command: &'a clap::Command, root: &'a clap::Command) -> impl Iterat
 /// The flag that `word` names.
 fn find_flag<'a>(command: &'a clap::Command, root: &'a clap::Command, word: &str) -> Option<&'a clap::Arg> {
     let long = word.strip_prefix("--");
-    let short = word.strip_prefix('-').filter(|rest| rest.chars().count() == 1).and_then(|rest| rest.chars().next());
+    let short = word
+        .strip_prefix('-')
+        .filter(|rest| rest.chars().count() == 1)
+        .and_then(|rest| rest.chars().next());
     flags(command, root).find(|argument| {
         (long.is_some() && argument.get_long() == long) || (short.is_some() && argument.get_short() == short)
     })
@@ -261,7 +327,9 @@ fn values(flag: &clap::Arg, before: &[String], typed: &str, prefix: &str) -> (Ve
         _ => None,
     };
     if let Some(listed) = listed {
-        let names = names(before, &listed).into_iter().filter(|name| name.starts_with(typed));
+        let names = names(before, &listed)
+            .into_iter()
+            .filter(|name| name.starts_with(typed));
         return (names.map(|name| format!("{prefix}{name}")).collect(), NO_FILES);
     }
     let known = flag.get_possible_values();
@@ -273,7 +341,13 @@ fn values(flag: &clap::Arg, before: &[String], typed: &str, prefix: &str) -> (Ve
         _ => ("", typed),
     };
     let choices = known.iter().map(clap::builder::PossibleValue::get_name);
-    (choices.filter(|name| name.starts_with(open)).map(|name| format!("{prefix}{done}{name}")).collect(), NO_FILES)
+    (
+        choices
+            .filter(|name| name.starts_with(open))
+            .map(|name| format!("{prefix}{done}{name}"))
+            .collect(),
+        NO_FILES,
+    )
 }
 
 #[cfg(test)]
@@ -282,7 +356,9 @@ mod tests {
 
     fn complete_words(words: &[&str]) -> String {
         let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
-        let Some((last, before)) = words.split_last() else { return String::new() };
+        let Some((last, before)) = words.split_last() else {
+            return String::new();
+        };
         let (choices, directive) = choices(&crate::args::command("kubectl gateway"), before, last);
         format!("{} {directive}", choices.join(" "))
     }
@@ -290,7 +366,10 @@ mod tests {
     #[test]
     fn completion_shim_is_named_after_plugin_binary() {
         let shim = |program: &str| shim_name(Path::new(program)).trim_end_matches(".cmd").to_owned();
-        assert_eq!(shim("/home/me/.krew/bin/kubectl-envoy_gateway"), "kubectl_complete-envoy_gateway");
+        assert_eq!(
+            shim("/home/me/.krew/bin/kubectl-envoy_gateway"),
+            "kubectl_complete-envoy_gateway"
+        );
         assert_eq!(shim("/usr/bin/gateway"), "kubectl_complete-gateway");
     }
 

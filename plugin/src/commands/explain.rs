@@ -33,7 +33,18 @@ const XDS: &str = "xds";
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Explain { object, scope, all, fix, yes, files, fail_on, agent, output, tree } = args;
+    let Explain {
+        object,
+        scope,
+        all,
+        fix,
+        yes,
+        files,
+        fail_on,
+        agent,
+        output,
+        tree,
+    } = args;
     if let [word, name] = object.as_slice()
         && word == XDS
     {
@@ -44,8 +55,9 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     let default = client.as_ref().map_or("", QueryClient::namespace);
     // With -A or -l the objects have to be found first.
     let is_searched = scope.all_namespaces || !scope.selector.is_empty();
-    let named =
-        (!is_searched).then(|| questions(targets, scope.namespace.as_deref().unwrap_or(default), *all)).transpose()?;
+    let named = (!is_searched)
+        .then(|| questions(targets, scope.namespace.as_deref().unwrap_or(default), *all))
+        .transpose()?;
     if let Some(client) = client {
         let searched = || {
             questions_for_matches(
@@ -61,8 +73,12 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         let files = files_of(&reports);
         match fix {
             Some(FixMode::Apply) if files.is_empty() => {
-                let unfixed = reports.iter().filter(|report| report.source.is_some() && report.fix().is_none());
-                let at_least = unfixed.map(|report| exit(report, true, *fail_on)).fold(at_least, Exit::and);
+                let unfixed = reports
+                    .iter()
+                    .filter(|report| report.source.is_some() && report.fix().is_none());
+                let at_least = unfixed
+                    .map(|report| exit(report, true, *fail_on))
+                    .fold(at_least, Exit::and);
                 return Ok(fix::apply_to_cluster(&reports, &client, &agent.connection, *yes, printer)?.max(at_least));
             }
             Some(FixMode::Apply) => {
@@ -79,22 +95,32 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
                 // For files, the printed command is `--fix=apply`, which makes the check.
                 let check = |fix: &PlannedFix<'_>| match flags {
                     Some(_) => Ok(Vec::new()),
-                    None => LiveCheck::new(&client).in_cluster(fix, &agent.connection).map(|it| it.reachable),
+                    None => LiveCheck::new(&client)
+                        .in_cluster(fix, &agent.connection)
+                        .map(|it| it.reachable),
                 };
                 fix::print(&reports, *output, flags, check, printer)?;
             }
             None => print(&reports, *output, printer)?,
         }
-        return Ok(reports.iter().map(|report| exit(report, true, *fail_on)).fold(at_least, Exit::and));
+        return Ok(reports
+            .iter()
+            .map(|report| exit(report, true, *fail_on))
+            .fold(at_least, Exit::and));
     }
     let input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
     let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
     let questions = |cluster: &TranslatedCluster| {
         let searched = || {
             let filter = status::filter(object, scope, None)?;
-            let filter =
-                filter.resolve_extension_kinds(&cluster.outcome.config.extension_kinds()).map_err(Failure::usage)?;
-            questions_for_matches(&reports::status::status(&cluster.context(), &filter).items, &filter, *all)
+            let filter = filter
+                .resolve_extension_kinds(&cluster.outcome.config.extension_kinds())
+                .map_err(Failure::usage)?;
+            questions_for_matches(
+                &reports::status::status(&cluster.context(), &filter).items,
+                &filter,
+                *all,
+            )
         };
         local::questions(&named.clone().map_or_else(searched, Ok)?, &cluster.outcome.config)
     };
@@ -112,9 +138,14 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     let mut of_fixes = None;
     let exit = input.for_each(&tree, is_text, has_object, printer, |cluster, printer| {
         let context = cluster.context();
-        let mut reports: Vec<Report> =
-            questions(cluster)?.iter().map(|question| reports::explain(question, &context)).collect();
-        let findings = reports.iter_mut().flat_map(|report| &mut report.layers).flat_map(|layer| &mut layer.findings);
+        let mut reports: Vec<Report> = questions(cluster)?
+            .iter()
+            .map(|question| reports::explain(question, &context))
+            .collect();
+        let findings = reports
+            .iter_mut()
+            .flat_map(|report| &mut report.layers)
+            .flat_map(|layer| &mut layer.findings);
         findings.for_each(|finding| cluster.cluster.locate(finding));
         let mut fixer = TreeFixer::new(&input, &cluster.cluster, tree.piped.as_deref());
         match fix {
@@ -125,7 +156,10 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
             Some(FixMode::Print) => fix::print(&reports, *output, None, |fix| fixer.check(fix), printer)?,
             None => print(&reports, *output, printer)?,
         }
-        Ok(reports.iter().map(|report| exit(report, false, *fail_on)).fold(Exit::Success, Exit::and))
+        Ok(reports
+            .iter()
+            .map(|report| exit(report, false, *fail_on))
+            .fold(Exit::Success, Exit::and))
     })?;
     Ok(of_fixes.unwrap_or(exit))
 }
@@ -140,10 +174,18 @@ pub(super) fn questions(
         let (word, typed) = as_typed(kind, name.as_deref());
         let (Some(name), Some(_)) = (&name, typed) else {
             let kind = word.to_lowercase();
-            return Err(Failure::usage(format!("missing name for {kind}: use {kind}/NAME"))
-                .hint(format!("list every {kind}: {}", ShellCommand::new("kubectl gateway status").argument(&kind))));
+            return Err(
+                Failure::usage(format!("missing name for {kind}: use {kind}/NAME")).hint(format!(
+                    "list every {kind}: {}",
+                    ShellCommand::new("kubectl gateway status").argument(&kind)
+                )),
+            );
         };
-        Ok(ExplainQuery { kind, key: kind.key(namespace, name), all })
+        Ok(ExplainQuery {
+            kind,
+            key: kind.key(namespace, name),
+            all,
+        })
     };
     targets.into_iter().map(question).collect()
 }
@@ -153,14 +195,20 @@ pub(super) fn questions_for_rows(rows: &[StatusRow], all: bool) -> Vec<ExplainQu
     let objects: BTreeSet<_> = rows.iter().map(|row| &row.object).collect();
     let questions = objects.into_iter().map(|object| {
         let (kind, name) = parse_type_and_name(&object.kind, Some(&object.name));
-        ExplainQuery { kind, key: kind.key(&object.namespace, &name.unwrap_or_default()), all }
+        ExplainQuery {
+            kind,
+            key: kind.key(&object.namespace, &name.unwrap_or_default()),
+            all,
+        }
     });
     questions.collect()
 }
 
 /// A question about each object that a search found. Fails if a named object is missing, or nothing was found.
 fn questions_for_matches(rows: &[StatusRow], filter: &Filter, all: bool) -> Result<Vec<ExplainQuery>, Failure> {
-    let missing = status::missing(filter, rows.iter().map(|row| &row.object)).into_iter().next();
+    let missing = status::missing(filter, rows.iter().map(|row| &row.object))
+        .into_iter()
+        .next();
     if let Some(what) = missing.or_else(|| rows.is_empty().then(|| "such object".to_owned())) {
         return Err(Failure::new(Exit::Problem, format!("there is no {what}"))
             .hint("list all objects: kubectl gateway status -A"));
@@ -170,8 +218,14 @@ fn questions_for_matches(rows: &[StatusRow], filter: &Filter, all: bool) -> Resu
 
 /// The files that define the objects mentioned in `reports`, in the order in which they are applied.
 fn files_of(reports: &[Report]) -> Vec<PathBuf> {
-    let findings = reports.iter().flat_map(|report| &report.layers).flat_map(|layer| &layer.findings);
-    let objects = reports.iter().map(|report| &report.object).chain(findings.map(|finding| &finding.object));
+    let findings = reports
+        .iter()
+        .flat_map(|report| &report.layers)
+        .flat_map(|layer| &layer.findings);
+    let objects = reports
+        .iter()
+        .map(|report| &report.object)
+        .chain(findings.map(|finding| &finding.object));
     let files = objects.filter_map(|object| Some(PathBuf::from(object.origin.as_ref()?.rsplit_once(':')?.0)));
     files.collect::<BTreeSet<_>>().into_iter().collect()
 }
@@ -193,8 +247,10 @@ pub(super) fn print(reports: &[Report], format: Format, printer: &mut Printer<'_
     let style = printer.style;
     match format {
         Format::Table | Format::Wide => {
-            let texts: Vec<String> =
-                reports.iter().map(|report| as_text(report, &style, format == Format::Wide)).collect();
+            let texts: Vec<String> = reports
+                .iter()
+                .map(|report| as_text(report, &style, format == Format::Wide))
+                .collect();
             printer.data(&texts.join("\n"))
         }
         Format::Json => printer.documents(DocumentFormat::Json, reports),

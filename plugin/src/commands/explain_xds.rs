@@ -25,7 +25,11 @@ pub(super) fn run(
     printer: &mut Printer<'_>,
 ) -> CommandResult {
     let (mut list, exit) = resources(None, &ScopeFlags::default(), files, build, agent, reader, printer)?;
-    list.items = list.items.into_iter().filter_map(|item| filter_by_name(item, name)).collect();
+    list.items = list
+        .items
+        .into_iter()
+        .filter_map(|item| filter_by_name(item, name))
+        .collect();
     if list.items.is_empty() {
         return Err(Failure::new(Exit::Problem, format!("no xDS resource is named {name}"))
             .hint("list all xDS resources: kubectl gateway snapshot"));
@@ -49,13 +53,23 @@ fn filter_by_name(mut item: ResourceItem, name: &str) -> Option<ResourceItem> {
     let domain = name
         .strip_prefix(&item.name)
         .filter(|rest| rest.starts_with('/') && item.resource_type == ResourceType::Route.label());
-    item.parts.retain(|part| part.name == name || domain.is_some_and(|domain| part.name.ends_with(domain)));
+    item.parts
+        .retain(|part| part.name == name || domain.is_some_and(|domain| part.name.ends_with(domain)));
     let object = item.parts.first()?.object.clone();
-    Some(ResourceItem { object: object.or(item.object), ..item })
+    Some(ResourceItem {
+        object: object.or(item.object),
+        ..item
+    })
 }
 
 fn describe_origins(list: &ResourceList, name: &str) -> String {
-    let line = |ResourceItem { fleet, resource_type, name: of, object, .. }: &ResourceItem| {
+    let line = |ResourceItem {
+                    fleet,
+                    resource_type,
+                    name: of,
+                    object,
+                    ..
+                }: &ResourceItem| {
         let place = if of == name { String::new() } else { format!("{of}, ") };
         let what = format!("{resource_type} ({place}fleet {fleet})");
         match object {

@@ -99,14 +99,18 @@ fn seen(change: &Propagation) -> Option<u64> {
 /// Describes the first step that a change hasn't completed.
 fn pending_step(change: &Propagation) -> String {
     let next = change.steps.iter().find(|step| !step.done);
-    next.map(|step| format!("{}: {}", step.name, step.note)).unwrap_or_default()
+    next.map(|step| format!("{}: {}", step.name, step.note))
+        .unwrap_or_default()
 }
 
 fn print(journey: &Journey, followed: bool, format: Format, printer: &mut Printer<'_>) -> Result<(), Failure> {
     let style = printer.style;
     match format {
         Format::Table | Format::Wide if followed => {
-            let text = journey.changes.iter().map(|change| change_timeline(change, &style, format == Format::Wide));
+            let text = journey
+                .changes
+                .iter()
+                .map(|change| change_timeline(change, &style, format == Format::Wide));
             printer.data(&text.collect::<String>())
         }
         Format::Table | Format::Wide => printer.data(&as_text(journey, &style, format == Format::Wide)),
@@ -134,7 +138,14 @@ mod tests {
             note: String::new(),
             slowest: false,
         };
-        Propagation { generation, removal, steps: vec![step], proxies: Vec::new(), arrived: true, rejected: false }
+        Propagation {
+            generation,
+            removal,
+            steps: vec![step],
+            proxies: Vec::new(),
+            arrived: true,
+            rejected: false,
+        }
     }
 
     fn baseline_after(changes: Vec<Propagation>) -> Baseline {
@@ -146,14 +157,26 @@ mod tests {
             origin: None,
         };
         let (api_version, kind) = ("v".to_owned(), "Journey".to_owned());
-        Baseline::new(&Journey { api_version, kind, object, since: 500, changes })
+        Baseline::new(&Journey {
+            api_version,
+            kind,
+            object,
+            since: 500,
+            changes,
+        })
     }
 
     #[test]
     fn follow_ignores_same_generation_reported_by_another_replica() {
-        for before in [baseline_after(vec![change(Some(7), false, 1000)]), baseline_after(Vec::new())] {
+        for before in [
+            baseline_after(vec![change(Some(7), false, 1000)]),
+            baseline_after(Vec::new()),
+        ] {
             assert!(!before.is_older_than(&change(Some(7), false, 1003)));
-            assert!(!before.is_older_than(&change(Some(6), false, 400)), "it hasn't seen the last one yet");
+            assert!(
+                !before.is_older_than(&change(Some(6), false, 400)),
+                "it hasn't seen the last one yet"
+            );
             assert!(before.is_older_than(&change(Some(8), false, 450)));
             assert!(before.is_older_than(&change(Some(7), true, 2000)));
             assert!(before.is_older_than(&change(Some(1), false, 3000)), "it was made anew");

@@ -30,7 +30,11 @@ use crate::render::printer::Printer;
 /// # Errors
 /// When the command fails.
 pub fn dispatch(cli: Cli, program: &'static str, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Cli { color: _, help: _, command } = cli;
+    let Cli {
+        color: _,
+        help: _,
+        command,
+    } = cli;
     match command {
         Command::Explain(args) => explain::run(&args, reader, printer),
         Command::Status(args) => status::run(&args, reader, printer),

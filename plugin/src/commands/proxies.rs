@@ -17,7 +17,13 @@ use crate::render::proxies::table;
 /// # Errors
 /// When an argument is invalid, or the agent doesn't respond.
 pub fn run(args: &Proxies, printer: &mut Printer<'_>) -> CommandResult {
-    let Proxies { gateway, scope, watch: is_watching, agent, output } = args;
+    let Proxies {
+        gateway,
+        scope,
+        watch: is_watching,
+        agent,
+        output,
+    } = args;
     let client = QueryClient::new(agent)?;
     let request = ProxiesRequest {
         gateway: scope.gateways(gateway.as_deref(), client.namespace()),
@@ -34,8 +40,11 @@ pub fn run(args: &Proxies, printer: &mut Printer<'_>) -> CommandResult {
                 Some((namespace, name)) => ShellCommand::explain("Gateway", namespace, name),
                 None => ShellCommand::explain("Gateway", "", gateway).words("-A"),
             };
-            return Err(Failure::new(Exit::Undetermined, format!("no proxy is expected for Gateway {gateway}"))
-                .hint(format!("find out why: {explain}")));
+            return Err(Failure::new(
+                Exit::Undetermined,
+                format!("no proxy is expected for Gateway {gateway}"),
+            )
+            .hint(format!("find out why: {explain}")));
         }
         printer.note("no Gateway was found, so there are no proxies");
     }
@@ -68,7 +77,11 @@ fn print(list: &ProxyList, output: Format, printer: &mut Printer<'_>) -> Result<
         Format::Yaml => printer.document(DocumentFormat::Yaml, list),
         Format::Name => {
             let names = list.items.iter().filter(|proxy| !proxy.name.is_empty());
-            printer.data(&names.map(|proxy| format_line!("pod/{}", proxy.name)).collect::<String>())
+            printer.data(
+                &names
+                    .map(|proxy| format_line!("pod/{}", proxy.name))
+                    .collect::<String>(),
+            )
         }
     }
 }

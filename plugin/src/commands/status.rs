@@ -26,14 +26,27 @@ use crate::tree::translation::{TranslatedCluster, TreeInput};
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Status { object, scope, watch: is_watching, files, fail_on, agent, output, tree } = args;
+    let Status {
+        object,
+        scope,
+        watch: is_watching,
+        files,
+        fail_on,
+        agent,
+        output,
+        tree,
+    } = args;
     let Some(client) = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)? else {
         let filter = filter(object, scope, None)?;
         let input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
         let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
         let list = |cluster: &TranslatedCluster| {
-            let filter = filter.clone().resolve_extension_kinds(&cluster.outcome.config.extension_kinds());
-            filter.map(|filter| (status::status(&cluster.context(), &filter), filter)).map_err(Failure::usage)
+            let filter = filter
+                .clone()
+                .resolve_extension_kinds(&cluster.outcome.config.extension_kinds());
+            filter
+                .map(|filter| (status::status(&cluster.context(), &filter), filter))
+                .map_err(Failure::usage)
         };
         let has_rows = |cluster: &TranslatedCluster| list(cluster).is_ok_and(|(list, _)| !list.items.is_empty());
         return input.for_each(
@@ -86,7 +99,10 @@ fn show(
         printer.note(&format!("not shown: {what}"));
     }
     if list.items.is_empty() && (list.source.is_none() || list.hidden.is_empty()) {
-        let place = filter.namespace.as_ref().map(|namespace| format!("in namespace {namespace}"));
+        let place = filter
+            .namespace
+            .as_ref()
+            .map(|namespace| format!("in namespace {namespace}"));
         printer.note(&format!("nothing found {}", place.as_deref().unwrap_or("anywhere")));
     }
     print(shown, list, format, printer)
@@ -96,7 +112,10 @@ fn show(
 fn exit_of_list(list: &StatusList, filter: &Filter, live: bool, fail_on: FailOn, printer: &mut Printer<'_>) -> Exit {
     let missing = missing(filter, list.items.iter().map(|row| &row.object));
     for missing in &missing {
-        printer.note(&not_found_message(missing, list.source.is_some() && !list.hidden.is_empty()));
+        printer.note(&not_found_message(
+            missing,
+            list.source.is_some() && !list.hidden.is_empty(),
+        ));
     }
     let nothing = match (missing.is_empty(), list.hidden.is_empty()) {
         // Objects that are hidden from the user don't affect the exit code.
@@ -105,12 +124,19 @@ fn exit_of_list(list: &StatusList, filter: &Filter, live: bool, fail_on: FailOn,
         (false, true) => Exit::Problem,
         (true, true) => Exit::Success,
     };
-    list.items.iter().map(|row| exit(row.state, live, fail_on)).fold(nothing, Exit::and)
+    list.items
+        .iter()
+        .map(|row| exit(row.state, live, fail_on))
+        .fold(nothing, Exit::and)
 }
 
 /// Says that the object `what` isn't in an answer, which it may be missing from only because it `is_unread`.
 pub(super) fn not_found_message(what: &str, is_unread: bool) -> String {
-    if is_unread { format!("it is unknown whether there is a {what}") } else { format!("there is no {what}") }
+    if is_unread {
+        format!("it is unknown whether there is a {what}")
+    } else {
+        format!("there is no {what}")
+    }
 }
 
 /// The filter that the arguments and flags describe.
@@ -147,11 +173,16 @@ pub(super) fn objects(
     client: &QueryClient<'_>,
 ) -> Result<Vec<StatusRow>, Failure> {
     let filter = filter(words, scope, Some(client))?;
-    let list = client.status(StatusRequest { at_once: true, ..request(&filter, scope) })?;
+    let list = client.status(StatusRequest {
+        at_once: true,
+        ..request(&filter, scope)
+    })?;
     let is_short = list.items.is_empty() || !missing(&filter, list.items.iter().map(|row| &row.object)).is_empty();
     match list.hidden.first().filter(|_| is_short && list.source.is_some()) {
-        Some(what) => Err(Failure::new(Exit::Undetermined, not_found_message("matching object", true))
-            .hint(format!("not read: {what}"))),
+        Some(what) => Err(
+            Failure::new(Exit::Undetermined, not_found_message("matching object", true))
+                .hint(format!("not read: {what}")),
+        ),
         None => Ok(list.items),
     }
 }
@@ -162,12 +193,18 @@ pub(super) fn verdicts(
     scope: &ScopeFlags,
     client: &QueryClient<'_>,
 ) -> Result<Vec<StatusRow>, Failure> {
-    Ok(client.status(request(&filter(words, scope, Some(client))?, scope))?.items)
+    Ok(client
+        .status(request(&filter(words, scope, Some(client))?, scope))?
+        .items)
 }
 
 /// The objects that `filter` names, as API targets.
 pub(super) fn api_targets(filter: &Filter) -> Vec<proto::Target> {
-    filter.objects.iter().map(|(kind, name)| target(*kind, "", name.as_deref())).collect()
+    filter
+        .objects
+        .iter()
+        .map(|(kind, name)| target(*kind, "", name.as_deref()))
+        .collect()
 }
 
 /// The objects that `filter` names and that aren't among `seen`, by kind and name.
@@ -208,10 +245,14 @@ fn print(
         (Format::Table | Format::Wide, Some(shown)) => printer.data(&remaining_rows(shown, list, &style, wide)),
         (Format::Json, _) => printer.document(DocumentFormat::Json, list),
         (Format::Yaml, None) => printer.document(DocumentFormat::Yaml, list),
-        (Format::Yaml, Some(_)) => printer.data("---\n").and_then(|()| printer.document(DocumentFormat::Yaml, list)),
-        (Format::Name, _) => {
-            printer.names(changed_rows(shown.unwrap_or_default(), list).into_iter().map(|row| &row.object))
-        }
+        (Format::Yaml, Some(_)) => printer
+            .data("---\n")
+            .and_then(|()| printer.document(DocumentFormat::Yaml, list)),
+        (Format::Name, _) => printer.names(
+            changed_rows(shown.unwrap_or_default(), list)
+                .into_iter()
+                .map(|row| &row.object),
+        ),
     }
 }
 
@@ -222,8 +263,15 @@ fn print_changes(
     format: Format,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
-    let objects = |list: &StatusList| list.items.iter().map(|row| row.object.to_string()).collect::<BTreeSet<_>>();
-    objects(before).difference(&objects(now)).for_each(|object| printer.note(&format!("{object} was deleted")));
+    let objects = |list: &StatusList| {
+        list.items
+            .iter()
+            .map(|row| row.object.to_string())
+            .collect::<BTreeSet<_>>()
+    };
+    objects(before)
+        .difference(&objects(now))
+        .for_each(|object| printer.note(&format!("{object} was deleted")));
     if before.items.len() == now.items.len() && changed_rows(&before.items, now).is_empty() {
         return Ok(());
     }

@@ -31,15 +31,33 @@ enum TraceSource<'a> {
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Trace { request, gateway, live, namespace, follow, cases, junit, files, agent, output, tree, .. } = args;
+    let Trace {
+        request,
+        gateway,
+        live,
+        namespace,
+        follow,
+        cases,
+        junit,
+        files,
+        agent,
+        output,
+        tree,
+        ..
+    } = args;
     if let [word] = request.as_slice()
         && let Some((kind, name)) = object(word)
     {
         if name.is_empty() {
-            return Err(Failure::usage(format!("missing name for {}: use TYPE/NAME", kind.kind().to_lowercase())));
+            return Err(Failure::usage(format!(
+                "missing name for {}: use TYPE/NAME",
+                kind.kind().to_lowercase()
+            )));
         }
         if !files.is_empty() {
-            return Err(Failure::usage("tracing an object's changes needs a running agent: remove -f"));
+            return Err(Failure::usage(
+                "tracing an object's changes needs a running agent: remove -f",
+            ));
         }
         if *live {
             return Err(Failure::usage("--live needs a URL, not an object"));
@@ -47,7 +65,9 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
         return journey::run(kind, name, namespace, *follow, agent, *output, printer);
     }
     if *follow {
-        return Err(Failure::usage("--follow needs an object: trace httproute/NAME --follow"));
+        return Err(Failure::usage(
+            "--follow needs an object: trace httproute/NAME --follow",
+        ));
     }
     let gateway = gateway.as_deref().map(key).transpose().map_err(Failure::usage)?;
     let cases = cases.as_ref().map(|path| reader.file(path)).transpose()?;
@@ -71,11 +91,15 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
     let has_route = |cluster: &TranslatedCluster| {
         request.as_ref().is_none_or(|request| {
-            TraceSource::Files(cluster).trace(request, gateway).is_ok_and(|it| it.winner().is_some())
+            TraceSource::Files(cluster)
+                .trace(request, gateway)
+                .is_ok_and(|it| it.winner().is_some())
         })
     };
     let is_text = matches!(output, Format::Table | Format::Wide) && junit.is_none();
-    input.for_each(&tree, is_text, has_route, printer, |cluster, printer| answer(&TraceSource::Files(cluster), printer))
+    input.for_each(&tree, is_text, has_route, printer, |cluster, printer| {
+        answer(&TraceSource::Files(cluster), printer)
+    })
 }
 
 /// Traces the requests of `--cases`.
@@ -94,18 +118,38 @@ fn trace_cases(
     }
     let doubts = |it: &TraceCaseResult| {
         let without_agent = it.trace.source.iter().flat_map(|source| &source.unknown);
-        it.trace.redacted.iter().chain(&it.trace.unknown).chain(without_agent).cloned().collect::<Vec<_>>().join("; ")
+        it.trace
+            .redacted
+            .iter()
+            .chain(&it.trace.unknown)
+            .chain(without_agent)
+            .cloned()
+            .collect::<Vec<_>>()
+            .join("; ")
     };
     let (unknown, known): (Vec<_>, Vec<_>) = results.iter().partition(|it| !doubts(it).is_empty());
-    unknown.iter().for_each(|it| printer.warning(&format!("{}: {}", it.name, doubts(it))));
+    unknown
+        .iter()
+        .for_each(|it| printer.warning(&format!("{}: {}", it.name, doubts(it))));
     let failed = known.iter().any(|it| !it.differences.is_empty());
-    let passed = if unknown.is_empty() { Exit::Success } else { Exit::Undetermined };
+    let passed = if unknown.is_empty() {
+        Exit::Success
+    } else {
+        Exit::Undetermined
+    };
     Ok(if failed { Exit::Problem } else { passed })
 }
 
 /// The request that the arguments describe.
 fn request_of(args: &Trace) -> Result<Request, Failure> {
-    let Trace { request, headers, server_name, client, connection, .. } = args;
+    let Trace {
+        request,
+        headers,
+        server_name,
+        client,
+        connection,
+        ..
+    } = args;
     let (method, url) = match request.as_slice() {
         [method, url] => (method.as_str(), url.as_str()),
         [url] => ("GET", url.as_str()),
@@ -116,7 +160,9 @@ fn request_of(args: &Trace) -> Result<Request, Failure> {
     request.proxy_header = connection.haproxy_protocol || connection.haproxy_clientip.is_some();
     request.client_certificate = connection.cert.is_some();
     if !request.secure && (connection.cert.is_some() || connection.cacert.is_some()) {
-        return Err(Failure::usage("--cert and --cacert need a URL with TLS, such as https://"));
+        return Err(Failure::usage(
+            "--cert and --cacert need a URL with TLS, such as https://",
+        ));
     }
     Ok(request)
 }
@@ -130,7 +176,16 @@ fn trace_request(
     tls: ClientTls,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let Trace { connection, live, all_proxies, all, expect, expect_route, output, .. } = args;
+    let Trace {
+        connection,
+        live,
+        all_proxies,
+        all,
+        expect,
+        expect_route,
+        output,
+        ..
+    } = args;
     let mut found = match source {
         TraceSource::Agent(client) if *live => client.agent()?.send(request, gateway, tls, *all_proxies)?,
         _ => source.trace(request, gateway)?,
@@ -141,7 +196,7 @@ fn trace_request(
     print(&found, *output, *all, printer)?;
     if connection.cacert.is_some() && found.live.iter().any(|it| it.response.is_some() && it.chain.is_none()) {
         return Err(
-            Failure::new(Exit::Undetermined, "the agent didn't verify the certificate").hint("upgrade the agent")
+            Failure::new(Exit::Undetermined, "the agent didn't verify the certificate").hint("upgrade the agent"),
         );
     }
     let has_unchecked_routes = matches!(source, TraceSource::Files(it) if it.cluster.sources.unknowns.routes.is_some());
@@ -154,7 +209,11 @@ fn trace_request(
     if report_gaps(found.source.as_ref(), printer) != Exit::Success || is_undetermined(&found) {
         return Ok(Exit::Undetermined);
     }
-    let expected = Expectation { status: *expect, route: expect_route.clone(), ..Expectation::default() };
+    let expected = Expectation {
+        status: *expect,
+        route: expect_route.clone(),
+        ..Expectation::default()
+    };
     if expected.is_set() {
         let wrong = expected.differences(&found);
         wrong.iter().for_each(|wrong| printer.error(wrong, &[]));
@@ -166,7 +225,12 @@ fn trace_request(
 
 /// Whether the trace shows neither a success nor a failure.
 fn is_undetermined(found: &Report) -> bool {
-    let has = |rating| found.live.iter().any(|observed| observed.rating(&found.request) == rating);
+    let has = |rating| {
+        found
+            .live
+            .iter()
+            .any(|observed| observed.rating(&found.request) == rating)
+    };
     let is_open = found.unknown.is_some() || has(Rating::Unknown);
     found.unsent.is_some() || !found.redacted.is_empty() || (is_open && found.succeeds() && !has(Rating::Failure))
 }
@@ -174,14 +238,20 @@ fn is_undetermined(found: &Report) -> bool {
 /// Reads the files that the TLS flags name.
 fn client_tls(flags: &ClientConnection, reader: &mut Reader<'_>) -> Result<ClientTls, Failure> {
     let mut read = |path: &Option<PathBuf>| match path.as_ref().map(|path| reader.file(path)).transpose()? {
-        Some(file) if !file.text.contains("-----BEGIN ") => {
-            Err(Failure::new(Exit::BadInput, format!("{}: the file isn't in PEM format", file.name)))
-        }
+        Some(file) if !file.text.contains("-----BEGIN ") => Err(Failure::new(
+            Exit::BadInput,
+            format!("{}: the file isn't in PEM format", file.name),
+        )),
         file => Ok(file.map(|file| file.text.into_bytes())),
     };
     let certificate = read(&flags.cert)?.unwrap_or_default();
     let key = read(&flags.key)?.unwrap_or_else(|| certificate.clone());
-    Ok(ClientTls { certificate, key, ca: read(&flags.cacert)?.unwrap_or_default(), insecure: flags.insecure })
+    Ok(ClientTls {
+        certificate,
+        key,
+        ca: read(&flags.cacert)?.unwrap_or_default(),
+        insecure: flags.insecure,
+    })
 }
 
 /// Parses `TYPE/NAME`. No host is named like a type, so it can't be a URL.
@@ -192,8 +262,9 @@ fn object(word: &str) -> Option<(ExplainKind, &str)> {
 
 /// `namespace/name`.
 fn key(text: &str) -> Result<ObjectKey, String> {
-    let (namespace, name) =
-        text.split_once('/').ok_or_else(|| format!("`{text}` is not a valid Gateway: use NAMESPACE/NAME"))?;
+    let (namespace, name) = text
+        .split_once('/')
+        .ok_or_else(|| format!("`{text}` is not a valid Gateway: use NAMESPACE/NAME"))?;
     Ok(ObjectKey::new(namespace, name))
 }
 
@@ -217,7 +288,9 @@ fn run_cases(
     let style = printer.style;
     let mut results = Vec::new();
     for case in cases {
-        let request = case.request().map_err(|why| Failure::new(Exit::BadInput, format!("{}: {why}", case.title())))?;
+        let request = case
+            .request()
+            .map_err(|why| Failure::new(Exit::BadInput, format!("{}: {why}", case.title())))?;
         let trace = source.trace(&request, gateway)?;
         let differences = case.expect.differences(&trace);
         match format {
@@ -226,7 +299,11 @@ fn run_cases(
             // The results are printed below, as one document.
             Format::Json | Format::Yaml => {}
         }
-        results.push(TraceCaseResult { name: case.title().to_owned(), differences, trace });
+        results.push(TraceCaseResult {
+            name: case.title().to_owned(),
+            differences,
+            trace,
+        });
     }
     match format {
         Format::Json => printer.document(DocumentFormat::Json, &results)?,
@@ -239,7 +316,9 @@ fn run_cases(
 /// The name of the matching Route, as a line. Empty if no Route matches.
 fn name(found: &Report) -> String {
     let route = found.winner().and_then(|route| route.object.as_ref());
-    route.map(|route| format_line!("{}/{}", route.kind.to_lowercase(), route.name)).unwrap_or_default()
+    route
+        .map(|route| format_line!("{}/{}", route.kind.to_lowercase(), route.name))
+        .unwrap_or_default()
 }
 
 fn print(found: &Report, format: Format, all: bool, printer: &mut Printer<'_>) -> Result<(), Failure> {

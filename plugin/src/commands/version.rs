@@ -73,7 +73,9 @@ pub fn run(args: &Version, printer: &mut Printer<'_>) -> CommandResult {
 
 /// Queries the agent and its cluster, printing a note for each query that fails. Returns whether all succeeded.
 fn query_versions(agent: &AgentFlags, found: &mut ComponentVersions, printer: &mut Printer<'_>) -> bool {
-    let Some(client) = ok_or_note("agent", QueryClient::new(agent), printer) else { return false };
+    let Some(client) = ok_or_note("agent", QueryClient::new(agent), printer) else {
+        return false;
+    };
     let mut is_complete = true;
     if matches!(client.location(), AgentLocation::Cluster { .. }) {
         // The agent is reached through the API server.
@@ -106,8 +108,13 @@ fn query_versions(agent: &AgentFlags, found: &mut ComponentVersions, printer: &m
 fn query_cluster(agent: &AgentFlags) -> Result<(String, Option<BTreeMap<String, InstalledCrd>>), Failure> {
     cluster::block_on(async {
         let cluster = Cluster::connect(&agent.connection).await?;
-        let info = cluster.request("read the version of the API server", cluster.client.apiserver_version()).await?;
-        Ok((info.git_version.trim_start_matches('v').to_owned(), facts::definitions(&cluster).await?))
+        let info = cluster
+            .request("read the version of the API server", cluster.client.apiserver_version())
+            .await?;
+        Ok((
+            info.git_version.trim_start_matches('v').to_owned(),
+            facts::definitions(&cluster).await?,
+        ))
     })
 }
 
@@ -117,18 +124,38 @@ fn versions_of(
     group: &str,
     of: impl Fn(&InstalledCrd) -> Option<&String>,
 ) -> BTreeSet<String> {
-    let of_group = definitions.iter().filter(|(name, _)| name.split_once('.').is_some_and(|(_, rest)| rest == group));
-    of_group.filter_map(|(_, definition)| Some(of(definition)?.trim_start_matches('v').to_owned())).collect()
+    let of_group = definitions
+        .iter()
+        .filter(|(name, _)| name.split_once('.').is_some_and(|(_, rest)| rest == group));
+    of_group
+        .filter_map(|(_, definition)| Some(of(definition)?.trim_start_matches('v').to_owned()))
+        .collect()
 }
 
 /// The value of `answer`, or `None` after printing why it failed.
 fn ok_or_note<T>(what: &str, answer: Result<T, Failure>, printer: &mut Printer<'_>) -> Option<T> {
-    answer.map_err(|failure| printer.note(&format!("{what}: unknown, because {failure}"))).ok()
+    answer
+        .map_err(|failure| printer.note(&format!("{what}: unknown, because {failure}")))
+        .ok()
 }
 
 fn lines(versions: &Versions, style: &Style) -> String {
-    let Versions { client, gateway_api, envoy_gateway, envoy, found, problems } = versions;
-    let ComponentVersions { agent, agent_api: _, proxies, kubernetes, installed_gateway_api, definitions } = found;
+    let Versions {
+        client,
+        gateway_api,
+        envoy_gateway,
+        envoy,
+        found,
+        problems,
+    } = versions;
+    let ComponentVersions {
+        agent,
+        agent_api: _,
+        proxies,
+        kubernetes,
+        installed_gateway_api,
+        definitions,
+    } = found;
     let one = |version: &Option<String>| version.iter().cloned().collect::<BTreeSet<_>>();
     let several = |versions: &Option<BTreeSet<String>>| versions.clone().unwrap_or_default();
     let mut lines = format_line!("client           v{client}");
@@ -152,7 +179,10 @@ fn lines(versions: &Versions, style: &Style) -> String {
         lines.push_str(&format_line!("{} {message}", style.painted_sign(mark)));
     }
     if problems.is_empty() && agent.is_some() {
-        lines.push_str(&format_line!("{} the versions are compatible", style.painted_sign(Mark::Yes)));
+        lines.push_str(&format_line!(
+            "{} the versions are compatible",
+            style.painted_sign(Mark::Yes)
+        ));
     }
     lines
 }

@@ -64,11 +64,21 @@ impl ApplyCounts {
 
     /// `8 created, 1 unchanged`.
     pub fn summary(self) -> String {
-        let Self { created, changed, unchanged, removed } = self;
+        let Self {
+            created,
+            changed,
+            unchanged,
+            removed,
+        } = self;
         if self.is_unchanged() {
             return "unchanged".to_owned();
         }
-        let message = [(created, "created"), (changed, "changed"), (unchanged, "unchanged"), (removed, "removed")];
+        let message = [
+            (created, "created"),
+            (changed, "changed"),
+            (unchanged, "unchanged"),
+            (removed, "removed"),
+        ];
         message
             .iter()
             .filter(|(count, _)| *count > 0)
@@ -100,7 +110,11 @@ impl Installer<'_> {
         for (step, objects) in steps {
             let mut running = StepProgress::start(step.display_name());
             match self.step(step, &objects, deadline, &mut running, printer).await {
-                Ok(StepResult { tally: done, mark, message }) => {
+                Ok(StepResult {
+                    tally: done,
+                    mark,
+                    message,
+                }) => {
                     tally.add(done);
                     running.end(mark, &message, printer);
                 }
@@ -148,7 +162,9 @@ impl Installer<'_> {
         };
         let message = match step {
             InstallStep::Definitions => {
-                let definitions = objects.iter().filter(|object| object.kind == InstallKind::CustomResourceDefinition);
+                let definitions = objects
+                    .iter()
+                    .filter(|object| object.kind == InstallKind::CustomResourceDefinition);
                 let names: Vec<String> = definitions.map(|object| object.name.clone()).collect();
                 waiting::established(self.cluster, &names, deadline, running, printer).await?;
                 tally.summary()
@@ -156,7 +172,11 @@ impl Installer<'_> {
             InstallStep::Agent => waiting::agent(self.cluster, self.namespace, deadline, running, printer).await?,
             _ => tally.summary(),
         };
-        Ok(StepResult { tally, mark: Mark::Yes, message })
+        Ok(StepResult {
+            tally,
+            mark: Mark::Yes,
+            message,
+        })
     }
 
     async fn apply(&self, objects: &[&InstallObject], running: &StepProgress) -> Result<ApplyCounts, Failure> {
@@ -164,12 +184,14 @@ impl Installer<'_> {
         for (done, object) in objects.iter().enumerate() {
             running.count(done, objects.len());
             let before = self.facts.existing.get(&key(object));
-            let applied = live::apply(self.cluster, object, before, false).await.map_err(|failure| match object.kind {
-                InstallKind::PodMonitor => failure.hint(
-                    "a PodMonitor requires the Prometheus Operator: install it, or set podMonitor.enabled to false",
-                ),
-                _ => failure,
-            });
+            let applied = live::apply(self.cluster, object, before, false)
+                .await
+                .map_err(|failure| match object.kind {
+                    InstallKind::PodMonitor => failure.hint(
+                        "a PodMonitor requires the Prometheus Operator: install it, or set podMonitor.enabled to false",
+                    ),
+                    _ => failure,
+                });
             tally.count(applied?.0);
         }
         Ok(tally)
@@ -184,7 +206,10 @@ impl Installer<'_> {
         printer: &mut Printer<'_>,
     ) -> Result<StepResult, Failure> {
         let mut tally = ApplyCounts::default();
-        let webhook = self.objects.iter().any(|object| object.kind == InstallKind::MutatingWebhookConfiguration);
+        let webhook = self
+            .objects
+            .iter()
+            .any(|object| object.kind == InstallKind::MutatingWebhookConfiguration);
         if !certificates_needed(self.facts, webhook) {
             return Ok(self.certificates_done(tally, "unchanged").await);
         }
@@ -203,15 +228,20 @@ impl Installer<'_> {
     /// The result of the certificates step, with the expiry of the agent's certificate if it can be read.
     async fn certificates_done(&self, tally: ApplyCounts, message: &str) -> StepResult {
         let secret = live::get(self.cluster, InstallKind::Secret, Some(self.namespace), NAME).await;
-        let encoded =
-            secret.ok().flatten().and_then(|secret| Some(secret.pointer("/data/tls.crt")?.as_str()?.to_owned()));
+        let encoded = secret
+            .ok()
+            .flatten()
+            .and_then(|secret| Some(secret.pointer("/data/tls.crt")?.as_str()?.to_owned()));
         let pem = encoded.and_then(|text| base64::engine::general_purpose::STANDARD.decode(text).ok());
         let (mark, message) = certificate_status(message, pem.and_then(|pem| validity(&pem)), SystemTime::now());
         StepResult { tally, mark, message }
     }
 
     async fn wait_until_deleted(&self, (kind, namespace, name): &Key, deadline: Instant) -> Result<(), Failure> {
-        while live::get(self.cluster, *kind, namespace.as_deref(), name).await?.is_some() {
+        while live::get(self.cluster, *kind, namespace.as_deref(), name)
+            .await?
+            .is_some()
+        {
             if Instant::now() >= deadline {
                 return Err(Failure::new(
                     Exit::TimedOut,
@@ -226,7 +256,9 @@ impl Installer<'_> {
 
 /// The status line of the certificates step, given the validity of the agent's certificate.
 fn certificate_status(message: &str, validity: Option<Validity>, now: SystemTime) -> (Mark, String) {
-    let Some(Validity { day, ends }) = validity else { return (Mark::Yes, message.to_owned()) };
+    let Some(Validity { day, ends }) = validity else {
+        return (Mark::Yes, message.to_owned());
+    };
     if SystemTime::UNIX_EPOCH + Duration::from_secs(ends) > now {
         return (Mark::Yes, format!("{message}, valid until {day}"));
     }
@@ -236,7 +268,10 @@ fn certificate_status(message: &str, validity: Option<Validity>, now: SystemTime
 
 /// Whether a Secret is missing, or the CA isn't published yet to the agent's clients or to a wanted webhook.
 fn certificates_needed(facts: &ClusterState, webhook_wanted: bool) -> bool {
-    let webhook = facts.existing.iter().find(|((kind, ..), _)| *kind == InstallKind::MutatingWebhookConfiguration);
+    let webhook = facts
+        .existing
+        .iter()
+        .find(|((kind, ..), _)| *kind == InstallKind::MutatingWebhookConfiguration);
     let bundle = webhook.and_then(|(_, webhook)| webhook.pointer("/webhooks/0/clientConfig/caBundle"));
     let known = bundle.and_then(Value::as_str).is_some_and(|bundle| !bundle.is_empty());
     SECRETS.iter().any(|name| !facts.secrets.contains(*name)) || !facts.ca_published || (webhook_wanted && !known)
@@ -256,7 +291,10 @@ mod tests {
         facts.existing.insert(key.clone(), webhook("QQ=="));
         assert!(certificates_needed(&facts, true));
         facts.secrets = SECRETS.iter().map(|name| (*name).to_owned()).collect();
-        assert!(certificates_needed(&facts, true), "Envoy Gateway makes them, and tells nobody the authority");
+        assert!(
+            certificates_needed(&facts, true),
+            "Envoy Gateway makes them, and tells nobody the authority"
+        );
         facts.ca_published = true;
         assert!(!certificates_needed(&facts, true));
         facts.existing.insert(key, webhook(""));
@@ -265,23 +303,49 @@ mod tests {
 
     #[test]
     fn expired_agent_certificate_yields_warning() {
-        let day = || Some(Validity { day: "2031-11-08".to_owned(), ends: 1_000 });
+        let day = || {
+            Some(Validity {
+                day: "2031-11-08".to_owned(),
+                ends: 1_000,
+            })
+        };
         let at = |seconds| SystemTime::UNIX_EPOCH + Duration::from_secs(seconds);
         assert_eq!(
             certificate_status("created", day(), at(999)),
             (Mark::Yes, "created, valid until 2031-11-08".to_owned())
         );
         let (mark, message) = certificate_status("unchanged", day(), at(1_000));
-        assert!(mark == Mark::Warning && message.starts_with("expired on 2031-11-08: replace them"), "{message}");
-        assert_eq!(certificate_status("created", None, at(0)), (Mark::Yes, "created".to_owned()));
+        assert!(
+            mark == Mark::Warning && message.starts_with("expired on 2031-11-08: replace them"),
+            "{message}"
+        );
+        assert_eq!(
+            certificate_status("created", None, at(0)),
+            (Mark::Yes, "created".to_owned())
+        );
     }
 
     #[test]
     fn apply_summary_lists_nonzero_counts() {
-        let tally = ApplyCounts { created: 2, changed: 0, unchanged: 1, removed: 0 };
+        let tally = ApplyCounts {
+            created: 2,
+            changed: 0,
+            unchanged: 1,
+            removed: 0,
+        };
         assert_eq!(tally.summary(), "2 created, 1 unchanged");
-        let removed = ApplyCounts { removed: 2, ..ApplyCounts::default() };
+        let removed = ApplyCounts {
+            removed: 2,
+            ..ApplyCounts::default()
+        };
         assert!(removed.summary() == "2 removed" && !removed.is_unchanged());
-        assert_eq!(ApplyCounts { unchanged: 3, ..ApplyCounts::default() }.summary(), "unchanged");
+        assert_eq!(
+            ApplyCounts {
+                unchanged: 3,
+                ..ApplyCounts::default()
+            }
+            .summary(),
+            "unchanged"
+        );
     }
 }

@@ -22,14 +22,23 @@ const KEY: &str = "objects.json";
 /// The objects to back up: the current version of each one that will be replaced, or the earlier backup of one that a
 /// previous attempt already replaced. CRDs, the namespace, GatewayClasses and Jobs are left out.
 pub fn objects_to_back_up(facts: &ClusterState, objects: &[InstallObject], earlier: &[InstallObject]) -> Vec<Value> {
-    let kept =
-        [InstallKind::CustomResourceDefinition, InstallKind::Namespace, InstallKind::GatewayClass, InstallKind::Job];
+    let kept = [
+        InstallKind::CustomResourceDefinition,
+        InstallKind::Namespace,
+        InstallKind::GatewayClass,
+        InstallKind::Job,
+    ];
     objects
         .iter()
         .filter(|object| !kept.contains(&object.kind))
         .filter_map(|object| {
             let existing = facts.existing.get(&key(object))?;
-            let kept = || earlier.iter().find(|kept| key(kept) == key(object)).map(|kept| &kept.content);
+            let kept = || {
+                earlier
+                    .iter()
+                    .find(|kept| key(kept) == key(object))
+                    .map(|kept| &kept.content)
+            };
             if is_ours(existing) { kept() } else { Some(existing) }
         })
         .map(|existing| {
@@ -57,8 +66,12 @@ pub async fn save(
     if replaced.is_empty() {
         return Ok(());
     }
-    let text = serde_json::to_vec(&replaced)
-        .map_err(|error| Failure::new(Exit::Undetermined, format!("can't back up the existing objects: {error}")))?;
+    let text = serde_json::to_vec(&replaced).map_err(|error| {
+        Failure::new(
+            Exit::Undetermined,
+            format!("can't back up the existing objects: {error}"),
+        )
+    })?;
     let secret = Secret {
         metadata: ObjectMeta {
             name: Some(NAME.to_owned()),
@@ -72,7 +85,10 @@ pub async fn save(
     let (api, params) = (api(cluster, namespace), PostParams::default());
     let what = "back up the existing objects in a Secret";
     match earlier {
-        Some(_) => cluster.request(what, api.replace(NAME, &params, &secret)).await.map(drop),
+        Some(_) => cluster
+            .request(what, api.replace(NAME, &params, &secret))
+            .await
+            .map(drop),
         None => cluster.request(what, api.create(&params, &secret)).await.map(drop),
     }
 }
@@ -82,10 +98,17 @@ pub async fn save(
 /// # Errors
 /// When the API server doesn't answer or refuses, or the backup can't be read.
 pub async fn load(cluster: &Cluster, namespace: &str) -> Result<Option<Vec<InstallObject>>, Failure> {
-    let found = cluster.request(&format!("get Secret {NAME}"), api(cluster, namespace).get_opt(NAME)).await?;
-    let Some(ByteString(text)) = found.and_then(|secret| secret.data?.remove(KEY)) else { return Ok(None) };
+    let found = cluster
+        .request(&format!("get Secret {NAME}"), api(cluster, namespace).get_opt(NAME))
+        .await?;
+    let Some(ByteString(text)) = found.and_then(|secret| secret.data?.remove(KEY)) else {
+        return Ok(None);
+    };
     let unreadable = |why: String| {
-        Failure::new(Exit::Undetermined, format!("the backup in Secret {namespace}/{NAME} can't be read: {why}"))
+        Failure::new(
+            Exit::Undetermined,
+            format!("the backup in Secret {namespace}/{NAME} can't be read: {why}"),
+        )
     };
     let contents: Vec<Value> = serde_json::from_slice(&text).map_err(|error| unreadable(error.to_string()))?;
     objects(contents).map(Some).map_err(unreadable)
@@ -117,7 +140,13 @@ fn objects(contents: Vec<Value>) -> Result<Vec<InstallObject>, String> {
 /// When the API server doesn't answer or refuses.
 pub async fn delete(cluster: &Cluster, namespace: &str) -> Result<(), Failure> {
     let api = api(cluster, namespace);
-    cluster.request(&format!("delete Secret {NAME}"), api.delete(NAME, &DeleteParams::default())).await.map(drop)
+    cluster
+        .request(
+            &format!("delete Secret {NAME}"),
+            api.delete(NAME, &DeleteParams::default()),
+        )
+        .await
+        .map(drop)
 }
 
 fn api(cluster: &Cluster, namespace: &str) -> Api<Secret> {
@@ -137,11 +166,17 @@ mod tests {
             InstallKind::Deployment,
             json!({ "metadata": { "name": "envoy-gateway", "namespace": "gw" } }),
         );
-        let namespace =
-            InstallObject::new(InstallStep::Namespace, InstallKind::Namespace, json!({ "metadata": { "name": "gw" } }));
+        let namespace = InstallObject::new(
+            InstallStep::Namespace,
+            InstallKind::Namespace,
+            json!({ "metadata": { "name": "gw" } }),
+        );
         let mut facts = ClusterState::default();
         let mut existing = deployment.content.clone();
-        existing.as_object_mut().unwrap().insert("status".to_owned(), json!({ "replicas": 1 }));
+        existing
+            .as_object_mut()
+            .unwrap()
+            .insert("status".to_owned(), json!({ "replicas": 1 }));
         facts.existing.insert(key(&deployment), existing);
         facts.existing.insert(key(&namespace), namespace.content.clone());
         let kept = objects_to_back_up(&facts, &[namespace, deployment.clone()], &[]);
@@ -167,7 +202,16 @@ mod tests {
         }
         let wanted = [object(deployment, 3, MANAGER), object(service, 3, MANAGER)];
         let kept = objects_to_back_up(&facts, &wanted, &earlier);
-        assert_eq!(kept, [object(deployment, 2, "Helm").content, object(service, 1, "Helm").content]);
-        assert!(objects_to_back_up(&facts, &wanted[1..], &[]).is_empty(), "what is ours is nothing to go back to");
+        assert_eq!(
+            kept,
+            [
+                object(deployment, 2, "Helm").content,
+                object(service, 1, "Helm").content
+            ]
+        );
+        assert!(
+            objects_to_back_up(&facts, &wanted[1..], &[]).is_empty(),
+            "what is ours is nothing to go back to"
+        );
     }
 }

@@ -42,7 +42,10 @@ pub struct Differences {
 pub async fn gather(cluster: &Cluster, options: &InstallOptions) -> Result<Differences, Failure> {
     let mut config = Config::new(&options.config.file);
     config.controller_namespace.clone_from(&options.namespace);
-    let configuration = Configuration { file: Arc::clone(&options.config.file), settings: config };
+    let configuration = Configuration {
+        file: Arc::clone(&options.config.file),
+        settings: config,
+    };
     let wanted = ReadScope::by_configuration(&configuration).with_own_secrets(&options.namespace);
     compare(cluster, &ClusterObjects::read(cluster, wanted).await, &configuration).await
 }
@@ -56,16 +59,29 @@ pub(crate) async fn compare(
     stored: &ClusterObjects,
     configuration: &Configuration,
 ) -> Result<Differences, Failure> {
-    let ClusterObjects { objects, unread, failure, .. } = stored;
+    let ClusterObjects {
+        objects,
+        unread,
+        failure,
+        ..
+    } = stored;
     failure.clone().map_or(Ok(()), Err)?;
-    let mut differences = Differences { notices: notices(objects), ..Differences::default() };
+    let mut differences = Differences {
+        notices: notices(objects),
+        ..Differences::default()
+    };
     let raw = |kind: ObjectKind| RawKind::ALL.iter().copied().find(|raw| raw.row() == kind);
     let alone =
         |(kind, value): &(ObjectKind, Value)| difference(raw(*kind)?, value, &configuration.settings.controller_name);
     differences.found.extend(objects.iter().filter_map(alone));
     // Without a Gateway nothing is served, so the other kinds don't matter.
     let is_serving = objects.iter().any(|(kind, _)| *kind == ObjectKind::Gateway);
-    let kinds: BTreeSet<ObjectKind> = unread.lists.keys().copied().chain(unread.failed().map(|(id, _)| id.0)).collect();
+    let kinds: BTreeSet<ObjectKind> = unread
+        .lists
+        .keys()
+        .copied()
+        .chain(unread.failed().map(|(id, _)| id.0))
+        .collect();
     let matters = |kind: &ObjectKind| is_serving || *kind == ObjectKind::Gateway || raw(*kind).is_some();
     let named = kinds.into_iter().filter(matters).map(|kind| kind.names().plural);
     differences.unlisted = named.filter(|plural| !plural.is_empty()).collect();
@@ -77,7 +93,9 @@ pub(crate) async fn compare(
         differences.add(takeover_differences(resources, &before, &configuration.settings));
     }
     // Objects that fail closed come first.
-    differences.found.sort_by(|a, b| (!a.closes, &a.object).cmp(&(!b.closes, &b.object)));
+    differences
+        .found
+        .sort_by(|a, b| (!a.closes, &a.object).cmp(&(!b.closes, &b.object)));
     Ok(differences)
 }
 

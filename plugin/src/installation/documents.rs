@@ -19,9 +19,10 @@ use crate::render::yaml::yaml;
 pub fn print(objects: &[InstallObject], format: DocumentFormat, printer: &mut Printer<'_>) -> Result<(), Failure> {
     let contents: Vec<&Value> = objects.iter().map(|object| &object.content).collect();
     match format {
-        DocumentFormat::Json => {
-            printer.document(format, &json!({ "apiVersion": "v1", "kind": "List", "items": contents }))
-        }
+        DocumentFormat::Json => printer.document(
+            format,
+            &json!({ "apiVersion": "v1", "kind": "List", "items": contents }),
+        ),
         DocumentFormat::Yaml => {
             let mut text = String::new();
             for content in contents {
@@ -39,7 +40,9 @@ pub fn print(objects: &[InstallObject], format: DocumentFormat, printer: &mut Pr
 /// An object's table row: its kind, namespace and name, and what happens to it.
 pub fn line((kind, namespace, name): &Key, becomes: &str) -> String {
     let place = namespace.as_deref().unwrap_or("-");
-    format!("{:32} {place:24} {name:56} {becomes}", kind.kind()).trim_end().to_owned()
+    format!("{:32} {place:24} {name:56} {becomes}", kind.kind())
+        .trim_end()
+        .to_owned()
 }
 
 /// Prints the changes to an object, one per line. Changed descriptions in a CRD are only counted.
@@ -48,7 +51,10 @@ pub fn changes(title: &str, changes: &[FieldChange], printer: &mut Printer<'_>) 
     printer.note(&format!("  {title}"));
     let (descriptions, changes): (Vec<&FieldChange>, Vec<&FieldChange>) =
         changes.iter().partition(|it| it.is_description());
-    for FieldChange { path, before, after, .. } in changes.iter().take(MAX_CHANGES) {
+    for FieldChange {
+        path, before, after, ..
+    } in changes.iter().take(MAX_CHANGES)
+    {
         let style = printer.style;
         let text = style.field_change(path, before.as_deref(), after.as_deref());
         let text = if style.unicode { text } else { text.replace('→', "->") };
@@ -64,5 +70,7 @@ pub fn changes(title: &str, changes: &[FieldChange], printer: &mut Printer<'_>) 
 
 /// The table's header.
 pub fn heading() -> String {
-    format!("{:32} {:24} {:56} {}", "KIND", "NAMESPACE", "NAME", "").trim_end().to_owned()
+    format!("{:32} {:24} {:56} {}", "KIND", "NAMESPACE", "NAME", "")
+        .trim_end()
+        .to_owned()
 }

@@ -26,17 +26,29 @@ pub(super) fn find(running: &[Value], resources: &Resources, configuration: &Con
     let of_fleet = |fleet: &Fleet| {
         let words = match render(&fleet.infra, &settings) {
             Ok(objects) => {
-                let (wanted, after) = objects.iter().find_map(|it| Some((&it.content, envoy_image(&it.content)?)))?;
-                let mut images = running.iter().filter(|it| owner(it) == owner(wanted)).filter_map(envoy_image);
+                let (wanted, after) = objects
+                    .iter()
+                    .find_map(|it| Some((&it.content, envoy_image(&it.content)?)))?;
+                let mut images = running
+                    .iter()
+                    .filter(|it| owner(it) == owner(wanted))
+                    .filter_map(envoy_image);
                 images.find_map(|before| downgrade(before, after))?
             }
             Err(faults) => {
                 let fault = faults.first()?.to_string();
-                format!("its proxies would no longer be updated: {}", fault.trim_start_matches("proxy.config."))
+                format!(
+                    "its proxies would no longer be updated: {}",
+                    fault.trim_start_matches("proxy.config.")
+                )
             }
         };
         let object = StatusSubject::new(StatusSubjectKind::Gateway, fleet.gateways.first()?.gateway.key());
-        Some(Difference { closes: false, object, words })
+        Some(Difference {
+            closes: false,
+            object,
+            words,
+        })
     };
     // For a fleet that stays as it is, the Gateway's status says why, and is compared by itself.
     translation
@@ -65,7 +77,11 @@ fn downgrade(before: &str, after: &str) -> Option<String> {
         (Some(_), Some(_)) => "would be downgraded",
         _ => "may be downgraded",
     };
-    let source = if after == ENVOY_PROXY_IMAGE { ", the agent's default" } else { "" };
+    let source = if after == ENVOY_PROXY_IMAGE {
+        ", the agent's default"
+    } else {
+        ""
+    };
     Some(format!("its Envoy proxies {change} from {before} to {after}{source}"))
 }
 
@@ -73,7 +89,9 @@ fn downgrade(before: &str, after: &str) -> Option<String> {
 fn envoy_version(image: &str) -> Option<Version> {
     let (_, tag) = image.split('@').next()?.rsplit('/').next()?.split_once(':')?;
     // `v1.39-latest` has no patch version, and follows the newest one.
-    tag.split('-').filter(|part| part.matches('.').count() == 2).find_map(version)
+    tag.split('-')
+        .filter(|part| part.matches('.').count() == 2)
+        .find_map(version)
 }
 
 #[cfg(test)]
@@ -100,18 +118,28 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
     }
 
     fn downgrades_with_manifests(manifests: &str, gateway: &str, image: &str) -> Vec<String> {
-        let resources = decode::manifests("f", manifests).objects.into_iter().map(|found| found.object).collect();
+        let resources = decode::manifests("f", manifests)
+            .objects
+            .into_iter()
+            .map(|found| found.object)
+            .collect();
         let running = json!({
             "metadata": {"labels": {OWNING_GATEWAY_NAMESPACE: "shop", OWNING_GATEWAY_NAME: gateway}},
             "spec": {"template": {"spec": {"containers": [{"name": "envoy", "image": image}]}}},
         });
         let found = find(&[running], &resources, &Configuration::default());
-        found.into_iter().map(|it| format!("{}: {}", it.object, it.words)).collect()
+        found
+            .into_iter()
+            .map(|it| format!("{}: {}", it.object, it.words))
+            .collect()
     }
 
     #[test]
     fn running_newer_envoy_is_reported_as_downgrade_of_its_gateway() {
-        for image in ["envoyproxy/envoy:distroless-v1.40.10@sha256:00", "mirror:5000/envoy:v1.41.0"] {
+        for image in [
+            "envoyproxy/envoy:distroless-v1.40.10@sha256:00",
+            "mirror:5000/envoy:v1.41.0",
+        ] {
             let wanted = format!(
                 "Gateway shop/edge: its Envoy proxies would be downgraded from {image} to {ENVOY_PROXY_IMAGE}, the agent's default"
             );
@@ -129,22 +157,36 @@ apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: EnvoyProxy
 metadata: {name: p, namespace: shop}
 spec: {provider: {type: Kubernetes, kubernetes: {envoyDeployment: {pod: {labels: {control-plane: envoy-gateway}}}}}}";
-        let found =
-            downgrades_with_manifests(&(EDGE.replace("listeners", reference) + proxy), "edge", ENVOY_PROXY_IMAGE)
-                .concat();
-        assert!(found.contains("would no longer be updated: spec.provider.kubernetes.envoyDeployment"), "{found}");
+        let found = downgrades_with_manifests(
+            &(EDGE.replace("listeners", reference) + proxy),
+            "edge",
+            ENVOY_PROXY_IMAGE,
+        )
+        .concat();
+        assert!(
+            found.contains("would no longer be updated: spec.provider.kubernetes.envoyDeployment"),
+            "{found}"
+        );
     }
 
     #[test]
     fn older_or_equal_envoy_is_no_downgrade_and_unknown_version_may_be() {
-        for image in
-            ["envoyproxy/envoy:distroless-v1.39.0", ENVOY_PROXY_IMAGE, &format!("{ENVOY_PROXY_IMAGE}@sha256:00")]
-        {
+        for image in [
+            "envoyproxy/envoy:distroless-v1.39.0",
+            ENVOY_PROXY_IMAGE,
+            &format!("{ENVOY_PROXY_IMAGE}@sha256:00"),
+        ] {
             assert!(downgrades_for("edge", image).is_empty(), "{image}");
         }
-        for image in ["envoyproxy/envoy:distroless-dev", "envoyproxy/envoy:v1.39-latest", "mirror:5000/envoy@sha256:00"]
-        {
-            assert!(downgrades_for("edge", image).concat().contains("may be downgraded"), "{image}");
+        for image in [
+            "envoyproxy/envoy:distroless-dev",
+            "envoyproxy/envoy:v1.39-latest",
+            "mirror:5000/envoy@sha256:00",
+        ] {
+            assert!(
+                downgrades_for("edge", image).concat().contains("may be downgraded"),
+                "{image}"
+            );
         }
     }
 }

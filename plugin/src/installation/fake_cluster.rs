@@ -19,7 +19,11 @@ pub(crate) fn cluster(objects: Vec<InstallObject>) -> (Cluster, RecordedWrites) 
     let notes = Arc::clone(&writes);
     let answer = move |request: Request<Body>| {
         let found = if request.method() == "GET" {
-            look_up(&objects, request.uri().path(), request.uri().query().unwrap_or_default())
+            look_up(
+                &objects,
+                request.uri().path(),
+                request.uri().query().unwrap_or_default(),
+            )
         } else {
             let line = format!("{} {}", request.method(), request.uri().path());
             notes.lock().unwrap_or_else(PoisonError::into_inner).push(line);
@@ -71,21 +75,31 @@ fn look_up(objects: &[InstallObject], path: &str, query: &str) -> Option<Value> 
         [] => return None,
     };
     let kind = InstallKind::all().find(|kind| kind.group() == group && kind.plural() == plural)?;
-    let selector = query.split('&').find_map(|pair| pair.strip_prefix("labelSelector=")).unwrap_or_default();
+    let selector = query
+        .split('&')
+        .find_map(|pair| pair.strip_prefix("labelSelector="))
+        .unwrap_or_default();
     let selector = selector.replace("%3D", "=").replace("%2F", "/").replace("%2C", ",");
     let labelled = |object: &InstallObject| {
         let wanted = selector.split(',').filter_map(|pair| pair.split_once('='));
         let labels = object.content.pointer("/metadata/labels").cloned().unwrap_or_default();
-        wanted.into_iter().all(|(key, value)| labels.get(key).and_then(Value::as_str) == Some(value))
+        wanted
+            .into_iter()
+            .all(|(key, value)| labels.get(key).and_then(Value::as_str) == Some(value))
     };
     let is_in = |object: &&InstallObject| {
         object.kind == kind && (namespace.is_none() || object.namespace.as_deref() == namespace)
     };
     let mut there = objects.iter().filter(is_in);
     match name {
-        Some(name) => there.find(|object| object.name == *name).map(|object| object.content.clone()),
+        Some(name) => there
+            .find(|object| object.name == *name)
+            .map(|object| object.content.clone()),
         None => {
-            let items: Vec<&Value> = there.filter(|object| labelled(object)).map(|object| &object.content).collect();
+            let items: Vec<&Value> = there
+                .filter(|object| labelled(object))
+                .map(|object| &object.content)
+                .collect();
             Some(json!({ "kind": "List", "apiVersion": kind.api_version(), "metadata": {}, "items": items }))
         }
     }

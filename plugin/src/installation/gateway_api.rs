@@ -108,7 +108,11 @@ impl GatewayApiCrds {
     /// When the download fails, or holds other objects.
     pub async fn fetched(mut self) -> Result<Self, Failure> {
         let Some(url) = self.url() else { return Ok(self) };
-        self.objects = objects_in(&SourceFile { text: fetch(&url).await?, name: url, path: None })?;
+        self.objects = objects_in(&SourceFile {
+            text: fetch(&url).await?,
+            name: url,
+            path: None,
+        })?;
         Ok(self)
     }
 
@@ -148,12 +152,15 @@ impl GatewayApiCrds {
 
     /// The value of an annotation on the CRDs.
     fn annotation(&self, name: &str) -> Option<&str> {
-        self.definitions().find_map(|object| object.content.get("metadata")?.get("annotations")?.get(name)?.as_str())
+        self.definitions()
+            .find_map(|object| object.content.get("metadata")?.get("annotations")?.get(name)?.as_str())
     }
 
     /// The CRDs among the objects.
     pub fn definitions(&self) -> impl Iterator<Item = &InstallObject> {
-        self.objects.iter().filter(|object| object.kind == InstallKind::CustomResourceDefinition)
+        self.objects
+            .iter()
+            .filter(|object| object.kind == InstallKind::CustomResourceDefinition)
     }
 }
 
@@ -215,13 +222,25 @@ async fn fetch(url: &str) -> Result<String, Failure> {
             let mut config = kube::Config::new(root);
             config.proxy_url = crate::cluster::proxy_for(&config.cluster_url)?;
             let client = kube::Client::try_from(config).map_err(|error| failed(crate::cluster::error_chain(&error)))?;
-            let request = Request::get(path).body(Body::empty()).map_err(|error| failed(error.to_string()))?;
-            let answer = client.send(request).await.map_err(|error| failed(crate::cluster::error_chain(&error)))?;
-            let next = answer.headers().get("location").and_then(|place| place.to_str().ok()?.parse::<Uri>().ok());
+            let request = Request::get(path)
+                .body(Body::empty())
+                .map_err(|error| failed(error.to_string()))?;
+            let answer = client
+                .send(request)
+                .await
+                .map_err(|error| failed(crate::cluster::error_chain(&error)))?;
+            let next = answer
+                .headers()
+                .get("location")
+                .and_then(|place| place.to_str().ok()?.parse::<Uri>().ok());
             match (answer.status(), next) {
                 (StatusCode::OK, _) => {
                     let body = http_body_util::Limited::new(answer.into_body(), MAX_DOWNLOAD_BYTES);
-                    let bytes = body.collect().await.map_err(|error| failed(error.to_string()))?.to_bytes();
+                    let bytes = body
+                        .collect()
+                        .await
+                        .map_err(|error| failed(error.to_string()))?
+                        .to_bytes();
                     return String::from_utf8(bytes.to_vec())
                         .map_err(|_| failed("the response is not UTF-8 text".to_owned()));
                 }
@@ -248,13 +267,20 @@ mod tests {
     const CRD: &str = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata:\n  name: a.gateway.networking.k8s.io\n  annotations: {gateway.networking.k8s.io/bundle-version: v1.5.0}\nspec: {group: gateway.networking.k8s.io}\n";
 
     fn file(text: &str) -> SourceFile {
-        SourceFile { name: "f.yaml".to_owned(), path: None, text: text.to_owned() }
+        SourceFile {
+            name: "f.yaml".to_owned(),
+            path: None,
+            text: text.to_owned(),
+        }
     }
 
     #[test]
     fn crd_file_is_rejected_if_empty_or_with_other_kinds() {
         let objects = objects_in(&file(&format!("# only words\n---\n{CRD}"))).unwrap();
-        let bundle = GatewayApiCrds { source: CrdSource::File("f.yaml".to_owned()), objects };
+        let bundle = GatewayApiCrds {
+            source: CrdSource::File("f.yaml".to_owned()),
+            objects,
+        };
         assert_eq!(bundle.version(), Some(Version(1, 5, 0, true)));
         assert_eq!(bundle.description(), "1.5.0 from f.yaml");
         let secret = format!("{CRD}---\napiVersion: v1\nkind: Secret\nmetadata: {{name: x}}\n");
@@ -265,7 +291,10 @@ mod tests {
 
     #[test]
     fn installed_crds_are_replaced_only_by_explicit_file_or_url() {
-        let bundle = |flag| GatewayApiCrds { source: CrdSource::of(flag, Channel::Standard), objects: Vec::new() };
+        let bundle = |flag| GatewayApiCrds {
+            source: CrdSource::of(flag, Channel::Standard),
+            objects: Vec::new(),
+        };
         assert!(bundle(None).should_apply(false) && !bundle(None).should_apply(true));
         assert!(!bundle(Some("none")).should_apply(false));
         assert!(bundle(Some("crds.yaml")).should_apply(true) && bundle(Some("https://x/y")).should_apply(true));

@@ -54,7 +54,9 @@ pub async fn get(
 pub async fn list(cluster: &Cluster, kind: InstallKind, labels: &str) -> Result<Vec<Value>, Failure> {
     let api = api(cluster, kind, None);
     let params = ListParams::default().labels(labels);
-    let found = cluster.request(&format!("list {}", kind.plural()), none_if_not_found(api.list(&params))).await?;
+    let found = cluster
+        .request(&format!("list {}", kind.plural()), none_if_not_found(api.list(&params)))
+        .await?;
     Ok(found.iter().flat_map(|found| &found.items).map(document).collect())
 }
 
@@ -68,11 +70,15 @@ pub async fn objects(cluster: &Cluster, kind: ObjectKind, namespace: &str) -> Re
     for version in kind.names().versions {
         let api = cluster.objects(&resource(kind, version), namespace);
         let mut params = ListParams::default().limit(PAGE);
-        let Some(mut page) = cluster.request(&what, none_if_not_found(api.list(&params))).await? else { continue };
+        let Some(mut page) = cluster.request(&what, none_if_not_found(api.list(&params))).await? else {
+            continue;
+        };
         let mut found = Vec::new();
         loop {
             found.extend(page.items.iter().map(document));
-            let Some(token) = page.metadata.continue_.filter(|token| !token.is_empty()) else { return Ok(found) };
+            let Some(token) = page.metadata.continue_.filter(|token| !token.is_empty()) else {
+                return Ok(found);
+            };
             params = params.continue_token(&token);
             page = cluster.request(&what, api.list(&params)).await?;
         }
@@ -96,10 +102,22 @@ pub async fn object(cluster: &Cluster, kind: ObjectKind, key: &ObjectKey) -> Res
 }
 
 fn resource(kind: ObjectKind, version: &str) -> ApiResource {
-    let KindNames { group, kind, plural, .. } = kind.names();
-    let api_version = if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") };
+    let KindNames {
+        group, kind, plural, ..
+    } = kind.names();
+    let api_version = if group.is_empty() {
+        version.to_owned()
+    } else {
+        format!("{group}/{version}")
+    };
     let (group, version) = (group.to_owned(), version.to_owned());
-    ApiResource { group, version, api_version, kind: kind.to_owned(), plural: plural.to_owned() }
+    ApiResource {
+        group,
+        version,
+        api_version,
+        kind: kind.to_owned(),
+        plural: plural.to_owned(),
+    }
 }
 
 /// Turns a forbidden read into `None`. The permissions check reports it instead.
@@ -148,7 +166,12 @@ pub async fn list_typed<T: Resource<DynamicType = ()> + DeserializeOwned>(
     labels: &str,
 ) -> Result<Vec<T>, kube::Error> {
     let api: Api<DynamicObject> = Api::namespaced_with(client.clone(), namespace, &ApiResource::erase::<T>(&()));
-    api.list(&ListParams::default().labels(labels)).await?.items.iter().map(typed).collect()
+    api.list(&ListParams::default().labels(labels))
+        .await?
+        .items
+        .iter()
+        .map(typed)
+        .collect()
 }
 
 fn typed<T: DeserializeOwned>(object: &DynamicObject) -> Result<T, kube::Error> {
@@ -176,11 +199,17 @@ pub async fn apply(
     before: Option<&Value>,
     dry: bool,
 ) -> Result<(ApplyResult, Value), Failure> {
-    let params = PatchParams { dry_run: dry, ..PatchParams::apply(MANAGER).force() };
+    let params = PatchParams {
+        dry_run: dry,
+        ..PatchParams::apply(MANAGER).force()
+    };
     let what = format!("apply {}", object.title());
     let api = api(cluster, object.kind, object.namespace.as_deref());
-    let after =
-        document(&cluster.request(&what, api.patch(&object.name, &params, &Patch::Apply(&object.content))).await?);
+    let after = document(
+        &cluster
+            .request(&what, api.patch(&object.name, &params, &Patch::Apply(&object.content)))
+            .await?,
+    );
     let applied = match before {
         None => ApplyResult::Created,
         // Others may have written its status meanwhile.
@@ -198,16 +227,27 @@ pub async fn restore(cluster: &Cluster, object: &InstallObject) -> Result<(), Fa
     let api = api(cluster, object.kind, object.namespace.as_deref());
     let what = format!("restore {}", object.title());
     let mut content: DynamicObject = serde_json::from_value(object.content.clone()).map_err(|error| {
-        Failure::new(crate::exit::Exit::Undetermined, format!("{} can't be read: {error}", object.title()))
+        Failure::new(
+            crate::exit::Exit::Undetermined,
+            format!("{} can't be read: {error}", object.title()),
+        )
     })?;
-    (content.metadata.uid, content.metadata.creation_timestamp, content.metadata.generation) = (None, None, None);
-    let params = PostParams { field_manager: Some(MANAGER.to_owned()), ..PostParams::default() };
+    (
+        content.metadata.uid,
+        content.metadata.creation_timestamp,
+        content.metadata.generation,
+    ) = (None, None, None);
+    let params = PostParams {
+        field_manager: Some(MANAGER.to_owned()),
+        ..PostParams::default()
+    };
     let put = async {
         let mut tries = 0..CONFLICT_RETRIES;
         loop {
             let existing = api.get_opt(&object.name).await?;
-            content.metadata.resource_version =
-                existing.as_ref().and_then(|existing| existing.metadata.resource_version.clone());
+            content.metadata.resource_version = existing
+                .as_ref()
+                .and_then(|existing| existing.metadata.resource_version.clone());
             let written = match existing {
                 Some(_) => api.replace(&object.name, &params, &content).await,
                 None => api.create(&params, &content).await,
@@ -221,9 +261,14 @@ pub async fn restore(cluster: &Cluster, object: &InstallObject) -> Result<(), Fa
     };
     cluster.request(&what, put).await?;
     // The write made the plugin the manager of each field that it changed, which `helm upgrade` would meet as a conflict.
-    let Some(managers) = content.metadata.managed_fields.filter(|managers| !managers.is_empty()) else { return Ok(()) };
+    let Some(managers) = content.metadata.managed_fields.filter(|managers| !managers.is_empty()) else {
+        return Ok(());
+    };
     let patch = Patch::Merge(serde_json::json!({ "metadata": { "managedFields": managers } }));
-    cluster.request(&what, api.patch(&object.name, &PatchParams::default(), &patch)).await.map(drop)
+    cluster
+        .request(&what, api.patch(&object.name, &PatchParams::default(), &patch))
+        .await
+        .map(drop)
 }
 
 /// How often a write is retried after a conflict.
@@ -242,7 +287,10 @@ pub async fn delete(
     let api = api(cluster, kind, namespace);
     let params = DeleteParams::background();
     let deleted = none_if_not_found(api.delete(name, &params));
-    Ok(cluster.request(&format!("delete {} {name}", kind.kind()), deleted).await?.is_some())
+    Ok(cluster
+        .request(&format!("delete {} {name}", kind.kind()), deleted)
+        .await?
+        .is_some())
 }
 
 /// An object as a document.
@@ -265,9 +313,15 @@ mod tests {
         let cluster = with_handler(move |request| {
             let conflict = request.method() == "PUT" && count.fetch_add(1, Ordering::Relaxed) < 2;
             let (code, body) = if conflict {
-                (409, r#"{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","code":409}"#)
+                (
+                    409,
+                    r#"{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","code":409}"#,
+                )
             } else {
-                (200, r#"{"kind":"Service","apiVersion":"v1","metadata":{"name":"a","resourceVersion":"7"}}"#)
+                (
+                    200,
+                    r#"{"kind":"Service","apiVersion":"v1","metadata":{"name":"a","resourceVersion":"7"}}"#,
+                )
             };
             response(code, body)
         });
@@ -283,9 +337,21 @@ mod tests {
     #[tokio::test]
     async fn kind_unknown_to_api_server_has_no_objects() {
         let unknown = with_handler(|_| response(404, "404 page not found\n"));
-        assert_eq!(list(&unknown, InstallKind::GatewayClass, "").await.unwrap(), Vec::<Value>::new());
-        assert_eq!(get(&unknown, InstallKind::GatewayClass, None, "eg").await.unwrap(), None);
+        assert_eq!(
+            list(&unknown, InstallKind::GatewayClass, "").await.unwrap(),
+            Vec::<Value>::new()
+        );
+        assert_eq!(
+            get(&unknown, InstallKind::GatewayClass, None, "eg").await.unwrap(),
+            None
+        );
         assert!(!delete(&unknown, InstallKind::GatewayClass, None, "eg").await.unwrap());
-        list(&with_handler(|_| response(500, "out of order")), InstallKind::GatewayClass, "").await.unwrap_err();
+        list(
+            &with_handler(|_| response(500, "out of order")),
+            InstallKind::GatewayClass,
+            "",
+        )
+        .await
+        .unwrap_err();
     }
 }

@@ -58,7 +58,11 @@ pub fn key(object: &InstallObject) -> Key {
 /// The key of an object of this kind in the cluster.
 pub fn key_of(kind: InstallKind, value: &Value) -> Key {
     let text = |pointer| value.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
-    (kind, text("/metadata/namespace"), text("/metadata/name").unwrap_or_default())
+    (
+        kind,
+        text("/metadata/namespace"),
+        text("/metadata/name").unwrap_or_default(),
+    )
 }
 
 /// Whether a document carries our label.
@@ -69,13 +73,19 @@ pub fn is_ours(document: &Value) -> bool {
 
 /// Whether the agent's Helm chart made a document, and the plugin hasn't applied it since.
 pub fn is_from_helm_chart(document: &Value) -> bool {
-    let chart = document.pointer("/metadata/labels/helm.sh~1chart").and_then(Value::as_str);
+    let chart = document
+        .pointer("/metadata/labels/helm.sh~1chart")
+        .and_then(Value::as_str);
     chart.is_some_and(|chart| chart.starts_with("gateway-agent-")) && !is_ours(document)
 }
 
 /// Whether `service` has the port of the agent's API, which Envoy Gateway's Service lacks.
 pub fn has_api_port(service: &Value) -> bool {
-    let mut ports = service.pointer("/spec/ports").and_then(Value::as_array).into_iter().flatten();
+    let mut ports = service
+        .pointer("/spec/ports")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
     ports.any(|port| port.get("name").and_then(Value::as_str) == Some(API_PORT_NAME))
 }
 
@@ -84,9 +94,21 @@ pub fn detect_behavior(object: &Value) -> Option<Behavior> {
     if is_ours(object) || is_from_helm_chart(object) {
         return None;
     }
-    let label = object.pointer("/metadata/labels").and_then(|labels| labels.get(VERSION)?.as_str());
-    let image = object.pointer("/spec/template/spec/containers/0/image").and_then(Value::as_str);
-    let tag = || image?.split('@').next()?.rsplit('/').next()?.split_once(':').map(|(_, tag)| tag);
+    let label = object
+        .pointer("/metadata/labels")
+        .and_then(|labels| labels.get(VERSION)?.as_str());
+    let image = object
+        .pointer("/spec/template/spec/containers/0/image")
+        .and_then(Value::as_str);
+    let tag = || {
+        image?
+            .split('@')
+            .next()?
+            .rsplit('/')
+            .next()?
+            .split_once(':')
+            .map(|(_, tag)| tag)
+    };
     let Version(major, minor, ..) = label.and_then(version).or_else(|| version(tag()?))?;
     ((major, minor) >= (1, 10)).then_some(Behavior::V1_10)
 }
@@ -106,6 +128,10 @@ mod tests {
         assert_eq!(found(json!({VERSION: "v1.10.0-rc.1"}), "latest"), Some(Behavior::V1_10));
         assert_eq!(found(json!({}), "v1.10.2@sha256:00"), Some(Behavior::V1_10));
         assert_eq!(found(json!({VERSION: "v1.9.5"}), "v1.9.5"), None);
-        assert_eq!(found(json!({VERSION: "v1.10.0", MANAGED_BY: MANAGER}), "v1.10.0"), None, "our own version");
+        assert_eq!(
+            found(json!({VERSION: "v1.10.0", MANAGED_BY: MANAGER}), "v1.10.0"),
+            None,
+            "our own version"
+        );
     }
 }

@@ -19,7 +19,10 @@ pub enum Platform {
 impl Platform {
     /// Recognizes the platform by its API groups. If they can't be listed, later requests report why.
     pub async fn detect(cluster: &Cluster) -> Self {
-        let groups = cluster.request("list the API groups", cluster.client.list_api_groups()).await.unwrap_or_default();
+        let groups = cluster
+            .request("list the API groups", cluster.client.list_api_groups())
+            .await
+            .unwrap_or_default();
         let known = groups.groups.iter().find_map(|group| match group.name.as_str() {
             "security.openshift.io" => Some(Self::OpenShift),
             "auto.gke.io" => Some(Self::GkeAutopilot),
@@ -32,8 +35,14 @@ impl Platform {
     pub fn values(self) -> Values {
         match self {
             Self::Other => Values::default(),
-            Self::OpenShift => Values { fixed_user: Some(false), ..Values::default() },
-            Self::GkeAutopilot => Values { client_certificates: Some(false), ..Values::default() },
+            Self::OpenShift => Values {
+                fixed_user: Some(false),
+                ..Values::default()
+            },
+            Self::GkeAutopilot => Values {
+                client_certificates: Some(false),
+                ..Values::default()
+            },
         }
     }
 }
@@ -53,7 +62,10 @@ mod tests {
             ("auto.gke.io", Platform::GkeAutopilot),
         ] {
             let list = json!({"apiVersion": "v1", "kind": "APIGroupList", "groups": [{"name": group, "versions": []}]});
-            assert_eq!(Platform::detect(&with_handler(move |_| response(200, list.to_string()))).await, platform);
+            assert_eq!(
+                Platform::detect(&with_handler(move |_| response(200, list.to_string()))).await,
+                platform
+            );
         }
     }
 }

@@ -14,8 +14,10 @@ pub fn confirm(question: &str, yes: bool, default_answer: bool) -> Result<bool, 
         return Ok(true);
     }
     if !(stdin().is_terminal() && stderr().is_terminal()) {
-        return Err(Failure::usage("can't ask for confirmation without a terminal, so nothing was done")
-            .hint("pass --yes to skip the confirmation, or preview with --dry-run"));
+        return Err(
+            Failure::usage("can't ask for confirmation without a terminal, so nothing was done")
+                .hint("pass --yes to skip the confirmation, or preview with --dry-run"),
+        );
     }
     dialoguer::Confirm::new()
         .with_prompt(escape::line(question))

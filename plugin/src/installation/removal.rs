@@ -77,7 +77,10 @@ impl Removal {
         } = found;
         // Without its CRDs, another control plane would take down all its proxies.
         let crds = scope.crds && neighbours.is_empty();
-        let mut removal = Self { agent: ours.clone(), ..Self::default() };
+        let mut removal = Self {
+            agent: ours.clone(),
+            ..Self::default()
+        };
         let fleets_stay = !fleets.is_empty() && !scope.fleets;
         if fleets_stay {
             removal.kept.push(format!(
@@ -93,7 +96,9 @@ impl Removal {
         for (name, made_by_us) in classes {
             // Deleting the GatewayClass would garbage-collect its proxies.
             if *made_by_us && !fleets_stay || crds {
-                removal.definitions.push((InstallKind::GatewayClass, None, name.clone()));
+                removal
+                    .definitions
+                    .push((InstallKind::GatewayClass, None, name.clone()));
             } else {
                 removal.kept.push(format!("GatewayClass {name}"));
             }
@@ -112,12 +117,15 @@ impl Removal {
                 neighbours.join(" and the one in namespace ")
             ));
         } else if !by_us.is_empty() {
-            removal
-                .kept
-                .push(format!("{} and every object of their kinds (--crds removes them)", counted(by_us.len())));
+            removal.kept.push(format!(
+                "{} and every object of their kinds (--crds removes them)",
+                counted(by_us.len())
+            ));
         }
         if crds && !by_others.is_empty() {
-            removal.kept.push(format!("{} that this plugin didn't install", counted(by_others.len())));
+            removal
+                .kept
+                .push(format!("{} that this plugin didn't install", counted(by_others.len())));
         }
         removal.namespace = *namespace_ours && !fleets_stay;
         if !removal.namespace {
@@ -128,7 +136,14 @@ impl Removal {
 
     /// Whether there is nothing to do.
     pub fn is_empty(&self) -> bool {
-        let Self { agent, fleets, definitions, released, namespace, kept: _ } = self;
+        let Self {
+            agent,
+            fleets,
+            definitions,
+            released,
+            namespace,
+            kept: _,
+        } = self;
         agent.is_empty() && fleets.is_empty() && definitions.is_empty() && released.is_empty() && !namespace
     }
 
@@ -177,8 +192,22 @@ mod tests {
             classes: vec![("eg".to_owned(), true), ("mine".to_owned(), false)],
             with_finalizer: BTreeSet::from(["eg".to_owned(), "mine".to_owned()]),
             definitions: vec![
-                ((InstallKind::CustomResourceDefinition, None, "backends.gateway.envoyproxy.io".to_owned()), true),
-                ((InstallKind::CustomResourceDefinition, None, "gateways.gateway.networking.k8s.io".to_owned()), false),
+                (
+                    (
+                        InstallKind::CustomResourceDefinition,
+                        None,
+                        "backends.gateway.envoyproxy.io".to_owned(),
+                    ),
+                    true,
+                ),
+                (
+                    (
+                        InstallKind::CustomResourceDefinition,
+                        None,
+                        "gateways.gateway.networking.k8s.io".to_owned(),
+                    ),
+                    false,
+                ),
             ],
             namespace_ours: true,
             generated: vec![key(InstallKind::Secret, "envoy")],
@@ -207,12 +236,32 @@ mod tests {
 
     #[test]
     fn fleets_and_crds_flags_remove_everything_the_plugin_created() {
-        let removal = Removal::of(&found(), RemovalScope { fleets: true, crds: false });
+        let removal = Removal::of(
+            &found(),
+            RemovalScope {
+                fleets: true,
+                crds: false,
+            },
+        );
         assert!(removal.namespace && removal.fleets.len() == 1 && removal.agent.len() == 2);
-        assert_eq!(removal.definitions, [(InstallKind::GatewayClass, None, "eg".to_owned())]);
-        let removal = Removal::of(&found(), RemovalScope { fleets: true, crds: true });
+        assert_eq!(
+            removal.definitions,
+            [(InstallKind::GatewayClass, None, "eg".to_owned())]
+        );
+        let removal = Removal::of(
+            &found(),
+            RemovalScope {
+                fleets: true,
+                crds: true,
+            },
+        );
         assert_eq!(removal.definitions.len(), 3);
-        assert!(removal.kept.join("; ").contains("1 CRD that this plugin didn't install"));
+        assert!(
+            removal
+                .kept
+                .join("; ")
+                .contains("1 CRD that this plugin didn't install")
+        );
         for name in ["backends.gateway.envoyproxy.io", "xmeshes.gateway.networking.x-k8s.io"] {
             assert!(is_definition(name), "{name}");
         }
@@ -221,10 +270,25 @@ mod tests {
 
     #[test]
     fn crds_are_kept_while_another_control_plane_exists() {
-        let found = InstalledObjects { neighbours: vec!["gateways".to_owned()], ..found() };
-        let removal = Removal::of(&found, RemovalScope { fleets: true, crds: true });
-        assert_eq!(removal.definitions, [(InstallKind::GatewayClass, None, "eg".to_owned())]);
+        let found = InstalledObjects {
+            neighbours: vec!["gateways".to_owned()],
+            ..found()
+        };
+        let removal = Removal::of(
+            &found,
+            RemovalScope {
+                fleets: true,
+                crds: true,
+            },
+        );
+        assert_eq!(
+            removal.definitions,
+            [(InstallKind::GatewayClass, None, "eg".to_owned())]
+        );
         let kept = removal.kept.join("; ");
-        assert!(kept.contains("which the control plane in namespace gateways needs"), "{kept}");
+        assert!(
+            kept.contains("which the control plane in namespace gateways needs"),
+            "{kept}"
+        );
     }
 }

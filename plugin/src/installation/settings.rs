@@ -61,12 +61,23 @@ pub fn read(
         config = Some(ConfigFile::read("configFile", text).map_err(|findings| invalid_configuration(&findings))?);
     }
     // Errors depend on the configuration in the cluster, so `options` reports them.
-    let merged =
-        config.clone().unwrap_or_default().with_values(&Values { chart: values.chart.clone(), ..Values::default() });
-    for warning in merged.ok().as_ref().or(config.as_ref()).iter().flat_map(|config| &config.warnings) {
+    let merged = config.clone().unwrap_or_default().with_values(&Values {
+        chart: values.chart.clone(),
+        ..Values::default()
+    });
+    for warning in merged
+        .ok()
+        .as_ref()
+        .or(config.as_ref())
+        .iter()
+        .flat_map(|config| &config.warnings)
+    {
         printer.warning(&warning.to_string());
     }
-    Ok(InstallInput { values: values.overlaid(flags(settings)), config })
+    Ok(InstallInput {
+        values: values.overlaid(flags(settings)),
+        config,
+    })
 }
 
 /// `settings` with the namespace of `namespaceOverride`, if the values have one.
@@ -80,7 +91,10 @@ pub fn in_namespace(settings: &InstallFlags, input: &InstallInput) -> Result<Ins
         let message = format!("--namespace is {flag}, but namespaceOverride in the values is {namespace}");
         return Err(Failure::usage(message).hint("remove one of them"));
     }
-    Ok(InstallFlags { namespace: namespace.to_owned(), ..settings.clone() })
+    Ok(InstallFlags {
+        namespace: namespace.to_owned(),
+        ..settings.clone()
+    })
 }
 
 fn invalid_configuration(findings: &[impl ToString]) -> Failure {
@@ -91,7 +105,9 @@ fn invalid_configuration(findings: &[impl ToString]) -> Failure {
 /// The values that the flags set.
 fn flags(settings: &InstallFlags) -> Values {
     let amounts = |list: &[(String, String)]| {
-        let amounts = list.iter().map(|(resource, amount)| (resource.clone(), Quantity(amount.clone())));
+        let amounts = list
+            .iter()
+            .map(|(resource, amount)| (resource.clone(), Quantity(amount.clone())));
         (!list.is_empty()).then(|| amounts.collect::<BTreeMap<_, _>>())
     };
     let (requests, limits) = (amounts(&settings.requests), amounts(&settings.limits));
@@ -142,7 +158,10 @@ impl PreviousInstall {
             let value = path.iter().try_fold(of?, |value, key| value.get(key))?;
             value.as_str().map(str::to_owned)
         };
-        let instance = text(deployment, &["spec", "selector", "matchLabels", "app.kubernetes.io/instance"]);
+        let instance = text(
+            deployment,
+            &["spec", "selector", "matchLabels", "app.kubernetes.io/instance"],
+        );
         let remembered = text(deployment, &["metadata", "annotations", VALUES_ANNOTATION]);
         let saved = remembered.and_then(|text| serde_json::from_str::<Values>(&text).ok());
         let image = deployment.and_then(|it| it.pointer("/spec/template/spec/containers/0/image")?.as_str());
@@ -193,13 +212,18 @@ impl PreviousInstall {
     /// Its configuration, or the default if that is missing or invalid.
     pub fn config_file(&self) -> ConfigFile {
         let text = self.config.as_deref();
-        text.and_then(|text| ConfigFile::read("", text).ok()).unwrap_or_default()
+        text.and_then(|text| ConfigFile::read("", text).ok())
+            .unwrap_or_default()
     }
 
     /// The instance label of its objects, or of those that would be created in `namespace`. Cluster-scoped names
     /// include it, so it differs between namespaces.
     pub fn instance_in(&self, namespace: &str) -> String {
-        let other = if namespace == DEFAULT_CONTROLLER_NAMESPACE { DEFAULT_INSTANCE } else { namespace };
+        let other = if namespace == DEFAULT_CONTROLLER_NAMESPACE {
+            DEFAULT_INSTANCE
+        } else {
+            namespace
+        };
         self.instance.clone().unwrap_or_else(|| other.to_owned())
     }
 }
@@ -211,16 +235,33 @@ fn values_from_deployment(deployment: &Value) -> Values {
         return Values::default();
     };
     let pod = spec.template.spec.unwrap_or_default();
-    let container = pod.containers.into_iter().find(|container| container.name == NAME).unwrap_or_default();
+    let container = pod
+        .containers
+        .into_iter()
+        .find(|container| container.name == NAME)
+        .unwrap_or_default();
     let mut variables = container.env.into_iter().flatten();
     // The selector is immutable, and has the name.
-    let name = spec.selector.match_labels.unwrap_or_default().remove("app.kubernetes.io/name");
-    let chart = name.filter(|name| name != CHART).and_then(|name| reading::read(&json!({ "nameOverride": name })).ok());
+    let name = spec
+        .selector
+        .match_labels
+        .unwrap_or_default()
+        .remove("app.kubernetes.io/name");
+    let chart = name
+        .filter(|name| name != CHART)
+        .and_then(|name| reading::read(&json!({ "nameOverride": name })).ok());
     Values {
         replicas: spec.replicas.filter(|replicas| *replicas > 0),
         resources: container.resources,
-        image_pull_secrets: pod.image_pull_secrets.into_iter().flatten().map(|secret| secret.name).collect(),
-        cluster_domain: variables.find(|variable| variable.name == CLUSTER_DOMAIN).and_then(|domain| domain.value),
+        image_pull_secrets: pod
+            .image_pull_secrets
+            .into_iter()
+            .flatten()
+            .map(|secret| secret.name)
+            .collect(),
+        cluster_domain: variables
+            .find(|variable| variable.name == CLUSTER_DOMAIN)
+            .and_then(|domain| domain.value),
         chart: chart.unwrap_or_default(),
         ..Values::default()
     }
@@ -235,8 +276,14 @@ pub fn options(namespace: &str, input: InstallInput, earlier: PreviousInstall) -
     let instance = earlier.instance_in(namespace);
     // A new configuration file without `behavior` must not change how the existing manifests are served.
     let behavior = earlier.config_file().file.behavior.or(earlier.behavior);
-    let PreviousInstall { instance: _, values: before, config: there, behavior: _, replaced_image, autoscaled } =
-        earlier;
+    let PreviousInstall {
+        instance: _,
+        values: before,
+        config: there,
+        behavior: _,
+        replaced_image,
+        autoscaled,
+    } = earlier;
     let values = before.clone().overlaid(values);
     let config = match (config, there) {
         (Some(named), _) => named,
@@ -261,7 +308,10 @@ pub fn options(namespace: &str, input: InstallInput, earlier: PreviousInstall) -
     if faults.is_empty() {
         return Ok(options);
     }
-    Err(faults.iter().map(ToString::to_string).fold(Failure::usage("invalid installation settings:"), Failure::hint))
+    Err(faults
+        .iter()
+        .map(ToString::to_string)
+        .fold(Failure::usage("invalid installation settings:"), Failure::hint))
 }
 
 /// The version that is installed: this program's own.
@@ -274,7 +324,10 @@ mod tests {
     use super::*;
 
     fn input_from_flags(settings: &InstallFlags) -> InstallInput {
-        InstallInput { values: flags(settings), config: None }
+        InstallInput {
+            values: flags(settings),
+            config: None,
+        }
     }
 
     #[test]
@@ -286,9 +339,15 @@ mod tests {
         });
         let config = json!({ "data": { CONFIG_KEY: "kind: EnvoyGateway\n# by hand\n" } });
         let earlier = PreviousInstall::of(Some(&deployment), Some(&config));
-        let settings = InstallFlags { image: Some("r.example/a:2".to_owned()), ..InstallFlags::default() };
+        let settings = InstallFlags {
+            image: Some("r.example/a:2".to_owned()),
+            ..InstallFlags::default()
+        };
         let options = options("gw", input_from_flags(&settings), earlier).unwrap();
-        assert_eq!((options.values.replicas(), options.values.image().as_str()), (3, "r.example/a:2"));
+        assert_eq!(
+            (options.values.replicas(), options.values.image().as_str()),
+            (3, "r.example/a:2")
+        );
         assert_eq!(options.instance, "gw");
         assert!(options.config.text.contains("# by hand"));
     }
@@ -311,7 +370,10 @@ mod tests {
         });
         let values = PreviousInstall::of(Some(&deployment), None).values;
         assert_eq!((values.replicas, values.cluster_domain()), (Some(3), "corp.local"));
-        assert_eq!((values.image, values.image_pull_secrets), (None, vec!["reg".to_owned()]));
+        assert_eq!(
+            (values.image, values.image_pull_secrets),
+            (None, vec!["reg".to_owned()])
+        );
         let requests = values.resources.unwrap().requests.unwrap();
         assert_eq!(requests.get("memory").unwrap().0, "256Mi");
 
@@ -335,12 +397,26 @@ mod tests {
             let map = json!({ "data": { CONFIG_KEY: format!("kind: EnvoyGateway\n{there}") } });
             let config = named.map(|text| ConfigFile::read("f", &format!("kind: EnvoyGateway\n{text}")).unwrap());
             let earlier = PreviousInstall::of(deployment.as_ref(), Some(&map));
-            options("gw", InstallInput { values: Values::default(), config }, earlier).unwrap().config.file.behavior
+            options(
+                "gw",
+                InstallInput {
+                    values: Values::default(),
+                    config,
+                },
+                earlier,
+            )
+            .unwrap()
+            .config
+            .file
+            .behavior
         };
         assert_eq!(chosen(None, "", None), None);
         assert_eq!(chosen(Some(stock("v1.9.4")), "", None), None);
         assert_eq!(chosen(Some(stock("v1.10.0")), "", None), Some(Behavior::V1_10));
-        assert_eq!(chosen(Some(stock("v1.10.0")), "", Some("behavior: v1.9")), Some(Behavior::V1_9));
+        assert_eq!(
+            chosen(Some(stock("v1.10.0")), "", Some("behavior: v1.9")),
+            Some(Behavior::V1_9)
+        );
         assert_eq!(chosen(None, "behavior: v1.10", Some("")), Some(Behavior::V1_10));
     }
 
@@ -351,8 +427,21 @@ mod tests {
             let provider = json!({"type": "Kubernetes", "kubernetes": {"shutdownManager": {"image": image}}});
             let map = json!({"data": {CONFIG_KEY: format!("kind: EnvoyGateway\nprovider: {provider}")}});
             let earlier = PreviousInstall::of(Some(&stock), Some(&map));
-            let installed = options("gw", InstallInput { values: Values::default(), config: None }, earlier).unwrap();
-            assert_eq!(installed.config.text.contains(image), is_kept, "{}", installed.config.text);
+            let installed = options(
+                "gw",
+                InstallInput {
+                    values: Values::default(),
+                    config: None,
+                },
+                earlier,
+            )
+            .unwrap();
+            assert_eq!(
+                installed.config.text.contains(image),
+                is_kept,
+                "{}",
+                installed.config.text
+            );
         }
     }
 
@@ -367,16 +456,28 @@ mod tests {
             "spec": { "template": { "spec": { "containers": [{ "image": "r.example/packaged:v0.1.0" }] } } },
         });
         let values = PreviousInstall::of(Some(&deployment), None).values;
-        assert_eq!((values.replicas(), values.image().as_str()), (2, "r.example/packaged:v0.1.0"));
+        assert_eq!(
+            (values.replicas(), values.image().as_str()),
+            (2, "r.example/packaged:v0.1.0")
+        );
         assert_eq!(values.chart.text("nameOverride"), Some("edge"));
     }
 
     #[test]
     fn namespace_override_applies_unless_namespace_flag_contradicts_it() {
-        let input =
-            InstallInput { values: reading::read(&json!({ "namespaceOverride": "edge" })).unwrap(), config: None };
-        let with =
-            |flag: &str| in_namespace(&InstallFlags { namespace: flag.to_owned(), ..InstallFlags::default() }, &input);
+        let input = InstallInput {
+            values: reading::read(&json!({ "namespaceOverride": "edge" })).unwrap(),
+            config: None,
+        };
+        let with = |flag: &str| {
+            in_namespace(
+                &InstallFlags {
+                    namespace: flag.to_owned(),
+                    ..InstallFlags::default()
+                },
+                &input,
+            )
+        };
         assert_eq!(with(DEFAULT_CONTROLLER_NAMESPACE).unwrap().namespace, "edge");
         assert!(with("other").unwrap_err().to_string().contains("namespaceOverride"));
     }
@@ -389,7 +490,10 @@ mod tests {
         };
         let some = options("gw", input_from_flags(&watch(&["shop"])), PreviousInstall::default()).unwrap();
         assert_eq!(some.config.file.watched_namespaces(), ["shop"]);
-        let earlier = PreviousInstall { config: Some(some.config.text), ..PreviousInstall::default() };
+        let earlier = PreviousInstall {
+            config: Some(some.config.text),
+            ..PreviousInstall::default()
+        };
         assert!(
             options("gw", input_from_flags(&watch(&["*"])), earlier)
                 .unwrap()
@@ -402,13 +506,22 @@ mod tests {
 
     #[test]
     fn invalid_config_map_and_zero_replicas_are_reported() {
-        let earlier = PreviousInstall { config: Some("kind: [".to_owned()), ..PreviousInstall::default() };
+        let earlier = PreviousInstall {
+            config: Some("kind: [".to_owned()),
+            ..PreviousInstall::default()
+        };
         let failure = options("gw", input_from_flags(&InstallFlags::default()), earlier).unwrap_err();
         let failure = format!("{failure:?}");
         assert!(failure.contains("ConfigMap envoy-gateway-config"), "{failure}");
-        let none = InstallFlags { replicas: Some(0), ..InstallFlags::default() };
+        let none = InstallFlags {
+            replicas: Some(0),
+            ..InstallFlags::default()
+        };
         let failure = options("gw", input_from_flags(&none), PreviousInstall::default()).unwrap_err();
         let failure = format!("{failure:?}");
-        assert!(failure.contains("replicas: 0 is not a valid number of replicas"), "{failure}");
+        assert!(
+            failure.contains("replicas: 0 is not a valid number of replicas"),
+            "{failure}"
+        );
     }
 }

@@ -29,7 +29,12 @@ pub struct VersionSkew {
 
 impl VersionSkew {
     fn new(cause: &str, fix: &str) -> Self {
-        Self { works: false, message: format!("{cause}: {fix}"), cause: cause.to_owned(), fix: fix.to_owned() }
+        Self {
+            works: false,
+            message: format!("{cause}: {fix}"),
+            cause: cause.to_owned(),
+            fix: fix.to_owned(),
+        }
     }
 }
 
@@ -59,7 +64,14 @@ pub struct ComponentVersions {
 
 /// The incompatibilities with `client`, this program's version. Patch versions of one release are compatible.
 pub fn problems(client: &str, found: &ComponentVersions) -> Vec<VersionSkew> {
-    let ComponentVersions { agent, agent_api, proxies, kubernetes, installed_gateway_api, definitions } = found;
+    let ComponentVersions {
+        agent,
+        agent_api,
+        proxies,
+        kubernetes,
+        installed_gateway_api,
+        definitions,
+    } = found;
     let mut problems = Vec::new();
     let upgrade = "run `kubectl gateway upgrade`";
     if let Some(agent) = agent {
@@ -79,20 +91,31 @@ pub fn problems(client: &str, found: &ComponentVersions) -> Vec<VersionSkew> {
         let fix = "set an image of that version in their EnvoyProxy, or use the default image";
         problems.push(VersionSkew::new(&cause, fix));
     }
-    if let Some(kubernetes) = kubernetes.as_ref().filter(|it| version(it).is_some_and(|it| it < OLDEST_KUBERNETES)) {
+    if let Some(kubernetes) = kubernetes
+        .as_ref()
+        .filter(|it| version(it).is_some_and(|it| it < OLDEST_KUBERNETES))
+    {
         let Version(major, minor, ..) = OLDEST_KUBERNETES;
         let cause = format!("Kubernetes {kubernetes} is too old");
         problems.push(VersionSkew::new(&cause, &format!("{major}.{minor} or newer is needed")));
     }
     if installed_gateway_api.as_ref().is_some_and(BTreeSet::is_empty) {
-        problems.push(VersionSkew::new("the Gateway API isn't installed", "run `kubectl gateway install`"));
+        problems.push(VersionSkew::new(
+            "the Gateway API isn't installed",
+            "run `kubectl gateway install`",
+        ));
     }
-    for older in
-        installed_gateway_api.iter().flatten().filter(|it| release(it) < release(gateway_api::OLDEST_COMPLETE_VERSION))
+    for older in installed_gateway_api
+        .iter()
+        .flatten()
+        .filter(|it| release(it) < release(gateway_api::OLDEST_COMPLETE_VERSION))
     {
         let cause = format!("the Gateway API CRDs have version {older}, so kinds and fields may be missing");
         let fix = "upgrade them with `kubectl gateway upgrade --gateway-api-crds=URL`";
-        problems.push(VersionSkew { works: true, ..VersionSkew::new(&cause, fix) });
+        problems.push(VersionSkew {
+            works: true,
+            ..VersionSkew::new(&cause, fix)
+        });
     }
     for older in definitions.iter().flatten().filter(|it| release(it) < release(client)) {
         let cause = format!("the {ENVOY_GATEWAY} CRDs have version {older}, older than the plugin");
@@ -152,8 +175,19 @@ mod tests {
             assert!(skew.message.starts_with(begin), "{skew:?}");
         }
         assert_eq!(skews.iter().filter(|problem| problem.works).count(), 1, "{skews:#?}");
-        assert!(problems("1.3.9", &compatible_versions())[0].message.starts_with("the agent is newer than the plugin"));
-        let without = ComponentVersions { installed_gateway_api: set(&[]), ..compatible_versions() };
-        assert!(problems("1.4.0", &without)[0].message.starts_with("the Gateway API isn't installed"));
+        assert!(
+            problems("1.3.9", &compatible_versions())[0]
+                .message
+                .starts_with("the agent is newer than the plugin")
+        );
+        let without = ComponentVersions {
+            installed_gateway_api: set(&[]),
+            ..compatible_versions()
+        };
+        assert!(
+            problems("1.4.0", &without)[0]
+                .message
+                .starts_with("the Gateway API isn't installed")
+        );
     }
 }

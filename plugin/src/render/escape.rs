@@ -24,7 +24,9 @@ pub(crate) fn with_own_colors(text: &str) -> String {
     let mut parts = text.split(START);
     let mut marked = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let is_color = part.trim_start_matches(|it: char| it.is_ascii_digit() || it == ';').starts_with('m');
+        let is_color = part
+            .trim_start_matches(|it: char| it.is_ascii_digit() || it == ';')
+            .starts_with('m');
         marked.push_str(if is_color { OWN_START.as_str() } else { START });
         marked.push_str(part);
     }
@@ -33,7 +35,10 @@ pub(crate) fn with_own_colors(text: &str) -> String {
 
 /// `text` on one line, with everything escaped but own colours.
 pub fn line(text: &str) -> String {
-    text.split(OWN_START.as_str()).map(one_line).collect::<Vec<_>>().join(OWN_START.as_str())
+    text.split(OWN_START.as_str())
+        .map(one_line)
+        .collect::<Vec<_>>()
+        .join(OWN_START.as_str())
 }
 
 /// Whether `line` can be printed as it is.
@@ -58,7 +63,11 @@ pub(super) fn output(text: &str) -> String {
             continue;
         }
         let escaped = line(part).replace(OWN_START.as_str(), START);
-        written.push_str(&if is_ci_command(&escaped) { escaped.replacen("::", "\\::", 1) } else { escaped });
+        written.push_str(&if is_ci_command(&escaped) {
+            escaped.replacen("::", "\\::", 1)
+        } else {
+            escaped
+        });
     }
     written
 }

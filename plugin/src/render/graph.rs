@@ -17,8 +17,12 @@ pub fn tree(graph: &Graph, style: &Style) -> String {
     if graph.nodes.is_empty() {
         return String::new();
     }
-    let mut tree =
-        Tree { children: children_by_node(graph), seen: BTreeSet::new(), lines: Vec::new(), unicode: style.unicode };
+    let mut tree = Tree {
+        children: children_by_node(graph),
+        seen: BTreeSet::new(),
+        lines: Vec::new(),
+        unicode: style.unicode,
+    };
     let hanging: BTreeSet<&str> = graph.edges.iter().map(|edge| edge.to.as_str()).collect();
     for root in graph.nodes.iter().filter(|node| !hanging.contains(node.id.as_str())) {
         tree.add(root, "", "");
@@ -46,18 +50,27 @@ impl<'g> Tree<'g> {
     /// Adds a node with the line prefix `first`, and its children with the prefix `others`.
     fn add(&mut self, node: &'g Node, first: &str, others: &str) {
         let is_new = self.seen.insert(&node.id);
-        self.lines.push((format!("{first}{}", node_title(node)), is_new.then_some(node)));
+        self.lines
+            .push((format!("{first}{}", node_title(node)), is_new.then_some(node)));
         if !is_new {
             return;
         }
-        let (branch, last, line) = if self.unicode { ("├ ", "└ ", "│ ") } else { ("|- ", "`- ", "|  ") };
+        let (branch, last, line) = if self.unicode {
+            ("├ ", "└ ", "│ ")
+        } else {
+            ("|- ", "`- ", "|  ")
+        };
         let rest = " ".repeat(line.chars().count());
         let mut hanging = self.children.get(node.id.as_str()).cloned().unwrap_or_default();
         // Policies are about the node itself, so they come first.
         hanging.sort_by_key(|node| node.tier != Tier::Policy);
         let count = hanging.len();
         for (index, node) in hanging.into_iter().enumerate() {
-            let (first, next) = if index + 1 == count { (last, rest.as_str()) } else { (branch, line) };
+            let (first, next) = if index + 1 == count {
+                (last, rest.as_str())
+            } else {
+                (branch, line)
+            };
             self.add(node, &format!("{others}{first}"), &format!("{others}{next}"));
         }
     }
@@ -65,7 +78,13 @@ impl<'g> Tree<'g> {
 
 /// `HTTPRoute shop/checkout`, `listener https (HTTPS 443)`, `7 more`.
 fn node_title(node: &Node) -> String {
-    let Node { tier, name, detail, stands_for, .. } = node;
+    let Node {
+        tier,
+        name,
+        detail,
+        stands_for,
+        ..
+    } = node;
     match tier {
         _ if stands_for.is_some() => name.clone(),
         Tier::Listener => format!("listener {name} ({detail})"),
@@ -80,7 +99,9 @@ fn children_by_node(graph: &Graph) -> BTreeMap<&str, Vec<&Node>> {
     for edge in &graph.edges {
         below.entry(&edge.from).or_default().extend(nodes.get(edge.to.as_str()));
     }
-    below.values_mut().for_each(|nodes| nodes.sort_by_key(|node| (node.stands_for.is_some(), node.state)));
+    below
+        .values_mut()
+        .for_each(|nodes| nodes.sort_by_key(|node| (node.stands_for.is_some(), node.state)));
     below
 }
 
@@ -108,10 +129,20 @@ pub fn dot(graph: &Graph) -> String {
     let mut text =
         "digraph gateway {\n  rankdir=LR;\n  node [shape=box, style=rounded, fontname=\"sans-serif\"];\n".to_owned();
     for node in &graph.nodes {
-        let lines: Vec<String> = label_lines(node).iter().map(|line| line.replace(char::is_control, " ")).collect();
-        let label =
-            lines.iter().map(|line| line.replace('\\', "\\\\").replace('"', "\\\"")).collect::<Vec<_>>().join("\\n");
-        let dashed = if node.tier == Tier::Policy { ", style=\"rounded,dashed\"" } else { "" };
+        let lines: Vec<String> = label_lines(node)
+            .iter()
+            .map(|line| line.replace(char::is_control, " "))
+            .collect();
+        let label = lines
+            .iter()
+            .map(|line| line.replace('\\', "\\\\").replace('"', "\\\""))
+            .collect::<Vec<_>>()
+            .join("\\n");
+        let dashed = if node.tier == Tier::Policy {
+            ", style=\"rounded,dashed\""
+        } else {
+            ""
+        };
         text.push_str(&format!(
             "  {} [label=\"{label}\", color=\"{}\"{dashed}];\n",
             quoted(&node.id),
@@ -129,13 +160,29 @@ pub fn mermaid(graph: &Graph) -> String {
     // Escape special characters, which Mermaid or the embedding page might interpret.
     let escape = |text: &str| -> String {
         let plain = |c: char| c.is_alphanumeric() || " /.,:-_()✗‼?✓·…".contains(c);
-        text.chars().map(|c| if plain(c) { c.to_string() } else { format!("#{};", u32::from(c)) }).collect()
+        text.chars()
+            .map(|c| {
+                if plain(c) {
+                    c.to_string()
+                } else {
+                    format!("#{};", u32::from(c))
+                }
+            })
+            .collect()
     };
-    let numbers: BTreeMap<&str, usize> =
-        graph.nodes.iter().enumerate().map(|(number, node)| (node.id.as_str(), number)).collect();
+    let numbers: BTreeMap<&str, usize> = graph
+        .nodes
+        .iter()
+        .enumerate()
+        .map(|(number, node)| (node.id.as_str(), number))
+        .collect();
     let mut text = "flowchart LR\n".to_owned();
     for (number, node) in graph.nodes.iter().enumerate() {
-        let label = label_lines(node).iter().map(|line| escape(line)).collect::<Vec<_>>().join("<br>");
+        let label = label_lines(node)
+            .iter()
+            .map(|line| escape(line))
+            .collect::<Vec<_>>()
+            .join("<br>");
         text.push_str(&format!("  n{number}[\"{label}\"]:::{}\n", node.state.name()));
     }
     for edge in &graph.edges {

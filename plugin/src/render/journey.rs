@@ -8,10 +8,19 @@ use super::text::width;
 
 /// The changes as text; with `wide` each proxy, too.
 pub fn journey(journey: &Journey, style: &Style, wide: bool) -> String {
-    let Journey { api_version: _, kind: _, object, since, changes } = journey;
+    let Journey {
+        api_version: _,
+        kind: _,
+        object,
+        since,
+        changes,
+    } = journey;
     let mut text = style.paint(Tone::Strong, &object.to_string()) + "\n";
     if changes.is_empty() {
-        text.push_str(&format_line!("no change since {}, when the agent started", time(*since)));
+        text.push_str(&format_line!(
+            "no change since {}, when the agent started",
+            time(*since)
+        ));
     }
     for change in changes {
         text.push('\n');
@@ -22,16 +31,34 @@ pub fn journey(journey: &Journey, style: &Style, wide: bool) -> String {
 
 /// One change: a line for each step, with how long it took; with `wide` a line for each proxy, too.
 pub fn change_timeline(change: &Propagation, style: &Style, wide: bool) -> String {
-    let Propagation { generation, removal, steps, proxies, arrived, rejected } = change;
+    let Propagation {
+        generation,
+        removal,
+        steps,
+        proxies,
+        arrived,
+        rejected,
+    } = change;
     let what = match (removal, generation) {
         (true, _) => "removed".to_owned(),
         (false, Some(generation)) => format!("generation {generation}"),
         (false, None) => "change".to_owned(),
     };
-    let first = steps.first().and_then(|step| step.at).map(|at| format!(" at {}", time(at))).unwrap_or_default();
+    let first = steps
+        .first()
+        .and_then(|step| step.at)
+        .map(|at| format!(" at {}", time(at)))
+        .unwrap_or_default();
     let mut text = format_line!("{what}{first}");
     for (index, step) in steps.iter().enumerate() {
-        let Step { name, done, at: _, took, note, slowest } = step;
+        let Step {
+            name,
+            done,
+            at: _,
+            took,
+            note,
+            slowest,
+        } = step;
         let mark = match (rejected, arrived) {
             _ if *done => Mark::Yes,
             (true, _) => Mark::No,
@@ -52,26 +79,39 @@ pub fn change_timeline(change: &Propagation, style: &Style, wide: bool) -> Strin
         text.push_str(&format_line!("{}", line.trim_end()));
     }
     if wide {
-        let published = steps.iter().find(|step| step.name == Step::SNAPSHOT).and_then(|step| step.at);
-        proxies.iter().for_each(|proxy| text.push_str(&proxy_line(proxy, published)));
+        let published = steps
+            .iter()
+            .find(|step| step.name == Step::SNAPSHOT)
+            .and_then(|step| step.at);
+        proxies
+            .iter()
+            .for_each(|proxy| text.push_str(&proxy_line(proxy, published)));
     }
     text
 }
 
 /// `    edge-1: sent +2 ms, acknowledged +76 ms`.
 fn proxy_line(proxy: &ProxyArrival, published: Option<u64>) -> String {
-    let ProxyArrival { name, sent, acknowledged } = proxy;
+    let ProxyArrival {
+        name,
+        sent,
+        acknowledged,
+    } = proxy;
     let passed = |what: &str, at: &Option<u64>, before: &Option<u64>| match at.zip(*before) {
         Some((at, before)) => format!("{what} +{}", duration(at.saturating_sub(before))),
         None => format!("not {what} yet"),
     };
-    let answered = sent.map(|_| format!(", {}", passed("acknowledged", acknowledged, sent))).unwrap_or_default();
+    let answered = sent
+        .map(|_| format!(", {}", passed("acknowledged", acknowledged, sent)))
+        .unwrap_or_default();
     format_line!("    {name}: {}{answered}", passed("sent", sent, &published))
 }
 
 /// `2026-01-31T12:00:00.123Z`.
 fn time(milliseconds: u64) -> String {
-    let at = i64::try_from(milliseconds).ok().and_then(Timestamp::from_unix_milliseconds);
+    let at = i64::try_from(milliseconds)
+        .ok()
+        .and_then(Timestamp::from_unix_milliseconds);
     at.map(|at| at.to_string()).unwrap_or_default()
 }
 
@@ -94,7 +134,14 @@ mod tests {
 
     fn step(name: &str, after: Option<u64>, took: Option<u64>, note: &str) -> Step {
         let at = after.map(|after| WRITTEN + after);
-        Step { name: name.to_owned(), done: true, at, took, note: note.to_owned(), slowest: false }
+        Step {
+            name: name.to_owned(),
+            done: true,
+            at,
+            took,
+            note: note.to_owned(),
+            slowest: false,
+        }
     }
 
     /// Three proxies have the change, and have had no request yet.
@@ -112,9 +159,15 @@ mod tests {
                 step("seen", Some(3), Some(3), "by the agent"),
                 step("snapshot", Some(6), Some(3), "8c1f02ab"),
                 step("sent", Some(8), Some(2), "3 proxies, edge-1 last"),
-                Step { slowest: true, ..step("acknowledged", Some(1284), Some(1276), "3 proxies, edge-2 last") },
+                Step {
+                    slowest: true,
+                    ..step("acknowledged", Some(1284), Some(1276), "3 proxies, edge-2 last")
+                },
                 step("warmed", None, None, "3 proxies"),
-                Step { done: false, ..step("served", None, None, "no request yet") },
+                Step {
+                    done: false,
+                    ..step("served", None, None, "no request yet")
+                },
             ],
             proxies: vec![reached("edge-0", 20), reached("edge-1", 31), reached("edge-2", 1284)],
             arrived: true,
@@ -124,15 +177,25 @@ mod tests {
 
     /// One proxy refuses it, and another one wasn't sent it.
     fn rejected() -> Propagation {
-        let not = |name: &str, sent| ProxyArrival { name: name.to_owned(), sent, acknowledged: None };
+        let not = |name: &str, sent| ProxyArrival {
+            name: name.to_owned(),
+            sent,
+            acknowledged: None,
+        };
         Propagation {
             generation: Some(6),
             removal: false,
             steps: vec![
                 step("seen", Some(0), None, "by the agent"),
                 step("snapshot", Some(4), Some(4), "11223344"),
-                Step { done: false, ..step("sent", None, None, "1 of 2 proxies so far") },
-                Step { done: false, ..step("acknowledged", None, None, "rejected by edge-0: missing closing ): a(") },
+                Step {
+                    done: false,
+                    ..step("sent", None, None, "1 of 2 proxies so far")
+                },
+                Step {
+                    done: false,
+                    ..step("acknowledged", None, None, "rejected by edge-0: missing closing ): a(")
+                },
             ],
             proxies: vec![not("edge-0", Some(WRITTEN + 5)), not("edge-1", None)],
             arrived: false,
@@ -148,7 +211,13 @@ mod tests {
             generation: Some(7),
             origin: None,
         };
-        Journey { api_version: "v".to_owned(), kind: "Journey".to_owned(), object, since: WRITTEN, changes }
+        Journey {
+            api_version: "v".to_owned(),
+            kind: "Journey".to_owned(),
+            object,
+            since: WRITTEN,
+            changes,
+        }
     }
 
     #[test]
@@ -163,7 +232,12 @@ generation 7 at 2026-01-31T12:00:05.123Z
 ✓ warmed                  3 proxies
 · served                  no request yet
 ";
-        let style = Style { color: false, unicode: true, width: 80, table_width: None };
+        let style = Style {
+            color: false,
+            unicode: true,
+            width: 80,
+            table_width: None,
+        };
         assert_eq!(change_timeline(&arrived(), &style, false), want);
         let wide = change_timeline(&arrived(), &style, true);
         assert_eq!(
@@ -174,9 +248,13 @@ generation 7 at 2026-01-31T12:00:05.123Z
 
     #[test]
     fn journey_output_matches_snapshots() {
-        check("journey", |style| journey(&of(vec![arrived(), rejected()]), style, false));
+        check("journey", |style| {
+            journey(&of(vec![arrived(), rejected()]), style, false)
+        });
         check("journey-none", |style| journey(&of(Vec::new()), style, false));
         documents("journey", &of(vec![arrived(), rejected()]));
-        check_wide("journey-wide", |style| journey(&of(vec![arrived(), rejected()]), style, true));
+        check_wide("journey-wide", |style| {
+            journey(&of(vec![arrived(), rejected()]), style, true)
+        });
     }
 }

@@ -27,7 +27,11 @@ pub fn junit<'r>(suite: &str, results: impl IntoIterator<Item = (&'r str, &'r [S
 
 /// Escapes text for XML, which can't represent most control characters.
 fn escaped(text: &str) -> String {
-    one_line(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    one_line(text)
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('"', "&quot;")
 }
 
 #[cfg(test)]
@@ -38,7 +42,10 @@ mod tests {
     fn junit_report_counts_failures_and_escapes_xml() {
         let messages = ["<404>\u{1b}".to_owned()];
         let report = junit("routes", [("a", &[][..]), ("b & c", &messages)]);
-        assert!(report.contains("tests=\"2\" failures=\"1\"") && report.contains("name=\"b &amp; c\""), "{report}");
+        assert!(
+            report.contains("tests=\"2\" failures=\"1\"") && report.contains("name=\"b &amp; c\""),
+            "{report}"
+        );
         assert!(report.contains("<failure>&lt;404&gt;\\u{1b}</failure>"), "{report}");
     }
 }

@@ -56,7 +56,9 @@ impl<'a> Printer<'a> {
                 continue;
             }
             self.warning("a document contains text that isn't safe to print, so it is written with escapes");
-            let value = gateway_shared::yaml::file::<serde_json::Value>(&document).ok().filter(|it| !it.is_null());
+            let value = gateway_shared::yaml::file::<serde_json::Value>(&document)
+                .ok()
+                .filter(|it| !it.is_null());
             let encoded = value.and_then(|value| yaml(&value).ok());
             self.data(&encoded.map_or(document, |encoded| format!("---\n{encoded}")))?;
         }
@@ -78,8 +80,13 @@ impl<'a> Printer<'a> {
     /// When stdout can't be written, or is closed.
     pub fn names<'s>(&mut self, objects: impl IntoIterator<Item = &'s ReportedObject>) -> Result<(), Failure> {
         let mut seen = BTreeSet::new();
-        let new = objects.into_iter().filter(|it| seen.insert((&it.kind, &it.namespace, &it.name)));
-        self.data(&new.map(|it| format_line!("{}/{}", it.kind.to_lowercase(), it.name)).collect::<String>())
+        let new = objects
+            .into_iter()
+            .filter(|it| seen.insert((&it.kind, &it.namespace, &it.name)));
+        self.data(
+            &new.map(|it| format_line!("{}/{}", it.kind.to_lowercase(), it.name))
+                .collect::<String>(),
+        )
     }
 
     /// Prints a single document to stdout as it is, and several as a list.
@@ -106,7 +113,10 @@ impl<'a> Printer<'a> {
         };
         match text {
             Ok(text) => self.data(&text),
-            Err(error) => Err(Failure::new(Exit::Undetermined, format!("can't encode the output: {error}"))),
+            Err(error) => Err(Failure::new(
+                Exit::Undetermined,
+                format!("can't encode the output: {error}"),
+            )),
         }
     }
 

@@ -9,13 +9,33 @@ use super::table::{state, table as rows};
 
 /// The proxies as a table, and a summary line; with `wide` one line per resource type.
 pub fn table(list: &ProxyList, style: &Style, wide: bool) -> String {
-    let ProxyList { api_version: _, kind: _, items, hidden: _ } = list;
+    let ProxyList {
+        api_version: _,
+        kind: _,
+        items,
+        hidden: _,
+    } = list;
     if items.is_empty() {
         return String::new();
     }
     let text = if wide {
-        let header = vec!["GATEWAY", "PROXY", "TYPE", "RESOURCES", "HAS", "WANTS", "ACKNOWLEDGED", "STATE", "WHY"];
-        rows(header, items.iter().flat_map(|proxy| type_rows(proxy, style)), style, true)
+        let header = vec![
+            "GATEWAY",
+            "PROXY",
+            "TYPE",
+            "RESOURCES",
+            "HAS",
+            "WANTS",
+            "ACKNOWLEDGED",
+            "STATE",
+            "WHY",
+        ];
+        rows(
+            header,
+            items.iter().flat_map(|proxy| type_rows(proxy, style)),
+            style,
+            true,
+        )
     } else {
         const AGENT: usize = 3;
         // On one host there is one agent, which has no name.
@@ -30,14 +50,32 @@ pub fn table(list: &ProxyList, style: &Style, wide: bool) -> String {
         if !is_named {
             header.remove(AGENT);
         }
-        rows(header, items.iter().map(|proxy| shown(proxy_row(proxy, style))), style, false)
+        rows(
+            header,
+            items.iter().map(|proxy| shown(proxy_row(proxy, style))),
+            style,
+            false,
+        )
     };
     text + &summary_line(items, style)
 }
 
 fn proxy_row(proxy: &ProxyRow, style: &Style) -> Vec<Cell> {
-    let ProxyRow { gateways, name, envoy, agent, connected_seconds, state: of, why, types: _ } = proxy;
-    let since = if name.is_empty() { String::new() } else { age(*connected_seconds) };
+    let ProxyRow {
+        gateways,
+        name,
+        envoy,
+        agent,
+        connected_seconds,
+        state: of,
+        why,
+        types: _,
+    } = proxy;
+    let since = if name.is_empty() {
+        String::new()
+    } else {
+        age(*connected_seconds)
+    };
     vec![
         Cell::new(gateways.join(",")),
         Cell::new(name),
@@ -59,8 +97,18 @@ fn type_rows<'p>(proxy: &'p ProxyRow, style: &'p Style) -> Vec<Vec<Cell>> {
         return vec![cells];
     }
     let row = |served: &ServedType| {
-        let ServedType { name, resources, state: of, has, wants, acknowledged_seconds, why, blame, effect, risk } =
-            served;
+        let ServedType {
+            name,
+            resources,
+            state: of,
+            has,
+            wants,
+            acknowledged_seconds,
+            why,
+            blame,
+            effect,
+            risk,
+        } = served;
         let blame = blame.as_ref().filter(|_| *of == ProxyState::Rejecting);
         let blame = blame.map(|object| format!("caused by {object}"));
         let reasons = [Some(why.clone()), blame, Some(effect.clone()), Some(risk.clone())];
@@ -72,7 +120,11 @@ fn type_rows<'p>(proxy: &'p ProxyRow, style: &'p Style) -> Vec<Vec<Cell>> {
             Cell::new(resources),
             Cell::new(has.as_deref().unwrap_or("nothing")),
             Cell::new(wants),
-            Cell::new(acknowledged_seconds.map(|seconds| format!("{} ago", age(seconds))).unwrap_or_default()),
+            Cell::new(
+                acknowledged_seconds
+                    .map(|seconds| format!("{} ago", age(seconds)))
+                    .unwrap_or_default(),
+            ),
             state(sign(*of), word(*of), style),
             Cell::new(reasons.join("; ")),
         ]
@@ -102,17 +154,34 @@ const fn sign(state: ProxyState) -> Mark {
 
 /// The mark of a proxy. One that is current but has a remark gets a warning.
 fn mark(proxy: &ProxyRow) -> Mark {
-    if proxy.state == ProxyState::Current && !proxy.why.is_empty() { Mark::Warning } else { sign(proxy.state) }
+    if proxy.state == ProxyState::Current && !proxy.why.is_empty() {
+        Mark::Warning
+    } else {
+        sign(proxy.state)
+    }
 }
 
 /// `3 proxies: 2 current, 1 rejecting`.
 fn summary_line(items: &[ProxyRow], style: &Style) -> String {
     let there: Vec<&ProxyRow> = items.iter().filter(|proxy| !proxy.name.is_empty()).collect();
-    let states = [ProxyState::Current, ProxyState::Behind, ProxyState::Warming, ProxyState::Rejecting];
-    let counted = states.into_iter().map(|state| (there.iter().filter(|proxy| proxy.state == state).count(), state));
-    let parts: Vec<String> =
-        counted.filter(|(number, _)| *number > 0).map(|(number, state)| format!("{number} {}", word(state))).collect();
-    let parts = if parts.is_empty() { "none is connected".to_owned() } else { parts.join(", ") };
+    let states = [
+        ProxyState::Current,
+        ProxyState::Behind,
+        ProxyState::Warming,
+        ProxyState::Rejecting,
+    ];
+    let counted = states
+        .into_iter()
+        .map(|state| (there.iter().filter(|proxy| proxy.state == state).count(), state));
+    let parts: Vec<String> = counted
+        .filter(|(number, _)| *number > 0)
+        .map(|(number, state)| format!("{number} {}", word(state)))
+        .collect();
+    let parts = if parts.is_empty() {
+        "none is connected".to_owned()
+    } else {
+        parts.join(", ")
+    };
     style.paint(Tone::Strong, &format!("{}: {parts}", proxies(there.len()))) + "\n"
 }
 
@@ -123,7 +192,12 @@ mod tests {
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;
 
-    const STYLE: Style = Style { color: false, unicode: true, width: 80, table_width: None };
+    const STYLE: Style = Style {
+        color: false,
+        unicode: true,
+        width: 80,
+        table_width: None,
+    };
 
     fn list() -> ProxyList {
         let served = |state| ServedType {
@@ -165,7 +239,10 @@ mod tests {
         ProxyList {
             api_version: "v".to_owned(),
             kind: "ProxyList".to_owned(),
-            items: vec![proxy("edge-2", vec![rejected]), proxy("edge-1", vec![served(ProxyState::Current)])],
+            items: vec![
+                proxy("edge-2", vec![rejected]),
+                proxy("edge-1", vec![served(ProxyState::Current)]),
+            ],
             hidden: Vec::new(),
         }
     }
@@ -185,7 +262,10 @@ infra/edge  edge-1  1.39.0  agent-1  3 min  ✓ current
     fn wide_proxies_table_shows_versions_and_nack_cause_per_type() {
         let text = table(&list(), &STYLE, true);
         let rejected = text.lines().nth(1).unwrap();
-        assert!(rejected.contains("8c1f02ab  11223344  14 s ago      ✗ rejecting"), "{text}");
+        assert!(
+            rejected.contains("8c1f02ab  11223344  14 s ago      ✗ rejecting"),
+            "{text}"
+        );
         assert!(
             rejected.ends_with("caused by HTTPRoute shop/checkout; old routes serve, new ones answer 404"),
             "{text}"

@@ -20,7 +20,16 @@ const LABEL: usize = 4;
 
 /// The report as text.
 pub fn report(report: &Report, style: &Style, wide: bool) -> String {
-    let Report { api_version: _, kind: _, object, verdict: _, layers, became, policies, source: _ } = report;
+    let Report {
+        api_version: _,
+        kind: _,
+        object,
+        verdict: _,
+        layers,
+        became,
+        policies,
+        source: _,
+    } = report;
     let mut text = style.paint(Tone::Strong, &object.to_string());
     let mut known = Vec::new();
     known.extend(object.generation.map(|generation| format!("generation {generation}")));
@@ -45,9 +54,25 @@ pub fn report(report: &Report, style: &Style, wide: bool) -> String {
 
 /// An effective policy: with the names of its settings, or if `wide` with their values.
 fn policy(text: &mut String, effective: &EffectivePolicy, style: &Style, wide: bool) {
-    let EffectivePolicy { policy, covers, merged_with, overrides, settings } = effective;
-    let columns = if wide { usize::MAX } else { style.width.saturating_sub(TEXT) };
-    let called = |it: &ReportedObject| if it.name.is_empty() { "(you may not list it)".to_owned() } else { it.key() };
+    let EffectivePolicy {
+        policy,
+        covers,
+        merged_with,
+        overrides,
+        settings,
+    } = effective;
+    let columns = if wide {
+        usize::MAX
+    } else {
+        style.width.saturating_sub(TEXT)
+    };
+    let called = |it: &ReportedObject| {
+        if it.name.is_empty() {
+            "(you may not list it)".to_owned()
+        } else {
+            it.key()
+        }
+    };
     text.push('\n');
     push_line(text, &format!("{} {}", policy.kind, called(policy)));
     let mut write_line = |label, content: String| {
@@ -56,7 +81,13 @@ fn policy(text: &mut String, effective: &EffectivePolicy, style: &Style, wide: b
         }
     };
     write_line("applies to", if wide { covers.join(", ") } else { list(covers, "and") });
-    write_line("merged", merged_with.iter().map(|above| format!("with {}", called(above))).collect());
+    write_line(
+        "merged",
+        merged_with
+            .iter()
+            .map(|above| format!("with {}", called(above)))
+            .collect(),
+    );
     write_line("overrides", list(overrides.iter().map(called), "and"));
     let Some(settings) = settings else { return };
     if wide {
@@ -66,19 +97,34 @@ fn policy(text: &mut String, effective: &EffectivePolicy, style: &Style, wide: b
     } else {
         write_line(
             "sets",
-            settings.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", "),
+            settings
+                .as_object()
+                .into_iter()
+                .flatten()
+                .map(|(name, _)| name.as_str())
+                .collect::<Vec<_>>()
+                .join(", "),
         );
     }
 }
 
 /// The names of the object's Envoy resources in one fleet.
 fn names(text: &mut String, became: &GeneratedNames, style: &Style) {
-    let GeneratedNames { fleet, listeners, route_configurations, virtual_hosts, clusters } = became;
+    let GeneratedNames {
+        fleet,
+        listeners,
+        route_configurations,
+        virtual_hosts,
+        clusters,
+    } = became;
     text.push('\n');
     push_line(text, &format!("Envoy resources in fleet {fleet}"));
-    for (label, names) in
-        [("listener", listeners), ("routes", route_configurations), ("host", virtual_hosts), ("cluster", clusters)]
-    {
+    for (label, names) in [
+        ("listener", listeners),
+        ("routes", route_configurations),
+        ("host", virtual_hosts),
+        ("cluster", clusters),
+    ] {
         for (index, name) in names.iter().enumerate() {
             labelled(text, if index == 0 { label } else { "" }, name, None, usize::MAX, style);
         }
@@ -98,11 +144,34 @@ fn mark(layer: &Layer) -> Mark {
 
 /// One layer: its summary line, followed by any evidence and findings.
 fn layer(text: &mut String, layer: &Layer, report: &Report, style: &Style, wide: bool) {
-    let Layer { name, verdict: _, summary, evidence, findings, stages, code: _ } = layer;
+    let Layer {
+        name,
+        verdict: _,
+        summary,
+        evidence,
+        findings,
+        stages,
+        code: _,
+    } = layer;
     let mark = mark(layer);
-    let head = format!("{} {:<width$}", style.painted_sign(mark), name.label(), width = TEXT - 2);
-    let columns = if wide { usize::MAX } else { style.width.saturating_sub(TEXT) };
-    let faint = |line: &str| if mark == Mark::NotReached { style.paint(Tone::Faint, line) } else { line.to_owned() };
+    let head = format!(
+        "{} {:<width$}",
+        style.painted_sign(mark),
+        name.label(),
+        width = TEXT - 2
+    );
+    let columns = if wide {
+        usize::MAX
+    } else {
+        style.width.saturating_sub(TEXT)
+    };
+    let faint = |line: &str| {
+        if mark == Mark::NotReached {
+            style.paint(Tone::Faint, line)
+        } else {
+            line.to_owned()
+        }
+    };
     for (index, line) in wrap(summary, columns).iter().enumerate() {
         let before = if index == 0 { head.clone() } else { " ".repeat(TEXT) };
         push_line(text, &format!("{before}{}", faint(line)));
@@ -110,20 +179,39 @@ fn layer(text: &mut String, layer: &Layer, report: &Report, style: &Style, wide:
     for one in stages {
         match one.listener.as_str() {
             "" => labelled(text, "recent", &one.text(), None, columns, style),
-            name => labelled(text, "listener", &format!("{name}, {}", one.text()), None, columns, style),
+            name => labelled(
+                text,
+                "listener",
+                &format!("{name}, {}", one.text()),
+                None,
+                columns,
+                style,
+            ),
         }
     }
     for Fact { label, text: content } in evidence {
         labelled(text, label, content, None, columns, style);
     }
-    for one in findings.iter().filter(|finding| finding.severity != Severity::Info || wide) {
+    for one in findings
+        .iter()
+        .filter(|finding| finding.severity != Severity::Info || wide)
+    {
         finding(text, one, report, columns, style);
     }
 }
 
 /// One finding: its evidence, the cause with its code, the location, and the fixes.
 fn finding(text: &mut String, finding: &Finding, report: &Report, columns: usize, style: &Style) {
-    let Finding { code, severity: _, object, path, cause, evidence, fix, docs: _ } = finding;
+    let Finding {
+        code,
+        severity: _,
+        object,
+        path,
+        cause,
+        evidence,
+        fix,
+        docs: _,
+    } = finding;
     for Fact { label, text: content } in evidence {
         labelled(text, label, content, None, columns, style);
     }
@@ -132,7 +220,11 @@ fn finding(text: &mut String, finding: &Finding, report: &Report, columns: usize
     let elsewhere = (&object.kind, object.key()) != (&report.object.kind, report.object.key());
     let mut place = path.clone().unwrap_or_default();
     if elsewhere {
-        place = if place.is_empty() { object.to_string() } else { format!("{place} of {object}") };
+        place = if place.is_empty() {
+            object.to_string()
+        } else {
+            format!("{place} of {object}")
+        };
     }
     if let Some(origin) = &object.origin
         && (elsewhere || !place.is_empty())
@@ -143,7 +235,14 @@ fn finding(text: &mut String, finding: &Finding, report: &Report, columns: usize
         labelled(text, "where", &place, None, columns, style);
     }
     for (index, way) in fix.iter().enumerate() {
-        labelled(text, if index == 0 { "fix" } else { "or" }, &way.text, None, columns, style);
+        labelled(
+            text,
+            if index == 0 { "fix" } else { "or" },
+            &way.text,
+            None,
+            columns,
+            style,
+        );
     }
 }
 
@@ -161,7 +260,11 @@ fn labelled(text: &mut String, label: &str, content: &str, code: Option<&str>, c
         whole.push_str(line);
         let last = index + 1 == lines.len();
         if let Some(known) = code.filter(|known| width(line) + 2 + width(known) <= columns || last) {
-            let room = if columns == usize::MAX { 0 } else { columns.saturating_sub(width(line) + width(known)) };
+            let room = if columns == usize::MAX {
+                0
+            } else {
+                columns.saturating_sub(width(line) + width(known))
+            };
             whole.push_str(&" ".repeat(room.max(2)));
             whole.push_str(&style.paint(Tone::Faint, known));
             code = None;
@@ -201,19 +304,31 @@ mod tests {
             .fact("Envoy", "missing closing ): a(")
             .fix("correct the regular expression; then `kubectl gateway status httproute/checkout -n shop`");
         let layers = vec![
-            Layer::yes(LayerName::Attachment, "infra/edge, listener https (443): shop.example.com"),
+            Layer::yes(
+                LayerName::Attachment,
+                "infra/edge, listener https (443): shop.example.com",
+            ),
             Layer::yes(LayerName::Ir, "infra/edge: 2 routes to 1 destination with 3 endpoints"),
             Layer::yes(
                 LayerName::Snapshot,
                 "8c1f02ab: route configuration infra/edge/https, cluster httproute/shop/checkout/rule/0",
             ),
-            Layer::no(LayerName::Delivery, "1 of 3 proxies rejected the route configuration", vec![finding]),
+            Layer::no(
+                LayerName::Delivery,
+                "1 of 3 proxies rejected the route configuration",
+                vec![finding],
+            ),
             Layer::unknown(LayerName::Warming, "envoy-x2k gave no answer"),
         ];
         Report::new(subject(), layers, false)
     }
 
-    const STYLE: Style = Style { color: false, unicode: true, width: 80, table_width: None };
+    const STYLE: Style = Style {
+        color: false,
+        unicode: true,
+        width: 80,
+        table_width: None,
+    };
 
     #[test]
     fn report_renders_layers_with_evidence_cause_and_fix() {
@@ -244,7 +359,14 @@ HTTPRoute shop/checkout (generation 7)
 
     #[test]
     fn report_is_ascii_without_unicode_and_color() {
-        let text = report(&rejected(), &Style { unicode: false, ..STYLE }, false);
+        let text = report(
+            &rejected(),
+            &Style {
+                unicode: false,
+                ..STYLE
+            },
+            false,
+        );
         assert!(text.is_ascii(), "{text}");
         assert!(text.contains("\nx delivery "), "{text}");
     }

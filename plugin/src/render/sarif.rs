@@ -106,24 +106,58 @@ pub fn sarif(preview: &Preview) -> Log {
     let codes: BTreeMap<String, &FindingType> = CATALOGUE.iter().map(|it| (it.code(), it)).collect();
     let mut rules: Vec<Rule> = Vec::new();
     for PreviewFinding { finding, .. } in &preview.findings {
-        let Some(FindingType { title, cause, fix, .. }) = codes.get(&finding.code) else { continue };
+        let Some(FindingType { title, cause, fix, .. }) = codes.get(&finding.code) else {
+            continue;
+        };
         if rules.iter().all(|rule| rule.id != finding.code) {
             let text = |text: &str| Text { text: text.to_owned() };
             let (short_description, full_description, help) = (text(title), text(cause), text(fix));
-            rules.push(Rule { id: finding.code.clone(), short_description, full_description, help });
+            rules.push(Rule {
+                id: finding.code.clone(),
+                short_description,
+                full_description,
+                help,
+            });
         }
     }
-    let driver = Driver { name: "kubectl-gateway", version: env!("CARGO_PKG_VERSION"), rules };
-    let run = Run { tool: Tool { driver }, results: preview.findings.iter().map(result).collect() };
-    Log { schema: "https://json.schemastore.org/sarif-2.1.0.json", version: "2.1.0", runs: [run] }
+    let driver = Driver {
+        name: "kubectl-gateway",
+        version: env!("CARGO_PKG_VERSION"),
+        rules,
+    };
+    let run = Run {
+        tool: Tool { driver },
+        results: preview.findings.iter().map(result).collect(),
+    };
+    Log {
+        schema: "https://json.schemastore.org/sarif-2.1.0.json",
+        version: "2.1.0",
+        runs: [run],
+    }
 }
 
 fn result(judged: &PreviewFinding) -> SarifResult {
-    let PreviewFinding { state, suppressed, finding } = judged;
-    let Finding { code, severity, object, path, cause: _, evidence: _, fix, docs: _ } = finding;
+    let PreviewFinding {
+        state,
+        suppressed,
+        finding,
+    } = judged;
+    let Finding {
+        code,
+        severity,
+        object,
+        path,
+        cause: _,
+        evidence: _,
+        fix,
+        docs: _,
+    } = finding;
     let cause = full_cause(finding);
     let path = path.as_ref().map(|path| format!("{path}: ")).unwrap_or_default();
-    let fix = fix.first().map(|fix| format!(". To fix it: {}", fix.text)).unwrap_or_default();
+    let fix = fix
+        .first()
+        .map(|fix| format!(". To fix it: {}", fix.text))
+        .unwrap_or_default();
     let kind = suppressed.map(|by| match by {
         Suppression::Flag => "external",
         Suppression::Annotation => "inSource",
@@ -131,7 +165,12 @@ fn result(judged: &PreviewFinding) -> SarifResult {
     let place = object.origin.as_ref().and_then(|origin| origin.rsplit_once(':'));
     let place = place.and_then(|(file, line)| {
         let artifact_location = Artifact { uri: uri(file) };
-        Some(PhysicalLocation { artifact_location, region: Region { start_line: line.parse().ok()? } })
+        Some(PhysicalLocation {
+            artifact_location,
+            region: Region {
+                start_line: line.parse().ok()?,
+            },
+        })
     });
     SarifResult {
         rule_id: code.clone(),
@@ -140,7 +179,9 @@ fn result(judged: &PreviewFinding) -> SarifResult {
             Severity::Warning => "warning",
             Severity::Info => "note",
         },
-        message: Text { text: format!("{object}: {path}{cause}{fix}") },
+        message: Text {
+            text: format!("{object}: {path}{cause}{fix}"),
+        },
         baseline_state: match state {
             FindingState::New => "new",
             FindingState::Unchanged => "unchanged",
@@ -148,7 +189,9 @@ fn result(judged: &PreviewFinding) -> SarifResult {
         },
         locations: [Location {
             physical_location: place,
-            logical_locations: [LogicalLocation { fully_qualified_name: object.to_string() }],
+            logical_locations: [LogicalLocation {
+                fully_qualified_name: object.to_string(),
+            }],
         }],
         suppressions: kind.into_iter().map(|kind| Suppressed { kind }).collect(),
     }
@@ -180,22 +223,38 @@ mod tests {
                 "state": state, "code": "EGX-2201", "severity": "error", "cause": "there is no Service shop/card", "fix": [], "docs": "d",
                 "object": {"kind": "HTTPRoute", "namespace": "shop", "name": "cart", "origin": "./my shop/a.yaml:7"},
             });
-            finding.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+            finding
+                .as_object_mut()
+                .unwrap()
+                .extend(more.as_object().unwrap().clone());
             finding
         };
-        let findings =
-            [finding("new", &json!({"path": "spec"})), finding("fixed", &json!({"suppressed": "annotation"}))];
+        let findings = [
+            finding("new", &json!({"path": "spec"})),
+            finding("fixed", &json!({"suppressed": "annotation"})),
+        ];
         let preview = json!({"apiVersion": "v", "kind": "Preview", "findings": findings});
         let log = serde_json::to_value(sarif(&serde_json::from_value(preview).unwrap())).unwrap();
-        let text = |pointer: &str| log.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned();
+        let text = |pointer: &str| {
+            log.pointer(pointer)
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+                .to_owned()
+        };
         assert_eq!(text("/runs/0/tool/driver/rules/0/id"), "EGX-2201");
         assert_eq!(log.pointer("/runs/0/tool/driver/rules/1"), None);
-        assert_eq!(text("/runs/0/results/0/message/text"), "HTTPRoute shop/cart: spec: there is no Service shop/card");
+        assert_eq!(
+            text("/runs/0/results/0/message/text"),
+            "HTTPRoute shop/cart: spec: there is no Service shop/card"
+        );
         let place = "/runs/0/results/0/locations/0/physicalLocation";
         assert_eq!(text(&format!("{place}/artifactLocation/uri")), "my%20shop/a.yaml");
         assert_eq!(log.pointer(&format!("{place}/region/startLine")), Some(&7.into()));
         assert_eq!(
-            [text("/runs/0/results/0/baselineState"), text("/runs/0/results/1/baselineState")],
+            [
+                text("/runs/0/results/0/baselineState"),
+                text("/runs/0/results/1/baselineState")
+            ],
             ["new", "absent"]
         );
         assert_eq!(text("/runs/0/results/1/suppressions/0/kind"), "inSource");

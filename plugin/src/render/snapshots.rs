@@ -7,7 +7,12 @@ use super::style::Style;
 use super::text::width;
 
 /// A terminal of 80 columns.
-const TERMINAL: Style = Style { color: false, unicode: true, width: 80, table_width: Some(80) };
+const TERMINAL: Style = Style {
+    color: false,
+    unicode: true,
+    width: 80,
+    table_width: Some(80),
+};
 
 /// Compares the output of `draw` for a terminal of 80 columns with the file `snapshots/NAME.txt`.
 ///
@@ -15,7 +20,10 @@ const TERMINAL: Style = Style { color: false, unicode: true, width: 80, table_wi
 /// When it differs, or a line is wider than that.
 pub(crate) fn check(name: &str, draw: impl Fn(&Style) -> String) {
     let plain = draw(&TERMINAL);
-    assert!(plain.lines().all(|line| width(line) <= 80), "{name} is too wide:\n{plain}");
+    assert!(
+        plain.lines().all(|line| width(line) <= 80),
+        "{name} is too wide:\n{plain}"
+    );
     check_wide(name, draw);
 }
 
@@ -24,9 +32,22 @@ pub(crate) fn check(name: &str, draw: impl Fn(&Style) -> String) {
 /// # Panics
 /// When it differs.
 pub(crate) fn check_wide(name: &str, draw: impl Fn(&Style) -> String) {
-    let (plain, painted) = (draw(&TERMINAL), output(&draw(&Style { color: true, ..TERMINAL })));
-    assert_eq!(plain.lines().count(), painted.lines().count(), "{name} breaks elsewhere in colour:\n{painted}");
-    assert_matches_file(name, &format!("{plain}\n--- in colour\n\n{}", painted.replace('\x1b', "␛")));
+    let (plain, painted) = (
+        draw(&TERMINAL),
+        output(&draw(&Style {
+            color: true,
+            ..TERMINAL
+        })),
+    );
+    assert_eq!(
+        plain.lines().count(),
+        painted.lines().count(),
+        "{name} breaks elsewhere in colour:\n{painted}"
+    );
+    assert_matches_file(
+        name,
+        &format!("{plain}\n--- in colour\n\n{}", painted.replace('\x1b', "␛")),
+    );
 }
 
 /// Compares the `-o json` and `-o yaml` output of `value` with the file `snapshots/documents/NAME.txt`. They have no
@@ -35,15 +56,24 @@ pub(crate) fn check_wide(name: &str, draw: impl Fn(&Style) -> String) {
 /// # Panics
 /// When it differs.
 pub(crate) fn documents(name: &str, value: &impl serde::Serialize) {
-    let (json, yaml) = (serde_json::to_string_pretty(value).unwrap(), super::yaml::yaml(value).unwrap());
+    let (json, yaml) = (
+        serde_json::to_string_pretty(value).unwrap(),
+        super::yaml::yaml(value).unwrap(),
+    );
     assert_matches_file(&format!("documents/{name}"), &format!("{json}\n---\n{yaml}"));
 }
 
 fn assert_matches_file(name: &str, both: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("snapshots").join(format!("{name}.txt"));
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("snapshots")
+        .join(format!("{name}.txt"));
     if std::env::var_os("BLESS").is_some() {
         std::fs::write(&path, both).unwrap();
     }
     let written = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(written == both, "{} isn't what is printed; BLESS=1 writes it:\n{both}", path.display());
+    assert!(
+        written == both,
+        "{} isn't what is printed; BLESS=1 writes it:\n{both}",
+        path.display()
+    );
 }

@@ -12,17 +12,33 @@ use super::text::object_count;
 
 /// The rows as a table, and the summary line.
 pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
-    let StatusList { api_version: _, kind: _, items, hidden: _, source: _ } = list;
+    let StatusList {
+        api_version: _,
+        kind: _,
+        items,
+        hidden: _,
+        source: _,
+    } = list;
     if items.is_empty() {
         return String::new();
     }
-    rows(header("STATE", wide), items.iter().map(|row| cells(row, style, wide)), style, wide)
-        + &summary_line(items, style)
+    rows(
+        header("STATE", wide),
+        items.iter().map(|row| cells(row, style, wide)),
+        style,
+        wide,
+    ) + &summary_line(items, style)
 }
 
 /// The table header, and the rows of `list` that are already final.
 pub fn early_rows(list: &StatusList, style: &Style, wide: bool) -> String {
-    lines(&list.items.iter().filter(|row| row.is_final()).collect::<Vec<_>>(), list, style, wide).concat()
+    lines(
+        &list.items.iter().filter(|row| row.is_final()).collect::<Vec<_>>(),
+        list,
+        style,
+        wide,
+    )
+    .concat()
 }
 
 /// The rows that weren't `shown` yet, and the summary line.
@@ -36,8 +52,22 @@ pub fn remaining_rows(shown: &[StatusRow], list: &StatusList, style: &Style, wid
 
 /// The rows of `list` that differ from those `shown`. The `why` text is ignored, because it contains ages.
 pub fn changed_rows<'l>(shown: &[StatusRow], list: &'l StatusList) -> Vec<&'l StatusRow> {
-    let gist = |StatusRow { object, parent, state, layer, why: _, code }: &StatusRow| {
-        (object.to_string(), object.generation, parent.clone(), *state, *layer, code.clone())
+    let gist = |StatusRow {
+                    object,
+                    parent,
+                    state,
+                    layer,
+                    why: _,
+                    code,
+                }: &StatusRow| {
+        (
+            object.to_string(),
+            object.generation,
+            parent.clone(),
+            *state,
+            *layer,
+            code.clone(),
+        )
     };
     let shown: BTreeSet<_> = shown.iter().map(gist).collect();
     list.items.iter().filter(|row| !shown.contains(&gist(row))).collect()
@@ -48,7 +78,11 @@ fn lines(some: &[&StatusRow], list: &StatusList, style: &Style, wide: bool) -> V
     let others = list.items.iter().filter(|_| some.len() < list.items.len());
     let all = some.iter().copied().chain(others).map(|row| cells(row, style, wide));
     let table = rows(header("STATE       ", wide), all, style, wide);
-    table.split_inclusive('\n').take(1 + some.len()).map(str::to_owned).collect()
+    table
+        .split_inclusive('\n')
+        .take(1 + some.len())
+        .map(str::to_owned)
+        .collect()
 }
 
 fn header(state: &str, wide: bool) -> Vec<&str> {
@@ -61,8 +95,21 @@ fn header(state: &str, wide: bool) -> Vec<&str> {
 
 /// The cells of one row.
 fn cells(row: &StatusRow, style: &Style, wide: bool) -> Vec<Cell> {
-    let StatusRow { object, parent, state, layer, why, code } = row;
-    let ReportedObject { kind, namespace, name, generation, origin } = object;
+    let StatusRow {
+        object,
+        parent,
+        state,
+        layer,
+        why,
+        code,
+    } = row;
+    let ReportedObject {
+        kind,
+        namespace,
+        name,
+        generation,
+        origin,
+    } = object;
     let state = state_cell(mark(*state), state.word(*layer), style);
     let why = match code {
         Some(code) => format!("{why} ({code})"),
@@ -70,7 +117,9 @@ fn cells(row: &StatusRow, style: &Style, wide: bool) -> Vec<Cell> {
     };
     let mut cells = vec![Cell::new(kind), Cell::new(namespace), Cell::new(name)];
     if wide {
-        cells.push(Cell::new(generation.map(|generation| generation.to_string()).unwrap_or_default()));
+        cells.push(Cell::new(
+            generation.map(|generation| generation.to_string()).unwrap_or_default(),
+        ));
         cells.push(Cell::new(origin.clone().unwrap_or_default()));
     }
     cells.extend([Cell::new(parent), state, Cell::new(why)]);
@@ -92,7 +141,9 @@ pub(super) const fn mark(state: ObjectState) -> Mark {
 fn summary_line(items: &[StatusRow], style: &Style) -> String {
     let mut worst: BTreeMap<(&str, &str, &str), ObjectState> = BTreeMap::new();
     for row in items {
-        let ReportedObject { kind, namespace, name, .. } = &row.object;
+        let ReportedObject {
+            kind, namespace, name, ..
+        } = &row.object;
         let state = worst.entry((kind, namespace, name)).or_insert(row.state);
         *state = (*state).min(row.state);
     }
@@ -122,7 +173,12 @@ mod tests {
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;
 
-    const STYLE: Style = Style { color: false, unicode: true, width: 80, table_width: None };
+    const STYLE: Style = Style {
+        color: false,
+        unicode: true,
+        width: 80,
+        table_width: None,
+    };
 
     fn row(
         name: &str,
@@ -155,7 +211,14 @@ mod tests {
             api_version: "v".to_owned(),
             kind: "StatusList".to_owned(),
             items: vec![
-                row("returns", "infra/edge", ObjectState::Broken, Some(LayerName::Attachment), why, Some("EGX-1203")),
+                row(
+                    "returns",
+                    "infra/edge",
+                    ObjectState::Broken,
+                    Some(LayerName::Attachment),
+                    why,
+                    Some("EGX-1203"),
+                ),
                 row("home", "infra/edge:https:443", ObjectState::Serving, None, "", None),
                 row("returns", "infra/other", ObjectState::Serving, None, "", None),
             ],
@@ -185,7 +248,14 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
 
     #[test]
     fn status_rows_are_truncated_to_terminal_width() {
-        let text = table(&list(), &Style { table_width: Some(80), ..STYLE }, false);
+        let text = table(
+            &list(),
+            &Style {
+                table_width: Some(80),
+                ..STYLE
+            },
+            false,
+        );
         assert_eq!(text.lines().count(), 5, "{text}");
         assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
         assert!(text.contains('…'), "{text}");
@@ -194,9 +264,13 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
     #[test]
     fn early_and_remaining_rows_together_equal_the_full_table() {
         let mut early = list();
-        early.items[1..].iter_mut().for_each(|row| row.state = ObjectState::Unknown);
-        let (first, rest) =
-            (early_rows(&early, &STYLE, false), remaining_rows(&early.items[..1], &list(), &STYLE, false));
+        early.items[1..]
+            .iter_mut()
+            .for_each(|row| row.state = ObjectState::Unknown);
+        let (first, rest) = (
+            early_rows(&early, &STYLE, false),
+            remaining_rows(&early.items[..1], &list(), &STYLE, false),
+        );
         assert_eq!(first.lines().count(), 2, "{first}");
         assert_eq!(first + &rest, table(&list(), &STYLE, false));
     }

@@ -26,20 +26,30 @@ impl Environment {
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
             .collect();
         let columns = terminal_size::terminal_size().map(|(width, _)| usize::from(width.0));
-        Self { variables, terminal, columns: columns.filter(|_| terminal) }
+        Self {
+            variables,
+            terminal,
+            columns: columns.filter(|_| terminal),
+        }
     }
 
     /// The variable `name`, where an empty one counts as unset.
     fn get(&self, name: &str) -> Option<&str> {
-        self.variables.get(name).map(String::as_str).filter(|value| !value.is_empty())
+        self.variables
+            .get(name)
+            .map(String::as_str)
+            .filter(|value| !value.is_empty())
     }
 
     /// Whether the locale's characters are UTF-8, by the first of the variables that is set (POSIX order).
     fn is_utf8(&self) -> bool {
-        ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(|name| self.get(name)).is_some_and(|locale| {
-            let locale = locale.to_ascii_lowercase();
-            locale.contains("utf-8") || locale.contains("utf8")
-        })
+        ["LC_ALL", "LC_CTYPE", "LANG"]
+            .into_iter()
+            .find_map(|name| self.get(name))
+            .is_some_and(|locale| {
+                let locale = locale.to_ascii_lowercase();
+                locale.contains("utf-8") || locale.contains("utf8")
+            })
     }
 }
 
@@ -78,7 +88,11 @@ impl Style {
     /// `text` on one line, and in `tone` if colour is on.
     pub fn paint(&self, tone: Tone, text: &str) -> String {
         let text = escape::line(text);
-        if self.color { format!("{}{text}{}", escape::color(tone.code()), escape::color("0")) } else { text }
+        if self.color {
+            format!("{}{text}{}", escape::color(tone.code()), escape::color("0"))
+        } else {
+            text
+        }
     }
 
     /// `path: before → after`, with the old value in red and the new one in green.
@@ -173,8 +187,15 @@ mod tests {
     use super::*;
 
     fn environment(terminal: bool, variables: &[(&str, &str)]) -> Environment {
-        let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        Environment { variables, terminal, columns: terminal.then_some(100) }
+        let variables = variables
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+            .collect();
+        Environment {
+            variables,
+            terminal,
+            columns: terminal.then_some(100),
+        }
     }
 
     #[test]
@@ -201,6 +222,9 @@ mod tests {
     #[test]
     fn table_width_is_limited_only_on_a_terminal() {
         assert_eq!(Style::resolve(Color::Never, &environment(false, &[])).table_width, None);
-        assert_eq!(Style::resolve(Color::Never, &environment(true, &[])).table_width, Some(100));
+        assert_eq!(
+            Style::resolve(Color::Never, &environment(true, &[])).table_width,
+            Some(100)
+        );
     }
 }

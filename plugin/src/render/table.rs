@@ -18,14 +18,18 @@ pub(super) fn table(header: Vec<&str>, rows: impl IntoIterator<Item = Vec<Cell>>
         table.add_row(line);
     }
     for (index, column) in table.column_iter_mut().enumerate() {
-        column.set_padding((0, if index == last { 0 } else { 2 })).set_cell_alignment(CellAlignment::Left);
+        column
+            .set_padding((0, if index == last { 0 } else { 2 }))
+            .set_cell_alignment(CellAlignment::Left);
         if index != last {
             column.set_constraint(ColumnConstraint::ContentWidth);
         }
     }
     match style.table_width.and_then(|width| u16::try_from(width).ok()) {
         Some(width) if !wide => {
-            table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
+            table
+                .set_content_arrangement(ContentArrangement::Dynamic)
+                .set_width(width);
             table.set_truncation_indicator(if style.unicode { "…" } else { "..." });
         }
         _ => {
@@ -37,13 +41,20 @@ pub(super) fn table(header: Vec<&str>, rows: impl IntoIterator<Item = Vec<Cell>>
     } else {
         table.force_no_tty();
     }
-    table.lines().map(|line| with_own_colors(line.trim_end()) + "\n").collect()
+    table
+        .lines()
+        .map(|line| with_own_colors(line.trim_end()) + "\n")
+        .collect()
 }
 
 /// `cell` on one line, so that the width of its escapes counts.
 fn escaped(cell: Cell) -> Cell {
     let content = cell.content();
-    if is_printable(&content) { cell } else { Cell::new(one_line(&content)) }
+    if is_printable(&content) {
+        cell
+    } else {
+        Cell::new(one_line(&content))
+    }
 }
 
 /// A sign and its word, in the sign's colour.

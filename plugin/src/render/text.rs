@@ -7,7 +7,11 @@ const COMMANDS: [&str; 3] = ["kubectl ", "helm template ", "openssl "];
 
 /// `1 object`, `3 objects`.
 pub fn object_count(count: usize) -> String {
-    if count == 1 { "1 object".to_owned() } else { format!("{count} objects") }
+    if count == 1 {
+        "1 object".to_owned()
+    } else {
+        format!("{count} objects")
+    }
 }
 
 /// How many columns `text` takes; its colours take none.
@@ -25,7 +29,10 @@ pub fn wrap(text: &str, columns: usize) -> Vec<String> {
     let text = escape::line(text.trim_end_matches('\n'));
     let (mut lines, mut line) = (Vec::new(), String::new());
     let mut rest = text.trim_start_matches(' ');
-    while let Some((word, after)) = rest.split_at_checked(unbroken_length(rest)).filter(|_| !rest.is_empty()) {
+    while let Some((word, after)) = rest
+        .split_at_checked(unbroken_length(rest))
+        .filter(|_| !rest.is_empty())
+    {
         if !line.is_empty() && width(&line) + 1 + width(word) > columns && !escape::is_ci_command(word) {
             lines.push(std::mem::take(&mut line));
         }
@@ -65,7 +72,10 @@ mod tests {
         assert_eq!(wrap("a-long-word b", 4), ["a-long-word", "b"]);
         assert_eq!(wrap("", 4), [""]);
         let sign = format!("{}✓{}", escape::color("32"), escape::color("0"));
-        assert_eq!(wrap(&format!("{sign} bb ccc"), 4), [format!("{sign} bb"), "ccc".to_owned()]);
+        assert_eq!(
+            wrap(&format!("{sign} bb ccc"), 4),
+            [format!("{sign} bb"), "ccc".to_owned()]
+        );
     }
 
     #[test]
@@ -76,8 +86,14 @@ mod tests {
 
     #[test]
     fn command_stays_on_one_line() {
-        assert_eq!(wrap("run `kubectl get pods`, then wait", 9), ["run", "`kubectl get pods`,", "then wait"]);
-        assert_eq!(wrap("run: kubectl logs 'a  b' -n c", 9), ["run:", "kubectl logs 'a  b' -n c"]);
+        assert_eq!(
+            wrap("run `kubectl get pods`, then wait", 9),
+            ["run", "`kubectl get pods`,", "then wait"]
+        );
+        assert_eq!(
+            wrap("run: kubectl logs 'a  b' -n c", 9),
+            ["run:", "kubectl logs 'a  b' -n c"]
+        );
         assert_eq!(wrap("`kubectl logs 'a` b'`", 9), ["`kubectl logs 'a` b'`"]);
     }
 }

@@ -49,11 +49,19 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
     let mut write_line = |label: &str, content: &str| line(&mut text, label, content, style);
     let at = gateway.as_ref().map_or_else(
         || {
-            if host.is_some() || !considered.is_empty() { "a Gateway you may not read" } else { "no Gateway" }
-                .to_owned()
+            if host.is_some() || !considered.is_empty() {
+                "a Gateway you may not read"
+            } else {
+                "no Gateway"
+            }
+            .to_owned()
         },
         |gateway| {
-            let listener = if listener.is_empty() { String::new() } else { format!(", listener {listener}") };
+            let listener = if listener.is_empty() {
+                String::new()
+            } else {
+                format!(", listener {listener}")
+            };
             format!("{gateway}{listener}")
         },
     );
@@ -67,12 +75,19 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
         write_line(if index == 0 { "requires" } else { "" }, &requirement.text);
     }
     if let Some(host) = host {
-        let routes = if *routes == 1 { "1 route".to_owned() } else { format!("{routes} routes") };
+        let routes = if *routes == 1 {
+            "1 route".to_owned()
+        } else {
+            format!("{routes} routes")
+        };
         write_line("host", &format!("{host}, with {routes}"));
     }
     let shown: Vec<&RouteCandidate> = match trace.winner() {
         _ if all => considered.iter().collect(),
-        Some(_) => considered.iter().filter(|route| route.taken || route.fits || route.unsure).collect(),
+        Some(_) => considered
+            .iter()
+            .filter(|route| route.taken || route.fits || route.unsure)
+            .collect(),
         None => considered.iter().take(NEAREST).collect(),
     };
     for (index, route) in shown.iter().enumerate() {
@@ -81,21 +96,46 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
     if let Some(client) = client {
         write_line("client", client);
     }
-    for (index, FilterStep { filter: _, does, unsure, policy, details }) in filters.iter().enumerate() {
-        let sign = if *unsure { style.painted_sign(Mark::Unknown) + " " } else { String::new() };
+    for (
+        index,
+        FilterStep {
+            filter: _,
+            does,
+            unsure,
+            policy,
+            details,
+        },
+    ) in filters.iter().enumerate()
+    {
+        let sign = if *unsure {
+            style.painted_sign(Mark::Unknown) + " "
+        } else {
+            String::new()
+        };
         let policy = policy.as_ref().map(|policy| format!(" ({policy})")).unwrap_or_default();
-        write_line(if index == 0 { "filters" } else { "" }, &format!("{sign}{does}{policy}"));
+        write_line(
+            if index == 0 { "filters" } else { "" },
+            &format!("{sign}{does}{policy}"),
+        );
         details.iter().for_each(|detail| write_line("", detail));
     }
     for (index, change) in changes.iter().enumerate() {
         write_line(if index == 0 { "changes" } else { "" }, change);
     }
     for (index, backend) in backends.iter().enumerate() {
-        write_line(if index == 0 { "backend" } else { "" }, &backend_line(backend, backends.len(), style));
+        write_line(
+            if index == 0 { "backend" } else { "" },
+            &backend_line(backend, backends.len(), style),
+        );
         backend.notes.iter().for_each(|note| write_line("", note));
     }
-    write_line("answer", &format!("{} {}", sign(trace.rating(), style), trace.conditional_answer()));
-    unknown.iter().for_each(|why| write_line("", &format!("not confirmed, because {why}")));
+    write_line(
+        "answer",
+        &format!("{} {}", sign(trace.rating(), style), trace.conditional_answer()),
+    );
+    unknown
+        .iter()
+        .for_each(|why| write_line("", &format!("not confirmed, because {why}")));
     redacted.iter().for_each(|note| write_line("", note));
     if let Some(cause) = cause.as_ref().filter(|cause| **cause != answer.text) {
         write_line("cause", cause);
@@ -104,10 +144,20 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
         write_line(if index == 0 { "fix" } else { "or" }, &fix.text);
     }
     for finding in trace.other_findings() {
-        let (label, mark) =
-            if finding.severity == Severity::Error { ("error", Mark::No) } else { ("warning", Mark::Warning) };
-        write_line(label, &format!("{} {} ({})", style.painted_sign(mark), finding.cause, finding.code));
-        finding.fix.iter().take(1).for_each(|fix| write_line("", &format!("fix: {}", fix.text)));
+        let (label, mark) = if finding.severity == Severity::Error {
+            ("error", Mark::No)
+        } else {
+            ("warning", Mark::Warning)
+        };
+        write_line(
+            label,
+            &format!("{} {} ({})", style.painted_sign(mark), finding.cause, finding.code),
+        );
+        finding
+            .fix
+            .iter()
+            .take(1)
+            .for_each(|fix| write_line("", &format!("fix: {}", fix.text)));
     }
     for observed in live {
         for (index, part) in live_result_lines(observed, trace, style).iter().enumerate() {
@@ -118,7 +168,10 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
         }
     }
     if let Some(why) = unsent {
-        write_line("live", &format!("{} not sent: {why}", style.painted_sign(Mark::Unknown)));
+        write_line(
+            "live",
+            &format!("{} not sent: {why}", style.painted_sign(Mark::Unknown)),
+        );
     }
     text
 }
@@ -149,13 +202,32 @@ fn live_result_lines(observed: &LiveResult, trace: &Trace, style: &Style) -> Vec
     } = observed;
     // A redirect that matches the prediction may be part of a loop.
     let loops = trace.answer.location.is_some() && !trace.succeeds();
-    let sign = sign(if loops { Rating::Failure } else { observed.rating(&trace.request) }, style);
+    let sign = sign(
+        if loops {
+            Rating::Failure
+        } else {
+            observed.rating(&trace.request)
+        },
+        style,
+    );
     let mut lines = Vec::new();
     if let Some(response) = response {
-        let Response { status, milliseconds, location, grpc_status, certificate, unfinished } = response;
-        let grpc = grpc_status.zip(response.grpc_name()).map(|(code, name)| format!(", grpc-status {code} ({name}),"));
+        let Response {
+            status,
+            milliseconds,
+            location,
+            grpc_status,
+            certificate,
+            unfinished,
+        } = response;
+        let grpc = grpc_status
+            .zip(response.grpc_name())
+            .map(|(code, name)| format!(", grpc-status {code} ({name}),"));
         let more = if *unfinished { ", still streaming" } else { "" };
-        let location = location.as_ref().map(|location| format!(", redirects to {location}")).unwrap_or_default();
+        let location = location
+            .as_ref()
+            .map(|location| format!(", redirects to {location}"))
+            .unwrap_or_default();
         lines.push(format!(
             "{sign} {status}{} after {milliseconds} ms from {proxy}{more}{location}",
             grpc.unwrap_or_default()
@@ -163,16 +235,33 @@ fn live_result_lines(observed: &LiveResult, trace: &Trace, style: &Style) -> Vec
         let unverified = certificate.as_ref().filter(|_| chain.is_none());
         lines.extend(unverified.map(|shown| format!("certificate (not verified): {shown}")));
     }
-    lines.extend(connection.iter().chain(inconclusive).map(|what| format!("{sign} through {proxy}: {what}")));
-    lines.extend(failure.as_ref().map(|why| format!("{sign} no response from {proxy}: {why}")));
+    lines.extend(
+        connection
+            .iter()
+            .chain(inconclusive)
+            .map(|what| format!("{sign} through {proxy}: {what}")),
+    );
+    lines.extend(
+        failure
+            .as_ref()
+            .map(|why| format!("{sign} no response from {proxy}: {why}")),
+    );
     lines.extend(problem.clone().filter(|_| *problem != trace.cause));
-    if let Some(ServedChain { certificate, verdict, reason }) = chain {
+    if let Some(ServedChain {
+        certificate,
+        verdict,
+        reason,
+    }) = chain
+    {
         let (mark, word) = match verdict {
             Verdict::Yes => (Mark::Yes, "verified"),
             Verdict::No => (Mark::No, "invalid"),
             Verdict::Unknown | Verdict::NotReached => (Mark::Unknown, "not verified"),
         };
-        lines.extend([format!("certificate {certificate}"), format!("{} {word}: {reason}", style.painted_sign(mark))]);
+        lines.extend([
+            format!("certificate {certificate}"),
+            format!("{} {word}: {reason}", style.painted_sign(mark)),
+        ]);
     }
     if let Some(LoggedRequest {
         object,
@@ -186,9 +275,17 @@ fn live_result_lines(observed: &LiveResult, trace: &Trace, style: &Style) -> Vec
     }) = log
     {
         let rule = rule.map(|rule| format!(", rule {rule}")).unwrap_or_default();
-        let took = object.as_ref().map_or_else(|| "no Route".to_owned(), |object| format!("{object}{rule}"));
-        let to = endpoint.as_ref().or(cluster.as_ref()).map(|to| format!(" → {to}")).unwrap_or_default();
-        let time = backend_milliseconds.map(|it| format!(", which took {it} ms")).unwrap_or_default();
+        let took = object
+            .as_ref()
+            .map_or_else(|| "no Route".to_owned(), |object| format!("{object}{rule}"));
+        let to = endpoint
+            .as_ref()
+            .or(cluster.as_ref())
+            .map(|to| format!(" → {to}"))
+            .unwrap_or_default();
+        let time = backend_milliseconds
+            .map(|it| format!(", which took {it} ms"))
+            .unwrap_or_default();
         lines.push(format!("{took}{to}{time}"));
         lines.extend(flags.iter().map(|Flag { flag, meaning, object }| {
             let object = object.as_ref().map(|object| format!(" ({object})")).unwrap_or_default();
@@ -200,47 +297,87 @@ fn live_result_lines(observed: &LiveResult, trace: &Trace, style: &Style) -> Vec
         }
     }
     let unknown = style.painted_sign(Mark::Unknown);
-    lines.extend(unlogged.as_ref().map(|why| format!("{unknown} no access log entry: {why}")));
+    lines.extend(
+        unlogged
+            .as_ref()
+            .map(|why| format!("{unknown} no access log entry: {why}")),
+    );
     lines
 }
 
 /// `✓ HTTPRoute shop/cart, rule 0: PathPrefix /api`, and why it doesn't match the request.
 fn route_line(route: &RouteCandidate, style: &Style) -> String {
-    let RouteCandidate { object, rule, matches, taken, fits: _, unsure, why } = route;
+    let RouteCandidate {
+        object,
+        rule,
+        matches,
+        taken,
+        fits: _,
+        unsure,
+        why,
+    } = route;
     let sign = style.painted_sign(match (taken, unsure) {
         (true, _) => Mark::Yes,
         (false, true) => Mark::Unknown,
         (false, false) => Mark::NotReached,
     });
-    let object = object.as_ref().map_or_else(|| "a Route you may not read".to_owned(), ReportedObject::to_string);
+    let object = object
+        .as_ref()
+        .map_or_else(|| "a Route you may not read".to_owned(), ReportedObject::to_string);
     let rule = rule.map(|rule| format!(", rule {rule}")).unwrap_or_default();
-    let why = if why.is_empty() { String::new() } else { format!(" ({why})") };
+    let why = if why.is_empty() {
+        String::new()
+    } else {
+        format!(" ({why})")
+    };
     format!("{sign} {object}{rule}: {matches}{why}")
 }
 
 /// `✓ Service shop/cart:80 → 10.1.0.4:8080`.
 fn backend_line(backend: &TracedBackend, of: usize, style: &Style) -> String {
     const NAMED: usize = 3;
-    let TracedBackend { name, cluster: _, percent, endpoints, trouble, panic_mode: _, notes } = backend;
+    let TracedBackend {
+        name,
+        cluster: _,
+        percent,
+        endpoints,
+        trouble,
+        panic_mode: _,
+        notes,
+    } = backend;
     let sign = style.painted_sign(match trouble {
         Some(_) => Mark::No,
         None if notes.is_empty() => Mark::Yes,
         None => Mark::Warning,
     });
-    let share = if of > 1 { format!("{percent} % to ") } else { String::new() };
+    let share = if of > 1 {
+        format!("{percent} % to ")
+    } else {
+        String::new()
+    };
     let mut named: Vec<String> = endpoints.iter().take(NAMED).cloned().collect();
     if endpoints.len() > NAMED {
         named.push(format!("{} more", endpoints.len() - NAMED));
     }
-    let endpoints = if named.is_empty() { String::new() } else { format!(" → {}", named.join(", ")) };
-    let trouble = trouble.as_ref().map(|trouble| format!(": {trouble}")).unwrap_or_default();
+    let endpoints = if named.is_empty() {
+        String::new()
+    } else {
+        format!(" → {}", named.join(", "))
+    };
+    let trouble = trouble
+        .as_ref()
+        .map(|trouble| format!(": {trouble}"))
+        .unwrap_or_default();
     format!("{sign} {share}{name}{endpoints}{trouble}")
 }
 
 /// One case of a file: `✓ GET http://shop.example.com/cart  HTTPRoute shop/checkout`, and what is wrong below it.
 pub fn case(title: &str, trace: &Trace, wrong: &[String], style: &Style) -> String {
     let mark = if wrong.is_empty() { Mark::Yes } else { Mark::No };
-    let taken = trace.winner().and_then(|route| route.object.as_ref()).map(|route| format!("  {route}"));
+    let taken = trace
+        .winner()
+        .and_then(|route| route.object.as_ref())
+        .map(|route| format!("  {route}"));
     let mut text = format_line!("{} {title}{}", style.painted_sign(mark), taken.unwrap_or_default());
     for wrong in wrong {
         text.push_str(&format_line!("    {wrong}"));
@@ -297,7 +434,9 @@ mod tests {
             "backends": [{"name": "Service shop/web:8080", "cluster": "c", "percent": 100, "endpoints": ["10.244.0.7:3001"]}],
             "answer": {"text": "the response of Service shop/web:8080"},
         });
-        let (Some(trace_of), Some(more)) = (trace.as_object_mut(), more.as_object()) else { panic!() };
+        let (Some(trace_of), Some(more)) = (trace.as_object_mut(), more.as_object()) else {
+            panic!()
+        };
         trace_of.extend(more.clone());
         serde_json::from_value(trace).unwrap()
     }
@@ -323,8 +462,13 @@ mod tests {
 
     #[test]
     fn trace_cases_output_matches_snapshot() {
-        let (found, wrong) = (trace_with(&json!({})), ["expected status 301, got what shop/web answers".to_owned()]);
-        check("cases", |style| case("the cart", &found, &[], style) + &case("GET http://h/", &found, &wrong, style));
+        let (found, wrong) = (
+            trace_with(&json!({})),
+            ["expected status 301, got what shop/web answers".to_owned()],
+        );
+        check("cases", |style| {
+            case("the cart", &found, &[], style) + &case("GET http://h/", &found, &wrong, style)
+        });
     }
 
     #[test]

@@ -39,7 +39,9 @@ pub(super) fn unmarked(text: &str) -> Result<String, String> {
         if index % 2 == 0 {
             whole.push_str(part);
         } else {
-            whole.push_str(&String::from_utf8_lossy(&BASE64_STANDARD.decode(part).map_err(|error| error.to_string())?));
+            whole.push_str(&String::from_utf8_lossy(
+                &BASE64_STANDARD.decode(part).map_err(|error| error.to_string())?,
+            ));
         }
     }
     Ok(whole)
@@ -53,9 +55,11 @@ impl Serialize for ValueWithQuoteMarks<'_> {
         match self.0 {
             Value::String(text) => serializer.serialize_str(&mark(text)),
             Value::Array(items) => serializer.collect_seq(items.iter().map(ValueWithQuoteMarks)),
-            Value::Object(fields) => {
-                serializer.collect_map(fields.iter().map(|(name, value)| (mark(name), ValueWithQuoteMarks(value))))
-            }
+            Value::Object(fields) => serializer.collect_map(
+                fields
+                    .iter()
+                    .map(|(name, value)| (mark(name), ValueWithQuoteMarks(value))),
+            ),
             other => other.serialize(serializer),
         }
     }
@@ -92,7 +96,10 @@ mod tests {
     fn yaml_1_1_boolean_words_are_quoted() {
         let value = json!({"enum": ["Off", "On it"], "y": "no", "text": "off\non\n", "true": true});
         let text = yaml(&value).unwrap();
-        assert_eq!(text, "enum:\n- 'Off'\n- On it\n'y': 'no'\ntext: |\n  off\n  on\n'true': true\n");
+        assert_eq!(
+            text,
+            "enum:\n- 'Off'\n- On it\n'y': 'no'\ntext: |\n  off\n  on\n'true': true\n"
+        );
         assert_eq!(serde_yaml::from_str::<Value>(&text).unwrap(), value);
     }
 }

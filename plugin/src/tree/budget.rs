@@ -56,7 +56,11 @@ impl fmt::Display for RenderLimit {
             Self::Objects => write!(f, "rendering makes more than the limit of {MAX_OBJECTS} objects"),
             Self::Time(time) => write!(f, "rendering takes longer than the limit of {time:?}"),
             Self::ToolOutput => write!(f, "a tool prints more than the limit of {} MiB", MAX_TOOL_OUTPUT >> 20),
-            Self::ToolMemory => write!(f, "a tool uses more memory than the limit of {} MiB", MAX_TOOL_MEMORY >> 20),
+            Self::ToolMemory => write!(
+                f,
+                "a tool uses more memory than the limit of {} MiB",
+                MAX_TOOL_MEMORY >> 20
+            ),
             Self::ChartCycle => write!(f, "a chart depends on itself"),
         }
     }
@@ -102,14 +106,20 @@ impl RenderBudget {
     }
 
     pub(crate) fn note_unconfined(&self, tool: String) {
-        self.unconfined.lock().unwrap_or_else(PoisonError::into_inner).insert(tool);
+        self.unconfined
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(tool);
     }
 
     /// One warning for each tool that ran without the seccomp filter.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let tools = self.unconfined.lock().unwrap_or_else(PoisonError::into_inner);
         let why = "because it can't start with the filter on this system";
-        tools.iter().map(|tool| format!("{tool} ran without the filter that blocks the network, {why}")).collect()
+        tools
+            .iter()
+            .map(|tool| format!("{tool} ran without the filter that blocks the network, {why}"))
+            .collect()
     }
 
     pub(crate) fn spend_bytes(&self, bytes: usize) {
@@ -190,6 +200,9 @@ pub(crate) fn value_bytes(value: &Value) -> usize {
 
 /// An estimate of the memory of the YAML or JSON `text` after it is parsed, without aliases.
 pub(crate) fn parsed_bytes(text: &str) -> usize {
-    let values = text.bytes().filter(|byte| matches!(byte, b'\n' | b'\r' | b',' | b'[' | b'{')).count();
+    let values = text
+        .bytes()
+        .filter(|byte| matches!(byte, b'\n' | b'\r' | b',' | b'[' | b'{'))
+        .count();
     text.len().saturating_add(values.saturating_mul(VALUE_BYTES))
 }

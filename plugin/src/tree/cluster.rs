@@ -74,7 +74,10 @@ fn decoder_text(document: &Document) -> std::borrow::Cow<'_, str> {
         return document.source_text().into();
     }
     let mut value = document.value().clone();
-    value.as_object_mut().into_iter().for_each(|fields| drop(fields.shift_remove("sops")));
+    value
+        .as_object_mut()
+        .into_iter()
+        .for_each(|fields| drop(fields.shift_remove("sops")));
     // Kustomize gives a namespace to every kind that it doesn't know, and the API server ignores that.
     if document.known_kind().is_some_and(|kind| !kind.names().namespaced) {
         value
@@ -88,11 +91,25 @@ fn decoder_text(document: &Document) -> std::borrow::Cow<'_, str> {
 
 /// Moves the findings of `decoded`, whose lines count from the start of its text, to the files of `document`.
 fn locate(decoded: &mut DecodedFile, document: &Document, is_verbatim: bool) {
-    let DecodedFile { objects, configurations: _, warnings, errors, foreign } = decoded;
+    let DecodedFile {
+        objects,
+        configurations: _,
+        warnings,
+        errors,
+        foreign,
+    } = decoded;
     let refused = objects.iter_mut().flat_map(|it| &mut it.refused);
-    for finding in warnings.iter_mut().chain(errors).chain(refused).chain(foreign.iter_mut().map(|(_, it)| it)) {
+    for finding in warnings
+        .iter_mut()
+        .chain(errors)
+        .chain(refused)
+        .chain(foreign.iter_mut().map(|(_, it)| it))
+    {
         let (file, line) = match is_verbatim {
-            true => (document.file.name.as_str(), document.line + finding.line.saturating_sub(1)),
+            true => (
+                document.file.name.as_str(),
+                document.line + finding.line.saturating_sub(1),
+            ),
             false => document.file_and_line(&finding.path),
         };
         (finding.file, finding.line) = (file.to_owned(), line);
@@ -107,9 +124,16 @@ impl TreeCluster {
         namespace: Option<&str>,
         named: Option<&Configuration>,
     ) -> Result<Self, Failure> {
-        let ClusterContent { name, mut content, assumed } = content;
+        let ClusterContent {
+            name,
+            mut content,
+            assumed,
+        } = content;
         let found = match named {
-            Some(named) => FoundConfiguration { configuration: named.clone(), ..FoundConfiguration::default() },
+            Some(named) => FoundConfiguration {
+                configuration: named.clone(),
+                ..FoundConfiguration::default()
+            },
             None => configuration::find(&content)?,
         };
         let mut cluster = Self {
@@ -120,7 +144,9 @@ impl TreeCluster {
             ..Self::default()
         };
         cluster.configuration.settings.input_lacks_control_plane = true;
-        content.unchecked.extend(content.documents.extract_if(.., |it| !as_stored && is_opaque(it)));
+        content
+            .unchecked
+            .extend(content.documents.extract_if(.., |it| !as_stored && is_opaque(it)));
         let incidental = cluster.add_objects(&mut content, as_stored, namespace);
         if !as_stored {
             cluster.expected = expected::find(
@@ -130,19 +156,39 @@ impl TreeCluster {
                 &cluster.configuration.settings,
             );
         }
-        let is_referenced =
-            |it: &ManifestFinding| cluster.expected.referenced.iter().any(|(kind, key)| it.is_about(kind, key));
-        cluster.sources.faults.extend(incidental.errors.into_iter().filter(is_referenced));
-        cluster.sources.warnings.extend(incidental.warnings.into_iter().filter(is_referenced));
+        let is_referenced = |it: &ManifestFinding| {
+            cluster
+                .expected
+                .referenced
+                .iter()
+                .any(|(kind, key)| it.is_about(kind, key))
+        };
+        cluster
+            .sources
+            .faults
+            .extend(incidental.errors.into_iter().filter(is_referenced));
+        cluster
+            .sources
+            .warnings
+            .extend(incidental.warnings.into_iter().filter(is_referenced));
         cluster.sources.unknowns = std::mem::take(&mut cluster.expected.unknowns);
         cluster.add_variables(&content.variables);
-        cluster.findings.extend(content.findings.iter().chain(&cluster.expected.findings).cloned());
+        cluster
+            .findings
+            .extend(content.findings.iter().chain(&cluster.expected.findings).cloned());
         cluster.assumed.extend(cluster.assumed_variables.clone());
         cluster.assumed.append(&mut cluster.expected.assumed);
         cluster.not_checked.extend(expected::releases::not_checked(&content));
         let mut by_reason: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        content.not_checked.into_iter().for_each(|(why, what)| by_reason.entry(why).or_default().push(what));
-        cluster.not_checked.extend(by_reason.into_iter().map(|(why, all)| format!("{}: {why}", list(all, "and"))));
+        content
+            .not_checked
+            .into_iter()
+            .for_each(|(why, what)| by_reason.entry(why).or_default().push(what));
+        cluster.not_checked.extend(
+            by_reason
+                .into_iter()
+                .map(|(why, all)| format!("{}: {why}", list(all, "and"))),
+        );
         Ok(cluster)
     }
 
@@ -156,8 +202,13 @@ impl TreeCluster {
         };
         let documents: Vec<&Document> = content.documents.iter().filter(is_decoded).collect();
         let texts: Vec<_> = documents.iter().map(|it| decoder_text(it)).collect();
-        let all =
-            decode::files(documents.iter().zip(&texts).map(|(it, text)| (it.file.name.as_str(), &**text)), as_stored);
+        let all = decode::files(
+            documents
+                .iter()
+                .zip(&texts)
+                .map(|(it, text)| (it.file.name.as_str(), &**text)),
+            as_stored,
+        );
         let (mut incidental, mut unchecked, mut syntax_errors) = (DecodedFile::default(), Vec::new(), 0);
         for ((document, text), mut decoded) in documents.into_iter().zip(&texts).zip(all) {
             let is_verbatim = matches!(text, std::borrow::Cow::Borrowed(_));
@@ -167,8 +218,10 @@ impl TreeCluster {
                 continue;
             }
             if !is_verbatim && text.contains("ENC[AES") {
-                unchecked
-                    .push((format!("{} ({})", document.reported(), document.location("")), "encrypted".to_owned()));
+                unchecked.push((
+                    format!("{} ({})", document.reported(), document.location("")),
+                    "encrypted".to_owned(),
+                ));
                 continue;
             }
             let has_syntax_error =
@@ -183,9 +236,16 @@ impl TreeCluster {
             } else {
                 locate(&mut decoded, document, is_verbatim);
             }
-            let DecodedFile { objects, configurations: _, warnings, mut errors, foreign } =
-                decoded.with_extension_kinds(&kinds);
-            for error in errors.extract_if(.., |it| document.unknown_fields.iter().any(|(path, _)| *path == it.path)) {
+            let DecodedFile {
+                objects,
+                configurations: _,
+                warnings,
+                mut errors,
+                foreign,
+            } = decoded.with_extension_kinds(&kinds);
+            for error in errors.extract_if(.., |it| {
+                document.unknown_fields.iter().any(|(path, _)| *path == it.path)
+            }) {
                 let why = format!("{} needs the value of a variable", error.path);
                 unchecked.push((format!("{} ({})", document.reported(), error.location()), why));
             }
@@ -197,13 +257,21 @@ impl TreeCluster {
                 self.sources.faults.extend(errors);
             } else {
                 incidental.warnings.extend(warnings);
-                if document.is("", "Service") { &mut self.sources.faults } else { &mut incidental.errors }
-                    .extend(errors);
+                if document.is("", "Service") {
+                    &mut self.sources.faults
+                } else {
+                    &mut incidental.errors
+                }
+                .extend(errors);
             }
             self.ignored.extend(foreign.into_iter().map(|(_, finding)| finding));
-            objects.into_iter().for_each(|object| self.add_object(object, document, namespace));
+            objects
+                .into_iter()
+                .for_each(|object| self.add_object(object, document, namespace));
         }
-        unchecked.into_iter().for_each(|(what, why)| content.leave_unchecked(what, why));
+        unchecked
+            .into_iter()
+            .for_each(|(what, why)| content.leave_unchecked(what, why));
         for findings in [&mut self.sources.faults, &mut self.sources.warnings] {
             let mut seen = BTreeSet::new();
             findings.retain(|it| seen.insert(it.to_string()));
@@ -240,11 +308,20 @@ impl TreeCluster {
     }
 
     fn add_variables(&mut self, variables: &BTreeMap<String, MissingVariable>) {
-        for (name, MissingVariable { object, path, is_undefined }) in variables {
+        for (
+            name,
+            MissingVariable {
+                object,
+                path,
+                is_undefined,
+            },
+        ) in variables
+        {
             if *is_undefined {
                 let cause = format!("the variable {name} has no value, so Flux replaces it with nothing");
                 let fix = "define it in `spec.postBuild` of the Kustomization, or set it with --var";
-                self.findings.push(UNDEFINED_VARIABLE.found(object.clone(), cause).at(path).fix(fix));
+                self.findings
+                    .push(UNDEFINED_VARIABLE.found(object.clone(), cause).at(path).fix(fix));
             } else {
                 self.assumed_variables.push(format!(
                     "the variable {name} is `{}`, since its value can't be read; set it with --var",
@@ -258,13 +335,19 @@ impl TreeCluster {
                 .unknown_fields
                 .iter()
                 .map(|(path, name)| (path.clone(), format!("the variable {name} has no value")));
-            self.sources.unknowns.fields.entry(id.clone()).or_default().extend(fields);
+            self.sources
+                .unknowns
+                .fields
+                .entry(id.clone())
+                .or_default()
+                .extend(fields);
         }
     }
 
     /// The document of `object`.
     pub(crate) fn document_of(&self, object: &ReportedObject) -> Option<&Document> {
-        self.documents.get(&(object.kind.clone(), ObjectKey::new(&object.namespace, &object.name)))
+        self.documents
+            .get(&(object.kind.clone(), ObjectKey::new(&object.namespace, &object.name)))
     }
 
     /// Points `finding` at the line of its field.

@@ -64,20 +64,39 @@ fn rivals(parts: &[Part], steps: &[Vec<String>], budget: &RenderBudget) -> Rival
             return;
         }
         for (name, other) in [(a, b), (b, a)] {
-            rivals.entry(name.clone()).or_default().entry(other.clone()).or_insert_with(|| {
-                budget.spend_bytes(VALUE_BYTES + other.len() + object.as_ref().map_or(0, String::len));
-                object.clone()
-            });
+            rivals
+                .entry(name.clone())
+                .or_default()
+                .entry(other.clone())
+                .or_insert_with(|| {
+                    budget.spend_bytes(VALUE_BYTES + other.len() + object.as_ref().map_or(0, String::len));
+                    object.clone()
+                });
         }
     };
-    let in_clusters = steps.iter().zip(parts).filter(|(_, part)| part.content.is_gitops || part.content.has_gateway());
-    let conventional: BTreeSet<&String> =
-        in_clusters.filter_map(|(steps, _)| steps.iter().skip_while(|it| *it != "clusters").nth(1)).collect();
-    conventional.iter().for_each(|a| conventional.iter().for_each(|b| add(a, b, None)));
+    let in_clusters = steps
+        .iter()
+        .zip(parts)
+        .filter(|(_, part)| part.content.is_gitops || part.content.has_gateway());
+    let conventional: BTreeSet<&String> = in_clusters
+        .filter_map(|(steps, _)| steps.iter().skip_while(|it| *it != "clusters").nth(1))
+        .collect();
+    conventional
+        .iter()
+        .for_each(|a| conventional.iter().for_each(|b| add(a, b, None)));
 
     let mut definitions: BTreeMap<_, Vec<(&Vec<String>, &Document)>> = BTreeMap::new();
-    for (part, steps) in parts.iter().zip(steps).filter(|_| steps.iter().any(|it| Some(it) != steps.first())) {
-        for document in part.content.documents.iter().filter(|it| it.is_of_gateway() || it.is("", "Service")) {
+    for (part, steps) in parts
+        .iter()
+        .zip(steps)
+        .filter(|_| steps.iter().any(|it| Some(it) != steps.first()))
+    {
+        for document in part
+            .content
+            .documents
+            .iter()
+            .filter(|it| it.is_of_gateway() || it.is("", "Service"))
+        {
             let identity = (&part.destination, &document.kind, document.namespace(), document.name());
             definitions.entry(identity).or_default().push((steps, document));
         }
@@ -104,7 +123,10 @@ fn companions<'r>(name: &'r String, rivals: &'r Rivals) -> BTreeSet<&'r String> 
     others.sort_by_key(|other| std::cmp::Reverse(shared_start(other)));
     let mut chosen = BTreeSet::from([name]);
     for other in others {
-        if rivals.get(other).is_some_and(|excluded| chosen.iter().all(|it| !excluded.contains_key(*it))) {
+        if rivals
+            .get(other)
+            .is_some_and(|excluded| chosen.iter().all(|it| !excluded.contains_key(*it)))
+        {
             chosen.insert(other);
         }
     }
@@ -114,7 +136,11 @@ fn companions<'r>(name: &'r String, rivals: &'r Rivals) -> BTreeSet<&'r String> 
 /// Spends what it costs to copy `content` to one more cluster, and to decode it there.
 fn spend_for_cluster(content: &Content, budget: &RenderBudget) {
     content.spend_copy(budget);
-    for document in content.documents.iter().filter(|it| it.known_kind().is_some() || it.kind.ends_with("List")) {
+    for document in content
+        .documents
+        .iter()
+        .filter(|it| it.known_kind().is_some() || it.kind.ends_with("List"))
+    {
         budget.spend_bytes(document.parsed_bytes());
     }
 }
@@ -124,7 +150,11 @@ pub(super) fn clusters(parts: &[Part], budget: &RenderBudget) -> Vec<ClusterCont
     let steps: Vec<Vec<String>> = parts.iter().map(Part::steps).collect();
     let rivals = rivals(parts, &steps, budget);
     let has_routing = |part: &&Part| part.content.documents.iter().any(Document::is_of_gateway);
-    let mut destinations: BTreeSet<&str> = parts.iter().filter(has_routing).map(|it| it.destination.as_str()).collect();
+    let mut destinations: BTreeSet<&str> = parts
+        .iter()
+        .filter(has_routing)
+        .map(|it| it.destination.as_str())
+        .collect();
     if destinations.is_empty() {
         destinations.insert("");
     }
@@ -133,8 +163,12 @@ pub(super) fn clusters(parts: &[Part], budget: &RenderBudget) -> Vec<ClusterCont
     for name in rivals.keys().chain(rivals.is_empty().then_some(&unnamed)) {
         let chosen = companions(name, &rivals);
         // A path can have several alternatives, as `clusters/edge/overlays/staging` has.
-        let is_in =
-            |steps: &Vec<String>| steps.iter().filter(|it| rivals.contains_key(*it)).all(|it| chosen.contains(it));
+        let is_in = |steps: &Vec<String>| {
+            steps
+                .iter()
+                .filter(|it| rivals.contains_key(*it))
+                .all(|it| chosen.contains(it))
+        };
         for destination in &destinations {
             if budget.is_spent() {
                 return clusters;
@@ -155,14 +189,34 @@ pub(super) fn clusters(parts: &[Part], budget: &RenderBudget) -> Vec<ClusterCont
                 }
                 content.extend(part.content.clone());
             }
-            let place = if destination.is_empty() { OWN_DESTINATION } else { destination };
+            let place = if destination.is_empty() {
+                OWN_DESTINATION
+            } else {
+                destination
+            };
             let names = [name.as_str(), if destinations.len() > 1 { place } else { "" }];
-            let guessed = rivals.get(name).into_iter().flatten().find_map(|(_, object)| object.as_ref());
+            let guessed = rivals
+                .get(name)
+                .into_iter()
+                .flatten()
+                .find_map(|(_, object)| object.as_ref());
             let assumed = guessed.map(|object| {
-                let all: BTreeSet<_> = rivals.get(name).into_iter().flat_map(BTreeMap::keys).chain([name]).collect();
-                format!("{} are separate clusters, since more than one defines {object}", list(all, "and"))
+                let all: BTreeSet<_> = rivals
+                    .get(name)
+                    .into_iter()
+                    .flat_map(BTreeMap::keys)
+                    .chain([name])
+                    .collect();
+                format!(
+                    "{} are separate clusters, since more than one defines {object}",
+                    list(all, "and")
+                )
             });
-            clusters.push(ClusterContent { name: names.join("/").trim_matches('/').to_owned(), content, assumed });
+            clusters.push(ClusterContent {
+                name: names.join("/").trim_matches('/').to_owned(),
+                content,
+                assumed,
+            });
         }
     }
     clusters

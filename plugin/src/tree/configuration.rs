@@ -30,8 +30,11 @@ fn is_control_plane(release: &Release) -> bool {
 
 /// The configuration of the cluster with `content`.
 pub(super) fn find(content: &Content) -> Result<FoundConfiguration, Failure> {
-    let mut objects: Vec<&Document> =
-        content.documents.iter().filter(|it| it.is(ENVOY_GATEWAY, "EnvoyGateway")).collect();
+    let mut objects: Vec<&Document> = content
+        .documents
+        .iter()
+        .filter(|it| it.is(ENVOY_GATEWAY, "EnvoyGateway"))
+        .collect();
     objects.dedup_by_key(|it| it.location(""));
     match objects.as_slice() {
         [] => {}
@@ -49,13 +52,24 @@ pub(super) fn find(content: &Content) -> Result<FoundConfiguration, Failure> {
         return Ok(assumed(text, document, document.namespace(), "the ConfigMap"));
     }
     if let Some(release) = content.releases.iter().find(|it| is_control_plane(it)) {
-        let values = release.values.pointer("/config/envoyGateway").filter(|it| it.is_object());
+        let values = release
+            .values
+            .pointer("/config/envoyGateway")
+            .filter(|it| it.is_object());
         // Nothing in the tree says with which values a chart is installed that is itself an entry point.
         if values.is_none() && release.declaration.kind.is_empty() {
-            return Ok(without_gates(&format!("the values of chart {} are unknown", release.name)));
+            return Ok(without_gates(&format!(
+                "the values of chart {} are unknown",
+                release.name
+            )));
         }
         let what = format!("`config.envoyGateway` in the values of release {}", release.name);
-        return Ok(assumed(&values.unwrap_or(&json!({})).to_string(), &release.declaration, &release.namespace, &what));
+        return Ok(assumed(
+            &values.unwrap_or(&json!({})).to_string(),
+            &release.declaration,
+            &release.namespace,
+            &what,
+        ));
     }
     Ok(if content.is_gitops {
         without_gates("the files have no EnvoyGateway configuration")
@@ -82,13 +96,22 @@ fn assumed(text: &str, document: &Document, namespace: &str, what: &str) -> Foun
     let place = format!("{what} ({})", document.location(""));
     match decode::config(&document.file.name, text) {
         Ok(mut decoded) => {
-            decoded.extras.namespace =
-                decoded.extras.namespace.or(Some(namespace.to_owned()).filter(|it| !it.is_empty()));
+            decoded.extras.namespace = decoded
+                .extras
+                .namespace
+                .or(Some(namespace.to_owned()).filter(|it| !it.is_empty()));
             let assumed = Some(format!("the EnvoyGateway configuration is {place}"));
-            FoundConfiguration { configuration: Configuration::of(decoded), warnings: Vec::new(), assumed }
+            FoundConfiguration {
+                configuration: Configuration::of(decoded),
+                warnings: Vec::new(),
+                assumed,
+            }
         }
         Err(findings) => {
-            let why = findings.first().map(|it| format!(" ({}: {})", it.path, it.message)).unwrap_or_default();
+            let why = findings
+                .first()
+                .map(|it| format!(" ({}: {})", it.path, it.message))
+                .unwrap_or_default();
             without_gates(&format!("{place} is no valid configuration{why}"))
         }
     }
@@ -98,8 +121,12 @@ fn assumed(text: &str, document: &Document, namespace: &str, what: &str) -> Foun
 fn without_gates(why: &str) -> FoundConfiguration {
     let apis = json!({"extensionApis": {"enableBackend": true, "enableEnvoyPatchPolicy": true, "enableLua": true}});
     FoundConfiguration {
-        configuration: decode::config("", &apis.to_string()).map(Configuration::of).unwrap_or_default(),
+        configuration: decode::config("", &apis.to_string())
+            .map(Configuration::of)
+            .unwrap_or_default(),
         warnings: Vec::new(),
-        assumed: Some(format!("Backends, patch policies and Lua are enabled, since {why}; pass one with --config")),
+        assumed: Some(format!(
+            "Backends, patch policies and Lua are enabled, since {why}; pass one with --config"
+        )),
     }
 }

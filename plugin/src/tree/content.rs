@@ -91,7 +91,12 @@ impl Content {
         for (why, what) in &self.not_checked {
             budget.spend_bytes(VALUE_BYTES + why.len() + what.len());
         }
-        for name in self.remote.iter().map(String::len).chain(self.used.iter().map(|it| it.as_os_str().len())) {
+        for name in self
+            .remote
+            .iter()
+            .map(String::len)
+            .chain(self.used.iter().map(|it| it.as_os_str().len()))
+        {
             budget.spend_bytes(VALUE_BYTES + name);
         }
     }
@@ -103,13 +108,18 @@ impl Content {
 
     /// Whether it has a Gateway.
     pub(crate) fn has_gateway(&self) -> bool {
-        self.documents.iter().any(|it| it.kind == "Gateway" && it.is_of_gateway())
+        self.documents
+            .iter()
+            .any(|it| it.kind == "Gateway" && it.is_of_gateway())
     }
 
     /// The last object of this kind, name and namespace. One without a namespace may be in any.
     pub(crate) fn find(&self, kind: &str, namespace: &str, name: &str) -> Option<&Document> {
         let is_in = |it: &Document| namespace.is_empty() || it.namespace().is_empty() || it.namespace() == namespace;
-        self.documents.iter().rev().find(|it| it.kind == kind && it.name() == name && is_in(it))
+        self.documents
+            .iter()
+            .rev()
+            .find(|it| it.kind == kind && it.name() == name && is_in(it))
     }
 }
 
@@ -143,7 +153,12 @@ pub(crate) struct Release {
 impl Release {
     /// Spends what a copy of it costs.
     pub(crate) fn spend_copy(&self, budget: &RenderBudget) {
-        let Chart { name, version, repository, directory: _ } = &self.chart;
+        let Chart {
+            name,
+            version,
+            repository,
+            directory: _,
+        } = &self.chart;
         let texts = [&self.name, &self.namespace, name, version, repository].map(String::len);
         budget.spend_bytes(size_of::<Self>() + size_of_val(self.inputs.as_slice()) + texts.iter().sum::<usize>());
         budget.spend_value(&self.values);
@@ -175,7 +190,8 @@ pub(crate) struct Chart {
 pub(crate) fn merge_values(values: &mut Value, over: &Value) {
     match (values, over) {
         (Value::Object(fields), Value::Object(more)) => {
-            more.iter().for_each(|(name, value)| merge_values(fields.entry(name).or_insert(Value::Null), value));
+            more.iter()
+                .for_each(|(name, value)| merge_values(fields.entry(name).or_insert(Value::Null), value));
         }
         (values, over) => over.clone_into(values),
     }
@@ -191,7 +207,10 @@ pub(crate) fn set_value(values: &mut Value, path: &str, value: Value, budget: &R
     let escaped = path.replace("\\.", "\0");
     let mut place = values;
     for step in escaped.split(['.', '[']).filter(|step| !step.is_empty()).take(64) {
-        let index = step.strip_suffix(']').and_then(|it| it.parse::<usize>().ok()).filter(|it| *it < LONGEST_LIST);
+        let index = step
+            .strip_suffix(']')
+            .and_then(|it| it.parse::<usize>().ok())
+            .filter(|it| *it < LONGEST_LIST);
         match (index, &*place) {
             (Some(_), Value::Array(_)) | (None, Value::Object(_)) => {}
             (Some(_), _) => *place = Value::Array(Vec::new()),

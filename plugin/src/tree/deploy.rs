@@ -65,7 +65,11 @@ pub(super) fn sources_of(document: &Document, repository: &Repository<'_>) -> Ve
 fn as_written(documents: Vec<Document>, budget: &RenderBudget) -> Job {
     let applied = documents.iter().filter(|it| it.is_manifest() || it.is_of_gateway());
     let used = applied.filter_map(|it| it.file.path.clone()).collect();
-    let content = Content { used, documents, ..Content::default() };
+    let content = Content {
+        used,
+        documents,
+        ..Content::default()
+    };
     content.spend_copy(budget);
     Job::Done(content)
 }
@@ -73,9 +77,17 @@ fn as_written(documents: Vec<Document>, budget: &RenderBudget) -> Job {
 /// The namespace that most objects of `content` name.
 fn likely_namespace(content: &Content) -> String {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    let named = content.documents.iter().map(Document::namespace).filter(|it| !matches!(*it, "" | "default"));
+    let named = content
+        .documents
+        .iter()
+        .map(Document::namespace)
+        .filter(|it| !matches!(*it, "" | "default"));
     named.for_each(|namespace| *counts.entry(namespace).or_default() += 1);
-    counts.into_iter().max_by_key(|(_, count)| *count).map(|(namespace, _)| namespace.to_owned()).unwrap_or_default()
+    counts
+        .into_iter()
+        .max_by_key(|(_, count)| *count)
+        .map(|(namespace, _)| namespace.to_owned())
+        .unwrap_or_default()
 }
 
 /// The one of `documents` whose file shares the longest path with that of `user`; `None` if two are as near.
@@ -86,13 +98,21 @@ fn nearest(mut documents: Vec<Document>, user: &Document) -> Option<Document> {
     };
     documents.sort_by_key(shared);
     let last = documents.pop()?;
-    documents.last().is_none_or(|next| shared(next) < shared(&last)).then_some(last)
+    documents
+        .last()
+        .is_none_or(|next| shared(next) < shared(&last))
+        .then_some(last)
 }
 
 fn note_unfollowed(document: &Document, why: Unfollowed, content: &mut Content) {
     match why {
         Unfollowed::Remote(what) => drop(content.remote.insert(what)),
-        Unfollowed::Missing(path) if document.unknown_fields.iter().any(|(field, _)| field.ends_with(".path")) => {
+        Unfollowed::Missing(path)
+            if document
+                .unknown_fields
+                .iter()
+                .any(|(field, _)| field.ends_with(".path")) =>
+        {
             note_unfollowed(
                 document,
                 Unfollowed::Unknown(format!("the path {path} has a variable without a value")),
@@ -100,10 +120,16 @@ fn note_unfollowed(document: &Document, why: Unfollowed, content: &mut Content) 
             );
         }
         Unfollowed::Missing(path) => {
-            let object = ReportedObject { origin: Some(document.location("spec.path")), ..document.reported() };
+            let object = ReportedObject {
+                origin: Some(document.location("spec.path")),
+                ..document.reported()
+            };
             let finding = BUILD_FAILS.found(object, format!("the path {path} doesn't exist"));
             let finding = finding.fix(format!("correct the path, or remove {}", document.reported()));
-            content.findings.push(Finding { severity: Severity::Warning, ..finding });
+            content.findings.push(Finding {
+                severity: Severity::Warning,
+                ..finding
+            });
         }
         Unfollowed::Unknown(why) => {
             content.has_unknown_paths = true;
@@ -132,8 +158,10 @@ impl Deployer<'_> {
             }
             let rendered = self.render(&queue);
             let mut next = Vec::new();
-            let variables: Vec<_> =
-                queue.iter().map(|source| self.variables_of(source, &deployed, &rendered)).collect();
+            let variables: Vec<_> = queue
+                .iter()
+                .map(|source| self.variables_of(source, &deployed, &rendered))
+                .collect();
             for ((source, mut content), variables) in queue.into_iter().zip(rendered).zip(variables) {
                 let namespace = source.namespace.unwrap_or_else(|| likely_namespace(&content));
                 for document in std::mem::take(&mut content.documents) {
@@ -143,16 +171,23 @@ impl Deployer<'_> {
                     let document = variables.substitute(document, &mut content, budget);
                     let document = document.with_default_namespace(&namespace, budget);
                     let is_followed = is_declaration(&document) || flux::is_release(&document);
-                    let identity = || (source.destination.clone(), document.kind.clone(), document.reported().key());
+                    let identity = || {
+                        (
+                            source.destination.clone(),
+                            document.kind.clone(),
+                            document.reported().key(),
+                        )
+                    };
                     if is_followed && followed.insert((identity(), document.location(""))) {
                         releases.extend(
                             flux::is_release(&document).then(|| (source.destination.clone(), document.clone())),
                         );
                         for found in sources_of(&document, self.repository) {
                             match found {
-                                Ok(found) if found.destination.is_empty() => {
-                                    next.push(Source { destination: source.destination.clone(), ..found })
-                                }
+                                Ok(found) if found.destination.is_empty() => next.push(Source {
+                                    destination: source.destination.clone(),
+                                    ..found
+                                }),
                                 Ok(found) => next.push(found),
                                 Err(why) => note_unfollowed(&document, why, &mut content),
                             }
@@ -165,7 +200,12 @@ impl Deployer<'_> {
             }
             queue = next;
         }
-        for Source { declaration, destination, .. } in queue {
+        for Source {
+            declaration,
+            destination,
+            ..
+        } in queue
+        {
             let why = Unfollowed::Unknown(format!("it is nested more than {MAX_DEPTH} levels deep"));
             declaration
                 .iter()
@@ -184,18 +224,27 @@ impl Deployer<'_> {
             Job::Kustomize(job) => Output::Kustomize(job.run(budget)),
             Job::Helm(job) => Output::Helm(job.run(budget)),
         });
-        let each = jobs.into_iter().zip(outputs).zip(sources).map(|(result, source)| match result {
-            (Job::Kustomize(job), Output::Kustomize(output)) => {
-                let content = self.stage.finish(job, output, source.declaration.as_ref());
-                if let Target::Directory { path, resources: _, added } = &source.target {
-                    self.built.insert((path.clone(), added.to_string()), content.clone());
+        let each = jobs
+            .into_iter()
+            .zip(outputs)
+            .zip(sources)
+            .map(|(result, source)| match result {
+                (Job::Kustomize(job), Output::Kustomize(output)) => {
+                    let content = self.stage.finish(job, output, source.declaration.as_ref());
+                    if let Target::Directory {
+                        path,
+                        resources: _,
+                        added,
+                    } = &source.target
+                    {
+                        self.built.insert((path.clone(), added.to_string()), content.clone());
+                    }
+                    content
                 }
-                content
-            }
-            (Job::Helm(job), Output::Helm(output)) => self.charts.finish(job, output),
-            (Job::Done(content), _) => content,
-            (Job::Kustomize(_) | Job::Helm(_), _) => Content::default(),
-        });
+                (Job::Helm(job), Output::Helm(output)) => self.charts.finish(job, output),
+                (Job::Done(content), _) => content,
+                (Job::Kustomize(_) | Job::Helm(_), _) => Content::default(),
+            });
         each.collect()
     }
 
@@ -214,12 +263,19 @@ impl Deployer<'_> {
                 let is_changed = added.as_object().is_some_and(|it| !it.is_empty());
                 if is_changed || files.kustomization_in(path).is_some() || resources.iter().any(|it| it.is_dir()) {
                     let is_used = |it: &&PathBuf| {
-                        it.is_dir() || files.documents(it).iter().any(|it| it.is_manifest() || it.is_of_gateway())
+                        it.is_dir()
+                            || files
+                                .documents(it)
+                                .iter()
+                                .any(|it| it.is_manifest() || it.is_of_gateway())
                     };
                     let resources: Vec<PathBuf> = resources.iter().filter(is_used).cloned().collect();
                     return Job::Kustomize(self.stage.prepare(path, &resources, added));
                 }
-                as_written(resources.iter().flat_map(|file| files.documents(file)).collect(), budget)
+                as_written(
+                    resources.iter().flat_map(|file| files.documents(file)).collect(),
+                    budget,
+                )
             }
         }
     }
@@ -235,18 +291,24 @@ impl Deployer<'_> {
                 return None;
             }
             let mut contents = deployed.get(&source.destination).into_iter().chain(rendered);
-            contents.find_map(|content| content.find(kind, namespace, name)).cloned().or_else(|| {
-                let written = files.listed.iter().filter_map(|path| files.read(path).ok());
-                let is_it = |it: &&Document| it.kind == kind && it.name() == name;
-                let all: Vec<Document> =
-                    written.flat_map(|it| it.documents.iter().filter(is_it).cloned().collect::<Vec<_>>()).collect();
-                nearest(all, source.declaration.as_ref()?)
-            })
+            contents
+                .find_map(|content| content.find(kind, namespace, name))
+                .cloned()
+                .or_else(|| {
+                    let written = files.listed.iter().filter_map(|path| files.read(path).ok());
+                    let is_it = |it: &&Document| it.kind == kind && it.name() == name;
+                    let all: Vec<Document> = written
+                        .flat_map(|it| it.documents.iter().filter(is_it).cloned().collect::<Vec<_>>())
+                        .collect();
+                    nearest(all, source.declaration.as_ref()?)
+                })
         };
         let of_flux = source.declaration.as_ref().and_then(|it| flux::variables(it, find));
         let mut variables = of_flux.unwrap_or_default();
         for (name, value) in &variables.values {
-            files.budget.spend_bytes(VALUE_BYTES + name.len() + value.as_ref().map_or(0, String::len));
+            files
+                .budget
+                .spend_bytes(VALUE_BYTES + name.len() + value.as_ref().map_or(0, String::len));
         }
         variables.values.extend(self.variables.values.clone());
         variables

@@ -44,7 +44,10 @@ pub(crate) fn text<'v>(value: &'v Value, pointer: &str) -> &'v str {
 
 /// The items of the list at `pointer` in `value`.
 pub(crate) fn items<'v>(value: &'v Value, pointer: &str) -> &'v [Value] {
-    value.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    value
+        .pointer(pointer)
+        .and_then(Value::as_array)
+        .map_or(&[], Vec::as_slice)
 }
 
 /// The first of `texts` that isn't empty.
@@ -56,32 +59,54 @@ pub(crate) fn first_set<const N: usize>(texts: [&str; N]) -> &str {
 pub(crate) fn walk<'v>(value: &'v Value, path: &str, visit: &mut impl FnMut(&str, &'v Value)) {
     visit(path, value);
     match value {
-        Value::Object(fields) => fields.iter().for_each(|(name, field)| walk(field, &child_path(path, name), visit)),
-        Value::Array(all) => all.iter().enumerate().for_each(|(at, item)| walk(item, &format!("{path}[{at}]"), visit)),
+        Value::Object(fields) => fields
+            .iter()
+            .for_each(|(name, field)| walk(field, &child_path(path, name), visit)),
+        Value::Array(all) => all
+            .iter()
+            .enumerate()
+            .for_each(|(at, item)| walk(item, &format!("{path}[{at}]"), visit)),
         _ => {}
     }
 }
 
 /// The path of the field `name` in `path`.
 pub(crate) fn child_path(path: &str, name: &str) -> String {
-    if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
+    if path.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{path}.{name}")
+    }
 }
 
 /// The name of the last field in `path`, without its index.
 pub(crate) fn field_name(path: &str) -> &str {
-    path.rsplit('.').next().and_then(|it| it.split('[').next()).unwrap_or_default()
+    path.rsplit('.')
+        .next()
+        .and_then(|it| it.split('[').next())
+        .unwrap_or_default()
 }
 
 /// The value at the field path `path`.
 pub(crate) fn value_at<'v>(value: &'v Value, path: &str) -> Option<&'v Value> {
-    let mut steps = path.split(['.', '[']).map(|step| step.trim_end_matches(']')).filter(|step| !step.is_empty());
-    steps.try_fold(value, |value, step| value.get(step).or_else(|| value.get(step.parse::<usize>().ok()?)))
+    let mut steps = path
+        .split(['.', '['])
+        .map(|step| step.trim_end_matches(']'))
+        .filter(|step| !step.is_empty());
+    steps.try_fold(value, |value, step| {
+        value.get(step).or_else(|| value.get(step.parse::<usize>().ok()?))
+    })
 }
 
 /// Parses one document of JSON or YAML.
 pub(crate) fn parse(text: &str) -> Option<Value> {
     let text = text.trim_start_matches('\u{feff}');
-    if let Some(value) = text.trim_start().starts_with('{').then(|| serde_json::from_str(text).ok()).flatten() {
+    if let Some(value) = text
+        .trim_start()
+        .starts_with('{')
+        .then(|| serde_json::from_str(text).ok())
+        .flatten()
+    {
         return Some(value);
     }
     let mut value: serde_yaml::Value = gateway_shared::yaml::file(text).ok()?;
@@ -102,7 +127,10 @@ pub(crate) fn parse_within(text: &str, budget: &RenderBudget) -> Option<Value> {
 
 /// The value of a field at the top of a block mapping, found without parsing.
 fn top_level<'t>(text: &'t str, field: &str) -> Option<&'t str> {
-    let value = text.trim_start_matches('\u{feff}').lines().find_map(|it| it.strip_prefix(field)?.strip_prefix(':'))?;
+    let value = text
+        .trim_start_matches('\u{feff}')
+        .lines()
+        .find_map(|it| it.strip_prefix(field)?.strip_prefix(':'))?;
     let value = value.split(" #").next()?.trim().trim_matches(['"', '\'']);
     Some(value).filter(|it| !it.is_empty() && !it.contains([' ', '*', '&']))
 }
@@ -128,7 +156,10 @@ impl Document {
 
     /// All of `file` as one document, which isn't parsed.
     pub(crate) fn unparsed(file: &Arc<SourceFile>) -> Self {
-        Self { parsed: Arc::new(None.into()), ..Self::at(file, 1, 0..file.text.len()) }
+        Self {
+            parsed: Arc::new(None.into()),
+            ..Self::at(file, 1, 0..file.text.len())
+        }
     }
 
     fn at(file: &Arc<SourceFile>, line: usize, range: Range<usize>) -> Self {
@@ -149,13 +180,22 @@ impl Document {
 
     /// The object `value`, which a template or generator at `line` of `file` made.
     pub(crate) fn generated(file: &Arc<SourceFile>, line: usize, value: Value) -> Self {
-        Self { is_generated: true, ..Self::at(file, line, 0..0) }.with_value(value)
+        Self {
+            is_generated: true,
+            ..Self::at(file, line, 0..0)
+        }
+        .with_value(value)
     }
 
     /// The same document, rendered as `value`.
     pub(crate) fn with_value(self, value: Value) -> Self {
         let [api_version, kind] = ["/apiVersion", "/kind"].map(|pointer| text(&value, pointer).to_owned());
-        Self { api_version, kind, rendered: Some(Arc::new(value)), ..self }
+        Self {
+            api_version,
+            kind,
+            rendered: Some(Arc::new(value)),
+            ..self
+        }
     }
 
     /// Its text in its file.
@@ -165,12 +205,17 @@ impl Document {
 
     /// The document as it is written; `None` if that isn't YAML, or it is generated.
     pub(crate) fn source(&self) -> Option<&Value> {
-        self.parsed.get_or_init(|| parse(self.source_text()).filter(|_| !self.is_generated)).as_ref()
+        self.parsed
+            .get_or_init(|| parse(self.source_text()).filter(|_| !self.is_generated))
+            .as_ref()
     }
 
     /// The document as it is applied; null if it isn't YAML.
     pub(crate) fn value(&self) -> &Value {
-        self.rendered.as_deref().or_else(|| self.source()).unwrap_or(&Value::Null)
+        self.rendered
+            .as_deref()
+            .or_else(|| self.source())
+            .unwrap_or(&Value::Null)
     }
 
     /// An estimate of the memory of [`Self::value`].
@@ -256,7 +301,9 @@ impl Document {
             return self;
         }
         let mut value = self.value().clone();
-        let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) else { return self };
+        let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) else {
+            return self;
+        };
         metadata.insert("namespace".to_owned(), namespace.into());
         self.with_value(value)
     }
@@ -264,7 +311,13 @@ impl Document {
     /// The object as reports name it.
     pub(crate) fn reported(&self) -> ReportedObject {
         let (kind, namespace, name) = (self.kind.clone(), self.namespace().to_owned(), self.name().to_owned());
-        ReportedObject { kind, namespace, name, generation: None, origin: Some(self.location("")) }
+        ReportedObject {
+            kind,
+            namespace,
+            name,
+            generation: None,
+            origin: Some(self.location("")),
+        }
     }
 
     /// The object as its file names it, before kustomize changed its name or namespace.
@@ -293,20 +346,40 @@ impl Document {
         if self.is_generated {
             return (&self.file.name, self.line_in_template(path));
         }
-        let skipped = self.source_text().lines().take_while(|it| it.trim().is_empty() || it.trim().starts_with('#'));
+        let skipped = self
+            .source_text()
+            .lines()
+            .take_while(|it| it.trim().is_empty() || it.trim().starts_with('#'));
         let of_field = (!path.is_empty()).then(|| self.as_written()).flatten();
         let of_field = of_field.and_then(|object| edit::line_of(self.source_text(), &object, path));
-        (&self.file.name, self.line + of_field.map_or_else(|| skipped.count(), |line| line - 1))
+        (
+            &self.file.name,
+            self.line + of_field.map_or_else(|| skipped.count(), |line| line - 1),
+        )
     }
 
     /// The line of the template that most likely writes the field at `path`: that of each of its keys in turn.
     fn line_in_template(&self, path: &str) -> usize {
-        let lines = self.file.text.lines().zip(1..).skip(self.line).take_while(|(line, _)| !line.starts_with("---"));
-        path.split('.').filter_map(|step| step.split('[').next()).fold(self.line, |from, key| {
-            let has_key =
-                |line: &str| line.trim_start_matches([' ', '-']).split_once(':').is_some_and(|it| it.0 == key);
-            lines.clone().find(|(line, number)| *number > from && has_key(line)).map_or(from, |(_, number)| number)
-        })
+        let lines = self
+            .file
+            .text
+            .lines()
+            .zip(1..)
+            .skip(self.line)
+            .take_while(|(line, _)| !line.starts_with("---"));
+        path.split('.')
+            .filter_map(|step| step.split('[').next())
+            .fold(self.line, |from, key| {
+                let has_key = |line: &str| {
+                    line.trim_start_matches([' ', '-'])
+                        .split_once(':')
+                        .is_some_and(|it| it.0 == key)
+                };
+                lines
+                    .clone()
+                    .find(|(line, number)| *number > from && has_key(line))
+                    .map_or(from, |(_, number)| number)
+            })
     }
 
     fn line_in_inputs(&self, path: &str) -> Option<(&str, usize)> {
@@ -316,8 +389,10 @@ impl Document {
             let written = self.source().and_then(|source| value_at(source, path));
             let is_variable = written.and_then(Value::as_str).is_some_and(|it| it.contains("${"));
             if written != Some(value) && !is_variable && (value.is_string() || value.is_number()) {
-                changed
-                    .push((field_name(path).to_owned(), value.as_str().map_or_else(|| value.to_string(), Into::into)));
+                changed.push((
+                    field_name(path).to_owned(),
+                    value.as_str().map_or_else(|| value.to_string(), Into::into),
+                ));
             }
         });
         // The name of a reference says most about it.
@@ -336,7 +411,10 @@ impl Document {
             };
             [field.as_str(), "value", "-"].into_iter().find_map(|field| {
                 self.inputs.iter().find_map(|file| {
-                    Some((file.name.as_str(), 1 + file.text.lines().position(|line| sets(line, field))?))
+                    Some((
+                        file.name.as_str(),
+                        1 + file.text.lines().position(|line| sets(line, field))?,
+                    ))
                 })
             })
         })

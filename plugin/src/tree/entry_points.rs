@@ -17,9 +17,19 @@ use super::render::kustomize::RESOURCE_FIELDS;
 
 /// The sources and paths that the Flux and Argo CD objects of a tree name.
 pub(super) fn declared_paths(files: &Files) -> Vec<(String, String)> {
-    let documents = files.listed.iter().flat_map(|path| files.documents(path)).filter(is_declaration);
+    let documents = files
+        .listed
+        .iter()
+        .flat_map(|path| files.documents(path))
+        .filter(is_declaration);
     documents
-        .flat_map(|it| if flux::is_kustomization(&it) { vec![flux::path(&it)] } else { argo::paths(&it) })
+        .flat_map(|it| {
+            if flux::is_kustomization(&it) {
+                vec![flux::path(&it)]
+            } else {
+                argo::paths(&it)
+            }
+        })
         .collect()
 }
 
@@ -36,23 +46,41 @@ struct Graph<'t> {
 impl<'t> Graph<'t> {
     fn new(repository: &Repository<'t>) -> Self {
         let files = repository.files;
-        let mut graph = Self { files, edges: BTreeMap::new(), declaring: BTreeSet::new(), included: BTreeSet::new() };
-        let charts: BTreeSet<&Path> =
-            files.listed.iter().filter(|it| it.ends_with("Chart.yaml")).filter_map(|it| it.parent()).collect();
+        let mut graph = Self {
+            files,
+            edges: BTreeMap::new(),
+            declaring: BTreeSet::new(),
+            included: BTreeSet::new(),
+        };
+        let charts: BTreeSet<&Path> = files
+            .listed
+            .iter()
+            .filter(|it| it.ends_with("Chart.yaml"))
+            .filter_map(|it| it.parent())
+            .collect();
         for path in &files.listed {
             if files.budget.is_spent() {
                 break;
             }
             let directory = path.parent().unwrap_or(path);
-            let chart =
-                path.ancestors().filter(|it| charts.contains(it) && files.kustomization_in(it).is_none()).last();
+            let chart = path
+                .ancestors()
+                .filter(|it| charts.contains(it) && files.kustomization_in(it).is_none())
+                .last();
             let documents = files.documents(path);
             let (node, edges) = match chart {
                 Some(chart) => (chart, Vec::new()),
-                None if Files::is_kustomization(path) && files.kustomization_in(directory).is_some() => {
-                    (directory, documents.iter().flat_map(|it| included(files, directory, it.value())).collect())
-                }
-                None => (path.as_path(), documents.iter().flat_map(|it| deployed(it, repository)).collect()),
+                None if Files::is_kustomization(path) && files.kustomization_in(directory).is_some() => (
+                    directory,
+                    documents
+                        .iter()
+                        .flat_map(|it| included(files, directory, it.value()))
+                        .collect(),
+                ),
+                None => (
+                    path.as_path(),
+                    documents.iter().flat_map(|it| deployed(it, repository)).collect(),
+                ),
             };
             files.budget.blame(&files.name(path));
             if documents.iter().any(is_declaration) {
@@ -95,7 +123,10 @@ impl<'t> Graph<'t> {
 
     /// Whether `root` is in the directory of a kustomization or an Application, which leaves it out.
     fn is_unlisted(&self, root: &Path) -> bool {
-        let mut around = root.ancestors().skip(1).take_while(|it| it.starts_with(&self.files.directory));
+        let mut around = root
+            .ancestors()
+            .skip(1)
+            .take_while(|it| it.starts_with(&self.files.directory));
         around.any(|it| self.edges.contains_key(it) || self.included.contains(it)) && !self.included.contains(root)
     }
 
@@ -116,9 +147,21 @@ impl<'t> Graph<'t> {
                 .next()
                 .filter(|it| it.text("/type") != "library")?;
             let name = declaration.text("/name").to_owned();
-            let chart = Chart { name: name.clone(), directory: Some(root.to_path_buf()), ..Chart::default() };
+            let chart = Chart {
+                name: name.clone(),
+                directory: Some(root.to_path_buf()),
+                ..Chart::default()
+            };
             let (namespace, values, inputs) = (String::new(), json!({}), Vec::new());
-            Target::Chart(Box::new(Release { name, namespace, chart, values, inputs, declaration, unrendered: None }))
+            Target::Chart(Box::new(Release {
+                name,
+                namespace,
+                chart,
+                values,
+                inputs,
+                declaration,
+                unrendered: None,
+            }))
         } else {
             let mut documents = files.documents(root);
             // The rest of a file that deploys itself is rendered with the settings of its own object.
@@ -129,27 +172,39 @@ impl<'t> Graph<'t> {
         };
         // Whoever installs a chart chooses its namespace.
         let namespace = (!matches!(target, Target::Chart(_))).then(String::new);
-        Some(Source { namespace, ..Source::plain(target) })
+        Some(Source {
+            namespace,
+            ..Source::plain(target)
+        })
     }
 }
 
 /// The files and directories that a kustomization names.
 fn included(files: &Files, directory: &Path, kustomization: &Value) -> Vec<PathBuf> {
-    let lists = RESOURCE_FIELDS.into_iter().chain(["/patches", "/patchesStrategicMerge", "/patchesJson6902"]);
+    let lists = RESOURCE_FIELDS
+        .into_iter()
+        .chain(["/patches", "/patchesStrategicMerge", "/patchesJson6902"]);
     let entries = lists.flat_map(|pointer| items(kustomization, pointer));
-    let references = entries.map(|it| it.as_str().unwrap_or_else(|| text(it, "/path"))).filter(|it| !it.is_empty());
-    references.filter_map(|reference| files.resolve(directory, reference).ok()).collect()
+    let references = entries
+        .map(|it| it.as_str().unwrap_or_else(|| text(it, "/path")))
+        .filter(|it| !it.is_empty());
+    references
+        .filter_map(|reference| files.resolve(directory, reference).ok())
+        .collect()
 }
 
 /// The files and directories that `document` deploys.
 fn deployed(document: &Document, repository: &Repository<'_>) -> Vec<PathBuf> {
-    let each = sources_of(document, repository).into_iter().flatten().flat_map(|source| match source.target {
-        Target::Directory { path, resources, added } => {
-            [included(repository.files, &path, &added), resources, vec![path]].concat()
-        }
-        Target::Chart(release) => release.chart.directory.into_iter().collect(),
-        Target::Documents(_) => Vec::new(),
-    });
+    let each = sources_of(document, repository)
+        .into_iter()
+        .flatten()
+        .flat_map(|source| match source.target {
+            Target::Directory { path, resources, added } => {
+                [included(repository.files, &path, &added), resources, vec![path]].concat()
+            }
+            Target::Chart(release) => release.chart.directory.into_iter().collect(),
+            Target::Documents(_) => Vec::new(),
+        });
     each.collect()
 }
 
@@ -167,7 +222,9 @@ impl Rendered {
             if budget.is_spent() {
                 return;
             }
-            let Some(source) = (!self.used.contains(root)).then(|| graph.source(root)).flatten() else { continue };
+            let Some(source) = (!self.used.contains(root)).then(|| graph.source(root)).flatten() else {
+                continue;
+            };
             let deployed = deployer.deploy(source);
             budget.blame(&graph.files.name(root));
             let used: BTreeSet<PathBuf> = deployed.values().flat_map(|it| it.used.clone()).collect();
@@ -178,7 +235,15 @@ impl Rendered {
             self.used.extend(used);
             let path = root.strip_prefix(&graph.files.directory).unwrap_or(root);
             let part = |(destination, content)| {
-                (root.clone(), Part { path: path.to_path_buf(), is_file: root.is_file(), destination, content })
+                (
+                    root.clone(),
+                    Part {
+                        path: path.to_path_buf(),
+                        is_file: root.is_file(),
+                        destination,
+                        content,
+                    },
+                )
             };
             self.parts.extend(deployed.into_iter().map(part));
         }
@@ -192,14 +257,24 @@ impl Rendered {
 /// Renders all entry points of a tree. The last part has what nothing deploys.
 pub(super) fn render(deployer: &mut Deployer<'_>) -> Vec<Part> {
     let (graph, mut rendered) = (Graph::new(deployer.repository), Rendered::default());
-    let (gitops, plain): (Vec<_>, Vec<_>) =
-        graph.roots().into_iter().partition(|it| graph.reach(it).iter().any(|it| graph.declaring.contains(*it)));
+    let (gitops, plain): (Vec<_>, Vec<_>) = graph
+        .roots()
+        .into_iter()
+        .partition(|it| graph.reach(it).iter().any(|it| graph.declaring.contains(*it)));
     let listed = |roots: &[&PathBuf]| {
-        roots.iter().filter(|it| !graph.is_unlisted(it)).map(|it| (*it).clone()).collect::<Vec<_>>()
+        roots
+            .iter()
+            .filter(|it| !graph.is_unlisted(it))
+            .map(|it| (*it).clone())
+            .collect::<Vec<_>>()
     };
     rendered.add(listed(&gitops).iter(), &graph, deployer);
     if !rendered.any(Content::has_gateway) {
-        rendered.add(gitops.iter().copied().filter(|it| graph.reach(it).len() > 1), &graph, deployer);
+        rendered.add(
+            gitops.iter().copied().filter(|it| graph.reach(it).len() > 1),
+            &graph,
+            deployer,
+        );
     }
     // Where Flux or Argo CD deploys the Gateways, other files are examples, archives or a bootstrap.
     if !rendered.any(|it| it.is_gitops && it.has_gateway()) || rendered.any(|it| it.has_unknown_paths) {
@@ -211,7 +286,12 @@ pub(super) fn render(deployer: &mut Deployer<'_>) -> Vec<Part> {
     let rest = undeployed(graph.files, &rendered.used);
     let mut parts: Vec<Part> = rendered.parts.into_iter().map(|(_, part)| part).collect();
     parts.sort_by(|a, b| a.path.cmp(&b.path));
-    parts.push(Part { path: PathBuf::new(), is_file: true, destination: String::new(), content: rest });
+    parts.push(Part {
+        path: PathBuf::new(),
+        is_file: true,
+        destination: String::new(),
+        content: rest,
+    });
     parts
 }
 
@@ -222,11 +302,18 @@ fn undeployed(files: &Files, used: &BTreeSet<PathBuf>) -> Content {
         |path: &PathBuf| used.contains(path) || path.ancestors().any(|it| used.contains(it) && Files::is_chart(it));
     for path in files.listed.iter().filter(|path| !is_used(path)) {
         let documents = files.documents(path);
-        if documents.iter().any(|it| it.is_of_gateway() || it.source_text().contains("parentRefs:")) {
+        if documents
+            .iter()
+            .any(|it| it.is_of_gateway() || it.source_text().contains("parentRefs:"))
+        {
             content.leave_unchecked(files.name(path), "not deployed by any kustomization or application");
         }
         // These are often applied by hand, before the deployment tool runs.
-        content.unchecked.extend(documents.into_iter().filter(|it| it.is("", "Secret") || it.kind == "GatewayClass"));
+        content.unchecked.extend(
+            documents
+                .into_iter()
+                .filter(|it| it.is("", "Secret") || it.kind == "GatewayClass"),
+        );
     }
     content
 }

@@ -86,7 +86,10 @@ pub(super) fn root_of(directory: &Path, written: &Path) -> PathBuf {
     let current = std::env::current_dir().and_then(|it| it.canonicalize()).ok();
     let current = current.filter(|current| written.is_relative() && directory.starts_with(current));
     let repository = directory.ancestors().find(|it| it.join(".git").exists());
-    repository.map(Path::to_path_buf).or(current).unwrap_or_else(|| directory.to_path_buf())
+    repository
+        .map(Path::to_path_buf)
+        .or(current)
+        .unwrap_or_else(|| directory.to_path_buf())
 }
 
 /// A temporary directory that only this user can read, since the copies in it include Secrets.
@@ -99,7 +102,12 @@ pub(super) fn private_directory() -> std::io::Result<tempfile::TempDir> {
 
 /// A [private directory](private_directory) for the copies that tools get, and its canonical path.
 pub(super) fn stage_directory() -> Result<(tempfile::TempDir, PathBuf), Failure> {
-    let failed = |error| Failure::new(Exit::Undetermined, format!("a temporary directory can't be created: {error}"));
+    let failed = |error| {
+        Failure::new(
+            Exit::Undetermined,
+            format!("a temporary directory can't be created: {error}"),
+        )
+    };
     let directory = private_directory().map_err(failed)?;
     let path = directory.path().canonicalize().map_err(failed)?;
     Ok((directory, path))
@@ -114,12 +122,17 @@ impl Files {
         edited: &BTreeMap<PathBuf, String>,
         budget: &Arc<RenderBudget>,
     ) -> Result<Self, Failure> {
-        let directory = written.canonicalize().map_err(|error| input::unreadable(written, &error))?;
+        let directory = written
+            .canonicalize()
+            .map_err(|error| input::unreadable(written, &error))?;
         let root = root.map_or_else(|| root_of(&directory, written), Path::to_path_buf);
         let invalid = |error: ignore::Error| Failure::new(Exit::Usage, format!("invalid --exclude: {error}"));
         let mut excluded = GitignoreBuilder::new(&directory);
         for pattern in excludes {
-            let below = Path::new(pattern).strip_prefix(written).ok().filter(|it| !it.as_os_str().is_empty());
+            let below = Path::new(pattern)
+                .strip_prefix(written)
+                .ok()
+                .filter(|it| !it.as_os_str().is_empty());
             let below = below.map(|path| format!("/{}", path.display()));
             for line in below.iter().chain([pattern]) {
                 excluded.add_line(None, line).map_err(invalid)?;
@@ -137,7 +150,10 @@ impl Files {
             aliases: Budget::of_files().into(),
             budget: Arc::clone(budget),
         };
-        Ok(Self { listed: files.manifests_below(&files.directory).into_iter().collect(), ..files })
+        Ok(Self {
+            listed: files.manifests_below(&files.directory).into_iter().collect(),
+            ..files
+        })
     }
 
     /// The files in `directory` and below, without those that are hidden, ignored by Git or excluded. Links to
@@ -152,17 +168,24 @@ impl Files {
     pub(super) fn manifests_below(&self, directory: &Path) -> Vec<PathBuf> {
         let is_wanted = |path: &PathBuf| input::has_manifest_extension(path) || Self::is_kustomization(path);
         let found: Vec<PathBuf> = self.below(directory).into_iter().filter(is_wanted).collect();
-        self.budget.spend_bytes(found.iter().map(|path| VALUE_BYTES + path.as_os_str().len()).sum());
+        self.budget
+            .spend_bytes(found.iter().map(|path| VALUE_BYTES + path.as_os_str().len()).sum());
         found
     }
 
     fn is_excluded(&self, path: &Path) -> bool {
-        path.starts_with(&self.directory) && self.excluded.matched_path_or_any_parents(path, path.is_dir()).is_ignore()
+        path.starts_with(&self.directory)
+            && self
+                .excluded
+                .matched_path_or_any_parents(path, path.is_dir())
+                .is_ignore()
     }
 
     /// Whether the canonical path `target` is in the work tree. Git's own directory isn't, and may hold credentials.
     pub(super) fn contains(&self, target: &Path) -> bool {
-        target.strip_prefix(&self.root).is_ok_and(|rest| !rest.iter().any(|step| step.eq_ignore_ascii_case(".git")))
+        target
+            .strip_prefix(&self.root)
+            .is_ok_and(|rest| !rest.iter().any(|step| step.eq_ignore_ascii_case(".git")))
     }
 
     /// The path that `reference` in the directory `base` names.
@@ -181,7 +204,11 @@ impl Files {
 
     /// The name of `path` in messages: the way to it from the current directory.
     pub(super) fn name(&self, path: &Path) -> String {
-        let up = self.directory.ancestors().enumerate().find_map(|(up, it)| Some((up, path.strip_prefix(it).ok()?)));
+        let up = self
+            .directory
+            .ancestors()
+            .enumerate()
+            .find_map(|(up, it)| Some((up, path.strip_prefix(it).ok()?)));
         let name = match up {
             Some((0, rest)) if rest.as_os_str().is_empty() => self.written.clone(),
             Some((0, rest)) => self.written.join(rest),
@@ -217,29 +244,47 @@ impl Files {
     /// The file `path`, split into documents.
     pub(super) fn read(&self, path: &Path) -> Result<Arc<ParsedFile>, Unreadable> {
         let mut read = self.read.borrow_mut();
-        read.entry(path.to_path_buf()).or_insert_with(|| self.parse(path).map(Arc::new)).clone()
+        read.entry(path.to_path_buf())
+            .or_insert_with(|| self.parse(path).map(Arc::new))
+            .clone()
     }
 
     fn parse(&self, path: &Path) -> Result<ParsedFile, Unreadable> {
-        let text = decode::text(&self.bytes(path)?).map_err(|(_, why)| Unreadable::Invalid(why))?.into_owned();
-        let source = Arc::new(SourceFile { name: self.name(path), path: Some(path.to_path_buf()), text });
-        let texts: Vec<&str> = decode::documents(&source.text).iter().map(|document| document.text).collect();
+        let text = decode::text(&self.bytes(path)?)
+            .map_err(|(_, why)| Unreadable::Invalid(why))?
+            .into_owned();
+        let source = Arc::new(SourceFile {
+            name: self.name(path),
+            path: Some(path.to_path_buf()),
+            text,
+        });
+        let texts: Vec<&str> = decode::documents(&source.text)
+            .iter()
+            .map(|document| document.text)
+            .collect();
         let mut kinds = source.text.lines().filter_map(|line| line.strip_prefix("kind:"));
         for text in &texts {
             // Definitions, and files without objects, are rarely parsed.
             let is_parsed = text.contains("apiVersion") && !text.contains("kind: CustomResourceDefinition");
-            self.budget.spend_bytes(size_of::<Document>() + if is_parsed { parsed_bytes(text) } else { 0 });
+            self.budget
+                .spend_bytes(size_of::<Document>() + if is_parsed { parsed_bytes(text) } else { 0 });
         }
         self.within_budget()?;
         let documents = match self.aliases.borrow_mut().admit(&texts) {
             Ok(()) => Document::all(&source),
             // The decoder reports the limit as an error.
             Err(_) if kinds.any(|kind| ObjectKind::named(kind.trim()).is_some()) => {
-                vec![Document { is_named: true, ..Document::unparsed(&source) }]
+                vec![Document {
+                    is_named: true,
+                    ..Document::unparsed(&source)
+                }]
             }
             Err((_, limit)) => return Err(Unreadable::Invalid(limit.to_string())),
         };
-        for document in documents.iter().filter(|it| it.is_manifest() && it.kind != "CustomResourceDefinition") {
+        for document in documents
+            .iter()
+            .filter(|it| it.is_manifest() && it.kind != "CustomResourceDefinition")
+        {
             if document.may_have_aliases() {
                 self.budget.spend_value(document.value());
                 self.within_budget()?;
@@ -258,12 +303,16 @@ impl Files {
 
     /// Whether `path` is the file of a kustomization.
     pub(super) fn is_kustomization(path: &Path) -> bool {
-        path.file_name().is_some_and(|name| KUSTOMIZATION_FILES.iter().any(|it| name == *it))
+        path.file_name()
+            .is_some_and(|name| KUSTOMIZATION_FILES.iter().any(|it| name == *it))
     }
 
     /// The file that makes `directory` a kustomization. A Flux Kustomization may have the same file name.
     pub(super) fn kustomization_in(&self, directory: &Path) -> Option<PathBuf> {
-        let path = KUSTOMIZATION_FILES.iter().map(|name| directory.join(name)).find(|path| path.is_file())?;
+        let path = KUSTOMIZATION_FILES
+            .iter()
+            .map(|name| directory.join(name))
+            .find(|path| path.is_file())?;
         let is_of_kustomize = |it: &Document| matches!(it.group(), "" | "kustomize.config.k8s.io");
         self.documents(&path).iter().all(is_of_kustomize).then_some(path)
     }

@@ -39,9 +39,16 @@ impl Health {
     fn of(input: &TreeInput<'_>, edits: &Edits, piped: Option<&SourceFile>) -> Result<Self, Failure> {
         let mut health = Self::default();
         let mut piped = piped.map(|file| edits.text(file)).unwrap_or_default().as_bytes();
-        for cluster in input.read_edited(&edits.by_path, &mut Reader::new(&mut piped))?.clusters {
+        for cluster in input
+            .read_edited(&edits.by_path, &mut Reader::new(&mut piped))?
+            .clusters
+        {
             health.errors += cluster.sources.faults.len()
-                + cluster.findings.iter().filter(|it| it.severity == Severity::Error).count();
+                + cluster
+                    .findings
+                    .iter()
+                    .filter(|it| it.severity == Severity::Error)
+                    .count();
             let translated = input.translate(cluster);
             for row in status(&translated.context(), &Filter::default()).items {
                 let key = [translated.cluster.name.clone(), row.object.to_string(), row.parent];
@@ -57,11 +64,19 @@ impl Health {
     /// The requests that are reachable now and weren't `before`, if nothing but the objects `own` has changed.
     fn review(&self, before: &Self, own: &[ReportedObject]) -> CheckResult {
         if !self.outcomes.keys().eq(before.outcomes.keys()) {
-            return Err(FixRefusal::Unchecked("it changes which clusters the files have".to_owned()));
+            return Err(FixRefusal::Unchecked(
+                "it changes which clusters the files have".to_owned(),
+            ));
         }
         let mut reachable = Vec::new();
         for ((cluster, new), old) in self.outcomes.iter().zip(before.outcomes.values()) {
-            let located = |text: String| if cluster.is_empty() { text } else { format!("{text} in cluster {cluster}") };
+            let located = |text: String| {
+                if cluster.is_empty() {
+                    text
+                } else {
+                    format!("{text} in cluster {cluster}")
+                }
+            };
             let requests = review(&access::changes(old, new), own).map_err(|why| FixRefusal::Harmful(located(why)))?;
             reachable.extend(requests.into_iter().map(located));
         }
@@ -71,17 +86,26 @@ impl Health {
     /// What is worse than `before`.
     fn worse_than(&self, before: &Self) -> Option<FixRefusal> {
         let states = |health: &'_ Self, broken| -> BTreeSet<[String; 2]> {
-            let keys = health.objects.iter().filter(|(_, (is_broken, _))| *is_broken == broken).map(|(key, _)| key);
-            keys.map(|[cluster, object, _]| [cluster.clone(), object.clone()]).collect()
+            let keys = health
+                .objects
+                .iter()
+                .filter(|(_, (is_broken, _))| *is_broken == broken)
+                .map(|(key, _)| key);
+            keys.map(|[cluster, object, _]| [cluster.clone(), object.clone()])
+                .collect()
         };
         let worked = &states(before, false) - &states(before, true);
-        let of_object =
-            states(self, true).intersection(&worked).next().map(|[cluster, object]| match cluster.as_str() {
+        let of_object = states(self, true)
+            .intersection(&worked)
+            .next()
+            .map(|[cluster, object]| match cluster.as_str() {
                 "" => format!("it breaks {object}"),
                 cluster => format!("it breaks {object} in cluster {cluster}"),
             });
         let of_file = || FixRefusal::Unchecked("it makes a file invalid".to_owned());
-        of_object.map(FixRefusal::Harmful).or_else(|| (self.errors > before.errors).then(of_file))
+        of_object
+            .map(FixRefusal::Harmful)
+            .or_else(|| (self.errors > before.errors).then(of_file))
     }
 }
 
@@ -104,11 +128,17 @@ fn assumption(action: &Action, cluster: &TreeCluster, has_namespace: bool) -> Op
         })
     };
     let is_stand_in = |name: &str| {
-        cluster.expected.stand_ins.iter().any(|it| it.row() != ObjectKind::Namespace && *it.key().name == *name)
+        cluster
+            .expected
+            .stand_ins
+            .iter()
+            .any(|it| it.row() != ObjectKind::Namespace && *it.key().name == *name)
     };
     let mut found = None;
     walk(&values.into(), "", &mut |path, value| {
-        let Some(text) = value.as_str().filter(|_| found.is_none()) else { return };
+        let Some(text) = value.as_str().filter(|_| found.is_none()) else {
+            return;
+        };
         found = match field_name(path) {
             _ if cluster.sources.unknowns.placeholders.iter().any(|it| text.contains(it)) => {
                 Some(format!("{text} has a variable without a value"))
@@ -127,10 +157,16 @@ fn assumption(action: &Action, cluster: &TreeCluster, has_namespace: bool) -> Op
 /// Why editing the text of `document` wouldn't have the effect of `patch`.
 fn obstacle(document: &Document, patch: &Patch) -> Option<String> {
     if document.is_generated {
-        return Some(format!("the object comes from a template or generator ({})", document.location("")));
+        return Some(format!(
+            "the object comes from a template or generator ({})",
+            document.location("")
+        ));
     }
     let (written, rendered) = (document.source()?, document.rendered.as_deref()?);
-    let mut pointers = patch.operations.iter().filter_map(|it| Some(it.path.as_deref()?.trim_end_matches("/-")));
+    let mut pointers = patch
+        .operations
+        .iter()
+        .filter_map(|it| Some(it.path.as_deref()?.trim_end_matches("/-")));
     // A patch that adds a list item moves the others.
     let differs = |pointer: &str| {
         let mut lists = pointer.match_indices('/').filter_map(|(end, _)| pointer.get(..end));
@@ -138,7 +174,9 @@ fn obstacle(document: &Document, patch: &Patch) -> Option<String> {
         written.pointer(pointer) != rendered.pointer(pointer)
             || lists.any(|list| length(written, list) != length(rendered, list))
     };
-    pointers.any(differs).then(|| "a patch or a variable sets the field".to_owned())
+    pointers
+        .any(differs)
+        .then(|| "a patch or a variable sets the field".to_owned())
 }
 
 /// The new texts of files.
@@ -162,7 +200,11 @@ impl Edits {
     fn with(&self, file: &SourceFile, text: String) -> Result<Self, Failure> {
         let mut edits = self.clone();
         match &file.path {
-            Some(path) => drop(edits.by_path.insert(path.canonicalize().map_err(|it| unwritable(file, &it))?, text)),
+            Some(path) => drop(
+                edits
+                    .by_path
+                    .insert(path.canonicalize().map_err(|it| unwritable(file, &it))?, text),
+            ),
             None => edits.piped = Some(text),
         }
         Ok(edits)
@@ -174,7 +216,9 @@ impl Edits {
         patch: &Patch,
         cluster: &'c TreeCluster,
     ) -> Result<Result<(&'c Arc<SourceFile>, String), String>, Failure> {
-        let document = cluster.documents.get(&(patch.kind.clone(), ObjectKey::new(&patch.namespace, &patch.name)));
+        let document = cluster
+            .documents
+            .get(&(patch.kind.clone(), ObjectKey::new(&patch.namespace, &patch.name)));
         if let Some(why) = document.and_then(|it| obstacle(it, patch)) {
             return Ok(Err(why));
         }
@@ -184,13 +228,18 @@ impl Edits {
             .and_then(Document::as_written)
             .filter(|it| it.kind == patch.kind)
             .map(|it| (it.namespace, it.name));
-        let names =
-            written.into_iter().chain([&*patch.namespace, "default"].map(|it| (it.to_owned(), patch.name.clone())));
+        let names = written
+            .into_iter()
+            .chain([&*patch.namespace, "default"].map(|it| (it.to_owned(), patch.name.clone())));
         for (namespace, name) in names {
             for file in &files {
                 let text = edit::patched(
                     self.text(file),
-                    &Patch { namespace: namespace.clone(), name: name.clone(), ..patch.clone() },
+                    &Patch {
+                        namespace: namespace.clone(),
+                        name: name.clone(),
+                        ..patch.clone()
+                    },
                 );
                 let failed = |why| {
                     Failure::new(Exit::BadInput, format!("{}: {why}", file.name))
@@ -231,12 +280,20 @@ pub(crate) struct TreeFixer<'a> {
 
 impl<'a> TreeFixer<'a> {
     pub(crate) fn new(input: &'a TreeInput<'a>, cluster: &'a TreeCluster, piped: Option<&'a SourceFile>) -> Self {
-        Self { input, cluster, piped, edits: Edits::default(), health: None }
+        Self {
+            input,
+            cluster,
+            piped,
+            edits: Edits::default(),
+            health: None,
+        }
     }
 
     /// Checks `planned`, and changes no file.
     pub(crate) fn check(&mut self, planned: &PlannedFix<'_>) -> CheckResult {
-        let checked = self.try_in_memory(planned).map_err(|failure| FixRefusal::Unchecked(failure.short_reason()))?;
+        let checked = self
+            .try_in_memory(planned)
+            .map_err(|failure| FixRefusal::Unchecked(failure.short_reason()))?;
         checked.map(|edit| edit.reachable)
     }
 
@@ -245,7 +302,12 @@ impl<'a> TreeFixer<'a> {
         let mut exit = Exit::Success;
         for planned in fixes {
             match self.try_in_memory(planned)? {
-                Ok(CheckedEdit { file, edits, health, reachable }) => {
+                Ok(CheckedEdit {
+                    file,
+                    edits,
+                    health,
+                    reachable,
+                }) => {
                     if let Some(path) = &file.path {
                         std::fs::write(path, edits.text(file)).map_err(|error| unwritable(file, &error))?;
                     }
@@ -285,13 +347,18 @@ impl<'a> TreeFixer<'a> {
     }
 
     fn try_in_memory(&mut self, planned: &PlannedFix<'_>) -> Result<Result<CheckedEdit<'a>, FixRefusal>, Failure> {
-        let beside = planned.objects.first().and_then(|object| self.cluster.document_of(object));
+        let beside = planned
+            .objects
+            .first()
+            .and_then(|object| self.cluster.document_of(object));
         let (file, text) = match self.edit(planned, beside)? {
             Ok(edit) => edit,
             Err(why) => return Ok(Err(FixRefusal::Unchecked(why))),
         };
         if file.path.is_none() && self.piped != Some(&**file) {
-            return Ok(Err(FixRefusal::Unchecked("the object comes from the output of a tool".to_owned())));
+            return Ok(Err(FixRefusal::Unchecked(
+                "the object comes from the output of a tool".to_owned(),
+            )));
         }
         let edits = self.edits.with(file, text)?;
         let before = match self.health.take() {
@@ -313,6 +380,11 @@ impl<'a> TreeFixer<'a> {
             return Ok(Err(FixRefusal::Unchecked(format!("it has no effect in {}", file.name))));
         }
         let reviewed = health.review(before, &planned.own());
-        Ok(reviewed.map(|reachable| CheckedEdit { file, edits, health, reachable }))
+        Ok(reviewed.map(|reachable| CheckedEdit {
+            file,
+            edits,
+            health,
+            reachable,
+        }))
     }
 }

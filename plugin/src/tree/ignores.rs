@@ -54,7 +54,11 @@ impl Ignores {
         let mut outer = Rules::new();
         // Without a repository, the .gitignore of some parent directory has nothing to do with the tree.
         if root.join(".git").exists() {
-            let parents: Vec<&Path> = directory.ancestors().skip(1).take_while(|it| it.starts_with(root)).collect();
+            let parents: Vec<&Path> = directory
+                .ancestors()
+                .skip(1)
+                .take_while(|it| it.starts_with(root))
+                .collect();
             for parent in parents.into_iter().rev() {
                 self.enter(parent, &mut outer, budget);
             }

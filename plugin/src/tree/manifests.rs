@@ -25,7 +25,9 @@ pub(crate) fn read(
     flags: &KustomizeFlags,
     reader: &mut Reader<'_>,
 ) -> Result<Vec<SourceFile>, Failure> {
-    let Some(written) = &files.kustomize else { return reader.all(&files.filename) };
+    let Some(written) = &files.kustomize else {
+        return reader.all(&files.filename);
+    };
     let budget = Arc::new(RenderBudget::of_flags(flags.render_timeout, flags.download));
     let output = build(written, flags.download, &budget);
     reader.warnings.extend(budget.warnings());
@@ -43,13 +45,20 @@ fn build(written: &Path, download: bool, budget: &Arc<RenderBudget>) -> Result<S
         }
         return build_in_place(written, written, download, budget);
     }
-    let directory = written.canonicalize().map_err(|error| input::unreadable(written, &error))?;
+    let directory = written
+        .canonicalize()
+        .map_err(|error| input::unreadable(written, &error))?;
     // Without Git, a base may be anywhere, as with kubectl.
-    let root = directory.ancestors().find(|parent| parent.join(".git").exists()).or(directory.ancestors().last());
+    let root = directory
+        .ancestors()
+        .find(|parent| parent.join(".git").exists())
+        .or(directory.ancestors().last());
     let files = Files::open(written, root, &[], &BTreeMap::new(), budget)?;
     let (_temporary, stage) = files::stage_directory()?;
     let charts = Charts::new(&files, &stage, &[], false);
-    Stage::new(&files, &charts, &stage, download).check(&directory).map_err(|violation| refusal(written, violation))?;
+    Stage::new(&files, &charts, &stage, download)
+        .check(&directory)
+        .map_err(|violation| refusal(written, violation))?;
     build_in_place(&directory, written, download, budget)
 }
 
@@ -60,8 +69,9 @@ fn refusal(written: &Path, violation: Violation) -> Failure {
         Violation::Remote(url) => failure(format!("{url} is remote")).hint("to fetch it, pass --download"),
         Violation::NotAllowed(why) => {
             let command = ShellCommand::new("kubectl kustomize").argument(&written.to_string_lossy());
-            failure(why)
-                .hint(format!("if you trust the files, build them yourself: {command} | kubectl gateway … -f -"))
+            failure(why).hint(format!(
+                "if you trust the files, build them yourself: {command} | kubectl gateway … -f -"
+            ))
         }
     }
 }
@@ -74,10 +84,17 @@ pub(super) fn build_in_place(
     budget: &RenderBudget,
 ) -> Result<SourceFile, Failure> {
     let name = format!("kustomize {}", written.display());
-    let network = if download { NetworkAccess::Allowed } else { NetworkAccess::Blocked };
+    let network = if download {
+        NetworkAccess::Allowed
+    } else {
+        NetworkAccess::Blocked
+    };
     match kustomize::build(directory, network, budget) {
         Ok(text) => Ok(SourceFile { name, path: None, text }),
-        Err(ToolError::NotInstalled) => Err(Failure::new(Exit::BadInput, "-k needs kubectl or kustomize in the PATH")),
+        Err(ToolError::NotInstalled) => Err(Failure::new(
+            Exit::BadInput,
+            "-k needs kubectl or kustomize in the PATH",
+        )),
         Err(ToolError::Failed(message)) => {
             let failure = Failure::new(Exit::BadInput, format!("{name}: {message}"));
             match network {

@@ -74,7 +74,10 @@ pub(crate) struct Tree {
 impl Tree {
     /// Reads what `request` names.
     pub(crate) fn read(request: TreeRequest<'_>, reader: &mut Reader<'_>) -> Result<Self, Failure> {
-        let budget = Arc::new(RenderBudget::of_flags(request.flags.render_timeout, request.flags.download));
+        let budget = Arc::new(RenderBudget::of_flags(
+            request.flags.render_timeout,
+            request.flags.download,
+        ));
         let tree = Self::read_within(request, &budget, reader);
         reader.warnings.extend(budget.warnings());
         tree
@@ -85,11 +88,25 @@ impl Tree {
         budget: &Arc<RenderBudget>,
         reader: &mut Reader<'_>,
     ) -> Result<Self, Failure> {
-        let TreeRequest { files, flags, namespace, configuration, root: _, edited } = request;
-        let values = flags.var.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+        let TreeRequest {
+            files,
+            flags,
+            namespace,
+            configuration,
+            root: _,
+            edited,
+        } = request;
+        let values = flags
+            .var
+            .iter()
+            .map(|(name, value)| (name.clone(), Some(value.clone())))
+            .collect();
         let mut loader = Loader {
             request,
-            variables: Variables { values, ..Variables::default() },
+            variables: Variables {
+                values,
+                ..Variables::default()
+            },
             parts: Vec::new(),
             skipped: Vec::new(),
             budget: Arc::clone(budget),
@@ -110,7 +127,10 @@ impl Tree {
                 piped = piped.or(Some(file).filter(|it| it.path.is_none()));
             }
         }
-        files.kustomize.iter().try_for_each(|path| loader.add_kustomization(path))?;
+        files
+            .kustomize
+            .iter()
+            .try_for_each(|path| loader.add_kustomization(path))?;
         let contents = clusters::clusters(&loader.parts, &loader.budget);
         loader.budget.check()?;
         let mut clusters = Vec::new();
@@ -118,15 +138,22 @@ impl Tree {
             loader.budget.check()?;
             clusters.push(TreeCluster::decode(content, files.as_stored, namespace, configuration)?);
         }
-        Ok(Self { clusters, skipped: loader.skipped, piped })
+        Ok(Self {
+            clusters,
+            skipped: loader.skipped,
+            piped,
+        })
     }
 
     /// Keeps only the cluster `name`, if one is given.
     pub(crate) fn select(mut self, name: Option<&str>) -> Result<Self, Failure> {
         let names: Vec<String> = self.clusters.iter().map(|it| it.name.clone()).collect();
-        let Some(name) = name.filter(|_| names.len() > 1) else { return Ok(self) };
+        let Some(name) = name.filter(|_| names.len() > 1) else {
+            return Ok(self);
+        };
         let is_exact = names.iter().any(|it| it == name);
-        self.clusters.retain(|it| it.name == name || (!is_exact && it.name.split('/').any(|part| part == name)));
+        self.clusters
+            .retain(|it| it.name == name || (!is_exact && it.name.split('/').any(|part| part == name)));
         match self.clusters.is_empty() {
             true => Err(Failure::usage(format!("the files have no cluster {name}"))
                 .hint(format!("they have {}", names.join(", ")))),
@@ -146,7 +173,9 @@ struct Loader<'a> {
 
 impl Loader<'_> {
     fn open(&self, path: &Path) -> Result<Files, Failure> {
-        let TreeRequest { flags, root, edited, .. } = self.request;
+        let TreeRequest {
+            flags, root, edited, ..
+        } = self.request;
         let files = Files::open(path, root, &flags.exclude, edited, &self.budget)?;
         self.check_budget(path)?;
         Ok(files)
@@ -160,7 +189,10 @@ impl Loader<'_> {
 
     /// Adds a file that is named directly. Its paths aren't followed, since it is no tree.
     fn add_file(&mut self, file: &Arc<SourceFile>, aliases: &mut Budget) {
-        let texts: Vec<&str> = decode::documents(&file.text).iter().map(|document| document.text).collect();
+        let texts: Vec<&str> = decode::documents(&file.text)
+            .iter()
+            .map(|document| document.text)
+            .collect();
         // The decoder says what is wrong with a file that is empty or too large.
         let documents = if texts.is_empty() || aliases.admit(&texts).is_err() {
             vec![Document::unparsed(file)]
@@ -169,7 +201,10 @@ impl Loader<'_> {
         };
         let mut content = Content::default();
         for document in documents {
-            let document = Document { is_named: true, ..document };
+            let document = Document {
+                is_named: true,
+                ..document
+            };
             let document = if self.request.files.as_stored {
                 document
             } else {
@@ -181,8 +216,15 @@ impl Loader<'_> {
             content.documents.push(document);
         }
         let releases = content.documents.iter().filter(|it| gitops::flux::is_release(it));
-        content.releases = releases.map(|it| gitops::flux::unrendered_release(it, &content, &self.budget)).collect();
-        self.parts.push(Part { path: PathBuf::new(), is_file: true, destination: String::new(), content });
+        content.releases = releases
+            .map(|it| gitops::flux::unrendered_release(it, &content, &self.budget))
+            .collect();
+        self.parts.push(Part {
+            path: PathBuf::new(),
+            is_file: true,
+            destination: String::new(),
+            content,
+        });
     }
 
     fn add_directory(&mut self, path: &Path) -> Result<(), Failure> {
@@ -199,9 +241,13 @@ impl Loader<'_> {
             && !parts.iter().any(|it| it.content.has_gateway())
             && files.root.join(".git").exists()
         {
-            let all = files.manifests_below(&files.root).into_iter().filter(|path| !path.starts_with(&files.directory));
-            let gateways =
-                all.flat_map(|path| files.documents(&path)).filter(|it| it.kind == "Gateway" && it.is_of_gateway());
+            let all = files
+                .manifests_below(&files.root)
+                .into_iter()
+                .filter(|path| !path.starts_with(&files.directory));
+            let gateways = all
+                .flat_map(|path| files.documents(&path))
+                .filter(|it| it.kind == "Gateway" && it.is_of_gateway());
             parts
                 .last_mut()
                 .into_iter()
@@ -215,12 +261,15 @@ impl Loader<'_> {
         let is_skipped = |path: &&PathBuf| {
             let documents = files.documents(path);
             let is_input = used.contains(path) && !applied.contains(path) && !documents.is_empty();
-            !documents.iter().any(|it| it.is_manifest() || it.is_of_gateway() || it.is_named)
+            !documents
+                .iter()
+                .any(|it| it.is_manifest() || it.is_of_gateway() || it.is_named)
                 && !is_input
                 && !Files::is_kustomization(path)
                 && !path.ancestors().any(Files::is_chart)
         };
-        self.skipped.extend(files.listed.iter().filter(is_skipped).map(|path| files.name(path)));
+        self.skipped
+            .extend(files.listed.iter().filter(is_skipped).map(|path| files.name(path)));
         self.parts.extend(parts);
         self.check_budget(path)
     }
@@ -229,11 +278,22 @@ impl Loader<'_> {
     fn add_kustomization(&mut self, path: &Path) -> Result<(), Failure> {
         let files = self.open(path)?;
         let deployed = self.with_deployer(&files, |deployer| {
-            let target = Target::Directory { path: files.directory.clone(), resources: Vec::new(), added: Value::Null };
-            let alone = deployer.render(&[Source::plain(target.clone())]).pop().unwrap_or_default();
+            let target = Target::Directory {
+                path: files.directory.clone(),
+                resources: Vec::new(),
+                added: Value::Null,
+            };
+            let alone = deployer
+                .render(&[Source::plain(target.clone())])
+                .pop()
+                .unwrap_or_default();
             let fails = !alone.findings.is_empty() || (alone.documents.is_empty() && alone.releases.is_empty());
             let is_in_repository = self.request.root.is_some() || files.root.join(".git").exists();
-            let needs_original = if alone.leaves_tree { !is_in_repository } else { fails && !alone.has_unread_parts };
+            let needs_original = if alone.leaves_tree {
+                !is_in_repository
+            } else {
+                fails && !alone.has_unread_parts
+            };
             let target = match (needs_original && alone.remote.is_empty()).then(|| self.build_in_place(&files, path)) {
                 Some(Ok(output)) => Target::Documents(Document::all(&Arc::new(output))),
                 Some(Err(failure)) if fails => return Err(failure),
@@ -242,7 +302,12 @@ impl Loader<'_> {
             Ok(deployer.deploy(Source::plain(target)))
         });
         self.check_budget(path)?;
-        let part = |(destination, content)| Part { path: PathBuf::new(), is_file: false, destination, content };
+        let part = |(destination, content)| Part {
+            path: PathBuf::new(),
+            is_file: false,
+            destination,
+            content,
+        };
         self.parts.extend(deployed?.into_iter().map(part));
         Ok(())
     }
@@ -260,7 +325,13 @@ impl Loader<'_> {
         files: &Files,
         work: impl FnOnce(&mut Deployer<'_>) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        let TreeFlags { var: _, exclude: _, chart_dir, download, render_timeout: _ } = self.request.flags;
+        let TreeFlags {
+            var: _,
+            exclude: _,
+            chart_dir,
+            download,
+            render_timeout: _,
+        } = self.request.flags;
         let (_temporary, root) = files::stage_directory()?;
         let repository = Repository::new(files, &entry_points::declared_paths(files));
         let charts = Charts::new(files, &root, chart_dir, *download);

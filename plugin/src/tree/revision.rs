@@ -30,16 +30,24 @@ impl Checkout {
     /// `revision` of the repository that `path` is in; `None` if there is no such repository or revision.
     pub(crate) fn of(path: &Path, revision: &str) -> Result<Option<Self>, Failure> {
         let path = path.canonicalize().unwrap_or_default();
-        let Some(repository) = path.ancestors().find(|it| it.join(".git").exists()) else { return Ok(None) };
+        let Some(repository) = path.ancestors().find(|it| it.join(".git").exists()) else {
+            return Ok(None);
+        };
         let git = || {
             let mut command = Command::new("git");
-            command.arg("-C").arg(repository).args(["-c", "core.fsmonitor=false"]).env("GIT_NO_LAZY_FETCH", "1");
+            command
+                .arg("-C")
+                .arg(repository)
+                .args(["-c", "core.fsmonitor=false"])
+                .env("GIT_NO_LAZY_FETCH", "1");
             command
         };
         let budget = RenderBudget::new(TIME_WITH_DOWNLOADS);
         let name = format!("{revision}^{{tree}}");
-        let tree = match tool::run(git().args(["rev-parse", "--verify", "--quiet", "--end-of-options", &name]), &budget)
-        {
+        let tree = match tool::run(
+            git().args(["rev-parse", "--verify", "--quiet", "--end-of-options", &name]),
+            &budget,
+        ) {
             Ok(tree) => String::from_utf8_lossy(&tree).into_owned(),
             Err(ToolError::Failed(message)) if message.is_empty() => return Ok(None),
             Err(ToolError::Failed(message)) => {
@@ -53,17 +61,25 @@ impl Checkout {
             .and_then(|directory| write_tree(git, tree.trim(), directory.path(), &budget).map(|()| directory));
         let directory =
             written.map_err(|error| Failure::new(Exit::BadInput, format!("{revision} can't be read: {error}")))?;
-        Ok(Some(Self { directory, repository: repository.to_path_buf() }))
+        Ok(Some(Self {
+            directory,
+            repository: repository.to_path_buf(),
+        }))
     }
 
     /// The top of the revision.
     pub(crate) fn root(&self) -> PathBuf {
-        self.directory.path().canonicalize().unwrap_or_else(|_| self.directory.path().to_path_buf())
+        self.directory
+            .path()
+            .canonicalize()
+            .unwrap_or_else(|_| self.directory.path().to_path_buf())
     }
 
     /// The place of `path` of the work tree in the revision; `None` if it isn't there.
     pub(crate) fn place_of(&self, path: &Path) -> Option<PathBuf> {
-        let place = self.root().join(path.canonicalize().ok()?.strip_prefix(&self.repository).ok()?);
+        let place = self
+            .root()
+            .join(path.canonicalize().ok()?.strip_prefix(&self.repository).ok()?);
         place.canonicalize().ok().filter(|it| it.starts_with(self.root()))
     }
 }
@@ -81,28 +97,42 @@ fn write_tree(git: impl Fn() -> Command, tree: &str, target: &Path, budget: &Ren
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()?;
-    let (Some(mut requests), Some(responses)) = (reader.stdin.take(), reader.stdout.take()) else { return Ok(()) };
+    let (Some(mut requests), Some(responses)) = (reader.stdin.take(), reader.stdout.take()) else {
+        return Ok(());
+    };
     let (mut responses, mut links) = (BufReader::new(responses), Vec::new());
     let mut total = 0;
     let mut exceeded = None;
     for entry in String::from_utf8_lossy(&listing).split('\0') {
         exceeded = budget.exceeded().map(|limit| limit.to_string());
         if total > MAX_REVISION_BYTES {
-            exceeded = Some(format!("its files are larger than the limit of {} GiB", MAX_REVISION_BYTES >> 30));
+            exceeded = Some(format!(
+                "its files are larger than the limit of {} GiB",
+                MAX_REVISION_BYTES >> 30
+            ));
         }
         if exceeded.is_some() {
             break;
         }
-        let Some((head, name)) = entry.split_once('\t') else { continue };
-        let [mode, "blob", object] = head.split(' ').collect::<Vec<_>>()[..] else { continue };
-        if !Path::new(name).components().all(|it| matches!(it, Component::Normal(step) if step != ".git")) {
+        let Some((head, name)) = entry.split_once('\t') else {
+            continue;
+        };
+        let [mode, "blob", object] = head.split(' ').collect::<Vec<_>>()[..] else {
+            continue;
+        };
+        if !Path::new(name)
+            .components()
+            .all(|it| matches!(it, Component::Normal(step) if step != ".git"))
+        {
             continue;
         }
         writeln!(requests, "{object}")?;
         let (mut header, mut bytes) = (String::new(), Vec::new());
         responses.read_line(&mut header)?;
         // A partial clone lacks some objects.
-        let Some(size) = header.split_whitespace().nth(2).and_then(|it| it.parse::<u64>().ok()) else { continue };
+        let Some(size) = header.split_whitespace().nth(2).and_then(|it| it.parse::<u64>().ok()) else {
+            continue;
+        };
         let kept = if size > MAX_FILE_BYTES { 0 } else { size };
         total += kept;
         responses.by_ref().take(kept).read_to_end(&mut bytes)?;
@@ -124,6 +154,8 @@ fn write_tree(git: impl Fn() -> Command, tree: &str, target: &Path, budget: &Ren
     }
     // Links come last, so that nothing is written through one.
     #[cfg(unix)]
-    links.into_iter().try_for_each(|(to, path)| std::os::unix::fs::symlink(to, path))?;
+    links
+        .into_iter()
+        .try_for_each(|(to, path)| std::os::unix::fs::symlink(to, path))?;
     Ok(())
 }

@@ -51,10 +51,24 @@ impl<'a> TreeInput<'a> {
         reader: &mut Reader<'_>,
         printer: &mut Printer<'_>,
     ) -> Result<Self, Failure> {
-        let configuration =
-            files.config.as_deref().map(|path| offline::named_configuration(path, reader, printer)).transpose()?;
-        let externals = files.externals.as_deref().map(|path| offline::externals(path, reader)).transpose()?;
-        Ok(Self { files, flags, namespace, configuration, externals, assumes_fetches: false })
+        let configuration = files
+            .config
+            .as_deref()
+            .map(|path| offline::named_configuration(path, reader, printer))
+            .transpose()?;
+        let externals = files
+            .externals
+            .as_deref()
+            .map(|path| offline::externals(path, reader))
+            .transpose()?;
+        Ok(Self {
+            files,
+            flags,
+            namespace,
+            configuration,
+            externals,
+            assumes_fetches: false,
+        })
     }
 
     /// Reads `files`, which are a copy of the tree below `root` if that is given.
@@ -65,7 +79,17 @@ impl<'a> TreeInput<'a> {
         reader: &mut Reader<'_>,
     ) -> Result<Tree, Failure> {
         let (flags, namespace, configuration) = (self.flags, self.namespace, self.configuration.as_ref());
-        Tree::read(TreeRequest { files, flags, namespace, configuration, root, edited: &BTreeMap::new() }, reader)
+        Tree::read(
+            TreeRequest {
+                files,
+                flags,
+                namespace,
+                configuration,
+                root,
+                edited: &BTreeMap::new(),
+            },
+            reader,
+        )
     }
 
     /// Reads the tree with the texts `edited`, by canonical path, instead of those on disk.
@@ -76,7 +100,17 @@ impl<'a> TreeInput<'a> {
     ) -> Result<Tree, Failure> {
         let (files, flags, namespace, configuration) =
             (self.files, self.flags, self.namespace, self.configuration.as_ref());
-        Tree::read(TreeRequest { files, flags, namespace, configuration, root: None, edited }, reader)
+        Tree::read(
+            TreeRequest {
+                files,
+                flags,
+                namespace,
+                configuration,
+                root: None,
+                edited,
+            },
+            reader,
+        )
     }
 
     /// Reads the tree. It has to have an object, or something that says why not.
@@ -85,7 +119,9 @@ impl<'a> TreeInput<'a> {
         let is_empty = |it: &TreeCluster| it.objects.is_empty() && it.not_checked.is_empty() && it.findings.is_empty();
         match tree.clusters.first().filter(|_| tree.clusters.iter().all(is_empty)) {
             Some(TreeCluster { sources, ignored, .. }) => {
-                let findings = [&sources.faults, &sources.warnings, ignored].into_iter().find(|it| !it.is_empty());
+                let findings = [&sources.faults, &sources.warnings, ignored]
+                    .into_iter()
+                    .find(|it| !it.is_empty());
                 Err(offline::input_error(findings.map_or(&[], Vec::as_slice)))
             }
             None => Ok(tree),
@@ -100,15 +136,25 @@ impl<'a> TreeInput<'a> {
         assumed::assume_oidc_hmac_secret(&mut resources, objects(), &settings.controller_namespace);
         let has_assumed_pods = assumed::assume_ready_endpoints(&mut resources) > 0;
         assumed::add_stand_ins(&mut resources, &cluster.expected.stand_ins);
-        self.files.at.or_else(offline::now).into_iter().for_each(|time| resources.set_now(time));
-        self.externals.iter().for_each(|externals| resources.set_externals(Arc::clone(externals)));
+        self.files
+            .at
+            .or_else(offline::now)
+            .into_iter()
+            .for_each(|time| resources.set_now(time));
+        self.externals
+            .iter()
+            .for_each(|externals| resources.set_externals(Arc::clone(externals)));
         let translate = |resources: &Resources| pipeline::run(resources, settings, &mut pipeline::Cache::default());
         let outcome = translate(&resources);
         let answered = (self.assumes_fetches && self.externals.is_none())
             .then(|| with_assumed_fetches(&outcome, &mut cluster.assumed))
             .flatten();
         let outcome = answered.map_or(outcome, |answered| translate(&answered));
-        TranslatedCluster { cluster, outcome, has_assumed_pods }
+        TranslatedCluster {
+            cluster,
+            outcome,
+            has_assumed_pods,
+        }
     }
 
     /// Calls `run` for each cluster of `tree` that `is_relevant`, or for all if none is. Only output that `is_text` can
@@ -134,7 +180,9 @@ impl<'a> TreeInput<'a> {
         skipped(&tree.skipped).iter().for_each(|line| printer.note(line));
         let mut exit = Exit::Success;
         for (index, translated) in clusters.iter().enumerate() {
-            let heading = printer.style.paint(Tone::Strong, &format!("Cluster {}", translated.cluster.name));
+            let heading = printer
+                .style
+                .paint(Tone::Strong, &format!("Cluster {}", translated.cluster.name));
             match (is_several, is_text) {
                 (true, true) => printer.data(&format!("{}{heading}\n", if index > 0 { "\n" } else { "" }))?,
                 (true, false) => printer.note(&heading),
@@ -142,9 +190,17 @@ impl<'a> TreeInput<'a> {
             }
             translated.print_notes(printer);
             let result = run(translated, printer)?;
-            let is_unbuilt = translated.cluster.findings.iter().any(|it| it.severity == Severity::Error);
+            let is_unbuilt = translated
+                .cluster
+                .findings
+                .iter()
+                .any(|it| it.severity == Severity::Error);
             let result = result.and(if is_unbuilt { Exit::Problem } else { Exit::Success });
-            exit = exit.and(if translated.cluster.sources.faults.is_empty() { result } else { Exit::BadInput });
+            exit = exit.and(if translated.cluster.sources.faults.is_empty() {
+                result
+            } else {
+                Exit::BadInput
+            });
         }
         Ok(exit)
     }
@@ -166,20 +222,38 @@ impl TranslatedCluster {
 
     /// Says on stderr what is wrong with the files, what was assumed, and what wasn't checked.
     fn print_notes(&self, printer: &mut Printer<'_>) {
-        let TreeCluster { sources, configuration_warnings, findings, assumed, not_checked, .. } = &self.cluster;
+        let TreeCluster {
+            sources,
+            configuration_warnings,
+            findings,
+            assumed,
+            not_checked,
+            ..
+        } = &self.cluster;
         configuration_warnings
             .iter()
             .chain(&sources.warnings)
             .for_each(|warning| printer.warning(&warning.to_string()));
-        sources.faults.iter().for_each(|error| printer.error(&error.to_string(), &[]));
+        sources
+            .faults
+            .iter()
+            .for_each(|error| printer.error(&error.to_string(), &[]));
         for finding in findings {
-            let place = finding.object.origin.clone().unwrap_or_else(|| finding.object.to_string());
+            let place = finding
+                .object
+                .origin
+                .clone()
+                .unwrap_or_else(|| finding.object.to_string());
             printer.warning(&format!("{place}: {} ({})", finding.cause, finding.code));
         }
         if self.has_assumed_pods {
             printer.note(&format!("assumed: {}", assumed::READY_PODS));
         }
-        assumed.iter().for_each(|what| printer.note(&format!("assumed: {what}")));
-        not_checked.iter().for_each(|what| printer.note(&format!("not checked: {what}")));
+        assumed
+            .iter()
+            .for_each(|what| printer.note(&format!("assumed: {what}")));
+        not_checked
+            .iter()
+            .for_each(|what| printer.note(&format!("not checked: {what}")));
     }
 }

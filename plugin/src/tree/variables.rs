@@ -32,15 +32,26 @@ pub(super) struct Variables {
 /// The text that stands for the variable `name`. It is a valid name, and a valid hostname if one is likely meant.
 pub(super) fn placeholder(name: &str) -> String {
     let label = name.to_lowercase().replace('_', "-");
-    let is_host = ["domain", "host", "fqdn", "zone", "url"].iter().any(|word| label.contains(word));
-    if is_host { format!("{}.invalid", label.trim_matches('-')) } else { format!("var-{}", label.trim_matches('-')) }
+    let is_host = ["domain", "host", "fqdn", "zone", "url"]
+        .iter()
+        .any(|word| label.contains(word));
+    if is_host {
+        format!("{}.invalid", label.trim_matches('-'))
+    } else {
+        format!("var-{}", label.trim_matches('-'))
+    }
 }
 
 /// The placeholder for `name` in the field at `path`, whose text is `written`.
 fn placeholder_at(name: &str, path: &str, written: &str) -> String {
-    let address = format!("192.0.2.{}", 2 + name.bytes().fold(0, |sum: u32, it| (sum * 31 + u32::from(it)) % 251));
+    let address = format!(
+        "192.0.2.{}",
+        2 + name.bytes().fold(0, |sum: u32, it| (sum * 31 + u32::from(it)) % 251)
+    );
     let field = field_name(path).to_lowercase();
-    let is_url = ["issuer", "uri", "url", "endpoint"].iter().any(|ending| field.ends_with(ending));
+    let is_url = ["issuer", "uri", "url", "endpoint"]
+        .iter()
+        .any(|ending| field.ends_with(ending));
     match field.as_str() {
         _ if path.to_lowercase().contains("cidr") => address + if written.contains('/') { "" } else { "/32" },
         "address" | "loadbalancerip" | "clusterip" => address,
@@ -66,7 +77,9 @@ fn transformed(value: &str, operation: &str, budget: &RenderBudget) -> Option<St
         return None;
     }
     let mut characters = operation.chars();
-    let (Some(operator), rest) = (characters.next(), characters.as_str()) else { return Some(value.to_owned()) };
+    let (Some(operator), rest) = (characters.next(), characters.as_str()) else {
+        return Some(value.to_owned());
+    };
     let (is_doubled, rest) = rest.strip_prefix(operator).map_or((false, rest), |rest| (true, rest));
     let kept = match (operator, rest.split_once('*')) {
         ('/', _) => {
@@ -78,17 +91,25 @@ fn transformed(value: &str, operation: &str, budget: &RenderBudget) -> Option<St
         ('^', _) if is_doubled => return Some(value.to_uppercase()),
         (',', _) if is_doubled => return Some(value.to_lowercase()),
         (':', _) => {
-            let (start, length) = rest.split_once(':').map_or((rest, Some(usize::MAX)), |(a, b)| (a, b.parse().ok()));
+            let (start, length) = rest
+                .split_once(':')
+                .map_or((rest, Some(usize::MAX)), |(a, b)| (a, b.parse().ok()));
             return Some(value.chars().skip(start.parse().ok()?).take(length?).collect());
         }
         ('%', None) => value.strip_suffix(rest),
         ('#', None) => value.strip_prefix(rest),
-        ('%', Some((mark, ""))) => {
-            if is_doubled { value.split_once(mark) } else { value.rsplit_once(mark) }.map(|it| it.0)
+        ('%', Some((mark, ""))) => if is_doubled {
+            value.split_once(mark)
+        } else {
+            value.rsplit_once(mark)
         }
-        ('#', Some(("", mark))) => {
-            if is_doubled { value.rsplit_once(mark) } else { value.split_once(mark) }.map(|it| it.1)
+        .map(|it| it.0),
+        ('#', Some(("", mark))) => if is_doubled {
+            value.rsplit_once(mark)
+        } else {
+            value.split_once(mark)
         }
+        .map(|it| it.1),
         _ => return None,
     };
     Some(kept.unwrap_or(value).to_owned())
@@ -109,12 +130,19 @@ impl Substitution<'_> {
                 let text = self.text(written, path, 0);
                 // Flux substitutes in YAML text, where such a string has no quotes.
                 let may_be_typed = written.starts_with("${") && text != *written;
-                let typed = if may_be_typed { parse_within(&text, self.budget) } else { None };
-                *value = typed.filter(|it| it.is_number() || it.is_boolean() || it.is_array()).unwrap_or(text.into());
+                let typed = if may_be_typed {
+                    parse_within(&text, self.budget)
+                } else {
+                    None
+                };
+                *value = typed
+                    .filter(|it| it.is_number() || it.is_boolean() || it.is_array())
+                    .unwrap_or(text.into());
             }
-            Value::Array(all) => {
-                all.iter_mut().enumerate().for_each(|(at, it)| self.value(it, &format!("{path}[{at}]")))
-            }
+            Value::Array(all) => all
+                .iter_mut()
+                .enumerate()
+                .for_each(|(at, it)| self.value(it, &format!("{path}[{at}]"))),
             Value::Object(fields) => {
                 for (name, mut field) in std::mem::take(fields) {
                     let name = self.text(&name, path, 0);
@@ -132,9 +160,14 @@ impl Substitution<'_> {
             if self.budget.is_spent() {
                 break;
             }
-            let Some((inside, tail)) = closing_brace(after).and_then(|end| after.split_at_checked(end)) else { break };
+            let Some((inside, tail)) = closing_brace(after).and_then(|end| after.split_at_checked(end)) else {
+                break;
+            };
             let escaped = before.strip_suffix('$').filter(|_| self.variables.is_post_build);
-            let value = escaped.is_none().then(|| self.expand(inside, path, written, depth)).flatten();
+            let value = escaped
+                .is_none()
+                .then(|| self.expand(inside, path, written, depth))
+                .flatten();
             result.push_str(escaped.unwrap_or(before));
             result.push_str(&value.unwrap_or_else(|| format!("${{{inside}}}")));
             rest = tail.strip_prefix('}').unwrap_or(tail);
@@ -144,7 +177,9 @@ impl Substitution<'_> {
 
     /// The value of `${inside}`; `None` if it is literal text.
     fn expand(&mut self, inside: &str, path: &str, written: &str, depth: usize) -> Option<String> {
-        let end = inside.find(|it: char| !it.is_ascii_alphanumeric() && it != '_').unwrap_or(inside.len());
+        let end = inside
+            .find(|it: char| !it.is_ascii_alphanumeric() && it != '_')
+            .unwrap_or(inside.len());
         let (name, operation) = inside.split_at_checked(end)?;
         let known = self.variables.values.get(name);
         let is_free_text = matches!(field_name(path), "inline" | "text" | "substitution" | "value")
@@ -154,7 +189,9 @@ impl Substitution<'_> {
         if !name.starts_with(|it: char| it.is_ascii_alphabetic() || it == '_') || (known.is_none() && may_be_literal) {
             return None;
         }
-        let default = [":=", ":-", "=", "-"].into_iter().find_map(|it| operation.strip_prefix(it));
+        let default = [":=", ":-", "=", "-"]
+            .into_iter()
+            .find_map(|it| operation.strip_prefix(it));
         let operation = if default.is_some() { "" } else { operation };
         match (known, default) {
             (Some(Some(value)), _) if !value.is_empty() || default.is_none() => {
@@ -173,18 +210,33 @@ impl Substitution<'_> {
 
 /// Gives the `fields` of `manifest` placeholders of the type that their schema requires.
 fn fit_types(manifest: &mut Value, fields: &[(String, String)]) {
-    let texts = ["1s", "var.invalid", "var", "192.0.2.2", "192.0.2.0/24", "https://var.invalid", "/var"];
+    let texts = [
+        "1s",
+        "var.invalid",
+        "var",
+        "192.0.2.2",
+        "192.0.2.0/24",
+        "https://var.invalid",
+        "/var",
+    ];
     for candidate in [json!(1), json!(true)].into_iter().chain(texts.map(Value::from)) {
         let decoded = decode::applied("", &manifest.to_string());
-        let errors = decoded.errors.iter().chain(decoded.objects.iter().flat_map(|it| &it.refused));
-        let wrong: Vec<&String> =
-            errors.flat_map(|error| fields.iter().map(|(path, _)| path).filter(|path| **path == error.path)).collect();
+        let errors = decoded
+            .errors
+            .iter()
+            .chain(decoded.objects.iter().flat_map(|it| &it.refused));
+        let wrong: Vec<&String> = errors
+            .flat_map(|error| fields.iter().map(|(path, _)| path).filter(|path| **path == error.path))
+            .collect();
         if wrong.is_empty() {
             return;
         }
         for path in wrong {
             let pointer = format!("/{}", path.replace(['.', '['], "/").replace(']', ""));
-            manifest.pointer_mut(&pointer).into_iter().for_each(|value| candidate.clone_into(value));
+            manifest
+                .pointer_mut(&pointer)
+                .into_iter()
+                .for_each(|value| candidate.clone_into(value));
         }
     }
 }
@@ -197,25 +249,42 @@ impl Variables {
         if !may_have_any || document.kind == "CustomResourceDefinition" || is_off("annotations") || is_off("labels") {
             return document;
         }
-        let (mut value, mut substitution) =
-            (document.value().clone(), Substitution { variables: self, budget, unknown: Vec::new() });
+        let (mut value, mut substitution) = (
+            document.value().clone(),
+            Substitution {
+                variables: self,
+                budget,
+                unknown: Vec::new(),
+            },
+        );
         substitution.value(&mut value, "");
         if value == *document.value() || budget.is_spent() {
             return document;
         }
         budget.spend_value(&value);
-        let Substitution { variables: _, budget: _, unknown } = substitution;
+        let Substitution {
+            variables: _,
+            budget: _,
+            unknown,
+        } = substitution;
         let is_checked = document.is_of_gateway() || document.is("", "Service");
         if is_checked && !unknown.is_empty() {
             fit_types(&mut value, &unknown);
         }
         let mut document = document.with_value(value);
-        for (path, name) in unknown.iter().filter(|(path, _)| is_checked && !path.contains("annotations")) {
+        for (path, name) in unknown
+            .iter()
+            .filter(|(path, _)| is_checked && !path.contains("annotations"))
+        {
             let is_undefined = self.is_post_build && self.is_complete && !self.values.contains_key(name);
             content.variables.entry(name.clone()).or_insert_with(|| {
                 let mut object = document.reported();
                 object.origin = Some(document.location(path));
-                MissingVariable { object, path: path.clone(), is_undefined }
+                MissingVariable {
+                    object,
+                    path: path.clone(),
+                    is_undefined,
+                }
             });
         }
         document.unknown_fields.extend(unknown);
@@ -230,8 +299,15 @@ mod tests {
     #[test]
     fn expansions_follow_the_shell_and_unknown_variables_get_a_placeholder() {
         let values = [("DOMAIN", Some("a.example.com")), ("EMPTY", Some("")), ("SEALED", None)];
-        let values = values.into_iter().map(|(name, value)| (name.to_owned(), value.map(str::to_owned))).collect();
-        let variables = Variables { values, is_post_build: true, is_complete: true };
+        let values = values
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), value.map(str::to_owned)))
+            .collect();
+        let variables = Variables {
+            values,
+            is_post_build: true,
+            is_complete: true,
+        };
         let budget = RenderBudget::new(crate::tree::budget::TIME);
         for (written, expected) in [
             ("shop.${DOMAIN}", "shop.a.example.com"),
@@ -243,7 +319,12 @@ mod tests {
             ("${SEALED:=b} ${MY_HOST}", "var-sealed my-host.invalid"),
         ] {
             assert_eq!(
-                Substitution { variables: &variables, budget: &budget, unknown: Vec::new() }.text(written, "spec.a", 0),
+                Substitution {
+                    variables: &variables,
+                    budget: &budget,
+                    unknown: Vec::new()
+                }
+                .text(written, "spec.a", 0),
                 expected
             );
         }

@@ -134,11 +134,14 @@ impl Config {
             lua_enabled: !apis.lua_disabled(),
             extension_backends_enabled: apis.enable_extension_backends,
             sds_secret_ref_enabled: apis.enable_sds_secret_ref,
-            rate_limit_service: file
+            rate_limit_service: file.rate_limit.as_ref().map(|service| RateLimitService {
+                timeout: service.timeout,
+                fail_closed: service.fail_closed,
+            }),
+            rate_limit_cluster: file
                 .rate_limit
                 .as_ref()
-                .map(|service| RateLimitService { timeout: service.timeout, fail_closed: service.fail_closed }),
-            rate_limit_cluster: file.rate_limit.as_ref().and_then(|service| service.service_settings.clone()),
+                .and_then(|service| service.service_settings.clone()),
             http1_for_clients_only: file.runtime_flag(&RuntimeFlag::Http1SettingsForClientsOnly),
             per_resource_system_ca_secret: file.runtime_flag(&RuntimeFlag::PerResourceSystemCaSecret),
             xds_name_scheme_v2: file.runtime_flag(&RuntimeFlag::XdsNameSchemeV2),
@@ -173,8 +176,13 @@ impl Config {
     /// The kinds registered by extension servers, without duplicates.
     pub fn extension_kinds(&self) -> Vec<GroupVersionKind> {
         let servers = self.extension_servers.iter();
-        let kinds =
-            servers.flat_map(|it| it.filters.iter().chain(&it.backends).chain(&it.policies).chain(&it.certificates));
+        let kinds = servers.flat_map(|it| {
+            it.filters
+                .iter()
+                .chain(&it.backends)
+                .chain(&it.policies)
+                .chain(&it.certificates)
+        });
         kinds.cloned().collect::<BTreeSet<_>>().into_iter().collect()
     }
 }

@@ -49,13 +49,25 @@ pub struct Origin {
 impl Diagnostic {
     /// A fault at `path`.
     pub fn new(path: FieldPath, reason: &'static str, message: impl Into<String>) -> Self {
-        Self { path, reason, message: message.into(), origin: None, remedy: None }
+        Self {
+            path,
+            reason,
+            message: message.into(),
+            origin: None,
+            remedy: None,
+        }
     }
 
     /// Sets the fault's origin to the field at `path` of another object, unless it already has an origin.
     #[must_use]
     pub fn with_origin(mut self, kind: &'static str, key: &ObjectKey, path: FieldPath) -> Self {
-        self.origin.get_or_insert_with(|| Box::new(Origin { kind, key: key.clone(), path }));
+        self.origin.get_or_insert_with(|| {
+            Box::new(Origin {
+                kind,
+                key: key.clone(),
+                path,
+            })
+        });
         self
     }
 
@@ -97,6 +109,10 @@ impl Diagnostic {
 
 impl fmt::Display for Diagnostic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.path.is_root() { write!(f, "{}", self.message) } else { write!(f, "{}: {}", self.path, self.message) }
+        if self.path.is_root() {
+            write!(f, "{}", self.message)
+        } else {
+            write!(f, "{}: {}", self.path, self.message)
+        }
     }
 }

@@ -65,7 +65,11 @@ pub struct InvalidDuration(String);
 
 impl fmt::Display for InvalidDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} is not a valid duration; use a number and a unit such as 500ms, 10s or 1h30m", self.0)
+        write!(
+            f,
+            "{:?} is not a valid duration; use a number and a unit such as 500ms, 10s or 1h30m",
+            self.0
+        )
     }
 }
 
@@ -85,8 +89,17 @@ impl FromStr for Duration {
 /// When it is neither, or negative.
 pub fn from_flag(text: &str) -> Result<std::time::Duration, String> {
     let seconds = || std::time::Duration::try_from_secs_f64(text.parse().ok()?).ok();
-    let with_units = || parse(text).and_then(|nanos| u64::try_from(nanos).ok()).map(std::time::Duration::from_nanos);
-    let parsed = text.parse().ok().map(std::time::Duration::from_secs).or_else(seconds).or_else(with_units);
+    let with_units = || {
+        parse(text)
+            .and_then(|nanos| u64::try_from(nanos).ok())
+            .map(std::time::Duration::from_nanos)
+    };
+    let parsed = text
+        .parse()
+        .ok()
+        .map(std::time::Duration::from_secs)
+        .or_else(seconds)
+        .or_else(with_units);
     parsed.ok_or_else(|| format!("`{text}` is not a duration of zero or more; write it like 500ms, 5s or 1m30s"))
 }
 
@@ -104,9 +117,13 @@ fn parse(text: &str) -> Option<i64> {
     }
     let mut total: i128 = 0;
     while !rest.is_empty() {
-        let number_end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
+        let number_end = rest
+            .find(|c: char| !c.is_ascii_digit() && c != '.')
+            .unwrap_or(rest.len());
         let (number, after) = rest.split_at(number_end);
-        let unit_end = after.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(after.len());
+        let unit_end = after
+            .find(|c: char| c.is_ascii_digit() || c == '.')
+            .unwrap_or(after.len());
         let (unit, next) = after.split_at(unit_end);
         let scale = i128::from(match unit {
             "ns" => 1,
@@ -121,7 +138,11 @@ fn parse(text: &str) -> Option<i64> {
         if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') {
             return None;
         }
-        let whole: i128 = if whole.is_empty() { 0 } else { whole.parse::<u64>().ok()?.into() };
+        let whole: i128 = if whole.is_empty() {
+            0
+        } else {
+            whole.parse::<u64>().ok()?.into()
+        };
         total = total.checked_add(whole.checked_mul(scale)?)?;
         let mut place = scale;
         for digit in fraction.chars().filter_map(|c| c.to_digit(10)) {
@@ -169,7 +190,10 @@ fn decimal(value: u64, places: u32) -> String {
     if fraction == 0 {
         return whole.to_string();
     }
-    let digits = format!("{fraction:0width$}", width = usize::try_from(places).unwrap_or_default());
+    let digits = format!(
+        "{fraction:0width$}",
+        width = usize::try_from(places).unwrap_or_default()
+    );
     format!("{whole}.{}", digits.trim_end_matches('0'))
 }
 
@@ -225,7 +249,10 @@ mod tests {
     #[test]
     fn duration_flag_accepts_bare_seconds_or_units_but_no_negative_value() {
         let millis = |text| from_flag(text).ok().map(|duration| duration.as_millis());
-        assert_eq!(["60", "0.5", "0.5s", "1m30s"].map(millis), [60_000, 500, 500, 90_000].map(Some));
+        assert_eq!(
+            ["60", "0.5", "0.5s", "1m30s"].map(millis),
+            [60_000, 500, 500, 90_000].map(Some)
+        );
         assert_eq!(["-1", "-1s", "soon", "inf", ""].map(millis), [None; 5]);
     }
 

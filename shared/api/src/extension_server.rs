@@ -36,7 +36,10 @@ pub struct ExtensionServer {
 impl ExtensionServer {
     /// Whether it handles a kind as a route filter or a backend.
     pub fn handles_filter_or_backend(&self, group: &str, kind: &str) -> bool {
-        self.filters.iter().chain(&self.backends).any(|known| known.group == group && known.kind == kind)
+        self.filters
+            .iter()
+            .chain(&self.backends)
+            .any(|known| known.group == group && known.kind == kind)
     }
 
     /// Whether it resolves a kind as a listener certificate. That needs the `Secret` hook.
@@ -46,7 +49,9 @@ impl ExtensionServer {
 
     /// Whether it handles a kind as a policy.
     pub fn handles_policy(&self, (group, kind): (&str, &str)) -> bool {
-        self.policies.iter().any(|known| known.group == group && known.kind == kind)
+        self.policies
+            .iter()
+            .any(|known| known.group == group && known.kind == kind)
     }
 }
 
@@ -74,7 +79,12 @@ impl From<&ExtensionManager> for ExtensionServer {
             routes: config.and_then(|it| it.route.as_ref()?.include_all).unwrap_or(false),
         };
         Self {
-            name: manager.name.as_deref().filter(|name| !name.is_empty()).unwrap_or(DEFAULT_SERVER_NAME).into(),
+            name: manager
+                .name
+                .as_deref()
+                .filter(|name| !name.is_empty())
+                .unwrap_or(DEFAULT_SERVER_NAME)
+                .into(),
             filters: manager.resources.clone(),
             backends: manager.backend_resources.clone(),
             policies: manager.policy_resources.clone(),
@@ -111,7 +121,12 @@ impl HookRequest {
 
     /// Its ID.
     pub fn id(&self) -> HookRequestId {
-        let Self { server, hook, about: _, request } = self;
+        let Self {
+            server,
+            hook,
+            about: _,
+            request,
+        } = self;
         let mut hash = Xxh3::new();
         hash.update(server.as_bytes());
         hash.update(&[0]);
@@ -161,11 +176,26 @@ mod tests {
     fn translation_hook_gets_clusters_and_secrets_unless_configured_otherwise() {
         let of = |text: &str| ExtensionServer::from(&serde_json::from_str::<ExtensionManager>(text).unwrap());
         let server = of(r#"{"hooks": {"xdsTranslator": {"post": ["Route"]}}}"#);
-        let default = HookResourceTypes { clusters: true, secrets: true, listeners: false, routes: false };
-        assert_eq!((&*server.name, server.hooks, server.everything), ("extension", vec![Hook::Route], default));
+        let default = HookResourceTypes {
+            clusters: true,
+            secrets: true,
+            listeners: false,
+            routes: false,
+        };
+        assert_eq!(
+            (&*server.name, server.hooks, server.everything),
+            ("extension", vec![Hook::Route], default)
+        );
         let all = r#"{"listener": {"includeAll": true}, "secret": {"includeAll": false}, "cluster": {}}"#;
-        let server = of(&format!(r#"{{"name": "a", "hooks": {{"xdsTranslator": {{"translation": {all}}}}}}}"#));
-        let wanted = HookResourceTypes { clusters: true, secrets: false, listeners: true, routes: false };
+        let server = of(&format!(
+            r#"{{"name": "a", "hooks": {{"xdsTranslator": {{"translation": {all}}}}}}}"#
+        ));
+        let wanted = HookResourceTypes {
+            clusters: true,
+            secrets: false,
+            listeners: true,
+            routes: false,
+        };
         assert_eq!((&*server.name, server.everything), ("a", wanted));
     }
 

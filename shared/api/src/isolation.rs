@@ -22,13 +22,24 @@ const REASON: &str = "InvalidParameters";
 const SECRETS: [&str; 4] = [CONTROL_PLANE, OIDC_HMAC_SECRET, RATE_LIMIT_SECRET, TAKE_OVER_BACKUP];
 /// Helm stores each release, with its values, in a Secret whose name begins with this.
 const HELM_RELEASE: &str = "sh.helm.release.";
-const CONFIG_MAPS: [&str; 5] =
-    [CONTROL_PLANE, CONFIG_MAP, AUTHORITY_CONFIG_MAP, REFUSED_CONFIG_MAP, RATE_LIMIT_CONFIG_MAP];
+const CONFIG_MAPS: [&str; 5] = [
+    CONTROL_PLANE,
+    CONFIG_MAP,
+    AUTHORITY_CONFIG_MAP,
+    REFUSED_CONFIG_MAP,
+    RATE_LIMIT_CONFIG_MAP,
+];
 /// The names of the control plane's Deployments, Services and ServiceAccounts.
 const WORKLOADS: [&str; 2] = [CONTROL_PLANE, RATE_LIMIT];
 
 /// The fields of the Kubernetes provider that configure an object, each of which has a `name` and a `patch`.
-const OBJECTS: [&str; 5] = ["envoyDeployment", "envoyDaemonSet", "envoyService", "envoyHpa", "envoyPDB"];
+const OBJECTS: [&str; 5] = [
+    "envoyDeployment",
+    "envoyDaemonSet",
+    "envoyService",
+    "envoyHpa",
+    "envoyPDB",
+];
 
 /// What the EnvoyProxies of a fleet may do.
 #[derive(Clone, Copy, Debug)]
@@ -42,12 +53,25 @@ pub struct IsolationRules {
 /// The fields of an EnvoyProxy's Kubernetes provider that break `rules`. Paths are relative to the provider's
 /// `kubernetes`.
 pub fn provider_faults(provider: &EnvoyProxyKubernetesProvider, rules: IsolationRules) -> Vec<Diagnostic> {
-    let IsolationRules { shares_namespace, allows_patches } = rules;
+    let IsolationRules {
+        shares_namespace,
+        allows_patches,
+    } = rules;
     let provider = match serde_json::to_value(provider) {
         Ok(provider) => provider,
-        Err(error) => return vec![Diagnostic::new(FieldPath::root(), REASON, format!("can't be checked: {error}"))],
+        Err(error) => {
+            return vec![Diagnostic::new(
+                FieldPath::root(),
+                REASON,
+                format!("can't be checked: {error}"),
+            )];
+        }
     };
-    let mut faults = if shares_namespace { reserved_references(&provider) } else { Vec::new() };
+    let mut faults = if shares_namespace {
+        reserved_references(&provider)
+    } else {
+        Vec::new()
+    };
     if !allows_patches {
         let is_patched = |field: &&str| provider.get(field).is_some_and(|object| object.get("patch").is_some());
         let message = "patches are disabled by runtimeFlags.disabled: [EnvoyProxyPatch] in the agent's configuration; \
@@ -76,7 +100,11 @@ fn references_in(parent_field: &str, value: &Value) -> Vec<Diagnostic> {
             })),
             Value::Array(items) => {
                 for (index, item) in items.iter().enumerate() {
-                    faults.extend(references_in(field, item).into_iter().map(|it| it.within_item(field, index)));
+                    faults.extend(
+                        references_in(field, item)
+                            .into_iter()
+                            .map(|it| it.within_item(field, index)),
+                    );
                 }
             }
             _ => faults.extend(references_in(field, value).into_iter().map(|it| it.within(field))),
@@ -93,9 +121,10 @@ fn reserved_kind(parent_field: &str, field: &str, name: &str) -> Option<&'static
             ("Secret", SECRETS.contains(&name) || name.starts_with(HELM_RELEASE))
         }
         ("configMap" | "configMapRef" | "configMapKeyRef", "name") => ("ConfigMap", CONFIG_MAPS.contains(&name)),
-        (_, "serviceAccountName" | "serviceAccount") | ("envoyServiceAccount", "name") => {
-            ("ServiceAccount", WORKLOADS.contains(&name) || name.ends_with(CERTGEN_SUFFIX))
-        }
+        (_, "serviceAccountName" | "serviceAccount") | ("envoyServiceAccount", "name") => (
+            "ServiceAccount",
+            WORKLOADS.contains(&name) || name.ends_with(CERTGEN_SUFFIX),
+        ),
         (_, "name") if OBJECTS.contains(&parent_field) || matches!(parent_field, "metadata" | "scaleTargetRef") => {
             ("the name", WORKLOADS.contains(&name) || CONFIG_MAPS.contains(&name))
         }

@@ -134,17 +134,32 @@ const fn of(
     plural: &'static str,
     versions: &'static [&'static str],
 ) -> KindNames {
-    KindNames { group, kind, plural, short: None, versions, namespaced: true, status: false, capabilities: &[] }
+    KindNames {
+        group,
+        kind,
+        plural,
+        short: None,
+        versions,
+        namespaced: true,
+        status: false,
+        capabilities: &[],
+    }
 }
 
 impl KindNames {
     const fn short(self, short: &'static str) -> Self {
-        Self { short: Some(short), ..self }
+        Self {
+            short: Some(short),
+            ..self
+        }
     }
 
     /// Marks the kind as cluster-scoped.
     const fn global(self) -> Self {
-        Self { namespaced: false, ..self }
+        Self {
+            namespaced: false,
+            ..self
+        }
     }
 
     const fn with(self, capabilities: &'static [Capability]) -> Self {
@@ -165,7 +180,11 @@ impl KindNames {
 
     /// `apiVersion` as we write it: `group/version`, or the version alone in the core group.
     pub fn api_version(self) -> String {
-        if self.group.is_empty() { self.version().to_owned() } else { format!("{}/{}", self.group, self.version()) }
+        if self.group.is_empty() {
+            self.version().to_owned()
+        } else {
+            format!("{}/{}", self.group, self.version())
+        }
     }
 }
 
@@ -213,6 +232,9 @@ impl ObjectKind {
 
     /// The kind with this name, as in a manifest.
     pub fn named(kind: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|candidate| candidate.names().kind == kind)
+        Self::ALL
+            .iter()
+            .copied()
+            .find(|candidate| candidate.names().kind == kind)
     }
 }

@@ -90,7 +90,12 @@ fn hashed(name: &str, length: usize) -> String {
 
 /// The first bytes of the hash of `content`, in hexadecimal.
 pub fn hash(content: &[u8], bytes: usize) -> String {
-    digest(&SHA256, content).as_ref().iter().take(bytes).map(|byte| format!("{byte:02x}")).collect()
+    digest(&SHA256, content)
+        .as_ref()
+        .iter()
+        .take(bytes)
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
 }
 
 #[cfg(test)]

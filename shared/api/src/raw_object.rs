@@ -47,7 +47,11 @@ impl RawKind {
 
     /// The kind with this name.
     pub fn named(kind: &str) -> Option<Self> {
-        Self::ALL.iter().copied().chain([Self::Extension]).find(|candidate| candidate.names().kind == kind)
+        Self::ALL
+            .iter()
+            .copied()
+            .chain([Self::Extension])
+            .find(|candidate| candidate.names().kind == kind)
     }
 }
 
@@ -127,10 +131,23 @@ impl Document {
         // Statuses are stored separately from the objects.
         drop(status);
         let namespace = metadata.namespace.as_deref().unwrap_or("default");
-        let id = RawId { kind, key: ObjectKey::new(namespace, &metadata.name) };
+        let id = RawId {
+            kind,
+            key: ObjectKey::new(namespace, &metadata.name),
+        };
         let is_misdirected = kind == RawKind::EnvoyPatchPolicy && !targets_a_fleet(&spec);
-        let targets = if is_misdirected { gateway_and_class_targets(&spec) } else { targets(&spec) };
-        RawObject { id, metadata, spec, targets, refusals: Vec::new() }
+        let targets = if is_misdirected {
+            gateway_and_class_targets(&spec)
+        } else {
+            targets(&spec)
+        };
+        RawObject {
+            id,
+            metadata,
+            spec,
+            targets,
+            refusals: Vec::new(),
+        }
     }
 }
 
@@ -144,8 +161,17 @@ impl RawObject {
         let namespace = metadata.namespace.as_deref().unwrap_or("default");
         let key = extension_key(group, text(&object, "kind")?, namespace, &metadata.name);
         let targets = object.get("spec").map(targets).unwrap_or_default();
-        let id = RawId { kind: RawKind::Extension, key };
-        Some(Self { id, metadata, targets, spec: object, refusals: Vec::new() })
+        let id = RawId {
+            kind: RawKind::Extension,
+            key,
+        };
+        Some(Self {
+            id,
+            metadata,
+            targets,
+            spec: object,
+            refusals: Vec::new(),
+        })
     }
 
     /// Records the API server's reasons for rejecting the object. If the kind of a target is misspelt, objects of every
@@ -219,7 +245,10 @@ impl TargetKind {
 
     /// The kind with this name. An omitted group matches any kind.
     fn named(group: Option<&str>, kind: &str) -> Option<Self> {
-        let found = Self::ALL.iter().copied().find(|candidate| candidate.names().1 == kind)?;
+        let found = Self::ALL
+            .iter()
+            .copied()
+            .find(|candidate| candidate.names().1 == kind)?;
         group.is_none_or(|group| group == found.names().0).then_some(found)
     }
 }
@@ -254,7 +283,9 @@ fn text<'v>(value: &'v Value, field: &str) -> Option<&'v str> {
 
 /// The references to single objects: `targetRef` and `targetRefs`, either written as one or as a list.
 fn references(spec: &Value) -> impl Iterator<Item = &Value> {
-    let fields = ["targetRef", "targetRefs"].into_iter().filter_map(|field| spec.get(field));
+    let fields = ["targetRef", "targetRefs"]
+        .into_iter()
+        .filter_map(|field| spec.get(field));
     fields.flat_map(|field| field.as_array().map_or(std::slice::from_ref(field), Vec::as_slice))
 }
 
@@ -270,7 +301,13 @@ pub fn targets_a_fleet(spec: &Value) -> bool {
 /// The Gateway and the GatewayClass with the name in a reference of another kind: the policy's status is reported there.
 fn gateway_and_class_targets(spec: &Value) -> Vec<PolicyTarget> {
     let kinds = [TargetKind::Gateway, TargetKind::GatewayClass];
-    let named = |name: Arc<str>| kinds.map(|kind| PolicyTarget::Named { kind, name: Arc::clone(&name), section: None });
+    let named = |name: Arc<str>| {
+        kinds.map(|kind| PolicyTarget::Named {
+            kind,
+            name: Arc::clone(&name),
+            section: None,
+        })
+    };
     references(spec).filter_map(name).flat_map(named).collect()
 }
 
@@ -280,7 +317,12 @@ fn name(reference: &Value) -> Option<Arc<str>> {
 
 /// The `sectionName` of a reference. A port may be written as a number.
 fn section(reference: &Value) -> Option<Box<str>> {
-    let number = || reference.get("sectionName").and_then(Value::as_u64).map(|number| number.to_string());
+    let number = || {
+        reference
+            .get("sectionName")
+            .and_then(Value::as_u64)
+            .map(|number| number.to_string())
+    };
     let section = text(reference, "sectionName").map(str::to_owned).or_else(number);
     section.filter(|section| !section.is_empty()).map(Into::into)
 }
@@ -289,17 +331,39 @@ fn section(reference: &Value) -> Option<Box<str>> {
 /// the policy fails closed.
 fn targets(spec: &Value) -> Vec<PolicyTarget> {
     let named = references(spec).filter_map(|reference| {
-        Some(PolicyTarget::Named { kind: kind(reference)?, name: name(reference)?, section: section(reference) })
+        Some(PolicyTarget::Named {
+            kind: kind(reference)?,
+            name: name(reference)?,
+            section: section(reference),
+        })
     });
-    let selectors = spec.get("targetSelectors").and_then(Value::as_array).into_iter().flatten();
+    let selectors = spec
+        .get("targetSelectors")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
     let selected = selectors.filter_map(|selector| {
         let (labels, namespaces) = match TargetSelector::deserialize(selector) {
-            Ok(TargetSelector { group: _, kind: _, namespaces, match_labels, match_expressions }) => {
-                (LabelSelector { match_labels, match_expressions }, namespaces)
-            }
+            Ok(TargetSelector {
+                group: _,
+                kind: _,
+                namespaces,
+                match_labels,
+                match_expressions,
+            }) => (
+                LabelSelector {
+                    match_labels,
+                    match_expressions,
+                },
+                namespaces,
+            ),
             Err(_) => (LabelSelector::default(), None),
         };
-        Some(PolicyTarget::Selected { kind: kind(selector)?, labels, namespaces })
+        Some(PolicyTarget::Selected {
+            kind: kind(selector)?,
+            labels,
+            namespaces,
+        })
     });
     named.chain(selected).collect()
 }
@@ -323,7 +387,11 @@ mod tests {
             ("Widget shop/w".into(), ("example.com", "Widget"))
         );
         assert_eq!(
-            (widget.targets.len(), &widget.manifest()["data"], widget.manifest().get("status")),
+            (
+                widget.targets.len(),
+                &widget.manifest()["data"],
+                widget.manifest().get("status")
+            ),
             (1, &object["data"], None)
         );
     }
@@ -350,7 +418,13 @@ mod tests {
                 PolicyTarget::Selected { kind, labels, .. } => format!("{kind:?} {}", labels.match_labels.len()),
             })
             .collect();
-        let wanted = ["HttpRoute a None", "Gateway b Some(\"https\")", "Service c None", "TcpRoute 1", "UdpRoute 0"];
+        let wanted = [
+            "HttpRoute a None",
+            "Gateway b Some(\"https\")",
+            "Service c None",
+            "TcpRoute 1",
+            "UdpRoute 0",
+        ];
         assert_eq!(kinds, wanted);
         assert_eq!(policy.id.to_string(), "SecurityPolicy shop/p");
         assert_eq!(policy.manifest()["apiVersion"], "gateway.envoyproxy.io/v1alpha1");

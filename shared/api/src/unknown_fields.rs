@@ -18,8 +18,11 @@ const HARMLESS: [&str; 4] = [
 ];
 
 /// Fields of other Gateway API versions that restrict access.
-const RESTRICTING: [&str; 3] =
-    ["spec.listeners[].filters", "spec.listeners[].tls.frontendValidation", "spec.addresses[].routability"];
+const RESTRICTING: [&str; 3] = [
+    "spec.listeners[].filters",
+    "spec.listeners[].tls.frontendValidation",
+    "spec.addresses[].routability",
+];
 
 /// The unknown fields of one object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,8 +48,17 @@ impl UnknownFields {
         }
         // These configure how proxies run, not which requests they accept.
         let is_infrastructure = matches!(kind, ObjectKind::GatewayClass | ObjectKind::EnvoyProxy);
-        let field = |path: String| UnknownField { is_harmless: is_infrastructure || is_below(&path, &HARMLESS), path };
-        Self(paths.into_iter().filter(|path| path.starts_with("spec.")).map(field).collect())
+        let field = |path: String| UnknownField {
+            is_harmless: is_infrastructure || is_below(&path, &HARMLESS),
+            path,
+        };
+        Self(
+            paths
+                .into_iter()
+                .filter(|path| path.starts_with("spec."))
+                .map(field)
+                .collect(),
+        )
     }
 
     /// The paths of all of them.
@@ -56,7 +68,10 @@ impl UnknownFields {
 
     /// The paths of the fields that are ignored.
     pub fn harmless(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().filter(|field| field.is_harmless).map(|field| field.path.as_str())
+        self.0
+            .iter()
+            .filter(|field| field.is_harmless)
+            .map(|field| field.path.as_str())
     }
 
     /// The path of the first field that makes the object, or a part of it, fail closed.
@@ -68,15 +83,19 @@ impl UnknownFields {
     /// Without an index, only the latter.
     pub fn covering(&self, list: &str, index: Option<usize>) -> Option<&str> {
         self.failing_closed().find(|path| {
-            let item =
-                path.strip_prefix("spec.").and_then(|it| it.strip_prefix(list)?.strip_prefix('[')?.split_once(']'));
+            let item = path
+                .strip_prefix("spec.")
+                .and_then(|it| it.strip_prefix(list)?.strip_prefix('[')?.split_once(']'));
             item.is_none_or(|(number, _)| number.parse().ok() == index)
         })
     }
 
     /// The paths of the fields that aren't harmless.
     pub fn failing_closed(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().filter(|field| !field.is_harmless).map(|field| field.path.as_str())
+        self.0
+            .iter()
+            .filter(|field| !field.is_harmless)
+            .map(|field| field.path.as_str())
     }
 
     /// Writes a placeholder for each field into `manifest`, so that the object still fails closed when it is read back.
@@ -108,7 +127,14 @@ pub fn message(consequence: &str) -> String {
 fn is_below(path: &str, fields: &[&str]) -> bool {
     let general: String = path
         .split('[')
-        .map(|part| part.split_once(']').map_or(part.to_owned(), |(_, rest)| format!("[]{rest}")))
+        .map(|part| {
+            part.split_once(']')
+                .map_or(part.to_owned(), |(_, rest)| format!("[]{rest}"))
+        })
         .collect();
-    fields.iter().any(|field| general.strip_prefix(field).is_some_and(|rest| rest.is_empty() || rest.starts_with('.')))
+    fields.iter().any(|field| {
+        general
+            .strip_prefix(field)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+    })
 }

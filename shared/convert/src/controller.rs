@@ -27,14 +27,32 @@ const NOT_NEEDED: &str = "allow-snippet-annotations allow-cross-namespace-resour
 
 /// The closest option for keys with these beginnings.
 const CLOSEST: &[(&str, &str)] = &[
-    ("log-format access-log disable-access-log skip-access-log", "set telemetry.accessLog in an EnvoyProxy"),
-    ("use-gzip gzip- enable-brotli brotli-", "set compressor in the Gateway's BackendTrafficPolicy"),
-    ("enable-opentelemetry otel- otlp- opentelemetry-", "set telemetry.tracing in an EnvoyProxy"),
-    ("add-headers hide-headers", "set headers.lateResponseHeaders in the ClientTrafficPolicies"),
-    ("proxy-set-headers", "set headers.earlyRequestHeaders in the ClientTrafficPolicies"),
+    (
+        "log-format access-log disable-access-log skip-access-log",
+        "set telemetry.accessLog in an EnvoyProxy",
+    ),
+    (
+        "use-gzip gzip- enable-brotli brotli-",
+        "set compressor in the Gateway's BackendTrafficPolicy",
+    ),
+    (
+        "enable-opentelemetry otel- otlp- opentelemetry-",
+        "set telemetry.tracing in an EnvoyProxy",
+    ),
+    (
+        "add-headers hide-headers",
+        "set headers.lateResponseHeaders in the ClientTrafficPolicies",
+    ),
+    (
+        "proxy-set-headers",
+        "set headers.earlyRequestHeaders in the ClientTrafficPolicies",
+    ),
     ("ssl-", "set tls in the ClientTrafficPolicies"),
     ("use-geoip", "use clientIPGeoLocations of a SecurityPolicy"),
-    ("proxy-next-upstream retry-non-idempotent", "set retry in the Gateway's BackendTrafficPolicy"),
+    (
+        "proxy-next-upstream retry-non-idempotent",
+        "set retry in the Gateway's BackendTrafficPolicy",
+    ),
 ];
 
 /// Where the client's address comes from.
@@ -102,7 +120,9 @@ impl Controller {
         let (for_ingresses, unread): (BTreeMap<_, _>, BTreeMap<_, _>) = (data.into_iter().flatten())
             .filter(|(_, value)| !value.trim().is_empty())
             .partition(|(key, _)| DEFAULTS.split(' ').chain(RESTRICTIONS.split(' ')).any(|it| it == key));
-        for_ingresses.keys().for_each(|key| notes.not_needed(key, "it is applied to each Ingress, and noted there"));
+        for_ingresses
+            .keys()
+            .for_each(|key| notes.not_needed(key, "it is applied to each Ingress, and noted there"));
         let mut keys = Keys { unread, notes };
         let trusts_forwarded_headers = keys.flag("use-forwarded-headers", false);
         let redirect_status = |text: &str| text.parse().ok().filter(|status| [301, 302, 307, 308].contains(status));
@@ -119,7 +139,8 @@ impl Controller {
             keep_alive_seconds: keys.number("keep-alive", 75),
         };
         if !keys.flag("use-http2", true) {
-            keys.notes.not_converted("use-http2", "set tls.alpnProtocols in the ClientTrafficPolicies");
+            keys.notes
+                .not_converted("use-http2", "set tls.alpnProtocols in the ClientTrafficPolicies");
         }
         let Keys { mut unread, notes } = keys;
         let limit = unread.remove(BODY_SIZE).unwrap_or_else(|| "1m".to_owned());
@@ -150,33 +171,57 @@ pub(crate) fn note_body_limit(limit: &str, notes: &mut Notes) {
 
 fn hsts(keys: &mut Keys<'_>) -> Option<String> {
     let age = keys.number("hsts-max-age", 31_536_000);
-    let subdomains = if keys.flag("hsts-include-subdomains", true) { "; includeSubDomains" } else { "" };
-    let preload = if keys.flag("hsts-preload", false) { "; preload" } else { "" };
-    keys.flag("hsts", true).then(|| format!("max-age={age}{subdomains}{preload}"))
+    let subdomains = if keys.flag("hsts-include-subdomains", true) {
+        "; includeSubDomains"
+    } else {
+        ""
+    };
+    let preload = if keys.flag("hsts-preload", false) {
+        "; preload"
+    } else {
+        ""
+    };
+    keys.flag("hsts", true)
+        .then(|| format!("max-age={age}{subdomains}{preload}"))
 }
 
 fn client_address(keys: &mut Keys<'_>, trusts_forwarded_headers: bool) -> ClientAddress {
     let text = |text: &str| Some(text.to_owned());
     let uses_header = keys.flag("enable-real-ip", false) || trusts_forwarded_headers;
-    let header = keys.take("forwarded-for-header", text).filter(|it| !it.eq_ignore_ascii_case("x-forwarded-for"));
+    let header = keys
+        .take("forwarded-for-header", text)
+        .filter(|it| !it.eq_ignore_ascii_case("x-forwarded-for"));
     let trusted = keys.take("proxy-real-ip-cidr", text);
     if keys.flag("use-proxy-protocol", false) {
         let balancer = "the load balancer of the new Gateway has to send the PROXY protocol too";
         keys.notes.approximated("use-proxy-protocol", balancer);
         if trusted.is_some() {
-            keys.notes.approximated("proxy-real-ip-cidr", "Envoy trusts the PROXY protocol header of every peer");
+            keys.notes.approximated(
+                "proxy-real-ip-cidr",
+                "Envoy trusts the PROXY protocol header of every peer",
+            );
         }
         return ClientAddress::ProxyProtocol;
     }
     match (header, ranges(list(trusted.as_deref().unwrap_or("0.0.0.0/0")))) {
         _ if !uses_header => ClientAddress::Connection,
         (None, Some(trusted)) => {
-            let subject = if trusts_forwarded_headers { "use-forwarded-headers" } else { "enable-real-ip" };
-            keys.notes.approximated(subject, "X-Real-IP has the peer's address; the client's is in X-Forwarded-For");
+            let subject = if trusts_forwarded_headers {
+                "use-forwarded-headers"
+            } else {
+                "enable-real-ip"
+            };
+            keys.notes.approximated(
+                subject,
+                "X-Real-IP has the peer's address; the client's is in X-Forwarded-For",
+            );
             ClientAddress::ForwardedFor(trusted.iter().map(ToString::to_string).collect())
         }
         (None, None) => {
-            keys.notes.not_converted("proxy-real-ip-cidr", "it isn't a list of addresses and ranges; correct it");
+            keys.notes.not_converted(
+                "proxy-real-ip-cidr",
+                "it isn't a list of addresses and ranges; correct it",
+            );
             ClientAddress::Unconverted
         }
         (Some(_), _) => {

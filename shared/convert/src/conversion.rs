@@ -32,18 +32,29 @@ pub fn convert(input: &Input, options: &Options) -> Result<Conversion, Selection
     let mut summary = Summary::default();
     let classes = input.select(options, &mut summary)?;
     let mut objects = Objects::default();
-    classes.values().flatten().for_each(|ingress| objects.reserve_name(&ingress.key));
+    classes
+        .values()
+        .flatten()
+        .for_each(|ingress| objects.reserve_name(&ingress.key));
     let (mut gateways, mut probes) = (Vec::new(), Vec::new());
     for (class, ingresses) in &classes {
         let controller = Controller::read(input.controller_config(class, options)?, &mut summary);
         let configure = |ingress| ConfiguredIngress::read(ingress, input, &controller, options);
         let (configured, notes): (Vec<_>, Vec<_>) = ingresses.iter().copied().map(configure).unzip();
-        configured.iter().zip(notes).for_each(|(it, notes)| summary.add_ingress(&it.ingress.key, class, notes));
+        configured
+            .iter()
+            .zip(notes)
+            .for_each(|(it, notes)| summary.add_ingress(&it.ingress.key, class, notes));
         let servers = nginx::servers::merge(&configured, input, &mut summary);
         let gateway = manifests::write(class, &servers, &controller, options, &mut objects, &mut summary);
         probes.extend(requests::derive(&gateway, &servers, &controller));
         gateways.push(gateway.key);
     }
     summary.finish();
-    Ok(Conversion { manifests: objects.into_manifests(), gateways, summary, probes })
+    Ok(Conversion {
+        manifests: objects.into_manifests(),
+        gateways,
+        summary,
+        probes,
+    })
 }

@@ -56,15 +56,24 @@ pub(crate) enum Backend {
 
 impl Ingress {
     pub(crate) fn new(key: ObjectKey, ingress: networking::Ingress) -> Self {
-        let networking::IngressSpec { default_backend, ingress_class_name, rules, tls } =
-            ingress.spec.unwrap_or_default();
+        let networking::IngressSpec {
+            default_backend,
+            ingress_class_name,
+            rules,
+            tls,
+        } = ingress.spec.unwrap_or_default();
         let annotations = ingress.metadata.annotations.unwrap_or_default();
         let local = |name: String| ObjectKey::new(&key.namespace, &name);
         let backend = |backend: networking::IngressBackend| {
             let Some(networking::IngressServiceBackend { name, port: Some(port) }) = backend.service else {
                 return Backend::Unsupported;
             };
-            match (port.number.and_then(|number| u16::try_from(number).ok()).filter(|it| *it > 0), port.name) {
+            match (
+                port.number
+                    .and_then(|number| u16::try_from(number).ok())
+                    .filter(|it| *it > 0),
+                port.name,
+            ) {
                 _ if name.is_empty() => Backend::Unsupported,
                 (Some(number), _) => Backend::Numbered(local(name), number),
                 (None, Some(port)) => Backend::Named(local(name), port),
@@ -81,7 +90,12 @@ impl Ingress {
             paths: rule.http.into_iter().flat_map(|http| http.paths).map(path).collect(),
         };
         let entry = |tls: networking::IngressTLS| Tls {
-            hosts: tls.hosts.iter().flatten().map(|host| host.to_ascii_lowercase()).collect(),
+            hosts: tls
+                .hosts
+                .iter()
+                .flatten()
+                .map(|host| host.to_ascii_lowercase())
+                .collect(),
             secret: tls.secret_name.filter(|name| !name.is_empty()).map(local),
         };
         Self {

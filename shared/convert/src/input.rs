@@ -55,13 +55,16 @@ impl Input {
     pub fn add_file(&mut self, name: &str, text: &str, namespace: &str) -> Result<(), String> {
         let documents = decode::documents(text);
         let texts: Vec<&str> = documents.iter().map(|document| document.text).collect();
-        Budget::of_files().admit(&texts).map_err(|(_, limit)| format!("{name}: {limit}"))?;
+        Budget::of_files()
+            .admit(&texts)
+            .map_err(|(_, limit)| format!("{name}: {limit}"))?;
         for document in documents {
             let object: Value = decode::plain(name, document.text).map_err(|mut finding| {
                 finding.line += document.line.saturating_sub(1);
                 finding.to_string()
             })?;
-            self.add(object, namespace).map_err(|fault| format!("{name}:{}: {fault}", document.line))?;
+            self.add(object, namespace)
+                .map_err(|fault| format!("{name}:{}: {fault}", document.line))?;
         }
         Ok(())
     }
@@ -73,8 +76,14 @@ impl Input {
     pub fn add(&mut self, mut object: Value, namespace: &str) -> Result<(), String> {
         let text = |pointer| text_at(&object, pointer).to_owned();
         let (version, kind, own_namespace) = (text("/apiVersion"), text("/kind"), text("/metadata/namespace"));
-        let key =
-            ObjectKey::new(if own_namespace.is_empty() { namespace } else { &own_namespace }, &text("/metadata/name"));
+        let key = ObjectKey::new(
+            if own_namespace.is_empty() {
+                namespace
+            } else {
+                &own_namespace
+            },
+            &text("/metadata/name"),
+        );
         if let (Some(item_kind), Some(Value::Array(items))) = (kind.strip_suffix("List"), object.get_mut("items")) {
             for mut item in std::mem::take(items) {
                 if let Some(fields) = item.as_object_mut() {
@@ -91,7 +100,11 @@ impl Input {
             (_, "Ingress") if key.name.is_empty() => return Err("an Ingress has no metadata.name".to_owned()),
             ("networking.k8s.io/v1", "Ingress") => {
                 let ingress = Ingress::new(key.clone(), typed(&object, &kind, &key)?);
-                if self.ingresses.insert(key.clone(), ingress.clone()).is_some_and(|earlier| earlier != ingress) {
+                if self
+                    .ingresses
+                    .insert(key.clone(), ingress.clone())
+                    .is_some_and(|earlier| earlier != ingress)
+                {
                     return Err(duplicate(&kind, &key));
                 }
             }
@@ -105,7 +118,9 @@ impl Input {
             }
             // A Service or Secret that can't be read, such as an encrypted one, counts as unknown.
             ("v1", "Service") => self.services.extend(read(&object).ok().map(|service| (key, service))),
-            ("v1", "Secret") => self.secrets.extend(read(&object).ok().map(|secret| (key, secret_data(secret)))),
+            ("v1", "Secret") => self
+                .secrets
+                .extend(read(&object).ok().map(|secret| (key, secret_data(secret)))),
             ("v1", "ConfigMap") => {
                 quote_scalars(object.get_mut("data"));
                 let mut map: ConfigMap = typed(&object, &kind, &key)?;
@@ -127,7 +142,12 @@ impl Input {
         let of = |ingress: &Ingress| {
             let named = |name| ingress.annotation(name).and_then(|text| ingress.reference(text));
             let users = named("auth-secret");
-            [users.as_ref().map(converted_secret), users, named("auth-tls-secret"), named("proxy-ssl-secret")]
+            [
+                users.as_ref().map(converted_secret),
+                users,
+                named("auth-tls-secret"),
+                named("proxy-ssl-secret"),
+            ]
         };
         self.ingresses.values().flat_map(of).flatten().collect()
     }
@@ -148,7 +168,10 @@ impl Input {
     /// The name that a Service of type ExternalName points to.
     pub(crate) fn external_name(&self, service: &ObjectKey) -> Option<String> {
         let spec = self.services.get(service)?.spec.as_ref()?;
-        let name = spec.external_name.as_ref().filter(|_| spec.type_.as_deref() == Some("ExternalName"))?;
+        let name = spec
+            .external_name
+            .as_ref()
+            .filter(|_| spec.type_.as_deref() == Some("ExternalName"))?;
         Some(name.trim_end_matches('.').to_owned())
     }
 
@@ -160,7 +183,10 @@ impl Input {
     ) -> Result<BTreeMap<&str, Vec<&Ingress>>, SelectionError> {
         let mut classes: BTreeMap<&str, Vec<&Ingress>> = BTreeMap::new();
         for ingress in self.ingresses.values() {
-            classes.entry(ingress.class.as_deref().unwrap_or_else(|| self.default_class())).or_default().push(ingress);
+            classes
+                .entry(ingress.class.as_deref().unwrap_or_else(|| self.default_class()))
+                .or_default()
+                .push(ingress);
         }
         classes.retain(|class, ingresses| {
             let is_wanted = match &options.ingress_class {
@@ -168,7 +194,12 @@ impl Input {
                 None => self.is_of_nginx(class, ingresses),
             };
             let why = format!("its class is {class}; to convert it, pass --ingress-class {class}");
-            summary.skipped.extend(ingresses.iter().filter(|_| !is_wanted).map(|it| (it.key.to_string(), why.clone())));
+            summary.skipped.extend(
+                ingresses
+                    .iter()
+                    .filter(|_| !is_wanted)
+                    .map(|it| (it.key.to_string(), why.clone())),
+            );
             is_wanted
         });
         for ingresses in classes.values_mut() {
@@ -189,12 +220,24 @@ impl Input {
             let mut annotations = class.metadata.annotations.iter().flatten();
             annotations.any(|(name, value)| name == "ingressclass.kubernetes.io/is-default-class" && value == "true")
         };
-        self.classes.iter().find(|(_, class)| is_default(class)).map_or(DEFAULT_CLASS, |(name, _)| name)
+        self.classes
+            .iter()
+            .find(|(_, class)| is_default(class))
+            .map_or(DEFAULT_CLASS, |(name, _)| name)
     }
 
     fn is_of_nginx(&self, class: &str, ingresses: &[&Ingress]) -> bool {
-        let is_annotated = || ingresses.iter().flat_map(|it| it.annotations.keys()).any(|it| it.starts_with(PREFIX));
-        match self.classes.get(class).and_then(|class| class.spec.as_ref()?.controller.as_ref()) {
+        let is_annotated = || {
+            ingresses
+                .iter()
+                .flat_map(|it| it.annotations.keys())
+                .any(|it| it.starts_with(PREFIX))
+        };
+        match self
+            .classes
+            .get(class)
+            .and_then(|class| class.spec.as_ref()?.controller.as_ref())
+        {
             Some(controller) => controller.starts_with("k8s.io/") && (controller.contains("nginx") || is_annotated()),
             None => class.contains("nginx") || is_annotated(),
         }
@@ -208,7 +251,10 @@ impl Input {
     ) -> Result<Option<BTreeMap<String, String>>, SelectionError> {
         let data = |map: &ConfigMap| map.data.clone().unwrap_or_default();
         if let Some(key) = &options.controller_config {
-            let named = self.config_maps.get(key).ok_or_else(|| SelectionError::MissingConfig(key.clone()))?;
+            let named = self
+                .config_maps
+                .get(key)
+                .ok_or_else(|| SelectionError::MissingConfig(key.clone()))?;
             return Ok(Some(data(named)));
         }
         let label = |map: &ConfigMap, name| map.metadata.labels.as_ref()?.get(name).cloned();
@@ -217,7 +263,10 @@ impl Input {
             .iter()
             .filter(|(key, map)| is_controller_config(&key.name, map.metadata.labels.as_ref()))
             .collect();
-        let release = self.classes.get(class).and_then(|class| class.metadata.labels.as_ref()?.get(RELEASE_LABEL));
+        let release = self
+            .classes
+            .get(class)
+            .and_then(|class| class.metadata.labels.as_ref()?.get(RELEASE_LABEL));
         let is_of_release = |map: &ConfigMap| release.is_some() && label(map, RELEASE_LABEL).as_ref() == release;
         if found.iter().any(|(_, map)| is_of_release(map)) {
             found.retain(|(_, map)| is_of_release(map));
@@ -256,12 +305,24 @@ fn typed<T: DeserializeOwned>(object: &Value, kind: &str, key: &ObjectKey) -> Re
 
 fn secret_data(secret: Secret) -> BTreeMap<String, Vec<u8>> {
     let encoded = secret.data.into_iter().flatten().map(|(key, value)| (key, value.0));
-    encoded.chain(secret.string_data.into_iter().flatten().map(|(key, value)| (key, value.into_bytes()))).collect()
+    encoded
+        .chain(
+            secret
+                .string_data
+                .into_iter()
+                .flatten()
+                .map(|(key, value)| (key, value.into_bytes())),
+        )
+        .collect()
 }
 
 /// Turns the numbers, booleans and nulls of a map into strings, as the templates that leave them unquoted intend.
 fn quote_scalars(map: Option<&mut Value>) {
-    for value in map.and_then(Value::as_object_mut).into_iter().flat_map(|map| map.values_mut()) {
+    for value in map
+        .and_then(Value::as_object_mut)
+        .into_iter()
+        .flat_map(|map| map.values_mut())
+    {
         match value {
             Value::Bool(_) | Value::Number(_) => *value = value.to_string().into(),
             Value::Null => *value = "".into(),

@@ -15,9 +15,15 @@ pub(crate) struct Range {
 impl Range {
     /// Parses a range or a single address.
     fn parse(text: &str) -> Option<Self> {
-        let single = |address: IpAddr| AddressRange { address, length: if address.is_ipv4() { 32 } else { 128 } };
+        let single = |address: IpAddr| AddressRange {
+            address,
+            length: if address.is_ipv4() { 32 } else { 128 },
+        };
         let AddressRange { address, length } = AddressRange::read(text).or_else(|| text.parse().ok().map(single))?;
-        Some(Self { first: network(address, length), length })
+        Some(Self {
+            first: network(address, length),
+            length,
+        })
     }
 
     pub(crate) fn contains(&self, address: IpAddr) -> bool {

@@ -29,7 +29,15 @@ pub struct ConversionReport<'a> {
 
 impl<'a> ConversionReport<'a> {
     /// The report of `conversion` and its `proof`.
-    pub fn new(Conversion { manifests, gateways: _, summary, probes: _ }: &'a Conversion, proof: &'a Proof) -> Self {
+    pub fn new(
+        Conversion {
+            manifests,
+            gateways: _,
+            summary,
+            probes: _,
+        }: &'a Conversion,
+        proof: &'a Proof,
+    ) -> Self {
         Self {
             api_version: API_VERSION,
             kind: "Conversion",

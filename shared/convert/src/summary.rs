@@ -47,7 +47,13 @@ impl Notes {
     fn add(&mut self, subject: &str, treatment: Treatment, detail: &str, needs_decision: bool, returns_500: bool) {
         if !self.has(subject) {
             let subject = subject.to_owned();
-            self.0.push(Note { subject, treatment, details: Vec::new(), needs_decision, returns_500 });
+            self.0.push(Note {
+                subject,
+                treatment,
+                details: Vec::new(),
+                needs_decision,
+                returns_500,
+            });
         }
         for note in self.0.iter_mut().filter(|note| note.subject == subject) {
             note.treatment = note.treatment.max(treatment);
@@ -87,7 +93,13 @@ impl Notes {
     /// Notes a protection that the user chose to go without.
     pub(crate) fn unprotected(&mut self, subject: &str, why: &str) {
         self.add(subject, Treatment::NotConverted, why, false, false);
-        self.add(subject, Treatment::NotConverted, "--allow-unprotected serves it without this", false, false);
+        self.add(
+            subject,
+            Treatment::NotConverted,
+            "--allow-unprotected serves it without this",
+            false,
+            false,
+        );
     }
 
     /// Whether someone has to act before the switch.
@@ -131,7 +143,13 @@ impl Summary {
     }
 
     pub(crate) fn add_ingress(&mut self, key: &ObjectKey, class: &str, notes: Notes) {
-        self.ingresses.insert(key.to_string(), IngressSummary { class: class.to_owned(), notes });
+        self.ingresses.insert(
+            key.to_string(),
+            IngressSummary {
+                class: class.to_owned(),
+                notes,
+            },
+        );
     }
 
     pub(crate) fn of(&mut self, ingress: &ObjectKey) -> &mut Notes {
@@ -145,7 +163,9 @@ impl Summary {
             list.dedup();
         }
         for IngressSummary { class: _, notes } in self.ingresses.values_mut() {
-            notes.0.sort_by(|a, b| b.treatment.cmp(&a.treatment).then_with(|| a.subject.cmp(&b.subject)));
+            notes
+                .0
+                .sort_by(|a, b| b.treatment.cmp(&a.treatment).then_with(|| a.subject.cmp(&b.subject)));
         }
     }
 }

@@ -39,6 +39,8 @@ pub(crate) fn is_header_value(value: &str) -> bool {
 pub(crate) fn duration(seconds: u32) -> String {
     let parts = [(seconds / 3600, 'h'), (seconds / 60 % 60, 'm'), (seconds % 60, 's')];
     let used = parts.into_iter().filter(|(number, _)| *number > 0);
-    let text: String = used.map(|(number, unit)| format!("{}{unit}", number.min(MAX_DURATION_NUMBER))).collect();
+    let text: String = used
+        .map(|(number, unit)| format!("{}{unit}", number.min(MAX_DURATION_NUMBER)))
+        .collect();
     if text.is_empty() { "0s".to_owned() } else { text }
 }

@@ -1,5 +1,10 @@
 //! Conversions of written and generated Ingresses, checked by their proof.
-#![expect(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test may fail")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::indexing_slicing,
+    clippy::panic,
+    reason = "a test may fail"
+)]
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use proptest::prelude::*;
@@ -18,8 +23,10 @@ use gateway_convert::summary::{Note, Treatment};
 /// An Ingress in the namespace of its name, with one path to the Service of its name.
 fn ingress(name: &str, url: &str, annotations: &[(&str, &str)]) -> Value {
     let (host, path) = url.split_at(url.find('/').unwrap());
-    let annotations: Map<_, _> =
-        annotations.iter().map(|(key, value)| (format!("nginx.ingress.kubernetes.io/{key}"), json!(value))).collect();
+    let annotations: Map<_, _> = annotations
+        .iter()
+        .map(|(key, value)| (format!("nginx.ingress.kubernetes.io/{key}"), json!(value)))
+        .collect();
     let path =
         json!({"path": path, "pathType": "Prefix", "backend": {"service": {"name": name, "port": {"number": 80}}}});
     json!({
@@ -46,17 +53,30 @@ fn config(data: Value) -> Value {
 
 fn try_convert(objects: &[Value], options: &Options) -> Result<Conversion, SelectionError> {
     let mut input = Input::default();
-    objects.iter().for_each(|object| input.add(object.clone(), "default").unwrap());
+    objects
+        .iter()
+        .for_each(|object| input.add(object.clone(), "default").unwrap());
     convert(&input, options)
 }
 
 fn proof_of(conversion: &Conversion) -> Proof {
     let made = rcgen::generate_simple_self_signed(["stand-in.invalid".to_owned()]).unwrap();
-    prove(conversion, &StandInCertificate { certificate: made.cert.pem(), key: made.signing_key.serialize_pem() })
+    prove(
+        conversion,
+        &StandInCertificate {
+            certificate: made.cert.pem(),
+            key: made.signing_key.serialize_pem(),
+        },
+    )
 }
 
 fn assert_holds(proof: &Proof) {
-    let unexplained: Vec<_> = proof.differences.iter().filter(|it| it.known.is_none()).take(3).collect();
+    let unexplained: Vec<_> = proof
+        .differences
+        .iter()
+        .filter(|it| it.known.is_none())
+        .take(3)
+        .collect();
     assert!(proof.holds(), "{unexplained:#?}\n{:#?}", proof.invalid);
 }
 
@@ -69,22 +89,40 @@ fn proven(objects: &[Value]) -> Conversion {
 
 /// The outcome of the derived request for `url` that has no header.
 fn outcome(conversion: &Conversion, url: &str) -> String {
-    let probes = conversion.probes.iter().filter(|it| it.request.url() == url && it.request.headers.is_empty());
-    let probe = probes.max_by_key(|it| it.request.from).unwrap_or_else(|| panic!("no request for {url}"));
-    if probe.prediction.outcome == Outcome::Closed { "500".to_owned() } else { probe.prediction.outcome.to_string() }
+    let probes = conversion
+        .probes
+        .iter()
+        .filter(|it| it.request.url() == url && it.request.headers.is_empty());
+    let probe = probes
+        .max_by_key(|it| it.request.from)
+        .unwrap_or_else(|| panic!("no request for {url}"));
+    if probe.prediction.outcome == Outcome::Closed {
+        "500".to_owned()
+    } else {
+        probe.prediction.outcome.to_string()
+    }
 }
 
 fn note<'c>(conversion: &'c Conversion, name: &str, subject: &str) -> &'c Note {
     let notes = &conversion.summary.ingresses[&format!("{name}/{name}")].notes.0;
-    notes.iter().find(|it| it.subject == subject).unwrap_or_else(|| panic!("no {subject} in {notes:#?}"))
+    notes
+        .iter()
+        .find(|it| it.subject == subject)
+        .unwrap_or_else(|| panic!("no {subject} in {notes:#?}"))
 }
 
 const UNCONVERTIBLE: &[&[(&str, &str)]] = &[
     &[("auth-url", "https://login.example.com/check")],
     &[("auth-url", "http://auth.sso.svc/check$request_uri")],
     &[("auth-url", "not a url")],
-    &[("auth-snippet", "proxy_set_header X-Group admins;"), ("auth-url", "http://auth.sso.svc/")],
-    &[("auth-proxy-set-headers", "groups"), ("auth-url", "http://auth.sso.svc/")],
+    &[
+        ("auth-snippet", "proxy_set_header X-Group admins;"),
+        ("auth-url", "http://auth.sso.svc/"),
+    ],
+    &[
+        ("auth-proxy-set-headers", "groups"),
+        ("auth-url", "http://auth.sso.svc/"),
+    ],
     &[("auth-secret", "users"), ("auth-type", "basic")],
     &[("auth-type", "digest"), ("auth-secret", "users")],
     &[("whitelist-source-range", "10.0.0.0/8, office")],
@@ -95,30 +133,58 @@ const UNCONVERTIBLE: &[&[(&str, &str)]] = &[
     &[("configuration-snippet", "limit_except GET { deny all; }")],
     &[("configuration-snippet", "deny all")],
     &[("server-snippet", "location /admin { allow 10.0.0.0/8; deny all; }")],
-    &[("modsecurity-snippet", "SecRuleEngine On"), ("enable-modsecurity", "true")],
+    &[
+        ("modsecurity-snippet", "SecRuleEngine On"),
+        ("enable-modsecurity", "true"),
+    ],
 ];
 
 #[test]
 fn unconvertible_protection_returns_500_until_the_flag_names_its_ingress() {
     for annotations in UNCONVERTIBLE {
-        let objects =
-            [with_tls(ingress("app", "a.example.com/", annotations)), ingress("other", "b.example.com/", &[])];
+        let objects = [
+            with_tls(ingress("app", "a.example.com/", annotations)),
+            ingress("other", "b.example.com/", &[]),
+        ];
         let conversion = proven(&objects);
         assert_eq!(outcome(&conversion, "https://a.example.com/"), "500", "{annotations:?}");
         assert!(note(&conversion, "app", annotations[0].0).returns_500 && conversion.summary.needs_decision());
-        assert!(conversion.manifests.iter().flat_map(|it| &it.comments).any(|it| it.starts_with("Returns 500")));
+        assert!(
+            conversion
+                .manifests
+                .iter()
+                .flat_map(|it| &it.comments)
+                .any(|it| it.starts_with("Returns 500"))
+        );
         for (allowed, is_closed) in [("other", true), ("app", false)] {
-            let options = Options { allow_unprotected: vec![ObjectKey::new(allowed, allowed)], ..Options::default() };
+            let options = Options {
+                allow_unprotected: vec![ObjectKey::new(allowed, allowed)],
+                ..Options::default()
+            };
             let conversion = try_convert(&objects, &options).unwrap();
-            assert_eq!(outcome(&conversion, "https://a.example.com/") == "500", is_closed, "{annotations:?}");
+            assert_eq!(
+                outcome(&conversion, "https://a.example.com/") == "500",
+                is_closed,
+                "{annotations:?}"
+            );
         }
     }
 }
 
 #[test]
 fn unconvertible_server_snippet_closes_the_paths_of_other_ingresses() {
-    let guard = ingress("guard", "a.example.com/x", &[("server-snippet", "if ($bot) { return 403; }")]);
-    assert_eq!(outcome(&proven(&[guard, ingress("app", "a.example.com/", &[])]), "http://a.example.com/"), "500");
+    let guard = ingress(
+        "guard",
+        "a.example.com/x",
+        &[("server-snippet", "if ($bot) { return 403; }")],
+    );
+    assert_eq!(
+        outcome(
+            &proven(&[guard, ingress("app", "a.example.com/", &[])]),
+            "http://a.example.com/"
+        ),
+        "500"
+    );
 }
 
 #[test]
@@ -138,7 +204,10 @@ fn path_that_re2_rejects_keeps_its_rank() {
     for path in ["/(?!public).*", "/(?!public|static).*"] {
         let guard = ingress("guard", &format!("a.example.com{path}"), &[("use-regex", "true")]);
         assert_eq!(
-            outcome(&proven(&[guard, ingress("api", "a.example.com/api", &[])]), "http://a.example.com/api"),
+            outcome(
+                &proven(&[guard, ingress("api", "a.example.com/api", &[])]),
+                "http://a.example.com/api"
+            ),
             "500"
         );
     }
@@ -146,7 +215,11 @@ fn path_that_re2_rejects_keeps_its_rank() {
 
 #[test]
 fn settings_of_the_config_map_do_not_hide_a_server_snippet() {
-    let guard = ingress("a", "a.example.com/api", &[("server-snippet", "allow 10.0.0.0/8; deny all;")]);
+    let guard = ingress(
+        "a",
+        "a.example.com/api",
+        &[("server-snippet", "allow 10.0.0.0/8; deny all;")],
+    );
     let global = config(json!({"server-snippet": "server_tokens off;", "block-cidrs": "192.0.2.0/24"}));
     let conversion = proven(&[global, guard.clone(), ingress("z", "a.example.com/", &[])]);
     assert_eq!(outcome(&conversion, "http://a.example.com/"), "403");
@@ -156,26 +229,47 @@ fn settings_of_the_config_map_do_not_hide_a_server_snippet() {
 
 #[test]
 fn application_never_becomes_its_own_authorization_service() {
-    let objects = [config(json!({"global-auth-url": "https://$host/verify"})), ingress("app", "a.example.com/", &[])];
+    let objects = [
+        config(json!({"global-auth-url": "https://$host/verify"})),
+        ingress("app", "a.example.com/", &[]),
+    ];
     assert_eq!(outcome(&proven(&objects), "http://a.example.com/"), "500");
     let app = ingress("app", "a.example.com/", &[("auth-url", "https://b.example.com:9443/")]);
-    assert_eq!(outcome(&proven(&[app, ingress("other", "b.example.com/", &[])]), "http://a.example.com/"), "500");
+    assert_eq!(
+        outcome(
+            &proven(&[app, ingress("other", "b.example.com/", &[])]),
+            "http://a.example.com/"
+        ),
+        "500"
+    );
 }
 
 #[test]
 fn host_with_client_certificates_shares_no_route() {
     let annotations = [("auth-tls-secret", "ca"), ("server-alias", "b.example.com")];
     let conversion = proven(&[with_tls(ingress("app", "a.example.com/", &annotations))]);
-    let hostnames = conversion.manifests.iter().filter_map(|it| it.object["spec"]["hostnames"].as_array());
+    let hostnames = conversion
+        .manifests
+        .iter()
+        .filter_map(|it| it.object["spec"]["hostnames"].as_array());
     assert_eq!(Vec::from_iter(hostnames.map(Vec::len)), [1, 1]);
 }
 
 #[test]
 fn second_definition_of_an_ingress_or_the_config_map_is_an_error() {
-    let ingresses = [ingress("app", "a.example.com/", &[]), ingress("app", "b.example.com/", &[])];
-    for [first, second] in [ingresses, [config(json!({"block-cidrs": "10.0.0.0/8"})), config(json!({}))]] {
+    let ingresses = [
+        ingress("app", "a.example.com/", &[]),
+        ingress("app", "b.example.com/", &[]),
+    ];
+    for [first, second] in [
+        ingresses,
+        [config(json!({"block-cidrs": "10.0.0.0/8"})), config(json!({}))],
+    ] {
         let mut input = Input::default();
-        assert_eq!([first.clone(), first, second].map(|it| input.add(it, "default").is_ok()), [true, true, false]);
+        assert_eq!(
+            [first.clone(), first, second].map(|it| input.add(it, "default").is_ok()),
+            [true, true, false]
+        );
     }
 }
 
@@ -193,17 +287,31 @@ fn protections_of_the_config_map_apply_to_every_ingress_that_does_not_opt_out() 
     ];
     let conversion = proven(&objects);
     assert_eq!(outcome(&conversion, "http://a.example.com/"), "403");
-    assert_eq!(outcome(&conversion, "http://b.example.com/"), "/ at staff/staff:80, after forward authentication");
+    assert_eq!(
+        outcome(&conversion, "http://b.example.com/"),
+        "/ at staff/staff:80, after forward authentication"
+    );
     assert_eq!(outcome(&conversion, "http://c.example.com/"), "/ at public/public:80");
-    let blocking = proven(&[config(json!({"block-user-agents": "bot"})), ingress("app", "a.example.com/", &[])]);
+    let blocking = proven(&[
+        config(json!({"block-user-agents": "bot"})),
+        ingress("app", "a.example.com/", &[]),
+    ]);
     assert_eq!(outcome(&blocking, "http://a.example.com/"), "500");
 }
 
 #[test]
 fn auth_url_on_a_converted_host_goes_to_its_service() {
-    let app = ingress("app", "a.example.com/", &[("auth-url", "https://login.example.com/check")]);
+    let app = ingress(
+        "app",
+        "a.example.com/",
+        &[("auth-url", "https://login.example.com/check")],
+    );
     let conversion = proven(&[app, ingress("login", "login.example.com/", &[])]);
-    let policy = conversion.manifests.iter().find(|it| it.object["kind"] == "SecurityPolicy").unwrap();
+    let policy = conversion
+        .manifests
+        .iter()
+        .find(|it| it.object["kind"] == "SecurityPolicy")
+        .unwrap();
     let expected =
         json!({"backendRefs": [{"name": "login", "namespace": "login", "port": 80}], "pathOverride": "/check"});
     assert_eq!(policy.object["spec"]["extAuth"]["http"], expected);
@@ -213,7 +321,11 @@ fn auth_url_on_a_converted_host_goes_to_its_service() {
 fn basic_auth_is_converted_only_with_sha_hashes() {
     for (hash, expected) in [("{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=", "401"), ("$apr1$salt$hash", "500")] {
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "users", "namespace": "app"}, "stringData": {"auth": format!("ann:{hash}")}});
-        let app = ingress("app", "a.example.com/", &[("auth-type", "basic"), ("auth-secret", "users")]);
+        let app = ingress(
+            "app",
+            "a.example.com/",
+            &[("auth-type", "basic"), ("auth-secret", "users")],
+        );
         assert_eq!(outcome(&proven(&[app, secret]), "http://a.example.com/"), expected);
     }
 }
@@ -223,28 +335,60 @@ fn one_rewrite_puts_the_paths_of_other_ingresses_in_regex_mode() {
     let api = ingress("api", "a.example.com/api(/|$)(.*)", &[("rewrite-target", "/$2")]);
     let conversion = proven(&[api, ingress("health", "a.example.com/health", &[])]);
     assert_eq!(outcome(&conversion, "http://a.example.com/api/x"), "/x at api/api:80");
-    assert_eq!(outcome(&conversion, "http://a.example.com/healthx"), "/healthx at health/health:80");
+    assert_eq!(
+        outcome(&conversion, "http://a.example.com/healthx"),
+        "/healthx at health/health:80"
+    );
 }
 
 #[test]
 fn oldest_ingress_wins_a_path_and_a_guess_closes_a_protected_one() {
     let at = |name, time: &str, annotations| {
-        with(ingress(name, "a.example.com/", annotations), "/metadata", "creationTimestamp", json!(time))
+        with(
+            ingress(name, "a.example.com/", annotations),
+            "/metadata",
+            "creationTimestamp",
+            json!(time),
+        )
     };
-    let dated = proven(&[at("a", "2020-01-01T00:00:00Z", &[]), at("b", "2021-01-01T00:00:00Z", &[])]);
+    let dated = proven(&[
+        at("a", "2020-01-01T00:00:00Z", &[]),
+        at("b", "2021-01-01T00:00:00Z", &[]),
+    ]);
     assert_eq!(outcome(&dated, "http://a.example.com/"), "/ at a/a:80");
     let protected = ingress("a", "a.example.com/", &[("whitelist-source-range", "10.0.0.0/8")]);
-    assert_eq!(outcome(&proven(&[protected, ingress("b", "a.example.com/", &[])]), "http://a.example.com/"), "500");
+    assert_eq!(
+        outcome(
+            &proven(&[protected, ingress("b", "a.example.com/", &[])]),
+            "http://a.example.com/"
+        ),
+        "500"
+    );
 }
 
 #[test]
 fn each_class_gets_its_own_gateway_and_other_controllers_are_skipped() {
-    let of =
-        |name: &str, class: &str| with(ingress(name, "a.example.com/", &[]), "/spec", "ingressClassName", json!(class));
+    let of = |name: &str, class: &str| {
+        with(
+            ingress(name, "a.example.com/", &[]),
+            "/spec",
+            "ingressClassName",
+            json!(class),
+        )
+    };
     let conversion = proven(&[of("a", "nginx"), of("b", "nginx-internal"), of("c", "traefik")]);
-    assert_eq!(conversion.gateways, [ObjectKey::new("default", "nginx"), ObjectKey::new("default", "nginx-internal")]);
+    assert_eq!(
+        conversion.gateways,
+        [
+            ObjectKey::new("default", "nginx"),
+            ObjectKey::new("default", "nginx-internal")
+        ]
+    );
     assert_eq!(Vec::from_iter(conversion.summary.skipped.keys()), ["c/c"]);
-    assert_eq!(try_convert(&[of("c", "traefik")], &Options::default()).unwrap_err(), SelectionError::NoIngresses(1));
+    assert_eq!(
+        try_convert(&[of("c", "traefik")], &Options::default()).unwrap_err(),
+        SelectionError::NoIngresses(1)
+    );
 }
 
 #[test]
@@ -257,15 +401,25 @@ fn named_port_needs_its_service() {
     );
     let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "app", "namespace": "app"}, "spec": {"ports": [{"name": "web", "port": 8080}]}});
     assert!(note(&proven(std::slice::from_ref(&app)), "app", "backend").returns_500);
-    assert_eq!(outcome(&proven(&[app, service]), "http://a.example.com/"), "/ at app/app:8080");
+    assert_eq!(
+        outcome(&proven(&[app, service]), "http://a.example.com/"),
+        "/ at app/app:8080"
+    );
 }
 
 #[test]
 fn timeout_with_a_unit_and_unknown_annotation_are_not_needed() {
-    let annotations = [("proxy-read-timeout", "30s"), ("made-up", "1"), ("proxy-connect-timeout", "7")];
+    let annotations = [
+        ("proxy-read-timeout", "30s"),
+        ("made-up", "1"),
+        ("proxy-connect-timeout", "7"),
+    ];
     let conversion = proven(&[ingress("app", "a.example.com/", &annotations)]);
     let treatments = annotations.map(|(name, _)| note(&conversion, "app", name).treatment);
-    assert_eq!(treatments, [Treatment::NotNeeded, Treatment::NotNeeded, Treatment::Converted]);
+    assert_eq!(
+        treatments,
+        [Treatment::NotNeeded, Treatment::NotNeeded, Treatment::Converted]
+    );
     assert!(!conversion.summary.needs_decision());
 }
 
@@ -274,8 +428,19 @@ fn more_paths_and_hosts_than_a_route_holds_are_split() {
     let path = |n| json!({"path": format!("/p{n}"), "pathType": "Exact", "backend": {"service": {"name": format!("s{n}"), "port": {"number": 80}}}});
     let rule = |host: usize, paths| json!({"host": format!("h{host}.example.com"), "http": {"paths": Vec::from_iter((0..paths).map(path))}});
     let rules = Vec::from_iter((0..70).map(|host| rule(host, if host == 0 { 20 } else { 1 })));
-    let conversion = proven(&[with(with_tls(ingress("app", "a.example.com/", &[])), "/spec", "rules", json!(rules))]);
-    let count = |kind: &str| conversion.manifests.iter().filter(|it| it.object["kind"] == kind).count();
+    let conversion = proven(&[with(
+        with_tls(ingress("app", "a.example.com/", &[])),
+        "/spec",
+        "rules",
+        json!(rules),
+    )]);
+    let count = |kind: &str| {
+        conversion
+            .manifests
+            .iter()
+            .filter(|it| it.object["kind"] == kind)
+            .count()
+    };
     assert_eq!((count("ListenerSet"), count("HTTPRoute")), (2, 8));
 }
 
@@ -284,7 +449,10 @@ fn broken_ingress_is_an_error_with_file_line_and_field() {
     let text =
         "kind: Other\n---\napiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {name: a}\nspec: {rules: 1}\n";
     let error = Input::default().add_file("a.yaml", text, "default").unwrap_err();
-    assert!(error.starts_with("a.yaml:2: Ingress default/a") && error.contains("spec.rules"), "{error}");
+    assert!(
+        error.starts_with("a.yaml:2: Ingress default/a") && error.contains("spec.rules"),
+        "{error}"
+    );
 }
 
 /// Annotations that work together, with values that ingress-nginx accepts.
@@ -306,7 +474,10 @@ const GROUPS: &[&[(&str, &str)]] = &[
         ("auth-url", "http://auth.sso.svc.cluster.local:9091/check"),
         ("auth-signin", "https://login.example.com/?rd=a%3A$host"),
     ],
-    &[("auth-url", "https://auth.sso.svc/check?group=a"), ("auth-response-headers", "X-User")],
+    &[
+        ("auth-url", "https://auth.sso.svc/check?group=a"),
+        ("auth-response-headers", "X-User"),
+    ],
     &[("auth-type", "basic"), ("auth-secret", "users")],
     &[("auth-tls-secret", "pki/ca")],
     &[("backend-protocol", "HTTPS")],
@@ -316,17 +487,39 @@ const GROUPS: &[&[(&str, &str)]] = &[
     &[("affinity", "cookie"), ("session-cookie-max-age", "172800")],
     &[("upstream-hash-by", "$request_uri")],
     &[("limit-rps", "5")],
-    &[("proxy-read-timeout", "604800"), ("upstream-vhost", "inner.example.com")],
-    &[("canary", "true"), ("canary-weight", "10"), ("canary-by-header", "X-Canary"), ("canary-by-cookie", "beta")],
-    &[("canary", "true"), ("canary-by-header", "X-Canary"), ("canary-by-header-value", "yes")],
-    &[("canary", "true"), ("canary-by-header", "X-Canary"), ("canary-by-header-pattern", "^v[0-9]")],
+    &[
+        ("proxy-read-timeout", "604800"),
+        ("upstream-vhost", "inner.example.com"),
+    ],
+    &[
+        ("canary", "true"),
+        ("canary-weight", "10"),
+        ("canary-by-header", "X-Canary"),
+        ("canary-by-cookie", "beta"),
+    ],
+    &[
+        ("canary", "true"),
+        ("canary-by-header", "X-Canary"),
+        ("canary-by-header-value", "yes"),
+    ],
+    &[
+        ("canary", "true"),
+        ("canary-by-header", "X-Canary"),
+        ("canary-by-header-pattern", "^v[0-9]"),
+    ],
     &[(
         "configuration-snippet",
         "more_set_headers \"X-A: 100%\"; proxy_set_header X-B $http_x_c; add_header X-D $host always;",
     )],
     &[("configuration-snippet", "allow 10.0.0.0/8; deny all;")],
-    &[("configuration-snippet", "return 301 https://other.example.com$request_uri;")],
-    &[("server-snippet", "location ~* \\.git { deny all; } location = /ok { return 200 ok; }")],
+    &[(
+        "configuration-snippet",
+        "return 301 https://other.example.com$request_uri;",
+    )],
+    &[(
+        "server-snippet",
+        "location ~* \\.git { deny all; } location = /ok { return 200 ok; }",
+    )],
     &[("server-snippet", "deny 10.0.0.0/8;")],
 ];
 
@@ -355,10 +548,26 @@ const ODD_VALUES: &[&str] = &[
 fn generated_ingress() -> impl Strategy<Value = (String, Vec<(&'static str, &'static str)>, bool, bool)> {
     let hosts = select(&["a.example.com", "a.example.com", "b.example.com", "*.example.com", ""][..]);
     let paths = select(
-        &["/", "/a", "/a/", "/a/b", "/ab", "/A", "/a.b", "/@a", "/a(/|$)(.*)", "/.well-known/acme-challenge"][..],
+        &[
+            "/",
+            "/a",
+            "/a/",
+            "/a/b",
+            "/ab",
+            "/A",
+            "/a.b",
+            "/@a",
+            "/a(/|$)(.*)",
+            "/.well-known/acme-challenge",
+        ][..],
     );
     let groups = prop::collection::vec(select(GROUPS), 0..4).prop_map(|groups| groups.concat());
-    ((hosts, paths).prop_map(|(host, path)| format!("{host}{path}")), groups, any::<bool>(), prop::bool::weighted(0.2))
+    (
+        (hosts, paths).prop_map(|(host, path)| format!("{host}{path}")),
+        groups,
+        any::<bool>(),
+        prop::bool::weighted(0.2),
+    )
 }
 
 fn generated_options() -> impl Strategy<Value = Options> {
@@ -375,7 +584,12 @@ fn generated_options() -> impl Strategy<Value = Options> {
 
 /// `PROPTEST_RNG_SEED` and `PROPTEST_CASES` try other cases.
 fn fixed_seed() -> ProptestConfig {
-    ProptestConfig { cases: 128, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() }
+    ProptestConfig {
+        cases: 128,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    }
 }
 
 proptest! {
@@ -423,7 +637,9 @@ fn is_about_urls(name: &str) -> bool {
 }
 
 fn is_about_backends(name: &str) -> bool {
-    ["proxy-", "upstream-", "backend-", "affinity", "session-", "limit-"].iter().any(|prefix| name.starts_with(prefix))
+    ["proxy-", "upstream-", "backend-", "affinity", "session-", "limit-"]
+        .iter()
+        .any(|prefix| name.starts_with(prefix))
 }
 
 #[test]
@@ -465,8 +681,16 @@ fn odd_value_in_a_directive_or_a_url_gives_valid_manifests() {
     for template in directives {
         prove_odd_values(&[("configuration-snippet", "")], 0, template);
     }
-    prove_odd_values(&[("server-snippet", "")], 0, "location 'VALUE' { default_type 'VALUE'; return 200 ok; }");
-    prove_odd_values(&[("server-snippet", "")], 0, "location /b { default_type 'VALUE'; return 200 ok; }");
+    prove_odd_values(
+        &[("server-snippet", "")],
+        0,
+        "location 'VALUE' { default_type 'VALUE'; return 200 ok; }",
+    );
+    prove_odd_values(
+        &[("server-snippet", "")],
+        0,
+        "location /b { default_type 'VALUE'; return 200 ok; }",
+    );
     let sign_in = [("auth-url", "http://auth.sso.svc/"), ("auth-signin", "")];
     prove_odd_values(&sign_in, 0, "http://auth.sso.svc/VALUE");
     prove_odd_values(&sign_in, 1, "https://login.example.com/VALUE");
@@ -479,8 +703,11 @@ fn prove_odd_values(group: &[(&str, &str)], which: usize, template: &str) {
         let (path, value) = (format!("h{index}.example.com/a"), template.replace("VALUE", value));
         let mut annotations = group.to_vec();
         annotations[which].1 = &value;
-        let main = group.contains(&("canary", "true")).then(|| ingress(&format!("main{index}"), &path, &[]));
-        main.into_iter().chain([with_tls(ingress(&format!("i{index}"), &path, &annotations))])
+        let main = group
+            .contains(&("canary", "true"))
+            .then(|| ingress(&format!("main{index}"), &path, &[]));
+        main.into_iter()
+            .chain([with_tls(ingress(&format!("i{index}"), &path, &annotations))])
     });
     proven(&Vec::from_iter(objects));
 }

@@ -41,9 +41,15 @@ impl<R: Read> Read for LimitedStream<'_, R> {
         let left = self.limit.left.get();
         if left == Some(0) {
             let most = MAX_HEADER_BYTES >> 20;
-            return Err(io::Error::other(format!("the headers of a file are larger than the limit of {most} MiB")));
+            return Err(io::Error::other(format!(
+                "the headers of a file are larger than the limit of {most} MiB"
+            )));
         }
-        let read = self.stream.by_ref().take(left.map_or(u64::MAX, |left| left as u64)).read(buffer)?;
+        let read = self
+            .stream
+            .by_ref()
+            .take(left.map_or(u64::MAX, |left| left as u64))
+            .read(buffer)?;
         self.limit.left.set(left.map(|left| left.saturating_sub(read)));
         Ok(read)
     }

@@ -61,7 +61,9 @@ impl FieldPath {
 
     /// The last step, and the path that leads to it.
     pub fn split_last(&self) -> Option<(&Step, Self)> {
-        self.steps.split_first().map(|(last, parent)| (last, Self { steps: parent.to_vec() }))
+        self.steps
+            .split_first()
+            .map(|(last, parent)| (last, Self { steps: parent.to_vec() }))
     }
 
     /// The value at this path.
@@ -83,11 +85,15 @@ impl FieldPath {
 
 impl fmt::Display for FieldPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.steps.iter().rev().enumerate().try_for_each(|(position, step)| match step {
-            Step::Field(name) if position == 0 => f.write_str(name),
-            Step::Field(name) => write!(f, ".{name}"),
-            Step::Item(index) => write!(f, "[{index}]"),
-        })
+        self.steps
+            .iter()
+            .rev()
+            .enumerate()
+            .try_for_each(|(position, step)| match step {
+                Step::Field(name) if position == 0 => f.write_str(name),
+                Step::Field(name) => write!(f, ".{name}"),
+                Step::Item(index) => write!(f, "[{index}]"),
+            })
     }
 }
 
@@ -132,10 +138,16 @@ mod tests {
 
     #[test]
     fn field_path_is_displayed_and_resolved_outermost_field_first() {
-        let path = FieldPath::field("path").within_item("rules", 1).within("spec").child("value");
+        let path = FieldPath::field("path")
+            .within_item("rules", 1)
+            .within("spec")
+            .child("value");
         assert_eq!(path.to_string(), "spec.rules[1].path.value");
         let cursor = Cursor::Item(&Cursor::Field(&Cursor::Field(&Cursor::Root, "spec"), "rules"), 1);
-        assert_eq!(Cursor::Field(&cursor, "method").sibling_path("path").child("value"), path);
+        assert_eq!(
+            Cursor::Field(&cursor, "method").sibling_path("path").child("value"),
+            path
+        );
         let document = serde_json::json!({"spec": {"rules": [{}, {"path": {"value": "/"}}]}});
         assert_eq!(path.get(&document), Some(&Value::from("/")));
     }

@@ -38,7 +38,11 @@ pub enum ReadErrorKind {
 
 impl ReadError {
     fn new(kind: ReadErrorKind, message: String) -> Self {
-        Self(Box::new(ReadErrorDetails { kind, message, path: None }))
+        Self(Box::new(ReadErrorDetails {
+            kind,
+            message,
+            path: None,
+        }))
     }
 
     /// The cause.
@@ -66,7 +70,11 @@ impl ReadError {
 impl fmt::Display for ReadError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let path = self.path();
-        if path.is_root() { f.write_str(self.message()) } else { write!(f, "{path}: {}", self.message()) }
+        if path.is_root() {
+            f.write_str(self.message())
+        } else {
+            write!(f, "{path}: {}", self.message())
+        }
     }
 }
 
@@ -82,7 +90,11 @@ impl serde::de::Error for ReadError {
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
         // serde identifies the expected type only by its description.
         let expected = expected.to_string();
-        let kind = if expected.starts_with("a string") { ReadErrorKind::ExpectedString } else { ReadErrorKind::Other };
+        let kind = if expected.starts_with("a string") {
+            ReadErrorKind::ExpectedString
+        } else {
+            ReadErrorKind::Other
+        };
         match found {
             Unexpected::Unit => Self::new(kind, format!("invalid type: null, expected {expected}")),
             _ => Self::new(kind, format!("invalid type: {found}, expected {expected}")),
@@ -100,13 +112,21 @@ impl serde::de::Error for ReadError {
 /// # Errors
 /// When a field is missing or has a value that doesn't fit its type.
 pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, ReadError> {
-    T::deserialize(ValueDeserializer { value, cursor: Cursor::Root, unknown: None })
+    T::deserialize(ValueDeserializer {
+        value,
+        cursor: Cursor::Root,
+        unknown: None,
+    })
 }
 
 /// Deserializes a `T`, and also returns the paths of unknown fields.
 pub fn read_with_unknown_fields<T: DeserializeOwned>(value: &Value) -> (Result<T, ReadError>, Vec<FieldPath>) {
     let unknown = RefCell::default();
-    let result = T::deserialize(ValueDeserializer { value, cursor: Cursor::Root, unknown: Some(&unknown) });
+    let result = T::deserialize(ValueDeserializer {
+        value,
+        cursor: Cursor::Root,
+        unknown: Some(&unknown),
+    });
     (result, unknown.into_inner())
 }
 
@@ -188,13 +208,22 @@ impl<'de> Deserializer<'de> for ValueDeserializer<'de, '_> {
                 (None, None) => visitor.visit_f64(number.as_f64().unwrap_or_default()),
             },
             Value::String(text) => visitor.visit_borrowed_str(text),
-            Value::Array(items) => visitor.visit_seq(Items { items: items.iter(), next: 0, cursor: &cursor, unknown }),
+            Value::Array(items) => visitor.visit_seq(Items {
+                items: items.iter(),
+                next: 0,
+                cursor: &cursor,
+                unknown,
+            }),
             Value::Object(fields) => visitor.visit_map(Fields::of(fields, &cursor, unknown)),
         }
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
-        if self.value.is_null() { visitor.visit_none() } else { visitor.visit_some(self) }
+        if self.value.is_null() {
+            visitor.visit_none()
+        } else {
+            visitor.visit_some(self)
+        }
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, ReadError> {
@@ -209,9 +238,11 @@ impl<'de> Deserializer<'de> for ValueDeserializer<'de, '_> {
     ) -> Result<V::Value, ReadError> {
         match self.value {
             Value::String(text) => visitor.visit_enum(BorrowedStrDeserializer::new(text)),
-            Value::Object(fields) => {
-                visitor.visit_enum(MapAccessDeserializer::new(Fields::of(fields, &self.cursor, self.unknown)))
-            }
+            Value::Object(fields) => visitor.visit_enum(MapAccessDeserializer::new(Fields::of(
+                fields,
+                &self.cursor,
+                self.unknown,
+            ))),
             _ => Err(self.invalid_type(&"a string")),
         }
     }
@@ -244,9 +275,19 @@ impl<'de> Deserializer<'de> for ValueDeserializer<'de, '_> {
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         let Self { value, cursor, unknown } = self;
         match value {
-            Value::Array(items) => visitor.visit_seq(Items { items: items.iter(), next: 0, cursor: &cursor, unknown }),
+            Value::Array(items) => visitor.visit_seq(Items {
+                items: items.iter(),
+                next: 0,
+                cursor: &cursor,
+                unknown,
+            }),
             // Go programs write `null` for an empty list.
-            Value::Null => visitor.visit_seq(Items { items: [].iter(), next: 0, cursor: &cursor, unknown }),
+            Value::Null => visitor.visit_seq(Items {
+                items: [].iter(),
+                next: 0,
+                cursor: &cursor,
+                unknown,
+            }),
             _ => Err(self.invalid_type(&visitor)),
         }
     }
@@ -284,12 +325,18 @@ impl<'de> SeqAccess<'de> for Items<'de, '_> {
     type Error = ReadError;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, ReadError> {
-        let Some(value) = self.items.next() else { return Ok(None) };
+        let Some(value) = self.items.next() else {
+            return Ok(None);
+        };
         let cursor = Cursor::Item(self.cursor, self.next);
         self.next += 1;
-        seed.deserialize(ValueDeserializer { value, cursor, unknown: self.unknown })
-            .map(Some)
-            .map_err(|error| error.at(cursor))
+        seed.deserialize(ValueDeserializer {
+            value,
+            cursor,
+            unknown: self.unknown,
+        })
+        .map(Some)
+        .map_err(|error| error.at(cursor))
     }
 
     fn size_hint(&self) -> Option<usize> {
@@ -308,7 +355,12 @@ struct Fields<'de, 'p> {
 
 impl<'de, 'p> Fields<'de, 'p> {
     fn of(fields: &'de Map<String, Value>, cursor: &'p Cursor<'p>, unknown: UnknownFieldSink<'p>) -> Self {
-        Self { fields: fields.iter(), field: None, cursor, unknown }
+        Self {
+            fields: fields.iter(),
+            field: None,
+            cursor,
+            unknown,
+        }
     }
 }
 
@@ -316,16 +368,24 @@ impl<'de> MapAccess<'de> for Fields<'de, '_> {
     type Error = ReadError;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, ReadError> {
-        let Some((name, value)) = self.fields.next() else { return Ok(None) };
+        let Some((name, value)) = self.fields.next() else {
+            return Ok(None);
+        };
         self.field = Some((name, value));
         let key = seed.deserialize(BorrowedStrDeserializer::new(name));
-        key.map(Some).map_err(|error: ReadError| error.at(Cursor::Field(self.cursor, name)))
+        key.map(Some)
+            .map_err(|error: ReadError| error.at(Cursor::Field(self.cursor, name)))
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, ReadError> {
         let (name, value) = self.field.take().unwrap_or(("", &Value::Null));
         let cursor = Cursor::Field(self.cursor, name);
-        seed.deserialize(ValueDeserializer { value, cursor, unknown: self.unknown }).map_err(|error| error.at(cursor))
+        seed.deserialize(ValueDeserializer {
+            value,
+            cursor,
+            unknown: self.unknown,
+        })
+        .map_err(|error| error.at(cursor))
     }
 
     fn size_hint(&self) -> Option<usize> {

@@ -19,7 +19,10 @@ mod tests {
 
     #[test]
     fn similar_names_are_sorted_by_distance_and_exclude_distant_ones() {
-        assert_eq!(similar("chekcout", ["returns", "checkout", "checkouts"]), ["checkout", "checkouts"]);
+        assert_eq!(
+            similar("chekcout", ["returns", "checkout", "checkouts"]),
+            ["checkout", "checkouts"]
+        );
         assert_eq!(similar("edge", ["edge-internal", "public"]), ["edge-internal"]);
         assert!(similar("https", ["web", "grpc"]).is_empty());
     }

@@ -23,8 +23,12 @@ pub fn assume_ready_endpoints(resources: &mut Resources) -> usize {
         .iter()
         .filter(|it| !has_any || it.spec.selector.is_some())
         .partition(|it| !resources.slices_of(ServiceOwner::Service, &it.key()).is_empty());
-    let assumed = without.into_iter().filter(|it| !has_any || (with_slices.is_empty() && it.cluster_ip().is_none()));
-    let slices: Vec<AnyObject> = assumed.filter_map(|it| placeholder_endpoint_slice(it, &it.key())).collect();
+    let assumed = without
+        .into_iter()
+        .filter(|it| !has_any || (with_slices.is_empty() && it.cluster_ip().is_none()));
+    let slices: Vec<AnyObject> = assumed
+        .filter_map(|it| placeholder_endpoint_slice(it, &it.key()))
+        .collect();
     let count = slices.len();
     slices.into_iter().for_each(|slice| resources.insert(slice));
     count
@@ -37,7 +41,9 @@ pub const READY_PODS: &str = "every Service has ready pods, since the files have
 pub fn add_stand_ins(resources: &mut Resources, stand_ins: &[AnyObject]) {
     for object in stand_ins {
         if let AnyObject::Service(service) = object {
-            placeholder_endpoint_slice(service, &service.key()).into_iter().for_each(|slice| resources.insert(slice));
+            placeholder_endpoint_slice(service, &service.key())
+                .into_iter()
+                .for_each(|slice| resources.insert(slice));
         }
         resources.insert(object.clone());
     }
@@ -50,9 +56,16 @@ pub fn assume_oidc_hmac_secret<'o>(
     namespace: &str,
 ) {
     let has_oidc = |object: &AnyObject| matches!(object, AnyObject::Raw(policy) if policy.spec.get("oidc").is_some());
-    if objects.any(has_oidc) && resources.secrets().get(&ObjectKey::new(namespace, OIDC_HMAC_SECRET)).is_none() {
+    if objects.any(has_oidc)
+        && resources
+            .secrets()
+            .get(&ObjectKey::new(namespace, OIDC_HMAC_SECRET))
+            .is_none()
+    {
         let secret = json!({"metadata": {"name": OIDC_HMAC_SECRET, "namespace": namespace}, "stringData": {"hmac-secret": "assumed"}});
-        decode::object(ObjectKind::Secret, &secret).into_iter().for_each(|secret| resources.insert(secret));
+        decode::object(ObjectKind::Secret, &secret)
+            .into_iter()
+            .for_each(|secret| resources.insert(secret));
     }
 }
 

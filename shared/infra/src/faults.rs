@@ -16,7 +16,9 @@ use super::settings::InfraSettings;
 
 /// Why a fleet can't be rendered as its EnvoyProxy specifies. Paths begin at the InfraIR.
 pub fn render_errors(infra: &Infra, config: &Config) -> Vec<Diagnostic> {
-    rendered_bootstrap(infra, config).and_then(Result::err).unwrap_or_default()
+    rendered_bootstrap(infra, config)
+        .and_then(Result::err)
+        .unwrap_or_default()
 }
 
 /// The runtime keys for OIDC cookies that lack their safe value in the bootstrap of the fleet's proxies, each with that
@@ -40,8 +42,16 @@ pub(crate) fn rendered_bootstrap(infra: &Infra, config: &Config) -> Option<Resul
         return Some(text.map_err(|faults| faults.into_iter().map(located).collect()));
     }
     // Only the deploy mode and this flag of the configuration file affect what is patched.
-    let disabled = if config.envoy_proxy_patch { json!([]) } else { json!([RuntimeFlag::EnvoyProxyPatch]) };
-    let mode = if config.gateway_namespace_mode { "GatewayNamespace" } else { "ControllerNamespace" };
+    let disabled = if config.envoy_proxy_patch {
+        json!([])
+    } else {
+        json!([RuntimeFlag::EnvoyProxyPatch])
+    };
+    let mode = if config.gateway_namespace_mode {
+        "GatewayNamespace"
+    } else {
+        "ControllerNamespace"
+    };
     let file = json!({
         "provider": {"type": "Kubernetes", "kubernetes": {"deploy": {"type": mode}}},
         "runtimeFlags": {"disabled": disabled},
@@ -59,6 +69,10 @@ pub(crate) fn rendered_bootstrap(infra: &Infra, config: &Config) -> Option<Resul
 
 /// The value of `--config-yaml` in a workload's pods.
 fn bootstrap_of(workload: &InfraObject) -> Option<&str> {
-    let arguments = envoy_container(&workload.content)?.get("args")?.as_array()?.iter().filter_map(Value::as_str);
+    let arguments = envoy_container(&workload.content)?
+        .get("args")?
+        .as_array()?
+        .iter()
+        .filter_map(Value::as_str);
     arguments.skip_while(|argument| *argument != "--config-yaml").nth(1)
 }

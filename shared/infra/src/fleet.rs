@@ -43,19 +43,31 @@ impl<'a> FleetSpec<'a> {
     /// # Errors
     /// When its provider isn't Kubernetes or it has no owner labels.
     pub(super) fn new(proxy: &'a ProxyInfra, settings: &'a InfraSettings) -> Result<Self, Diagnostic> {
-        let spec = proxy.config.as_ref().map(|config| config.spec.clone()).unwrap_or_default();
+        let spec = proxy
+            .config
+            .as_ref()
+            .map(|config| config.spec.clone())
+            .unwrap_or_default();
         let provider = spec.provider.as_ref();
         if let Some(other) = provider.map(|provider| provider.r#type)
             && other != EnvoyProxyProviderType::Kubernetes
         {
-            let path = FieldPath::field("type").within("provider").within("spec").within("config").within("proxy");
+            let path = FieldPath::field("type")
+                .within("provider")
+                .within("spec")
+                .within("config")
+                .within("proxy");
             let message = format!(
                 "provider {other} is not supported, because this control plane runs proxies on Kubernetes; use \
                  Kubernetes"
             );
             return Err(Diagnostic::new(path, INVALID, message));
         }
-        let kubernetes = with_defaults(provider.and_then(|provider| provider.kubernetes.clone()).unwrap_or_default());
+        let kubernetes = with_defaults(
+            provider
+                .and_then(|provider| provider.kubernetes.clone())
+                .unwrap_or_default(),
+        );
         let in_gateway_namespace = settings.file.gateway_namespace_mode();
         let metadata = proxy.metadata.clone().unwrap_or_default();
         let fleet = Self {
@@ -64,7 +76,11 @@ impl<'a> FleetSpec<'a> {
             kubernetes,
             settings,
             in_gateway_namespace,
-            name: if in_gateway_namespace { proxy.name.clone() } else { names::fleet_object(&proxy.name) },
+            name: if in_gateway_namespace {
+                proxy.name.clone()
+            } else {
+                names::fleet_object(&proxy.name)
+            },
             namespace: if in_gateway_namespace {
                 proxy.namespace.clone()
             } else {
@@ -107,7 +123,10 @@ impl<'a> FleetSpec<'a> {
 
     /// The selector of its pods.
     pub(super) fn selector(&self) -> LabelSelector {
-        LabelSelector { match_labels: Some(self.selector_labels()), match_expressions: None }
+        LabelSelector {
+            match_labels: Some(self.selector_labels()),
+            match_expressions: None,
+        }
     }
 
     /// The labels of its pods, including the custom labels `configured`.
@@ -119,8 +138,10 @@ impl<'a> FleetSpec<'a> {
 
     /// The labels common to all fleets, overridden by `more`.
     fn labels_with(&self, more: &BTreeMap<String, String>) -> BTreeMap<String, String> {
-        let mut labels: BTreeMap<String, String> =
-            FLEET_LABELS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        let mut labels: BTreeMap<String, String> = FLEET_LABELS
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+            .collect();
         if self.in_gateway_namespace {
             labels.insert(GATEWAY_NAME.to_owned(), names::label_value(&self.name));
         }
@@ -130,20 +151,34 @@ impl<'a> FleetSpec<'a> {
 
     /// The name of its ServiceAccount.
     pub(super) fn service_account_name(&self) -> String {
-        let configured = self.kubernetes.envoy_service_account.as_ref().and_then(|account| account.name.as_ref());
+        let configured = self
+            .kubernetes
+            .envoy_service_account
+            .as_ref()
+            .and_then(|account| account.name.as_ref());
         configured.unwrap_or(&self.name).clone()
     }
 
     /// The `--service-cluster` of its Envoys: the IR key.
     pub(super) fn service_cluster(&self) -> String {
         let ProxyInfra { name, namespace, .. } = self.proxy;
-        if self.in_gateway_namespace { format!("{namespace}/{name}") } else { name.clone() }
+        if self.in_gateway_namespace {
+            format!("{namespace}/{name}")
+        } else {
+            name.clone()
+        }
     }
 
     /// Whether its proxies serve statistics to Prometheus.
     pub(super) fn serves_prometheus(&self) -> bool {
-        let metrics = self.spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
-        !metrics.and_then(|metrics| metrics.prometheus.as_ref()).is_some_and(|prometheus| prometheus.disable)
+        let metrics = self
+            .spec
+            .telemetry
+            .as_ref()
+            .and_then(|telemetry| telemetry.metrics.as_ref());
+        !metrics
+            .and_then(|metrics| metrics.prometheus.as_ref())
+            .is_some_and(|prometheus| prometheus.disable)
     }
 }
 

@@ -9,7 +9,11 @@ use crate::fleet::{FleetSpec, INVALID};
 use crate::object::{InfraKind, InfraObject};
 
 /// Where objects have the labels of pods, or select pods by labels.
-const POD_LABELS: [&str; 3] = ["spec.template.metadata.labels", "spec.selector", "spec.selector.matchLabels"];
+const POD_LABELS: [&str; 3] = [
+    "spec.template.metadata.labels",
+    "spec.selector",
+    "spec.selector.matchLabels",
+];
 
 /// What the fleet's EnvoyProxy, or else the `objects` rendered from it, may not do. Paths begin at the InfraIR.
 pub(super) fn violations(fleet: &FleetSpec<'_>, objects: &[InfraObject]) -> Vec<Diagnostic> {
@@ -22,14 +26,20 @@ pub(super) fn violations(fleet: &FleetSpec<'_>, objects: &[InfraObject]) -> Vec<
         faults.extend(objects.iter().filter_map(|object| object_violation(fleet, object)));
     }
     let enclosing = ["kubernetes", "provider", "spec", "config", "proxy"];
-    faults.into_iter().map(|fault| enclosing.into_iter().fold(fault, Diagnostic::within)).collect()
+    faults
+        .into_iter()
+        .map(|fault| enclosing.into_iter().fold(fault, Diagnostic::within))
+        .collect()
 }
 
 /// The first error in a rendered object, at the field of the Kubernetes provider that configures the object.
 fn object_violation(fleet: &FleetSpec<'_>, object: &InfraObject) -> Option<Diagnostic> {
     let own = fleet.selector_labels();
     let label = |path: &str| {
-        let labels = path.split('.').try_fold(&object.content, |value, field| value.get(field))?.as_object()?;
+        let labels = path
+            .split('.')
+            .try_fold(&object.content, |value, field| value.get(field))?
+            .as_object()?;
         let mut labels = labels.iter().filter_map(|(key, value)| Some((key, value.as_str()?)));
         let (key, value) = labels.find(|(key, value)| is_foreign_label(&own, key, value))?;
         Some(foreign_label(key, value).within(path))
@@ -45,5 +55,9 @@ fn object_violation(fleet: &FleetSpec<'_>, object: &InfraObject) -> Option<Diagn
         InfraKind::HorizontalPodAutoscaler => FieldPath::field("envoyHpa"),
         InfraKind::PodDisruptionBudget => FieldPath::field("envoyPDB"),
     };
-    Some(Diagnostic::new(path, INVALID, format!("in the rendered {:?}, {fault}", object.kind)))
+    Some(Diagnostic::new(
+        path,
+        INVALID,
+        format!("in the rendered {:?}, {fault}", object.kind),
+    ))
 }

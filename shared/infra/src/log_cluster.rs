@@ -22,7 +22,10 @@ const MAX_CALLS: u32 = 128;
 /// could name files or environment variables that some of the fleet's proxies lack, and they would reject it.
 pub fn log_cluster(infra: &Infra, config: &Config) -> Option<Resource> {
     let (actual, rendered_with) = if config.running_on_host {
-        (BootstrapOptions::for_standalone_agent(config.host_xds), BootstrapOptions::standalone("127.0.0.1", 0))
+        (
+            BootstrapOptions::for_standalone_agent(config.host_xds),
+            BootstrapOptions::standalone("127.0.0.1", 0),
+        )
     } else {
         let host = xds_host(&config.controller_namespace, &config.dns_domain);
         let options = default_bootstrap_options(&host, String::new(), config.gateway_namespace_mode);
@@ -41,17 +44,27 @@ pub fn log_cluster(infra: &Infra, config: &Config) -> Option<Resource> {
         // Nothing may wait for the agent's DNS name because of the log.
         "wait_for_warm_on_init": false,
     });
-    let fields = [cluster(&actual), own].into_iter().filter_map(|it| it.as_object().cloned()).flatten();
+    let fields = [cluster(&actual), own]
+        .into_iter()
+        .filter_map(|it| it.as_object().cloned())
+        .flatten();
     from_json(ResourceType::Cluster, &fields.collect()).ok()
 }
 
 /// Whether `cluster` is among the static clusters of `bootstrap`, in any spelling.
 fn has_cluster(bootstrap: &str, cluster: &Value) -> bool {
     let document: Value = gateway_documents::yaml::embedded(bootstrap).unwrap_or_default();
-    let statics = document.get("static_resources").or_else(|| document.get("staticResources"));
-    let clusters = statics.and_then(|it| it.get("clusters")?.as_array()).into_iter().flatten();
+    let statics = document
+        .get("static_resources")
+        .or_else(|| document.get("staticResources"));
+    let clusters = statics
+        .and_then(|it| it.get("clusters")?.as_array())
+        .into_iter()
+        .flatten();
     let encoded = |cluster: &Value| from_json(ResourceType::Cluster, cluster).ok();
-    clusters.filter(|it| it.get("name") == cluster.get("name")).any(|it| encoded(it) == encoded(cluster))
+    clusters
+        .filter(|it| it.get("name") == cluster.get("name"))
+        .any(|it| encoded(it) == encoded(cluster))
 }
 
 #[cfg(test)]
@@ -70,11 +83,26 @@ mod tests {
     }
 
     fn modes() -> [(Config, &'static str); 4] {
-        let host = Config { running_on_host: true, ..Config::default() };
+        let host = Config {
+            running_on_host: true,
+            ..Config::default()
+        };
         [
             (Config::default(), "/sds/xds-certificate.json"),
-            (Config { gateway_namespace_mode: true, ..Config::default() }, "jwt-sa-bearer"),
-            (Config { host_xds: Some(([0, 0, 0, 0], 18555).into()), ..host.clone() }, "18555"),
+            (
+                Config {
+                    gateway_namespace_mode: true,
+                    ..Config::default()
+                },
+                "jwt-sa-bearer",
+            ),
+            (
+                Config {
+                    host_xds: Some(([0, 0, 0, 0], 18555).into()),
+                    ..host.clone()
+                },
+                "18555",
+            ),
             (host, "../../../sockets/xds.sock"),
         ]
     }
@@ -94,7 +122,13 @@ mod tests {
         let path = "$.static_resources.clusters[?(@.name=='xds_cluster')].connect_timeout";
         let patches = json!([{"op": "replace", "jsonPath": path, "value": "3s"}]);
         for (config, _) in modes() {
-            assert_eq!(cluster(&config, &json!({"bootstrap": {"type": "JSONPatch", "jsonPatches": patches}})), None);
+            assert_eq!(
+                cluster(
+                    &config,
+                    &json!({"bootstrap": {"type": "JSONPatch", "jsonPatches": patches}})
+                ),
+                None
+            );
         }
     }
 }

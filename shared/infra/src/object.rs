@@ -37,5 +37,7 @@ pub struct InfraObject {
 /// The Envoy container in the manifest of a fleet's Deployment or DaemonSet.
 pub fn envoy_container(workload: &Value) -> Option<&Value> {
     let containers = workload.pointer("/spec/template/spec/containers")?.as_array()?;
-    containers.iter().find(|it| it.get("name").is_some_and(|name| name == "envoy"))
+    containers
+        .iter()
+        .find(|it| it.get("name").is_some_and(|name| name == "envoy"))
 }

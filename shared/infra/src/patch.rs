@@ -28,7 +28,11 @@ pub(super) struct ObjectPatch<'a> {
 impl ObjectPatch<'_> {
     /// A fault of the patch itself.
     fn fault(&self, message: impl Into<String>) -> Diagnostic {
-        let path = FieldPath::field("value").within("patch").within(self.field).within("kubernetes").within("provider");
+        let path = FieldPath::field("value")
+            .within("patch")
+            .within(self.field)
+            .within("kubernetes")
+            .within("provider");
         let path = self.provider_path.iter().fold(path, |path, field| path.within(*field));
         Diagnostic::new(path, INVALID, message)
     }
@@ -55,14 +59,25 @@ where
 {
     let written = |object: &T| {
         serde_json::to_value(object).map_err(|error| {
-            Diagnostic::new(FieldPath::root(), INVALID, format!("the {} can't be written as JSON: {error}", T::KIND))
+            Diagnostic::new(
+                FieldPath::root(),
+                INVALID,
+                format!("the {} can't be written as JSON: {error}", T::KIND),
+            )
         })
     };
     let content = written(object)?;
-    let Some(patch) = patch else { return Ok(infra_object(kind, object.metadata(), content)) };
+    let Some(patch) = patch else {
+        return Ok(infra_object(kind, object.metadata(), content));
+    };
     let content = apply(content, patch)?;
     let patched: T = read(&content).map_err(|misfit| {
-        patch.fault(format!("after the patch, {} of the {} is invalid: {}", misfit.path(), T::KIND, misfit.message()))
+        patch.fault(format!(
+            "after the patch, {} of the {} is invalid: {}",
+            misfit.path(),
+            T::KIND,
+            misfit.message()
+        ))
     })?;
     let (before, after) = (object.metadata(), patched.metadata());
     if after.namespace != before.namespace {

@@ -67,13 +67,21 @@ fn render_each_object(fleet: &FleetSpec<'_>) -> Vec<Result<InfraObject, Vec<Diag
     }
     if let Some(configured) = envoy_service {
         let patch = patch(configured.patch.as_ref(), "envoyService", &SERVICE);
-        objects.push(finish_object(InfraKind::Service, &service(fleet, configured), patch.as_ref()));
+        objects.push(finish_object(
+            InfraKind::Service,
+            &service(fleet, configured),
+            patch.as_ref(),
+        ));
     }
     // A DaemonSet can't be scaled, so it has no autoscaler.
     if let (Some(configured), Some(deployment)) = (envoy_hpa, envoy_deployment) {
         let patch = patch(configured.patch.as_ref(), "envoyHpa", &AUTOSCALER);
         let object = autoscaler(fleet, deployment, configured);
-        objects.push(finish_object(InfraKind::HorizontalPodAutoscaler, &object, patch.as_ref()));
+        objects.push(finish_object(
+            InfraKind::HorizontalPodAutoscaler,
+            &object,
+            patch.as_ref(),
+        ));
     }
     if let Some(configured) = envoy_pdb
         && let Some(object) = disruption_budget(fleet, configured)
@@ -89,7 +97,12 @@ fn patch<'a>(
     field: &'static str,
     shape: &'static Shape,
 ) -> Option<ObjectPatch<'a>> {
-    configured.map(|configured| ObjectPatch { configured, field, provider_path: &["spec", "config", "proxy"], shape })
+    configured.map(|configured| ObjectPatch {
+        configured,
+        field,
+        provider_path: &["spec", "config", "proxy"],
+        shape,
+    })
 }
 
 #[cfg(test)]
@@ -134,7 +147,11 @@ mod tests {
 
     fn rendered_object(kubernetes: Value, kind: InfraKind) -> Value {
         let objects = rendered(kubernetes, json!({})).unwrap();
-        objects.into_iter().find(|object| object.kind == kind).map(|object| object.content).unwrap_or_default()
+        objects
+            .into_iter()
+            .find(|object| object.kind == kind)
+            .map(|object| object.content)
+            .unwrap_or_default()
     }
 
     fn at(object: &Value, pointer: &str) -> Value {
@@ -158,7 +175,10 @@ mod tests {
         let alone = rendered_object(json!({ "envoyDeployment": deployment }), InfraKind::Deployment);
         assert_eq!(at(&alone, "/spec/replicas"), json!(2));
         let scaled = json!({ "envoyDeployment": deployment, "envoyHpa": { "maxReplicas": 3 } });
-        assert_eq!(at(&rendered_object(scaled, InfraKind::Deployment), "/spec/replicas"), Value::Null);
+        assert_eq!(
+            at(&rendered_object(scaled, InfraKind::Deployment), "/spec/replicas"),
+            Value::Null
+        );
         let nodes = json!({ "envoyDaemonSet": {}, "envoyHpa": { "maxReplicas": 3 } });
         assert_eq!(rendered_object(nodes, InfraKind::HorizontalPodAutoscaler), Value::Null);
     }
@@ -172,27 +192,47 @@ mod tests {
         assert_eq!(at(&deployment, "/spec/template/metadata/labels/more"), json!("b"));
         assert_eq!(at(&deployment, "/metadata/labels/more"), Value::Null);
         let service = rendered_object(labelled, InfraKind::Service);
-        assert_eq!(at(&service, "/spec/selector"), at(&deployment, "/spec/selector/matchLabels"));
+        assert_eq!(
+            at(&service, "/spec/selector"),
+            at(&deployment, "/spec/selector/matchLabels")
+        );
         assert_eq!(at(&service, "/metadata/labels/more"), json!("b"));
     }
 
     #[test]
     fn service_and_disruption_budget_select_the_pods_before_and_after_a_label_change() {
-        for (field, kind) in [("envoyDeployment", InfraKind::Deployment), ("envoyDaemonSet", InfraKind::DaemonSet)] {
-            let labels = [json!({}), json!({ "more": "a" }), json!({ "more": "b", "app.kubernetes.io/name": "shop" })];
+        for (field, kind) in [
+            ("envoyDeployment", InfraKind::Deployment),
+            ("envoyDaemonSet", InfraKind::DaemonSet),
+        ] {
+            let labels = [
+                json!({}),
+                json!({ "more": "a" }),
+                json!({ "more": "b", "app.kubernetes.io/name": "shop" }),
+            ];
             let versions =
                 labels.map(|it| json!({ field: { "pod": { "labels": it } }, "envoyPDB": { "minAvailable": 1 } }));
-            let of_each = |kind, path| versions.each_ref().map(|it| at(&rendered_object(it.clone(), kind), path));
+            let of_each = |kind, path| {
+                versions
+                    .each_ref()
+                    .map(|it| at(&rendered_object(it.clone(), kind), path))
+            };
             let selectors = [
                 of_each(InfraKind::Service, "/spec/selector"),
                 of_each(InfraKind::PodDisruptionBudget, "/spec/selector/matchLabels"),
                 of_each(kind, "/spec/selector/matchLabels"),
             ];
             let selector = selectors[0][0].as_object().unwrap();
-            assert!(selectors.iter().flatten().all(|it| it.as_object() == Some(selector)), "{selectors:?}");
+            assert!(
+                selectors.iter().flatten().all(|it| it.as_object() == Some(selector)),
+                "{selectors:?}"
+            );
             assert!(selector.keys().any(|name| name.contains("owning-gateway")) && !selector.contains_key("team"));
             for pod in of_each(kind, "/spec/template/metadata/labels") {
-                assert!(selector.iter().all(|(name, value)| pod[name] == *value), "{field}: {pod}");
+                assert!(
+                    selector.iter().all(|(name, value)| pod[name] == *value),
+                    "{field}: {pod}"
+                );
             }
         }
     }
@@ -211,12 +251,23 @@ mod tests {
             json!({ "provider": { "type": "Kubernetes", "kubernetes": { "deploy": { "type": "GatewayNamespace" } } } });
         let objects = rendered(json!({}), mode).unwrap();
         assert!(objects.iter().all(|object| object.namespace == "default"));
-        let content = |kind| objects.iter().find(|object| object.kind == kind).map(|object| object.content.clone());
+        let content = |kind| {
+            objects
+                .iter()
+                .find(|object| object.kind == kind)
+                .map(|object| object.content.clone())
+        };
         let config_map = content(InfraKind::ConfigMap).unwrap_or_default();
         assert_eq!(at(&config_map, "/data/ca.crt"), json!("an authority"));
         let deployment = content(InfraKind::Deployment).unwrap_or_default();
-        let token = at(&deployment, "/spec/template/spec/volumes/0/projected/sources/0/serviceAccountToken");
-        assert_eq!(at(&token, "/audience"), json!("envoy-gateway.envoy-gateway-system.svc.cluster.local"));
+        let token = at(
+            &deployment,
+            "/spec/template/spec/volumes/0/projected/sources/0/serviceAccountToken",
+        );
+        assert_eq!(
+            at(&token, "/audience"),
+            json!("envoy-gateway.envoy-gateway-system.svc.cluster.local")
+        );
     }
 
     #[test]
@@ -224,10 +275,18 @@ mod tests {
         let sidecar = json!({ "spec": { "template": { "spec": { "containers": [
             { "name": "envoy", "resources": { "limits": { "cpu": 2 } } },
         ] } } } });
-        let patched =
-            rendered_object(json!({ "envoyDeployment": { "patch": { "value": sidecar } } }), InfraKind::Deployment);
-        assert_eq!(at(&patched, "/spec/template/spec/containers/0/resources/limits/cpu"), json!("2"));
-        assert_eq!(at(&patched, "/spec/template/spec/containers/1/name"), json!("shutdown-manager"));
+        let patched = rendered_object(
+            json!({ "envoyDeployment": { "patch": { "value": sidecar } } }),
+            InfraKind::Deployment,
+        );
+        assert_eq!(
+            at(&patched, "/spec/template/spec/containers/0/resources/limits/cpu"),
+            json!("2")
+        );
+        assert_eq!(
+            at(&patched, "/spec/template/spec/containers/1/name"),
+            json!("shutdown-manager")
+        );
     }
 
     #[test]
@@ -241,10 +300,12 @@ mod tests {
         )
         .unwrap_err();
         let provider = "proxy.config.spec.provider.kubernetes";
-        let [replicas, namespace] = faults.as_slice() else { unreachable!("{faults:?}") };
-        assert!(
-            replicas.starts_with(&format!("{provider}.envoyDeployment.patch.value: after the patch, spec.replicas"))
-        );
+        let [replicas, namespace] = faults.as_slice() else {
+            unreachable!("{faults:?}")
+        };
+        assert!(replicas.starts_with(&format!(
+            "{provider}.envoyDeployment.patch.value: after the patch, spec.replicas"
+        )));
         assert!(namespace.starts_with(&format!("{provider}.envoyService.patch.value: a patch can't move")));
     }
 }

@@ -38,13 +38,19 @@ impl InfraSettings {
 
     /// Whether the topology injector, which gives proxies their zone, is disabled.
     pub fn topology_injector_disabled(&self) -> bool {
-        let injector = self.kubernetes().and_then(|kubernetes| kubernetes.proxy_topology_injector.as_ref());
+        let injector = self
+            .kubernetes()
+            .and_then(|kubernetes| kubernetes.proxy_topology_injector.as_ref());
         injector.is_some_and(|injector| injector.disabled == Some(true))
     }
 
     /// The name of the xDS server inside the cluster, without a dot at its end.
     pub(super) fn xds_host(&self) -> String {
-        let Self { controller_namespace, dns_domain, .. } = self;
+        let Self {
+            controller_namespace,
+            dns_domain,
+            ..
+        } = self;
         xds_host(controller_namespace, dns_domain)
     }
 }

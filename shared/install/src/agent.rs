@@ -27,7 +27,10 @@ const CONFIG_HASH: &str = "kubectl-gateway/config-hash";
 /// The ports of the Service. The plugin's API and the webhook are added unless the values list them.
 fn ports(options: &InstallOptions, values: &ResolvedValues) -> Vec<Value> {
     let mut ports = values.list("deployment.ports");
-    for (name, port) in [("api", API_PORT)].into_iter().chain(options.config.topology_injector().then_some(WEBHOOK)) {
+    for (name, port) in [("api", API_PORT)]
+        .into_iter()
+        .chain(options.config.topology_injector().then_some(WEBHOOK))
+    {
         if !has_item_named(&ports, name) {
             ports.push(json!({ "name": name, "port": port, "targetPort": port }));
         }
@@ -37,7 +40,9 @@ fn ports(options: &InstallOptions, values: &ResolvedValues) -> Vec<Value> {
 
 /// Whether a list has an item with this name.
 fn has_item_named(items: &[Value], name: &str) -> bool {
-    items.iter().any(|item| item.get("name").is_some_and(|found| found == name))
+    items
+        .iter()
+        .any(|item| item.get("name").is_some_and(|found| found == name))
 }
 
 /// The metadata of the Service and the Deployment.
@@ -88,7 +93,10 @@ pub(super) fn deployment(options: &InstallOptions) -> InstallObject {
 }
 
 fn pod(options: &InstallOptions, values: &ResolvedValues) -> Value {
-    let cache = non_empty_or(values.get("deployment.envoyGateway.wasmCacheVolume"), json!({ "emptyDir": {} }));
+    let cache = non_empty_or(
+        values.get("deployment.envoyGateway.wasmCacheVolume"),
+        json!({ "emptyDir": {} }),
+    );
     let mut volumes = vec![
         json!({ "name": "envoy-gateway-config", "configMap": { "name": CONFIG_MAP, "defaultMode": 420 } }),
         json!({ "name": "certs", "secret": { "secretName": NAME } }),
@@ -115,7 +123,11 @@ fn pod(options: &InstallOptions, values: &ResolvedValues) -> Value {
         }]);
         put(&mut pod, "topologySpreadConstraints", spread);
     }
-    values.copy("deployment.pod", &["topologySpreadConstraints", "initContainers"], &mut pod);
+    values.copy(
+        "deployment.pod",
+        &["topologySpreadConstraints", "initContainers"],
+        &mut pod,
+    );
     values.copy("deployment", &["priorityClassName"], &mut pod);
     pod
 }
@@ -123,11 +135,17 @@ fn pod(options: &InstallOptions, values: &ResolvedValues) -> Value {
 /// The agent's container.
 fn agent_container(options: &InstallOptions, values: &ResolvedValues) -> Value {
     let container_port = |port: &Value| {
-        let number = port.get("targetPort").filter(|target| target.is_number()).or_else(|| port.get("port"));
+        let number = port
+            .get("targetPort")
+            .filter(|target| target.is_number())
+            .or_else(|| port.get("port"));
         let protocol = non_empty_or(port.get("protocol").cloned().unwrap_or_default(), json!("TCP"));
         json!({ "name": port.get("name"), "containerPort": number, "protocol": protocol })
     };
-    let mut args = vec!["server".to_owned(), "--config-path=/config/envoy-gateway.yaml".to_owned()];
+    let mut args = vec![
+        "server".to_owned(),
+        "--config-path=/config/envoy-gateway.yaml".to_owned(),
+    ];
     args.extend(options.values.extra_args.iter().cloned());
     let mut mounts = vec![
         json!({ "name": "envoy-gateway-config", "mountPath": "/config", "readOnly": true }),
@@ -135,12 +153,25 @@ fn agent_container(options: &InstallOptions, values: &ResolvedValues) -> Value {
         json!({ "name": "wasm-cache", "mountPath": "/var/lib/eg/wasm" }),
     ];
     mounts.extend(values.list("deployment.pod.extraVolumeMounts"));
-    let mut agent = container(options, NAME, json!(args), values.list("deployment.envoyGateway.extraEnv"));
-    put(&mut agent, "ports", ports(options, values).iter().map(container_port).collect());
+    let mut agent = container(
+        options,
+        NAME,
+        json!(args),
+        values.list("deployment.envoyGateway.extraEnv"),
+    );
+    put(
+        &mut agent,
+        "ports",
+        ports(options, values).iter().map(container_port).collect(),
+    );
     put(&mut agent, "volumeMounts", json!(mounts));
     let copied = ["startupProbe", "livenessProbe", "readinessProbe", "resources"];
     values.copy("deployment.envoyGateway", &copied, &mut agent);
-    set_security_context(options, values.get("deployment.envoyGateway.securityContext"), &mut agent);
+    set_security_context(
+        options,
+        values.get("deployment.envoyGateway.securityContext"),
+        &mut agent,
+    );
     agent
 }
 
@@ -153,12 +184,22 @@ pub(super) fn container(options: &InstallOptions, name: &str, args: Value, extra
         ("POD_NAME", field("metadata.name")),
         ("GATEWAY_AGENT_IMAGE", json!({ "value": options.values.image() })),
     ];
-    let kept = built_in.into_iter().filter(|(name, _)| !has_item_named(&extra_env, name));
-    let mut env: Vec<Value> = kept.map(|(name, source)| union([json!({ "name": name }), source])).collect();
+    let kept = built_in
+        .into_iter()
+        .filter(|(name, _)| !has_item_named(&extra_env, name));
+    let mut env: Vec<Value> = kept
+        .map(|(name, source)| union([json!({ "name": name }), source]))
+        .collect();
     env.extend(extra_env);
     let mut container = json!({ "name": name, "image": options.values.image(), "args": args, "env": env });
-    let policies = ["global.images.envoyGateway.pullPolicy", "deployment.envoyGateway.imagePullPolicy"];
-    let policy = non_empty_or(json!(options.values.image_pull_policy), options.values.chart.first_non_empty(&policies));
+    let policies = [
+        "global.images.envoyGateway.pullPolicy",
+        "deployment.envoyGateway.imagePullPolicy",
+    ];
+    let policy = non_empty_or(
+        json!(options.values.image_pull_policy),
+        options.values.chart.first_non_empty(&policies),
+    );
     put_unless_empty(&mut container, "imagePullPolicy", policy);
     container
 }
@@ -166,7 +207,9 @@ pub(super) fn container(options: &InstallOptions, name: &str, args: Value, extra
 /// Sets the security context of a pod or container, without user and group IDs if the platform assigns them.
 pub(super) fn set_security_context(options: &InstallOptions, mut context: Value, target: &mut Value) {
     if !options.config.file.runtime_flag(&RuntimeFlag::FixedUser) {
-        ["runAsUser", "runAsGroup", "fsGroup"].iter().for_each(|field| put(&mut context, field, Value::Null));
+        ["runAsUser", "runAsGroup", "fsGroup"]
+            .iter()
+            .for_each(|field| put(&mut context, field, Value::Null));
     }
     put_unless_empty(target, "securityContext", context);
 }
@@ -179,7 +222,12 @@ pub(super) fn set_scheduling_and_pull_secrets(
     pod: &mut Value,
 ) {
     values.copy(section, &["nodeSelector", "tolerations", "affinity"], pod);
-    let own = options.values.image_pull_secrets.iter().map(|name| json!({ "name": name })).collect();
+    let own = options
+        .values
+        .image_pull_secrets
+        .iter()
+        .map(|name| json!({ "name": name }))
+        .collect();
     let others = options.values.chart.first_non_empty(&[
         "global.imagePullSecrets",
         "deployment.envoyGateway.imagePullSecrets",

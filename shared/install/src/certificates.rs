@@ -46,8 +46,16 @@ pub(super) fn job(options: &InstallOptions) -> InstallObject {
         },
     });
     put_unless_empty(&mut job, "metadata.annotations", values.get("certgen.job.annotations"));
-    put_unless_empty(&mut job, "spec.template.metadata.annotations", values.get("certgen.job.pod.annotations"));
-    put(&mut job, "spec.ttlSecondsAfterFinished", values.get("certgen.job.ttlSecondsAfterFinished"));
+    put_unless_empty(
+        &mut job,
+        "spec.template.metadata.annotations",
+        values.get("certgen.job.pod.annotations"),
+    );
+    put(
+        &mut job,
+        "spec.ttlSecondsAfterFinished",
+        values.get("certgen.job.ttlSecondsAfterFinished"),
+    );
     InstallObject::new(InstallStep::Certificates, InstallKind::Job, job)
 }
 
@@ -67,7 +75,10 @@ pub fn validity(pem: &[u8]) -> Option<Validity> {
     let end = certificate.validity().not_after;
     let ends = u64::try_from(end.timestamp()).unwrap_or_default();
     let end = end.to_datetime();
-    Some(Validity { day: format!("{}-{:02}-{:02}", end.year(), u8::from(end.month()), end.day()), ends })
+    Some(Validity {
+        day: format!("{}-{:02}-{:02}", end.year(), u8::from(end.month()), end.day()),
+        ends,
+    })
 }
 
 #[cfg(test)]
@@ -81,7 +92,13 @@ mod tests {
         params.not_after = rcgen::date_time_ymd(2031, 11, 8);
         let pem = params.self_signed(&key).unwrap().pem();
         let ends = 1_951_862_400;
-        assert_eq!(validity(pem.as_bytes()), Some(Validity { day: "2031-11-08".to_owned(), ends }));
+        assert_eq!(
+            validity(pem.as_bytes()),
+            Some(Validity {
+                day: "2031-11-08".to_owned(),
+                ends
+            })
+        );
         assert_eq!(validity(b"no certificate"), None);
     }
 }

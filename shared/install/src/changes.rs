@@ -31,8 +31,14 @@ fn is_crd_description(path: &str) -> bool {
 }
 
 /// Metadata fields that the API server manages.
-const SERVER_MANAGED_FIELDS: &[&str] =
-    &["managedFields", "resourceVersion", "generation", "uid", "creationTimestamp", "selfLink"];
+const SERVER_MANAGED_FIELDS: &[&str] = &[
+    "managedFields",
+    "resourceVersion",
+    "generation",
+    "uid",
+    "creationTimestamp",
+    "selfLink",
+];
 
 /// The fields in which `after` differs from `before`, in document order. Server-managed metadata and status are
 /// ignored.
@@ -48,8 +54,17 @@ fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<FieldChang
         (Value::Object(old), Value::Object(new)) => {
             let keys = old.keys().chain(new.keys().filter(|key| !old.contains_key(*key)));
             for key in keys.filter(|key| is_compared(path, key)) {
-                let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
-                compare(&path, old.get(key).unwrap_or(&Value::Null), new.get(key).unwrap_or(&Value::Null), found);
+                let path = if path.is_empty() {
+                    key.clone()
+                } else {
+                    format!("{path}.{key}")
+                };
+                compare(
+                    &path,
+                    old.get(key).unwrap_or(&Value::Null),
+                    new.get(key).unwrap_or(&Value::Null),
+                    found,
+                );
             }
         }
         (Value::Array(old), Value::Array(new)) if all_have_names(old) && all_have_names(new) => {
@@ -81,7 +96,11 @@ fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<FieldChang
 
 /// The first line in which two texts differ.
 fn text_change(path: &str, before: &str, after: &str) -> FieldChange {
-    let same = before.lines().zip(after.lines()).take_while(|(before, after)| before == after).count();
+    let same = before
+        .lines()
+        .zip(after.lines())
+        .take_while(|(before, after)| before == after)
+        .count();
     let line = |text: &str| text.lines().nth(same).map(|line| line.trim().to_owned());
     FieldChange {
         path: format!("{path} from line {}", same + 1),
@@ -141,7 +160,11 @@ mod tests {
         let or = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         changes(before, after)
             .into_iter()
-            .map(|FieldChange { path, before, after, .. }| format!("{path}: {} -> {}", or(before), or(after)))
+            .map(
+                |FieldChange {
+                     path, before, after, ..
+                 }| format!("{path}: {} -> {}", or(before), or(after)),
+            )
             .collect()
     }
 
@@ -175,9 +198,15 @@ mod tests {
             json!({"metadata": {"annotations": {"description": text}}, "spec": {"openAPIV3Schema": schema}})
         };
         let before = crd("a\nb", json!({"port": {"description": "a", "maximum": 1}}));
-        let after = crd("a\nc", json!({"port": {"description": "b", "maximum": 2}, "description": {"type": "string"}}));
-        let mut others: Vec<String> =
-            changes(&before, &after).into_iter().filter(|it| !it.is_description()).map(|it| it.path).collect();
+        let after = crd(
+            "a\nc",
+            json!({"port": {"description": "b", "maximum": 2}, "description": {"type": "string"}}),
+        );
+        let mut others: Vec<String> = changes(&before, &after)
+            .into_iter()
+            .filter(|it| !it.is_description())
+            .map(|it| it.path)
+            .collect();
         others.sort();
         let wanted = [
             "metadata.annotations.description from line 2",
@@ -193,9 +222,18 @@ mod tests {
         let after = json!({ "rules": [{ "verbs": ["get"] }, { "verbs": ["list"] }] });
         assert_eq!(diff_lines(&before, &after), ["rules: 1 items -> 2 items"]);
         let verbs = |verb: &str| json!({ "rules": [{}, { "verbs": [verb] }] });
-        assert_eq!(diff_lines(&verbs("get"), &verbs("list")), ["rules[1].verbs: [\"get\"] -> [\"list\"]"]);
+        assert_eq!(
+            diff_lines(&verbs("get"), &verbs("list")),
+            ["rules[1].verbs: [\"get\"] -> [\"list\"]"]
+        );
         let text = |text: &str| json!({ "data": { "f": text } });
-        assert_eq!(diff_lines(&text("a\nb\nc\n"), &text("a\n b: 2\nc\n")), ["data.f from line 2: b -> b: 2"]);
-        assert_eq!(diff_lines(&json!({ "data": { "a": "1" } }), &json!({ "data": {} })), ["data.a: 1 -> -"]);
+        assert_eq!(
+            diff_lines(&text("a\nb\nc\n"), &text("a\n b: 2\nc\n")),
+            ["data.f from line 2: b -> b: 2"]
+        );
+        assert_eq!(
+            diff_lines(&json!({ "data": { "a": "1" } }), &json!({ "data": {} })),
+            ["data.a: 1 -> -"]
+        );
     }
 }

@@ -55,8 +55,16 @@ impl ConfigFile {
     /// # Errors
     /// Its findings, with line numbers.
     pub fn read(source: &str, text: &str) -> Result<Self, Vec<ManifestFinding>> {
-        let DecodedConfig { config, extras: _, warnings } = decode::config(source, text)?;
-        Ok(Self { text: text.to_owned(), file: Arc::new(config), warnings })
+        let DecodedConfig {
+            config,
+            extras: _,
+            warnings,
+        } = decode::config(source, text)?;
+        Ok(Self {
+            text: text.to_owned(),
+            file: Arc::new(config),
+            warnings,
+        })
     }
 
     /// The file with every setting of `values` that belongs in it: the chart's keys, then the own keys.
@@ -64,10 +72,17 @@ impl ConfigFile {
     /// # Errors
     /// The findings of the result, if it is invalid.
     pub fn with_values(self, values: &Values) -> Result<Self, Vec<ManifestFinding>> {
-        let injector = values.chart.flag("topologyInjector.enabled").filter(|it| *it != self.topology_injector());
+        let injector = values
+            .chart
+            .flag("topologyInjector.enabled")
+            .filter(|it| *it != self.topology_injector());
         let edited = self.edited(|document| {
             if let Some(enabled) = injector {
-                chart::put(document, "provider.kubernetes.proxyTopologyInjector.disabled", json!(!enabled));
+                chart::put(
+                    document,
+                    "provider.kubernetes.proxyTopologyInjector.disabled",
+                    json!(!enabled),
+                );
             }
             if let Some(settings) = values.chart.get("config.envoyGateway").filter(|it| it.is_object()) {
                 json_patch::merge(document, settings);
@@ -113,7 +128,10 @@ impl ConfigFile {
     pub fn without_images(self, before: &ChartValues, after: &ChartValues) -> Result<Self, Vec<ManifestFinding>> {
         self.edited(|document| {
             let wanted = images::in_configuration(after, document);
-            for field in images::in_configuration(before, document).iter().filter(|field| !wanted.contains(field)) {
+            for field in images::in_configuration(before, document)
+                .iter()
+                .filter(|field| !wanted.contains(field))
+            {
                 let (path, value) = field;
                 if chart::find(document, path) == Some(value) {
                     chart::put(document, path, serde_json::Value::Null);
@@ -131,14 +149,18 @@ impl ConfigFile {
             return Ok(self);
         }
         // A provider requires a `type`.
-        for (settings, kind) in
-            [("provider", "provider.type"), ("envoyProxy.provider.kubernetes", "envoyProxy.provider.type")]
-        {
+        for (settings, kind) in [
+            ("provider", "provider.type"),
+            ("envoyProxy.provider.kubernetes", "envoyProxy.provider.type"),
+        ] {
             if chart::find(&document, settings).is_some() && chart::find(&document, kind).is_none() {
                 chart::put(&mut document, kind, json!("Kubernetes"));
             }
         }
-        Self::read("the configuration with config.envoyGateway", &serde_yaml::to_string(&document).unwrap_or_default())
+        Self::read(
+            "the configuration with config.envoyGateway",
+            &serde_yaml::to_string(&document).unwrap_or_default(),
+        )
     }
 
     /// The file with the namespace mode, watched namespaces and `fixedUser` of `values`. The text stays as written if
@@ -147,9 +169,16 @@ impl ConfigFile {
     pub fn with_own_keys(self, values: &Values) -> Self {
         let mut document: Value = serde_yaml::from_str(&self.text).unwrap_or_default();
         let before = document.clone();
-        if let Some(mode) = values.namespace_mode.filter(|mode| self.deploy_mode() != (*mode).into()) {
+        if let Some(mode) = values
+            .namespace_mode
+            .filter(|mode| self.deploy_mode() != (*mode).into())
+        {
             let mode = KubernetesDeployModeType::from(mode).to_string();
-            put(&mut document, &["provider", "kubernetes", "deploy", "type"], Value::String(mode));
+            put(
+                &mut document,
+                &["provider", "kubernetes", "deploy", "type"],
+                Value::String(mode),
+            );
         }
         if let Some(namespaces) = &values.watch_namespaces
             && namespaces != self.file.watched_namespaces()
@@ -158,30 +187,60 @@ impl ConfigFile {
                 remove(&mut document, &["provider", "kubernetes"], "watch");
             } else {
                 let names = namespaces.iter().cloned().map(Value::String).collect();
-                put(&mut document, &["provider", "kubernetes", "watch", "type"], Value::String("Namespaces".into()));
-                put(&mut document, &["provider", "kubernetes", "watch", "namespaces"], Value::Sequence(names));
+                put(
+                    &mut document,
+                    &["provider", "kubernetes", "watch", "type"],
+                    Value::String("Namespaces".into()),
+                );
+                put(
+                    &mut document,
+                    &["provider", "kubernetes", "watch", "namespaces"],
+                    Value::Sequence(names),
+                );
             }
         }
         let flag = RuntimeFlag::FixedUser;
-        if let Some(fixed) = values.fixed_user.filter(|fixed| *fixed != self.file.runtime_flag(&flag)) {
-            let others = self.file.runtime_flags.iter().flat_map(|flags| &flags.disabled).filter(|it| **it != flag);
-            let disabled = others.chain((!fixed).then_some(&flag)).map(|it| Value::String(it.to_string()));
-            put(&mut document, &["runtimeFlags", "disabled"], Value::Sequence(disabled.collect()));
+        if let Some(fixed) = values
+            .fixed_user
+            .filter(|fixed| *fixed != self.file.runtime_flag(&flag))
+        {
+            let others = self
+                .file
+                .runtime_flags
+                .iter()
+                .flat_map(|flags| &flags.disabled)
+                .filter(|it| **it != flag);
+            let disabled = others
+                .chain((!fixed).then_some(&flag))
+                .map(|it| Value::String(it.to_string()));
+            put(
+                &mut document,
+                &["runtimeFlags", "disabled"],
+                Value::Sequence(disabled.collect()),
+            );
         }
         if document == before {
             return self;
         }
         // `provider` requires a `type`.
-        if document.get("provider").is_some_and(|provider| provider.get("type").is_none()) {
+        if document
+            .get("provider")
+            .is_some_and(|provider| provider.get("type").is_none())
+        {
             put(&mut document, &["provider", "type"], Value::String("Kubernetes".into()));
         }
-        let Ok(text) = serde_yaml::to_string(&document) else { return self };
+        let Ok(text) = serde_yaml::to_string(&document) else {
+            return self;
+        };
         Self::read("the configuration", &text).unwrap_or(self)
     }
 
     /// Whether the topology injector, which gives proxies their zone, is enabled.
     pub fn topology_injector(&self) -> bool {
-        let injector = self.file.kubernetes().and_then(|kubernetes| kubernetes.proxy_topology_injector.as_ref());
+        let injector = self
+            .file
+            .kubernetes()
+            .and_then(|kubernetes| kubernetes.proxy_topology_injector.as_ref());
         injector.and_then(|injector| injector.disabled) != Some(true)
     }
 
@@ -239,13 +298,22 @@ mod tests {
     fn config_text_is_rewritten_only_when_a_flag_changes_a_setting() {
         let text = "# ours\nkind: EnvoyGateway\nprovider:\n  type: Kubernetes\n  kubernetes:\n    deploy: {type: GatewayNamespace}\n";
         let file = ConfigFile::read("f", text).unwrap();
-        let same = Values { namespace_mode: Some(NamespaceMode::GatewayNamespace), ..Values::default() };
+        let same = Values {
+            namespace_mode: Some(NamespaceMode::GatewayNamespace),
+            ..Values::default()
+        };
         assert_eq!(file.clone().with_own_keys(&same).text, text);
-        let other = Values { watch_namespaces: Some(vec!["shop".into()]), ..same };
+        let other = Values {
+            watch_namespaces: Some(vec!["shop".into()]),
+            ..same
+        };
         let changed = file.with_own_keys(&other);
         assert_eq!(changed.file.watched_namespaces(), ["shop"]);
         assert!(changed.file.gateway_namespace_mode());
-        let all = Values { watch_namespaces: Some(Vec::new()), ..Values::default() };
+        let all = Values {
+            watch_namespaces: Some(Vec::new()),
+            ..Values::default()
+        };
         let untyped = ConfigFile::read("f", &changed.text.replace("type: Namespaces", "")).unwrap();
         assert!(
             untyped.file.watched_namespaces().is_empty(),
@@ -258,7 +326,10 @@ mod tests {
     #[test]
     fn flags_add_a_missing_provider_and_file_provider_is_rejected() {
         let file = ConfigFile::read("f", "kind: EnvoyGateway\n").unwrap();
-        let mode = Values { namespace_mode: Some(NamespaceMode::GatewayNamespace), ..Values::default() };
+        let mode = Values {
+            namespace_mode: Some(NamespaceMode::GatewayNamespace),
+            ..Values::default()
+        };
         assert!(file.with_own_keys(&mode).file.gateway_namespace_mode());
         assert!(ConfigFile::default().faults().is_empty());
         let custom =

@@ -32,7 +32,10 @@ pub(crate) fn resolved(chart: &ChartValues, image: Option<&str>, default: &str) 
         image = format!("{image}:{}", default.rsplit(':').next().unwrap_or_default());
     }
     match chart.text("global.imageRegistry") {
-        Some(registry) => format!("{registry}/{}", image.split_once('/').map_or(image.as_str(), |(_, path)| path)),
+        Some(registry) => format!(
+            "{registry}/{}",
+            image.split_once('/').map_or(image.as_str(), |(_, path)| path)
+        ),
         None => image,
     }
 }
@@ -48,10 +51,22 @@ pub(crate) fn is_envoy_gateway_image(image: &str) -> bool {
 pub(crate) fn in_configuration(chart: &ChartValues, document: &Value) -> Vec<(String, Value)> {
     let kubernetes = "envoyProxy.provider.kubernetes";
     let is_daemon_set = find(document, &format!("{kubernetes}.envoyDaemonSet")).is_some_and(Value::is_object);
-    let proxies = format!("{kubernetes}.{}", if is_daemon_set { "envoyDaemonSet" } else { "envoyDeployment" });
+    let proxies = format!(
+        "{kubernetes}.{}",
+        if is_daemon_set {
+            "envoyDaemonSet"
+        } else {
+            "envoyDeployment"
+        }
+    );
     let mut fields = Vec::new();
     for (entry, workload, container, default) in [
-        ("ratelimit", "provider.kubernetes.rateLimitDeployment", RATE_LIMIT, RATE_LIMIT_IMAGE),
+        (
+            "ratelimit",
+            "provider.kubernetes.rateLimitDeployment",
+            RATE_LIMIT,
+            RATE_LIMIT_IMAGE,
+        ),
         ("envoyProxy", proxies.as_str(), "envoy", ENVOY_PROXY_IMAGE),
     ] {
         let key = |name: &str| format!("global.images.{entry}.{name}");
@@ -60,7 +75,10 @@ pub(crate) fn in_configuration(chart: &ChartValues, document: &Value) -> Vec<(St
         let is_global = image.is_some() || container == RATE_LIMIT;
         let is_set = image.is_some() || is_global && chart.text("global.imageRegistry").is_some();
         if is_set && find(document, &format!("{workload}.container.imageRepository")).is_none() {
-            fields.push((format!("{workload}.container.image"), json!(resolved(chart, image, default))));
+            fields.push((
+                format!("{workload}.container.image"),
+                json!(resolved(chart, image, default)),
+            ));
         }
         let own = key("pullSecrets");
         let secrets = if is_global {
@@ -70,7 +88,10 @@ pub(crate) fn in_configuration(chart: &ChartValues, document: &Value) -> Vec<(St
         };
         fields.push((format!("{workload}.pod.imagePullSecrets"), secrets));
         // The configuration has no field for the pull policy, which is IfNotPresent.
-        if let Some(policy) = chart.text(&key("pullPolicy")).filter(|policy| *policy != "IfNotPresent") {
+        if let Some(policy) = chart
+            .text(&key("pullPolicy"))
+            .filter(|policy| *policy != "IfNotPresent")
+        {
             let pod = json!({ "containers": [{ "name": container, "imagePullPolicy": policy }] });
             let patch = json!({ "type": "StrategicMerge", "value": { "spec": { "template": { "spec": pod } } } });
             fields.push((format!("{workload}.patch"), patch));

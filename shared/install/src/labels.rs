@@ -33,7 +33,11 @@ pub(super) fn selector(options: &InstallOptions) -> Value {
 /// Labels of every object.
 pub(super) fn common(options: &InstallOptions) -> Value {
     let extra = options.values.chart.first_non_empty(&["commonLabels"]);
-    union([extra, identity(options), json!({ VERSION: options.version, MANAGED_BY: MANAGER })])
+    union([
+        extra,
+        identity(options),
+        json!({ VERSION: options.version, MANAGED_BY: MANAGER }),
+    ])
 }
 
 /// Metadata of an object in the namespace of the control plane.

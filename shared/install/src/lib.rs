@@ -81,7 +81,11 @@ fn gateway_class(options: &InstallOptions) -> Option<InstallObject> {
         "metadata": { "name": name, "labels": labels::common(options) },
         "spec": { "controllerName": options.config.file.controller_name() },
     });
-    Some(InstallObject::new(InstallStep::Class, InstallKind::GatewayClass, content))
+    Some(InstallObject::new(
+        InstallStep::Class,
+        InstallKind::GatewayClass,
+        content,
+    ))
 }
 
 /// The number of objects of each kind, workloads first: `1 Deployment, 1 Service`.

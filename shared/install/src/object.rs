@@ -150,7 +150,11 @@ impl InstallKind {
     /// `group/version`.
     pub fn api_version(self) -> String {
         let InstallKindInfo { group, version, .. } = self.info();
-        if group.is_empty() { (*version).to_owned() } else { format!("{group}/{version}") }
+        if group.is_empty() {
+            (*version).to_owned()
+        } else {
+            format!("{group}/{version}")
+        }
     }
 
     /// Its name.
@@ -194,9 +198,17 @@ impl InstallObject {
             object.extend(rest.into_iter().filter(|(key, _)| key != "apiVersion" && key != "kind"));
         }
         let content = Value::Object(object);
-        let namespace = kind.is_namespaced().then(|| text(&content, "/metadata/namespace").to_owned());
+        let namespace = kind
+            .is_namespaced()
+            .then(|| text(&content, "/metadata/namespace").to_owned());
         let name = text(&content, "/metadata/name").to_owned();
-        Self { step, kind, namespace, name, content }
+        Self {
+            step,
+            kind,
+            namespace,
+            name,
+            content,
+        }
     }
 
     /// The object with one more label.

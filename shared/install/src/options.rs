@@ -33,28 +33,57 @@ pub struct InstallOptions {
 impl InstallOptions {
     /// Validates the options. Fault paths refer to the values.
     pub fn faults(&self) -> Vec<Diagnostic> {
-        let Self { namespace, instance, version: _, config, values, autoscaled } = self;
+        let Self {
+            namespace,
+            instance,
+            version: _,
+            config,
+            values,
+            autoscaled,
+        } = self;
         let mut faults = config.faults();
         let mut fault = |field: &str, message: String| {
             faults.push(Diagnostic::new(FieldPath::field(field), INVALID, message));
         };
         if (*autoscaled || values.has_autoscaler()) && values.replicas.is_some() {
-            fault("replicas", "a HorizontalPodAutoscaler controls the agent's replicas: change it instead".to_owned());
+            fault(
+                "replicas",
+                "a HorizontalPodAutoscaler controls the agent's replicas: change it instead".to_owned(),
+            );
         }
         if values.replicas.is_some_and(|replicas| replicas < 1) {
-            fault("replicas", format!("{} is not a valid number of replicas: use 1 or more", values.replicas()));
+            fault(
+                "replicas",
+                format!("{} is not a valid number of replicas: use 1 or more", values.replicas()),
+            );
         }
-        if values.image.as_deref().is_some_and(|image| image.is_empty() || image.contains(char::is_whitespace)) {
-            fault("image", "is not a valid image reference, such as registry.example/gateway-agent:v1".to_owned());
+        if values
+            .image
+            .as_deref()
+            .is_some_and(|image| image.is_empty() || image.contains(char::is_whitespace))
+        {
+            fault(
+                "image",
+                "is not a valid image reference, such as registry.example/gateway-agent:v1".to_owned(),
+            );
         }
         if let Some((key, image)) = images::agent_image(&values.chart).filter(|_| values.image.is_none())
             && images::is_envoy_gateway_image(&image)
         {
-            fault(key, format!("{image} is Envoy Gateway's image, not the agent's: pass --image, or remove the key"));
+            fault(
+                key,
+                format!("{image} is Envoy Gateway's image, not the agent's: pass --image, or remove the key"),
+            );
         }
         let limits = ["podDisruptionBudget.minAvailable", "podDisruptionBudget.maxUnavailable"];
-        if limits.iter().all(|key| values.chart.get(key).is_some_and(|limit| !is_empty(limit))) {
-            fault("podDisruptionBudget", "has both minAvailable and maxUnavailable: set one of them to 0".to_owned());
+        if limits
+            .iter()
+            .all(|key| values.chart.get(key).is_some_and(|limit| !is_empty(limit)))
+        {
+            fault(
+                "podDisruptionBudget",
+                "has both minAvailable and maxUnavailable: set one of them to 0".to_owned(),
+            );
         }
         if let Some(policy) = &values.image_pull_policy
             && !["Always", "IfNotPresent", "Never"].contains(&policy.as_str())
@@ -65,23 +94,53 @@ impl InstallOptions {
             );
         }
         if !is_dns_label(namespace) {
-            fault("namespace", format!("`{namespace}` is not a valid namespace name: {LABEL_RULE}"));
+            fault(
+                "namespace",
+                format!("`{namespace}` is not a valid namespace name: {LABEL_RULE}"),
+            );
         }
         if !is_dns_label(instance) {
             fault("instance", format!("`{instance}` is not a valid name: {LABEL_RULE}"));
         }
-        if let Some(class) = values.gateway_class.as_ref().filter(|class| !class.split('.').all(is_dns_label)) {
+        if let Some(class) = values
+            .gateway_class
+            .as_ref()
+            .filter(|class| !class.split('.').all(is_dns_label))
+        {
             fault("gatewayClass", format!("`{class}` is not a valid name: {LABEL_RULE}"));
         }
-        for watched in config.file.watched_namespaces().iter().filter(|watched| !is_dns_label(watched)) {
-            fault("watchNamespaces", format!("`{watched}` is not a valid namespace name: {LABEL_RULE}"));
+        for watched in config
+            .file
+            .watched_namespaces()
+            .iter()
+            .filter(|watched| !is_dns_label(watched))
+        {
+            fault(
+                "watchNamespaces",
+                format!("`{watched}` is not a valid namespace name: {LABEL_RULE}"),
+            );
         }
         for (list, quantities) in [
-            ("limits", values.resources.as_ref().and_then(|resources| resources.limits.as_ref())),
-            ("requests", values.resources.as_ref().and_then(|resources| resources.requests.as_ref())),
+            (
+                "limits",
+                values
+                    .resources
+                    .as_ref()
+                    .and_then(|resources| resources.limits.as_ref()),
+            ),
+            (
+                "requests",
+                values
+                    .resources
+                    .as_ref()
+                    .and_then(|resources| resources.requests.as_ref()),
+            ),
         ] {
             for (resource, quantity) in quantities.into_iter().flatten() {
-                if gateway_api::kubernetes::quantity::Quantity(quantity.0.clone()).value().is_none() {
+                if gateway_api::kubernetes::quantity::Quantity(quantity.0.clone())
+                    .value()
+                    .is_none()
+                {
                     let path = FieldPath::field(resource).within(list).within("resources");
                     let message = format!("`{}` is not a valid quantity, such as 100m, 1 or 256Mi", quantity.0);
                     faults.push(Diagnostic::new(path, INVALID, message));

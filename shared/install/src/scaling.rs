@@ -17,10 +17,18 @@ pub(super) fn disruption_budget(options: &InstallOptions) -> Option<InstallObjec
     } else if limits.iter().all(is_empty) {
         return None;
     }
-    values.copy("podDisruptionBudget", &["minAvailable", "maxUnavailable", "unhealthyPodEvictionPolicy"], &mut spec);
+    values.copy(
+        "podDisruptionBudget",
+        &["minAvailable", "maxUnavailable", "unhealthyPodEvictionPolicy"],
+        &mut spec,
+    );
     put(&mut spec, "selector.matchLabels", labels::selector(options));
     let content = json!({ "metadata": labels::metadata(options, NAME), "spec": spec });
-    Some(InstallObject::new(InstallStep::Agent, InstallKind::PodDisruptionBudget, content))
+    Some(InstallObject::new(
+        InstallStep::Agent,
+        InstallKind::PodDisruptionBudget,
+        content,
+    ))
 }
 
 /// The HorizontalPodAutoscaler, if it is enabled.
@@ -29,7 +37,14 @@ pub(super) fn autoscaler(options: &InstallOptions) -> Option<InstallObject> {
         return None;
     }
     let mut spec = json!({ "scaleTargetRef": { "apiVersion": "apps/v1", "kind": "Deployment", "name": NAME } });
-    options.values.resolved().copy("hpa", &["minReplicas", "maxReplicas", "metrics", "behavior"], &mut spec);
+    options
+        .values
+        .resolved()
+        .copy("hpa", &["minReplicas", "maxReplicas", "metrics", "behavior"], &mut spec);
     let content = json!({ "metadata": labels::metadata(options, NAME), "spec": spec });
-    Some(InstallObject::new(InstallStep::Agent, InstallKind::HorizontalPodAutoscaler, content))
+    Some(InstallObject::new(
+        InstallStep::Agent,
+        InstallKind::HorizontalPodAutoscaler,
+        content,
+    ))
 }

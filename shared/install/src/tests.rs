@@ -70,7 +70,10 @@ fn every_rendered_object_deserializes_as_its_kubernetes_type() {
             InstallKind::GatewayClass => {
                 let class: gateway_api::gateway_api::gateway_class::GatewayClass =
                     serde_json::from_value(object.content.clone()).unwrap();
-                assert_eq!(class.spec.controller_name, "gateway.envoyproxy.io/gatewayclass-controller");
+                assert_eq!(
+                    class.spec.controller_name,
+                    "gateway.envoyproxy.io/gatewayclass-controller"
+                );
             }
             InstallKind::ValidatingAdmissionPolicy
             | InstallKind::ValidatingAdmissionPolicyBinding
@@ -82,7 +85,12 @@ fn every_rendered_object_deserializes_as_its_kubernetes_type() {
                 panic!("not installed in these modes: {}", object.title())
             }
         }
-        assert_eq!(object.namespace.is_some(), object.kind.is_namespaced(), "{}", object.title());
+        assert_eq!(
+            object.namespace.is_some(),
+            object.kind.is_namespaced(),
+            "{}",
+            object.title()
+        );
         assert!(!object.name.is_empty());
     }
 }
@@ -91,7 +99,10 @@ fn every_rendered_object_deserializes_as_its_kubernetes_type() {
 fn rendered_objects_are_unique_and_sorted_by_install_step() {
     for options in options_for_each_mode() {
         let objects = render(&options);
-        let mut keys: Vec<_> = objects.iter().map(|o| (o.kind, o.namespace.clone(), o.name.clone())).collect();
+        let mut keys: Vec<_> = objects
+            .iter()
+            .map(|o| (o.kind, o.namespace.clone(), o.name.clone()))
+            .collect();
         keys.sort();
         let count = keys.len();
         keys.dedup();
@@ -123,9 +134,15 @@ fn names_and_selector_are_those_of_envoy_gateways_chart() {
         "Service envoy-gateway",
         "Deployment envoy-gateway",
     ] {
-        assert!(names.iter().any(|found| found == name), "{name} is missing in {names:?}");
+        assert!(
+            names.iter().any(|found| found == name),
+            "{name} is missing in {names:?}"
+        );
     }
-    let deployment = objects.iter().find(|object| object.kind == InstallKind::Deployment).unwrap();
+    let deployment = objects
+        .iter()
+        .find(|object| object.kind == InstallKind::Deployment)
+        .unwrap();
     let selector = deployment.content.pointer("/spec/selector/matchLabels").unwrap();
     assert_eq!(
         *selector,
@@ -135,7 +152,10 @@ fn names_and_selector_are_those_of_envoy_gateways_chart() {
             "app.kubernetes.io/instance": "eg",
         })
     );
-    let args = deployment.content.pointer("/spec/template/spec/containers/0/args").unwrap();
+    let args = deployment
+        .content
+        .pointer("/spec/template/spec/containers/0/args")
+        .unwrap();
     assert_eq!(*args, json!(["server", "--config-path=/config/envoy-gateway.yaml"]));
 }
 
@@ -143,8 +163,14 @@ fn names_and_selector_are_those_of_envoy_gateways_chart() {
 fn summary_lists_workloads_first() {
     let objects = render(&options(Values::default()));
     let summary = summary(&objects);
-    assert!(summary.starts_with("1 Deployment, 1 Service, 1 ConfigMap, 1 Job, 2 ServiceAccounts"), "{summary}");
-    assert!(summary.ends_with(&format!("1 Namespace, {} CustomResourceDefinitions", crds::all().len())), "{summary}");
+    assert!(
+        summary.starts_with("1 Deployment, 1 Service, 1 ConfigMap, 1 Job, 2 ServiceAccounts"),
+        "{summary}"
+    );
+    assert!(
+        summary.ends_with(&format!("1 Namespace, {} CustomResourceDefinitions", crds::all().len())),
+        "{summary}"
+    );
 }
 
 #[test]
@@ -155,7 +181,10 @@ fn values_are_rendered_into_the_deployment() {
     )
     .unwrap();
     let objects = render(&options(values));
-    let deployment = objects.iter().find(|object| object.kind == InstallKind::Deployment).unwrap();
+    let deployment = objects
+        .iter()
+        .find(|object| object.kind == InstallKind::Deployment)
+        .unwrap();
     let at = |pointer: &str| deployment.content.pointer(pointer).cloned().unwrap_or_default();
     assert_eq!(at("/spec/replicas"), 3);
     let container = "/spec/template/spec/containers/0";
@@ -166,9 +195,16 @@ fn values_are_rendered_into_the_deployment() {
     );
     assert_eq!(at("/spec/template/spec/nodeSelector/disk"), "ssd");
     assert_eq!(at("/spec/template/spec/imagePullSecrets/0/name"), "reg");
-    assert!(objects.iter().any(|object| object.kind == InstallKind::PodDisruptionBudget));
+    assert!(
+        objects
+            .iter()
+            .any(|object| object.kind == InstallKind::PodDisruptionBudget)
+    );
     let remembered = deployment.content.pointer("/metadata/annotations").unwrap();
-    assert!(text(remembered, "/kubectl-gateway~1values").contains("\"replicas\":3"), "{remembered}");
+    assert!(
+        text(remembered, "/kubectl-gateway~1values").contains("\"replicas\":3"),
+        "{remembered}"
+    );
 }
 
 #[test]
@@ -179,9 +215,18 @@ fn invalid_values_are_reported_with_their_field() {
     )
     .unwrap();
     let faults: Vec<String> = options(values).faults().iter().map(ToString::to_string).collect();
-    for field in ["image", "replicas", "gatewayClass", "watchNamespaces", "imagePullPolicy", "resources.limits.memory"]
-    {
-        assert!(faults.iter().any(|fault| fault.starts_with(&format!("{field}: "))), "{field}: {faults:?}");
+    for field in [
+        "image",
+        "replicas",
+        "gatewayClass",
+        "watchNamespaces",
+        "imagePullPolicy",
+        "resources.limits.memory",
+    ] {
+        assert!(
+            faults.iter().any(|fault| fault.starts_with(&format!("{field}: "))),
+            "{field}: {faults:?}"
+        );
     }
     assert!(options(Values::default()).faults().is_empty());
 }
@@ -193,17 +238,36 @@ fn overriding_the_cpu_request_keeps_memory_and_replicas() {
     let both = file.overlaid(flags);
     assert_eq!(both.replicas, Some(2));
     let requests = both.resources.unwrap().requests.unwrap();
-    assert_eq!((requests.get("cpu").unwrap().0.as_str(), requests.get("memory").unwrap().0.as_str()), ("2", "1Gi"));
+    assert_eq!(
+        (
+            requests.get("cpu").unwrap().0.as_str(),
+            requests.get("memory").unwrap().0.as_str()
+        ),
+        ("2", "1Gi")
+    );
 }
 
 #[test]
 fn autoscaled_deployment_omits_replicas_and_rejects_the_value() {
-    let autoscaled = |values| InstallOptions { autoscaled: true, ..options(values) };
+    let autoscaled = |values| InstallOptions {
+        autoscaled: true,
+        ..options(values)
+    };
     let objects = render(&autoscaled(Values::default()));
-    let deployment = objects.iter().find(|object| object.kind == InstallKind::Deployment).unwrap();
+    let deployment = objects
+        .iter()
+        .find(|object| object.kind == InstallKind::Deployment)
+        .unwrap();
     assert_eq!(deployment.content.pointer("/spec/replicas"), None);
-    let two = autoscaled(Values { replicas: Some(2), ..Values::default() });
-    assert!(two.faults().iter().any(|fault| fault.to_string().starts_with("replicas: ")));
+    let two = autoscaled(Values {
+        replicas: Some(2),
+        ..Values::default()
+    });
+    assert!(
+        two.faults()
+            .iter()
+            .any(|fault| fault.to_string().starts_with("replicas: "))
+    );
 }
 
 #[test]
@@ -211,8 +275,17 @@ fn restricted_platform_values_omit_fixed_user_and_broad_bindings() {
     let text = |values: Values| {
         let config = ConfigFile::default().with_own_keys(&values);
         let (namespace, instance, version) = ("gw".to_owned(), "eg".to_owned(), "v1".to_owned());
-        let objects = render(&InstallOptions { namespace, instance, version, config, values, autoscaled: false });
-        let ours = objects.into_iter().filter(|object| object.kind != InstallKind::CustomResourceDefinition);
+        let objects = render(&InstallOptions {
+            namespace,
+            instance,
+            version,
+            config,
+            values,
+            autoscaled: false,
+        });
+        let ours = objects
+            .into_iter()
+            .filter(|object| object.kind != InstallKind::CustomResourceDefinition);
         ours.map(|object| object.content.to_string()).collect::<String>()
     };
     let usual = text(Values::default());
@@ -222,7 +295,13 @@ fn restricted_platform_values_omit_fixed_user_and_broad_bindings() {
         query_groups: Some(vec!["platform".to_owned()]),
         ..Values::default()
     });
-    for refused in ["runAsUser", "runAsGroup", "fsGroup", "kube-system", "system:authenticated"] {
+    for refused in [
+        "runAsUser",
+        "runAsGroup",
+        "fsGroup",
+        "kube-system",
+        "system:authenticated",
+    ] {
         assert!(usual.contains(refused) && !restricted.contains(refused), "{refused}");
     }
 }
@@ -262,26 +341,49 @@ fn values_annotation_without_chart_keys_round_trips_unchanged() {
     let stored = r#"{"image":"r.example/a:1","replicas":2,"resources":{"requests":{"cpu":"1"}},"gatewayClass":"eg","podLabels":{"a":"b"},"fixedUser":false}"#;
     let values: Values = serde_json::from_str(stored).unwrap();
     assert_eq!(values.chart, chart::ChartValues::default());
-    assert_eq!(deployment_field(values, "/metadata/annotations/kubectl-gateway~1values"), stored);
+    assert_eq!(
+        deployment_field(values, "/metadata/annotations/kubectl-gateway~1values"),
+        stored
+    );
 }
 
 #[test]
 fn envoy_gateways_image_is_refused_unless_an_own_image_replaces_it() {
     let pinned = "global: {images: {envoyGateway: {image: 'mirror:5000/envoyproxy/gateway:v1.9.0'}}}";
     let faults = options(values(pinned)).faults();
-    assert!(faults.iter().any(|fault| fault.to_string().contains("is Envoy Gateway's image")), "{faults:?}");
-    assert!(options(values(&format!("{pinned}\nimage: r.example/a:1"))).faults().is_empty());
+    assert!(
+        faults
+            .iter()
+            .any(|fault| fault.to_string().contains("is Envoy Gateway's image")),
+        "{faults:?}"
+    );
+    assert!(
+        options(values(&format!("{pinned}\nimage: r.example/a:1")))
+            .faults()
+            .is_empty()
+    );
 }
 
 #[test]
 fn an_image_in_the_configuration_follows_the_values_unless_the_user_set_it() {
-    let image = |tag: &str| values(&format!("global: {{images: {{ratelimit: {{image: 'r.example/limits:{tag}'}}}}}}"));
+    let image = |tag: &str| {
+        values(&format!(
+            "global: {{images: {{ratelimit: {{image: 'r.example/limits:{tag}'}}}}}}"
+        ))
+    };
     let changed = |config: ConfigFile| {
-        config.without_images(&image("1").chart, &image("2").chart).unwrap().with_values(&image("2")).unwrap().text
+        config
+            .without_images(&image("1").chart, &image("2").chart)
+            .unwrap()
+            .with_values(&image("2"))
+            .unwrap()
+            .text
     };
     let written = ConfigFile::default().with_values(&image("1")).unwrap();
     assert!(changed(written.clone()).contains("r.example/limits:2"));
     let by_hand = ConfigFile::read("f", &written.text.replace("limits:1", "limits:mine")).unwrap();
     assert!(changed(by_hand).contains("r.example/limits:mine"));
-    ConfigFile::default().with_values(&values("config: {envoyGateway: {provider: {type: Other}}}")).unwrap_err();
+    ConfigFile::default()
+        .with_values(&values("config: {envoyGateway: {provider: {type: Other}}}"))
+        .unwrap_err();
 }

@@ -17,7 +17,10 @@ pub(super) fn object(options: &InstallOptions) -> Option<InstallObject> {
     if !options.config.topology_injector() {
         return None;
     }
-    let labels = union([labels::common(options), json!({ "app.kubernetes.io/component": "topology-injector" })]);
+    let labels = union([
+        labels::common(options),
+        json!({ "app.kubernetes.io/component": "topology-injector" }),
+    ]);
     let mut webhook = json!({
         "name": "topology.webhook.gateway.envoyproxy.io",
         "admissionReviewVersions": ["v1"],
@@ -58,7 +61,11 @@ pub(super) fn object(options: &InstallOptions) -> Option<InstallObject> {
         "metadata.annotations",
         options.values.resolved().get("topologyInjector.annotations"),
     );
-    Some(InstallObject::new(InstallStep::Webhook, InstallKind::MutatingWebhookConfiguration, content))
+    Some(InstallObject::new(
+        InstallStep::Webhook,
+        InstallKind::MutatingWebhookConfiguration,
+        content,
+    ))
 }
 
 /// The namespaces proxies can run in; `None` for all.

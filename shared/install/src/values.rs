@@ -187,10 +187,15 @@ impl Values {
 
     /// These values without the own keys that would hide a key in `later`. Their settings move to the chart's keys.
     fn without_keys_that_hide(self, later: &ChartValues) -> Self {
-        let Value::Object(mut document) = json!(self) else { return self };
+        let Value::Object(mut document) = json!(self) else {
+            return self;
+        };
         let mut moved = Vec::new();
         for (name, key) in KEYS.iter() {
-            let is_replaced = key.replaces.iter().any(|path| later.get(path).is_some_and(|value| !is_empty(value)));
+            let is_replaced = key
+                .replaces
+                .iter()
+                .any(|path| later.get(path).is_some_and(|value| !is_empty(value)));
             let is_autoscaled = name == "replicas" && later.flag("hpa.enabled") == Some(true);
             if is_replaced || is_autoscaled || key.sets.iter().any(|path| later.get(path).is_some()) {
                 let value = document.remove(name);
@@ -221,12 +226,18 @@ impl Values {
     /// The agent's image.
     pub fn image(&self) -> String {
         let named = images::agent_image(&self.chart).map(|(_, image)| image);
-        self.image.clone().unwrap_or_else(|| images::resolved(&self.chart, named.as_deref(), DEFAULT_IMAGE))
+        self.image
+            .clone()
+            .unwrap_or_else(|| images::resolved(&self.chart, named.as_deref(), DEFAULT_IMAGE))
     }
 
     /// Whether the values fix the version of the agent's image, so that it doesn't follow the plugin's.
     pub fn pins_image(&self) -> bool {
-        let key = if self.chart.text(images::REPOSITORY).is_some() { images::TAG } else { images::REFERENCE };
+        let key = if self.chart.text(images::REPOSITORY).is_some() {
+            images::TAG
+        } else {
+            images::REFERENCE
+        };
         self.image.is_some() || self.chart.text(key).is_some()
     }
 
@@ -252,7 +263,8 @@ impl Values {
     /// The cluster's DNS domain.
     pub fn cluster_domain(&self) -> &str {
         let own = self.cluster_domain.as_deref().filter(|domain| !domain.is_empty());
-        own.or_else(|| self.chart.text("kubernetesClusterDomain")).unwrap_or(DEFAULT_DNS_DOMAIN)
+        own.or_else(|| self.chart.text("kubernetesClusterDomain"))
+            .unwrap_or(DEFAULT_DNS_DOMAIN)
     }
 }
 
@@ -263,7 +275,11 @@ fn override_unless_empty<T>(over: T, below: T, is_unset: impl Fn(&T) -> bool) ->
 
 /// Merges each request and limit separately, so that `--cpu` keeps the memory set in a file.
 fn overlaid_resources(below: ResourceRequirements, over: ResourceRequirements) -> ResourceRequirements {
-    let ResourceRequirements { claims, limits, requests } = over;
+    let ResourceRequirements {
+        claims,
+        limits,
+        requests,
+    } = over;
     let both = |below: Option<BTreeMap<_, _>>, over: Option<BTreeMap<_, _>>| match (below, over) {
         (Some(mut below), Some(over)) => {
             below.extend(over);

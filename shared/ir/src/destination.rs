@@ -317,10 +317,12 @@ impl RouteDestination {
 
     /// Whether some backends, but not all, take the server name from the endpoint's hostname.
     pub fn has_mixed_auto_sni(&self) -> bool {
-        let automatic = self
-            .settings
-            .iter()
-            .filter(|setting| setting.tls.as_ref().is_some_and(|tls| tls.auto_sni_from_endpoint_hostname));
+        let automatic = self.settings.iter().filter(|setting| {
+            setting
+                .tls
+                .as_ref()
+                .is_some_and(|tls| tls.auto_sni_from_endpoint_hostname)
+        });
         let automatic = automatic.count();
         automatic > 0 && automatic != self.settings.len()
     }
@@ -334,13 +336,24 @@ impl RouteDestination {
 impl DestinationSetting {
     /// Why it can't be reached over HTTP/3; `None` if it can.
     pub fn http3_obstacle(&self) -> Option<&'static str> {
-        let Some(tls) = self.tls.as_ref().map(|upstream| &upstream.tls) else { return Some("it has no TLS") };
-        let before_1_3 = matches!(tls.max_version, Some(TlsVersion::V1_0 | TlsVersion::V1_1 | TlsVersion::V1_2));
+        let Some(tls) = self.tls.as_ref().map(|upstream| &upstream.tls) else {
+            return Some("it has no TLS");
+        };
+        let before_1_3 = matches!(
+            tls.max_version,
+            Some(TlsVersion::V1_0 | TlsVersion::V1_1 | TlsVersion::V1_2)
+        );
         let obstacles = [
             (self.force_http1_upstream, "its application protocol is WebSocket"),
             (self.is_dynamic_resolver, "it is a dynamic resolver"),
-            (self.endpoints.iter().any(|endpoint| endpoint.path.is_some()), "it has a Unix socket"),
-            (!tls.client_certificates.is_empty(), "its TLS settings have a client certificate"),
+            (
+                self.endpoints.iter().any(|endpoint| endpoint.path.is_some()),
+                "it has a Unix socket",
+            ),
+            (
+                !tls.client_certificates.is_empty(),
+                "its TLS settings have a client certificate",
+            ),
             (before_1_3, "its maximum TLS version is below 1.3"),
         ];
         obstacles.into_iter().find_map(|(applies, why)| applies.then_some(why))
@@ -348,12 +361,16 @@ impl DestinationSetting {
 
     /// Whether it uses TLS without a server name of its own.
     pub fn takes_sni_from_request(&self) -> bool {
-        self.tls.as_ref().is_some_and(|tls| tls.sni.is_none() && !tls.auto_sni_from_endpoint_hostname)
+        self.tls
+            .as_ref()
+            .is_some_and(|tls| tls.sni.is_none() && !tls.auto_sni_from_endpoint_hostname)
     }
 
     /// Whether it speaks HTTP/2, or can negotiate it with ALPN.
     pub fn can_use_http2(&self) -> bool {
-        let offers_h2 = self.alpn_protocols().is_none_or(|offered| offered.iter().any(|name| name == "h2"));
+        let offers_h2 = self
+            .alpn_protocols()
+            .is_none_or(|offered| offered.iter().any(|name| name == "h2"));
         !self.force_http1_upstream && (self.speaks_http2() || (self.tls.is_some() && offers_h2))
     }
 
@@ -371,7 +388,11 @@ impl DestinationSetting {
 impl DestinationEndpoint {
     /// An endpoint at a host and port.
     pub fn at(host: impl Into<String>, port: u32) -> Self {
-        Self { host: host.into(), port, ..Self::default() }
+        Self {
+            host: host.into(),
+            port,
+            ..Self::default()
+        }
     }
 }
 
@@ -380,14 +401,21 @@ mod tests {
     use super::*;
 
     fn setting(kind: DestinationAddressType) -> DestinationSetting {
-        DestinationSetting { address_type: Some(kind), ..DestinationSetting::default() }
+        DestinationSetting {
+            address_type: Some(kind),
+            ..DestinationSetting::default()
+        }
     }
 
     #[test]
     fn endpoints_are_mixed_only_if_fqdn_is_combined_with_another_type() {
         let mixed = |kinds: &[DestinationAddressType]| {
             let settings = kinds.iter().map(|kind| setting(*kind)).collect();
-            RouteDestination { settings, ..RouteDestination::default() }.has_mixed_endpoints()
+            RouteDestination {
+                settings,
+                ..RouteDestination::default()
+            }
+            .has_mixed_endpoints()
         };
         assert!(!mixed(&[DestinationAddressType::Ip, DestinationAddressType::Uds]));
         assert!(!mixed(&[DestinationAddressType::Fqdn, DestinationAddressType::Fqdn]));
@@ -402,9 +430,19 @@ mod tests {
             endpoints: vec![DestinationEndpoint::at("10.0.0.1", 80)],
             ..DestinationSetting::default()
         };
-        let broken = DestinationSetting { weight: Some(2), invalid: true, ..DestinationSetting::default() };
-        let idle = DestinationSetting { weight: Some(1), ..DestinationSetting::default() };
-        let destination = RouteDestination { settings: vec![serving, broken, idle], ..RouteDestination::default() };
+        let broken = DestinationSetting {
+            weight: Some(2),
+            invalid: true,
+            ..DestinationSetting::default()
+        };
+        let idle = DestinationSetting {
+            weight: Some(1),
+            ..DestinationSetting::default()
+        };
+        let destination = RouteDestination {
+            settings: vec![serving, broken, idle],
+            ..RouteDestination::default()
+        };
         let weights = destination.backend_weights();
         assert_eq!((weights.valid, weights.invalid, weights.no_endpoints), (3, 2, 1));
         assert_eq!(weights.unavailable(), 3);

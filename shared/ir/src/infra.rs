@@ -171,7 +171,10 @@ impl Infra {
     /// Faults that keep this from being rendered.
     pub fn validate(&self) -> Vec<Diagnostic> {
         let Self { proxy } = self;
-        proxy.iter().flat_map(|proxy| within("proxy", proxy.validate())).collect()
+        proxy
+            .iter()
+            .flat_map(|proxy| within("proxy", proxy.validate()))
+            .collect()
     }
 }
 
@@ -196,7 +199,9 @@ impl ProxyListener {
             return vec![fault("ports", "the listener exposes no port; add at least one")];
         }
         let ports = self.ports.iter().enumerate();
-        ports.flat_map(|(index, port)| within_item("ports", index, port.validate())).collect()
+        ports
+            .flat_map(|(index, port)| within_item("ports", index, port.validate()))
+            .collect()
     }
 }
 
@@ -207,7 +212,10 @@ impl ListenerPort {
         if self.name.is_empty() {
             faults.push(fault("name", "the port has no name"));
         }
-        for (field, port) in [("servicePort", self.service_port), ("containerPort", self.container_port)] {
+        for (field, port) in [
+            ("servicePort", self.service_port),
+            ("containerPort", self.container_port),
+        ] {
             if !(1..=65535).contains(&port) {
                 faults.push(fault(field, format!("{port} is not a port; use 1 to 65535")));
             }
@@ -228,8 +236,16 @@ mod tests {
             service_port,
             container_port: 10080,
         };
-        let listener = ProxyListener { name: "l".into(), ports: vec![port(80), port(0)], http3: None };
-        let proxy = ProxyInfra { name: "ns/gw".into(), listeners: vec![listener], ..ProxyInfra::default() };
+        let listener = ProxyListener {
+            name: "l".into(),
+            ports: vec![port(80), port(0)],
+            http3: None,
+        };
+        let proxy = ProxyInfra {
+            name: "ns/gw".into(),
+            listeners: vec![listener],
+            ..ProxyInfra::default()
+        };
         let faults = Infra { proxy: Some(proxy) }.validate();
         let paths: Vec<String> = faults.iter().map(|fault| fault.path.to_string()).collect();
         assert_eq!(paths, ["proxy.listeners[0].ports[1].servicePort"]);

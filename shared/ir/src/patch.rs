@@ -147,8 +147,20 @@ impl JsonPatchOp {
 
 impl From<&api::JsonPatchOperation> for JsonPatchOperation {
     fn from(operation: &api::JsonPatchOperation) -> Self {
-        let api::JsonPatchOperation { op, path, json_path, from, value } = operation.clone();
-        Self { op: op.as_str().into(), path, json_path, from, value }
+        let api::JsonPatchOperation {
+            op,
+            path,
+            json_path,
+            from,
+            value,
+        } = operation.clone();
+        Self {
+            op: op.as_str().into(),
+            path,
+            json_path,
+            from,
+            value,
+        }
     }
 }
 
@@ -174,19 +186,25 @@ impl JsonPatchOperation {
                 if self.value.is_none() {
                     return Some(fault("value", format!("{op} needs a value")));
                 }
-                self.from.as_ref().map(|_| fault("from", format!("{op} does not accept from; remove it")))
+                self.from
+                    .as_ref()
+                    .map(|_| fault("from", format!("{op} does not accept from; remove it")))
             }
             JsonPatchOp::Remove => {
                 if self.from.is_some() {
                     return Some(fault("from", "remove does not accept from; remove it"));
                 }
-                self.value.as_ref().map(|_| fault("value", "remove does not accept a value; remove it"))
+                self.value
+                    .as_ref()
+                    .map(|_| fault("value", "remove does not accept a value; remove it"))
             }
             JsonPatchOp::Move | JsonPatchOp::Copy => {
                 if self.from.is_none() {
                     return Some(fault("from", format!("{op} requires from")));
                 }
-                self.value.as_ref().map(|_| fault("value", format!("{op} does not accept a value; remove it")))
+                self.value
+                    .as_ref()
+                    .map(|_| fault("value", format!("{op} does not accept a value; remove it")))
             }
             JsonPatchOp::Unknown(_) => Some(fault(
                 "op",

@@ -69,7 +69,10 @@ impl CertificateRequirement {
 impl HttpRoute {
     /// Whether authentication or authorization applies to the route.
     pub fn requires_credentials(&self) -> bool {
-        let has_policy = self.security.as_deref().is_some_and(SecurityFeatures::requires_credentials);
+        let has_policy = self
+            .security
+            .as_deref()
+            .is_some_and(SecurityFeatures::requires_credentials);
         has_policy || self.has_auth_filter()
     }
 
@@ -100,13 +103,20 @@ impl HttpRoute {
     /// Whether the SecurityPolicies of both routes refuse the same requests.
     pub fn has_security_like(&self, other: &Self) -> bool {
         let none = SecurityFeatures::default();
-        self.security.as_deref().unwrap_or(&none).refuses_like(other.security.as_deref().unwrap_or(&none))
+        self.security
+            .as_deref()
+            .unwrap_or(&none)
+            .refuses_like(other.security.as_deref().unwrap_or(&none))
     }
 
     /// Whether both routes refuse the same requests, apart from their SecurityPolicies.
     pub fn has_other_protections_like(&self, other: &Self) -> bool {
         self.all_external_auth().eq(other.all_external_auth())
-            && are_alike(self.envoy_extensions.as_deref(), other.envoy_extensions.as_deref(), PartialEq::eq)
+            && are_alike(
+                self.envoy_extensions.as_deref(),
+                other.envoy_extensions.as_deref(),
+                PartialEq::eq,
+            )
             && self.extension_refs == other.extension_refs
             && self.extension_server_policies == other.extension_server_policies
             && are_alike(self.rate_limit(), other.rate_limit(), PartialEq::eq)
@@ -135,7 +145,9 @@ impl SecurityFeatures {
 
     /// Whether it refuses a request without a valid JWT.
     pub fn requires_token(&self) -> bool {
-        self.jwt.as_ref().is_some_and(|jwt| !jwt.allow_missing && !jwt.allow_missing_or_failed)
+        self.jwt
+            .as_ref()
+            .is_some_and(|jwt| !jwt.allow_missing && !jwt.allow_missing_or_failed)
     }
 
     const fn requires_credentials(&self) -> bool {
@@ -144,14 +156,27 @@ impl SecurityFeatures {
 
     /// Compares all but CORS, which refuses nothing, and the names that come from the policy's name.
     fn refuses_like(&self, other: &Self) -> bool {
-        let Self { cors: _, csrf, jwt, oidc, api_key_auth, basic_auth, ext_auth, authorization } = self;
+        let Self {
+            cors: _,
+            csrf,
+            jwt,
+            oidc,
+            api_key_auth,
+            basic_auth,
+            ext_auth,
+            authorization,
+        } = self;
         *csrf == other.csrf
             && *oidc == other.oidc
             && *api_key_auth == other.api_key_auth
             && *ext_auth == other.ext_auth
             && are_alike(jwt.as_deref(), other.jwt.as_deref(), same_jwt)
             && are_alike(basic_auth.as_deref(), other.basic_auth.as_deref(), same_basic_auth)
-            && are_alike(authorization.as_deref(), other.authorization.as_deref(), same_authorization)
+            && are_alike(
+                authorization.as_deref(),
+                other.authorization.as_deref(),
+                same_authorization,
+            )
     }
 }
 
@@ -165,14 +190,23 @@ fn are_alike<T>(one: Option<&T>, other: Option<&T>, same: fn(&T, &T) -> bool) ->
 }
 
 fn same_jwt(one: &Jwt, other: &Jwt) -> bool {
-    let Jwt { requirement_name: _, allow_missing, allow_missing_or_failed, providers } = one;
+    let Jwt {
+        requirement_name: _,
+        allow_missing,
+        allow_missing_or_failed,
+        providers,
+    } = one;
     *allow_missing == other.allow_missing
         && *allow_missing_or_failed == other.allow_missing_or_failed
         && *providers == other.providers
 }
 
 fn same_basic_auth(one: &BasicAuth, other: &BasicAuth) -> bool {
-    let BasicAuth { name: _, users, forward_username_header } = one;
+    let BasicAuth {
+        name: _,
+        users,
+        forward_username_header,
+    } = one;
     *users == other.users && *forward_username_header == other.forward_username_header
 }
 
@@ -180,11 +214,20 @@ fn same_authorization(one: &Authorization, other: &Authorization) -> bool {
     let Authorization { rules, default_action } = one;
     *default_action == other.default_action
         && rules.len() == other.rules.len()
-        && rules.iter().zip(&other.rules).all(|(rule, other_rule)| same_rule(rule, other_rule))
+        && rules
+            .iter()
+            .zip(&other.rules)
+            .all(|(rule, other_rule)| same_rule(rule, other_rule))
 }
 
 fn same_rule(one: &AuthorizationRule, other: &AuthorizationRule) -> bool {
-    let AuthorizationRule { name: _, action, operation, principal, cel } = one;
+    let AuthorizationRule {
+        name: _,
+        action,
+        operation,
+        principal,
+        cel,
+    } = one;
     *action == other.action && *operation == other.operation && *principal == other.principal && *cel == other.cel
 }
 
@@ -241,9 +284,13 @@ fn client_requirements(tls: &TlsConfig) -> TlsConfig {
 
 /// The settings that change a request's headers before the filters see them.
 fn request_header_settings(listener: &HttpListener) -> HeaderSettings {
-    let Some(headers) = &listener.headers else { return HeaderSettings::default() };
+    let Some(headers) = &listener.headers else {
+        return HeaderSettings::default();
+    };
     // Rejecting is also the default without a policy.
-    let underscores = headers.with_underscores_action.filter(|action| *action != WithUnderscoresAction::RejectRequest);
+    let underscores = headers
+        .with_underscores_action
+        .filter(|action| *action != WithUnderscoresAction::RejectRequest);
     HeaderSettings {
         x_forwarded_client_cert: headers.x_forwarded_client_cert.clone(),
         with_underscores_action: underscores,

@@ -174,6 +174,10 @@ pub struct TlsUpstreamConfig {
 impl SdsConfig {
     /// The address of the server with its scheme, if it has one.
     pub fn url(&self) -> String {
-        if self.scheme.is_empty() { self.address.clone() } else { format!("{}://{}", self.scheme, self.address) }
+        if self.scheme.is_empty() {
+            self.address.clone()
+        } else {
+            format!("{}://{}", self.scheme, self.address)
+        }
     }
 }

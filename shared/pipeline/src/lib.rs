@@ -33,8 +33,14 @@ impl PipelineOutput {
     pub fn xds_build_report(&self) -> XdsBuildReport {
         let problems = self.snapshots.values().flat_map(|snapshot| snapshot.problems.iter());
         let refused = problems.filter(|problem| problem.object.contains("route/"));
-        let refused = refused.map(|it| RefusedRule { route: Arc::clone(&it.object), message: it.message.clone() });
-        XdsBuildReport { patched: self.patch_results().cloned().collect(), refused: refused.collect() }
+        let refused = refused.map(|it| RefusedRule {
+            route: Arc::clone(&it.object),
+            message: it.message.clone(),
+        });
+        XdsBuildReport {
+            patched: self.patch_results().cloned().collect(),
+            refused: refused.collect(),
+        }
     }
 
     /// The Envoy version that the fleet `ir_key` was translated for.
@@ -49,7 +55,11 @@ impl PipelineOutput {
 }
 
 fn envoy_version(resources: &Resources, config: &Config, translation: &Translation, ir_key: &str) -> EnvoyVersion {
-    let gateways = translation.fleets.get(ir_key).into_iter().flat_map(|fleet| &fleet.gateways);
+    let gateways = translation
+        .fleets
+        .get(ir_key)
+        .into_iter()
+        .flat_map(|fleet| &fleet.gateways);
     let older = resources.older_proxies();
     let each = gateways.map(|it| older.fleet_version(config, Some(&it.gateway), it.envoy_proxy.as_deref(), drop));
     each.max().unwrap_or(EnvoyVersion::DEFAULT)
@@ -78,8 +88,17 @@ pub struct Snapshot {
 impl Snapshot {
     /// Why this snapshot doesn't reflect the current objects, if it doesn't.
     pub fn stale_reason(&self) -> Option<String> {
-        let faults = |held: &HeldBack| held.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-        self.held_back.as_ref().map(faults).or_else(|| self.without.as_deref().map(str::to_owned))
+        let faults = |held: &HeldBack| {
+            held.faults
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join("; ")
+        };
+        self.held_back
+            .as_ref()
+            .map(faults)
+            .or_else(|| self.without.as_deref().map(str::to_owned))
     }
 }
 
@@ -132,13 +151,26 @@ pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Pipelin
     cache.fleets.retain(|key, _| translation.xds.contains_key(key));
     for (key, ir) in &translation.xds {
         options.is_envoy_outdated = envoy_version(resources, config, &translation, key) < EnvoyVersion::OLDEST;
-        let infra = translation.fleets.get(key).map(|fleet| &fleet.infra).filter(|_| config.request_log);
+        let infra = translation
+            .fleets
+            .get(key)
+            .map(|fleet| &fleet.infra)
+            .filter(|_| config.request_log);
         let fleet = cache.fleets.entry(Arc::clone(key)).or_insert_with(FleetCache::new);
         options.log_cluster = infra.and_then(|infra| fleet.update_log_cluster(infra, config));
         update_snapshot(key, ir, &options, resources.hook_responses(), cache);
     }
-    let snapshots = cache.fleets.iter().map(|(key, fleet)| (Arc::clone(key), fleet.snapshot.clone())).collect();
-    PipelineOutput { resources: resources.clone(), config: config.clone(), translation, snapshots }
+    let snapshots = cache
+        .fleets
+        .iter()
+        .map(|(key, fleet)| (Arc::clone(key), fleet.snapshot.clone()))
+        .collect();
+    PipelineOutput {
+        resources: resources.clone(),
+        config: config.clone(),
+        translation,
+        snapshots,
+    }
 }
 
 /// Updates the snapshot of one fleet from its IR and the extension servers' responses.
@@ -186,12 +218,24 @@ impl FleetCache {
             open: Arc::from([]),
         };
         let (xds, extensions) = (xds::XdsBuildCache::default(), ExtensionHookState::default());
-        Self { ir: Arc::default(), xds, snapshot, extensions, is_envoy_outdated: false, log_cluster: None, infra: None }
+        Self {
+            ir: Arc::default(),
+            xds,
+            snapshot,
+            extensions,
+            is_envoy_outdated: false,
+            log_cluster: None,
+            infra: None,
+        }
     }
 
     /// Updates the request log's cluster and returns it. If it differs, the IR counts as changed.
     fn update_log_cluster(&mut self, infra: &Arc<ir::infra::Infra>, config: &Config) -> Option<Arc<Resource>> {
-        if self.infra.replace(Arc::clone(infra)).is_none_or(|known| !Arc::ptr_eq(&known, infra)) {
+        if self
+            .infra
+            .replace(Arc::clone(infra))
+            .is_none_or(|known| !Arc::ptr_eq(&known, infra))
+        {
             let cluster = gateway_infra::log_cluster::log_cluster(infra, config).map(Arc::new);
             if cluster != self.log_cluster {
                 (self.log_cluster, self.ir) = (cluster, Arc::default());
@@ -202,12 +246,24 @@ impl FleetCache {
 
     /// Applies extension server hooks and patches to the draft, and serves the result once every server has answered.
     fn finish(&mut self, options: &xds::XdsBuildOptions, responses: &Arc<HookResponses>) {
-        let Self { snapshot, extensions, .. } = self;
+        let Self {
+            snapshot, extensions, ..
+        } = self;
         let Some(draft) = &extensions.draft else { return };
         extensions.responses = Arc::clone(responses);
         let translated = draft.finish(options, responses, &mut extensions.validation_cache);
-        let xds::TranslatedXds { table, problems, patched, heard } = translated;
-        let xds::HookResults { mut questions, open, faults, problems: _ } = heard;
+        let xds::TranslatedXds {
+            table,
+            problems,
+            patched,
+            heard,
+        } = translated;
+        let xds::HookResults {
+            mut questions,
+            open,
+            faults,
+            problems: _,
+        } = heard;
         extensions.is_settled = open.is_empty();
         if open.is_empty() && !faults.is_empty() {
             snapshot.held_back = Some(HeldBack { faults });
@@ -220,7 +276,13 @@ impl FleetCache {
                 extensions.served_requests = Some(questions.clone());
             }
         }
-        questions.extend(extensions.served_requests.iter().flatten().map(|(id, request)| (*id, Arc::clone(request))));
+        questions.extend(
+            extensions
+                .served_requests
+                .iter()
+                .flatten()
+                .map(|(id, request)| (*id, Arc::clone(request))),
+        );
         snapshot.questions = Arc::new(questions);
         snapshot.open = open.into();
     }
@@ -269,23 +331,48 @@ mod tests {
             let snapshot = &output.snapshots["n/g"];
             let routes = snapshot.table.of(ResourceType::Route).iter().next().unwrap();
             let text = String::from_utf8_lossy(&routes.body).into_owned();
-            (["a.com", "b.com", "c.com"].map(|host| text.contains(host)), snapshot.open.len())
+            (
+                ["a.com", "b.com", "c.com"].map(|host| text.contains(host)),
+                snapshot.open.len(),
+            )
         };
         let first = run(&resources(&["a.com"], &responses), &config, &mut cache);
-        assert_eq!(served(&first), ([true, false, false], 1), "the table without hooks is available");
+        assert_eq!(
+            served(&first),
+            ([true, false, false], 1),
+            "the table without hooks is available"
+        );
         // Newer changes wait until the server has responded for the first draft.
         let second = run(&resources(&["a.com", "b.com"], &responses), &config, &mut cache);
         assert_eq!(served(&second), ([true, false, false], 1));
         let unchanged = Arc::new(HookResponse::Given(Vec::new().into()));
-        responses.extend(second.snapshots["n/g"].open.iter().map(|it| (it.id(), Arc::clone(&unchanged))));
-        let third = run(&resources(&["a.com", "b.com", "c.com"], &responses), &config, &mut cache);
+        responses.extend(
+            second.snapshots["n/g"]
+                .open
+                .iter()
+                .map(|it| (it.id(), Arc::clone(&unchanged))),
+        );
+        let third = run(
+            &resources(&["a.com", "b.com", "c.com"], &responses),
+            &config,
+            &mut cache,
+        );
         assert_eq!(
             served(&third),
             ([true, false, false], 2),
             "the first draft is served, and the latest is sent to the server"
         );
-        responses.extend(third.snapshots["n/g"].open.iter().map(|it| (it.id(), Arc::clone(&unchanged))));
-        let last = run(&resources(&["a.com", "b.com", "c.com"], &responses), &config, &mut cache);
+        responses.extend(
+            third.snapshots["n/g"]
+                .open
+                .iter()
+                .map(|it| (it.id(), Arc::clone(&unchanged))),
+        );
+        let last = run(
+            &resources(&["a.com", "b.com", "c.com"], &responses),
+            &config,
+            &mut cache,
+        );
         assert_eq!(served(&last), ([true, true, true], 0));
         assert_eq!(last.snapshots["n/g"].questions.len(), 3);
     }
@@ -294,8 +381,11 @@ mod tests {
     fn invalid_ir_keeps_snapshot_held_back_after_new_hook_responses() {
         let hooks = json!({"xdsTranslator": {"post": ["VirtualHost"]}});
         let file: EnvoyGateway = serde_json::from_value(json!({"extensionManager": {"hooks": hooks}})).unwrap();
-        let (options, mut cache, key) =
-            (xds::XdsBuildOptions::from(&Config::new(&file)), Cache::default(), Arc::from("n/g"));
+        let (options, mut cache, key) = (
+            xds::XdsBuildOptions::from(&Config::new(&file)),
+            Cache::default(),
+            Arc::from("n/g"),
+        );
         let nameless = Arc::new(serde_json::from_value(json!({"http": [{"port": 80}]})).unwrap());
         for ir in [&Arc::default(), &nameless, &nameless] {
             update_snapshot(&key, ir, &options, &Arc::default(), &mut cache);

@@ -27,6 +27,8 @@ pub use generated::v1;
 impl core::fmt::Debug for v1::ClientTls {
     /// Leaves out the private key.
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.debug_struct("ClientTls").field("insecure", &self.insecure).finish_non_exhaustive()
+        f.debug_struct("ClientTls")
+            .field("insecure", &self.insecure)
+            .finish_non_exhaustive()
     }
 }

@@ -16,7 +16,12 @@ const MODULES: [(&str, &str); 4] = [
 
 /// Writes the messages, the client and the server of each package into `output`.
 fn generate(output: &Path) -> Result<(), Box<dyn Error>> {
-    let settings = || tonic_prost_build::configure().out_dir(output).build_transport(false).bytes(".envoygateway");
+    let settings = || {
+        tonic_prost_build::configure()
+            .out_dir(output)
+            .build_transport(false)
+            .bytes(".envoygateway")
+    };
 
     let hooks = protox::compile(["envoygateway/extension.proto"], ["."])?;
     // An extension server implements only the hooks that it needs.
@@ -51,6 +56,9 @@ fn generated_code_matches_the_proto_files() {
         if std::env::var_os("BLESS").is_some() {
             fs::write(&path, &expected).unwrap();
         }
-        assert!(fs::read_to_string(&path).unwrap() == expected, "{path} is out of date; run BLESS=1 make protos");
+        assert!(
+            fs::read_to_string(&path).unwrap() == expected,
+            "{path} is out of date; run BLESS=1 make protos"
+        );
     }
 }

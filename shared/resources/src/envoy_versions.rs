@@ -19,7 +19,10 @@ impl<K: AsRef<str>> FromIterator<(K, EnvoyVersion)> for OlderProxies {
     /// Collects proxies, each as its IR key and version.
     fn from_iter<I: IntoIterator<Item = (K, EnvoyVersion)>>(proxies: I) -> Self {
         let mut oldest = BTreeMap::<ObjectKey, EnvoyVersion>::new();
-        for (ir_key, version) in proxies.into_iter().filter(|(_, version)| *version < EnvoyVersion::DEFAULT) {
+        for (ir_key, version) in proxies
+            .into_iter()
+            .filter(|(_, version)| *version < EnvoyVersion::DEFAULT)
+        {
             let (namespace, name) = ir_key.as_ref().split_once('/').unwrap_or(("", ir_key.as_ref()));
             let known = oldest.entry(ObjectKey::new(namespace, name)).or_insert(version);
             *known = version.min(*known);
@@ -37,8 +40,12 @@ impl OlderProxies {
         envoy_proxy: Option<&EnvoyProxy>,
         mut record_lookup: impl FnMut(LookupKey),
     ) -> EnvoyVersion {
-        let configured = config.host_envoy.or_else(|| EnvoyVersion::of_image(image(envoy_proxy?)?));
-        let keys = gateway.into_iter().flat_map(|it| [it.key(), ObjectKey::cluster(&it.spec.gateway_class_name)]);
+        let configured = config
+            .host_envoy
+            .or_else(|| EnvoyVersion::of_image(image(envoy_proxy?)?));
+        let keys = gateway
+            .into_iter()
+            .flat_map(|it| [it.key(), ObjectKey::cluster(&it.spec.gateway_class_name)]);
         let connected = keys.filter_map(|key| {
             let oldest = self.0.get(&key).copied();
             record_lookup(LookupKey::new(LookupKind::OlderProxies, key));
@@ -49,7 +56,11 @@ impl OlderProxies {
 
     /// The look-ups whose result differs between `self` and `newer`.
     pub(super) fn changed_lookups<'p>(&'p self, newer: &'p Self) -> impl Iterator<Item = LookupKey> + 'p {
-        let changed = self.0.keys().chain(newer.0.keys()).filter(|key| self.0.get(*key) != newer.0.get(*key));
+        let changed = self
+            .0
+            .keys()
+            .chain(newer.0.keys())
+            .filter(|key| self.0.get(*key) != newer.0.get(*key));
         changed.map(|key| LookupKey::new(LookupKind::OlderProxies, key.clone()))
     }
 }
@@ -57,9 +68,15 @@ impl OlderProxies {
 /// The image that an EnvoyProxy names. With `imageRepository`, the tag is the default one.
 fn image(envoy_proxy: &EnvoyProxy) -> Option<&str> {
     let kubernetes = envoy_proxy.spec.provider.as_ref()?.kubernetes.as_ref()?;
-    let of_deployment = kubernetes.envoy_deployment.as_ref().and_then(|it| it.container.as_ref());
+    let of_deployment = kubernetes
+        .envoy_deployment
+        .as_ref()
+        .and_then(|it| it.container.as_ref());
     let container = of_deployment.or_else(|| kubernetes.envoy_daemon_set.as_ref()?.container.as_ref())?;
-    container.image.as_deref().filter(|_| container.image_repository.as_ref().is_none_or(String::is_empty))
+    container
+        .image
+        .as_deref()
+        .filter(|_| container.image_repository.as_ref().is_none_or(String::is_empty))
 }
 
 #[cfg(test)]
@@ -90,10 +107,17 @@ mod tests {
         };
         assert_eq!(version(None, "envoy:dev", &[("infra/other", OLD)]), NEW);
         assert_eq!(version(None, "envoy:v1.39.6", &[("infra/edge", NEW)]), OLD);
-        assert_eq!(version(None, "envoy:v1.40.2", &[("infra/edge", NEW), ("infra/edge", OLD)]), OLD);
+        assert_eq!(
+            version(None, "envoy:v1.40.2", &[("infra/edge", NEW), ("infra/edge", OLD)]),
+            OLD
+        );
         assert_eq!(version(None, "envoy:v1.40.2", &[("eg", OLD)]), OLD, "merged Gateways");
         assert_eq!(version(Some(OLD), "envoy:v1.40.2", &[]), OLD);
-        assert_eq!(version(Some(NEW), "envoy:v1.39.6", &[]), NEW, "a binary is run, not the image");
+        assert_eq!(
+            version(Some(NEW), "envoy:v1.39.6", &[]),
+            NEW,
+            "a binary is run, not the image"
+        );
     }
 
     #[test]
@@ -106,12 +130,17 @@ mod tests {
         let (none, one) = (with(&[("infra/edge", NEW)]), with(&[("infra/edge", OLD)]));
         assert!(Resources::default().changed_lookups(&none).is_empty());
         assert!(
-            one.changed_lookups(&with(&[("infra/edge", OLD), ("infra/edge", NEW), ("infra/edge", OLD)])).is_empty()
+            one.changed_lookups(&with(&[("infra/edge", OLD), ("infra/edge", NEW), ("infra/edge", OLD)]))
+                .is_empty()
         );
         let mut reads = Vec::new();
-        none.older_proxies().fleet_version(&Config::default(), Some(&gateway()), None, |read| reads.push(read));
+        none.older_proxies()
+            .fleet_version(&Config::default(), Some(&gateway()), None, |read| reads.push(read));
         for changed in [none.changed_lookups(&one), one.changed_lookups(&none)] {
-            assert!(changed.len() == 1 && changed.iter().all(|read| reads.contains(read)), "{changed:?}");
+            assert!(
+                changed.len() == 1 && changed.iter().all(|read| reads.contains(read)),
+                "{changed:?}"
+            );
         }
     }
 }

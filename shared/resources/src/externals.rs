@@ -91,7 +91,13 @@ impl Externals {
                 }
             })?
             .unwrap_or_default();
-        let module = |url: &str| if url.starts_with("http") { url.to_owned() } else { image_url(url) };
+        let module = |url: &str| {
+            if url.starts_with("http") {
+                url.to_owned()
+            } else {
+                image_url(url)
+            }
+        };
         Ok(Self {
             oidc: parse_results("oidc", oidc, str::to_owned)?,
             wasm: parse_results("wasm", wasm, module)?,
@@ -114,8 +120,16 @@ impl Externals {
 
     /// The URLs in `requests` that have no result yet.
     pub fn missing_urls<'w>(&self, requests: &'w FetchRequests) -> BTreeSet<&'w str> {
-        let issuers = requests.issuers.iter().filter(|issuer| self.issuer(issuer).is_none()).map(|issuer| &*issuer.url);
-        let modules = requests.modules.iter().filter(|source| self.module(source).is_none()).map(|source| &*source.url);
+        let issuers = requests
+            .issuers
+            .iter()
+            .filter(|issuer| self.issuer(issuer).is_none())
+            .map(|issuer| &*issuer.url);
+        let modules = requests
+            .modules
+            .iter()
+            .filter(|source| self.module(source).is_none())
+            .map(|source| &*source.url);
         issuers.chain(modules).collect()
     }
 
@@ -136,7 +150,13 @@ impl Externals {
         for source in &requests.modules {
             if self.module(source).is_none() {
                 let sha256 = source.sha256.as_deref().map_or_else(|| "0".repeat(64), str::to_owned);
-                self.modules.insert(Arc::clone(source), Ok(Arc::new(WasmModule { sha256, ..WasmModule::default() })));
+                self.modules.insert(
+                    Arc::clone(source),
+                    Ok(Arc::new(WasmModule {
+                        sha256,
+                        ..WasmModule::default()
+                    })),
+                );
             }
         }
         self
@@ -145,9 +165,13 @@ impl Externals {
     /// The look-ups whose result differs between `self` and `newer`.
     pub(super) fn changed_lookups<'e>(&'e self, newer: &'e Self) -> impl Iterator<Item = LookupKey> + 'e {
         let issuers = self.issuers.keys().chain(newer.issuers.keys());
-        let issuers = issuers.filter(|issuer| self.issuer(issuer) != newer.issuer(issuer)).map(LookupKey::issuer);
+        let issuers = issuers
+            .filter(|issuer| self.issuer(issuer) != newer.issuer(issuer))
+            .map(LookupKey::issuer);
         let modules = self.modules.keys().chain(newer.modules.keys());
-        let modules = modules.filter(|source| self.module(source) != newer.module(source)).map(LookupKey::module);
+        let modules = modules
+            .filter(|source| self.module(source) != newer.module(source))
+            .map(LookupKey::module);
         issuers.chain(modules)
     }
 }
@@ -168,7 +192,9 @@ fn parse_results<T: DeserializeOwned>(
     let parse_entry = |(url, value): (String, Value)| {
         let found = match value.get("error") {
             Some(Value::String(error)) => Err(error.as_str().into()),
-            _ => Ok(Arc::new(read(&value).map_err(|wrong| format!("{field}, {url}: {wrong}"))?)),
+            _ => Ok(Arc::new(
+                read(&value).map_err(|wrong| format!("{field}, {url}: {wrong}"))?,
+            )),
         };
         Ok((name(&url).into(), found))
     };
@@ -195,7 +221,10 @@ mod tests {
     use super::*;
 
     fn issuer(ca_certificates: &str) -> Arc<Issuer> {
-        Arc::new(Issuer { url: "https://a.com".into(), authorities: ca_certificates.into() })
+        Arc::new(Issuer {
+            url: "https://a.com".into(),
+            authorities: ca_certificates.into(),
+        })
     }
 
     #[test]
@@ -216,10 +245,16 @@ mod tests {
     #[test]
     fn externals_file_is_parsed_and_errors_name_their_entry() {
         let externals = Externals::read("wasm: {'a.com/guard': {sha256: '00'}}").unwrap();
-        assert_eq!(externals.wasm["oci://a.com/guard:latest"].as_ref().unwrap().sha256, "00");
+        assert_eq!(
+            externals.wasm["oci://a.com/guard:latest"].as_ref().unwrap().sha256,
+            "00"
+        );
         assert_eq!(Externals::read("").unwrap(), Externals::default());
         for (text, wanted) in [
-            ("wasm: {'https://a/b.wasm': {url: x}}", "wasm, https://a/b.wasm: missing field `sha256`"),
+            (
+                "wasm: {'https://a/b.wasm': {url: x}}",
+                "wasm, https://a/b.wasm: missing field `sha256`",
+            ),
             ("oidc: {'https://a': {tokenEndpoint: 1}}", "oidc, https://a: "),
             ("jwks: {}", "unknown field `jwks`"),
         ] {
@@ -242,7 +277,10 @@ mod tests {
             })
         };
         let old = Ok(Arc::new(WasmModule::default()));
-        let mut externals = Externals { modules: [(source("a"), old.clone())].into(), ..Externals::default() };
+        let mut externals = Externals {
+            modules: [(source("a"), old.clone())].into(),
+            ..Externals::default()
+        };
         assert_eq!(externals.module(&source("b")), Some(&old));
         externals.modules.insert(source("b"), Err("down".into()));
         assert_eq!(externals.module(&source("b")), Some(&Err("down".into())));
@@ -252,11 +290,17 @@ mod tests {
     #[test]
     fn unfetched_oidc_issuer_is_reported_missing() {
         let (fetched, unfetched) = (issuer(""), issuer("own"));
-        let externals =
-            Externals { issuers: [(Arc::clone(&fetched), Err("down".into()))].into(), ..Externals::default() };
+        let externals = Externals {
+            issuers: [(Arc::clone(&fetched), Err("down".into()))].into(),
+            ..Externals::default()
+        };
         let wanted: FetchRequests = [&LookupKey::issuer(&fetched)].into_iter().collect();
         assert!(externals.missing_urls(&wanted).is_empty());
         let wanted: FetchRequests = [&LookupKey::issuer(&unfetched)].into_iter().collect();
-        assert_eq!(externals.missing_urls(&wanted), ["https://a.com"].into(), "others trust others");
+        assert_eq!(
+            externals.missing_urls(&wanted),
+            ["https://a.com"].into(),
+            "others trust others"
+        );
     }
 }

@@ -60,7 +60,11 @@ pub const OCI_SCHEME: &str = "oci://";
 pub fn image_url(written: &str) -> String {
     let name = written.strip_prefix(OCI_SCHEME).unwrap_or(written);
     let last = name.rsplit('/').next().unwrap_or(name);
-    let latest = if name.contains('@') || (last.contains(':') && last != name) { "" } else { ":latest" };
+    let latest = if name.contains('@') || (last.contains(':') && last != name) {
+        ""
+    } else {
+        ":latest"
+    };
     format!("{OCI_SCHEME}{name}{latest}")
 }
 

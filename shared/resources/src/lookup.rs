@@ -70,7 +70,10 @@ impl LookupKey {
 
     /// A look-up by a bare name: a cluster-scoped object, or a namespace.
     pub fn named(kind: LookupKind, name: &str) -> Self {
-        Self { kind, key: ObjectKey::new("", name) }
+        Self {
+            kind,
+            key: ObjectKey::new("", name),
+        }
     }
 
     /// The look-up of an issuer's discovery document.

@@ -44,7 +44,10 @@ impl RawObjects {
 
     /// The object of `kind` (as in a manifest) under `key`.
     pub fn get(&self, kind: &str, key: &ObjectKey) -> Option<&Arc<RawObject>> {
-        self.by_id.get(&RawId { kind: RawKind::named(kind)?, key: key.clone() })
+        self.by_id.get(&RawId {
+            kind: RawKind::named(kind)?,
+            key: key.clone(),
+        })
     }
 
     /// The object with this identity.
@@ -76,8 +79,17 @@ impl RawObjects {
     /// The policies that a look-up returns, by kind and key.
     pub fn looked_up(&self, lookup: LookupKey) -> impl Iterator<Item = &Arc<RawObject>> {
         let kind = RawKind::ALL.first().copied().unwrap_or(RawKind::SecurityPolicy);
-        let first = (lookup.clone(), RawId { kind, key: ObjectKey::new("", "") });
-        self.by_target.range(first..).take_while(move |((found, _), _)| *found == lookup).map(|(_, object)| object)
+        let first = (
+            lookup.clone(),
+            RawId {
+                kind,
+                key: ObjectKey::new("", ""),
+            },
+        );
+        self.by_target
+            .range(first..)
+            .take_while(move |((found, _), _)| *found == lookup)
+            .map(|(_, object)| object)
     }
 
     /// The objects that differ between `self` and `newer`.
@@ -92,7 +104,9 @@ impl RawObjects {
         self.by_target.diff(&newer.by_target).map(|item| match item {
             DiffItem::Add((lookup, _), _)
             | DiffItem::Remove((lookup, _), _)
-            | DiffItem::Update { new: ((lookup, _), _), .. } => lookup.clone(),
+            | DiffItem::Update {
+                new: ((lookup, _), _), ..
+            } => lookup.clone(),
         })
     }
 }
@@ -102,20 +116,36 @@ fn lookups_for(object: &RawObject) -> impl Iterator<Item = LookupKey> {
     let own = &object.id.key.namespace;
     let by_itself = (object.id.kind == RawKind::Extension)
         .then(|| LookupKey::new(LookupKind::Object(ObjectKind::Extension), object.id.key.clone()));
-    by_itself.into_iter().chain(object.targets.iter().map(move |target| match target {
-        PolicyTarget::Named { kind, name, section: _ } => {
-            let namespace = if kind.is_namespaced() { Arc::clone(own) } else { Arc::from("") };
-            LookupKey::new(LookupKind::AttachedTo(*kind), ObjectKey { namespace, name: Arc::clone(name) })
-        }
-        PolicyTarget::Selected { kind, labels: _, namespaces } => {
-            let from = namespaces.as_ref().and_then(|namespaces| namespaces.from);
-            let place = match from {
-                None | Some(TargetNamespaceFrom::Same) if kind.is_namespaced() => own,
-                _ => "",
-            };
-            LookupKey::named(LookupKind::Selecting(*kind), place)
-        }
-    }))
+    by_itself
+        .into_iter()
+        .chain(object.targets.iter().map(move |target| match target {
+            PolicyTarget::Named { kind, name, section: _ } => {
+                let namespace = if kind.is_namespaced() {
+                    Arc::clone(own)
+                } else {
+                    Arc::from("")
+                };
+                LookupKey::new(
+                    LookupKind::AttachedTo(*kind),
+                    ObjectKey {
+                        namespace,
+                        name: Arc::clone(name),
+                    },
+                )
+            }
+            PolicyTarget::Selected {
+                kind,
+                labels: _,
+                namespaces,
+            } => {
+                let from = namespaces.as_ref().and_then(|namespaces| namespaces.from);
+                let place = match from {
+                    None | Some(TargetNamespaceFrom::Same) if kind.is_namespaced() => own,
+                    _ => "",
+                };
+                LookupKey::named(LookupKind::Selecting(*kind), place)
+            }
+        }))
 }
 
 #[cfg(test)]
@@ -134,7 +164,12 @@ mod tests {
 
     #[test]
     fn retargeted_policy_is_removed_from_the_index_of_its_old_target() {
-        let lookup = |name| LookupKey::new(LookupKind::AttachedTo(TargetKind::HttpRoute), ObjectKey::new("shop", name));
+        let lookup = |name| {
+            LookupKey::new(
+                LookupKind::AttachedTo(TargetKind::HttpRoute),
+                ObjectKey::new("shop", name),
+            )
+        };
         let mut objects = RawObjects::default();
         objects.insert(policy("a"));
         let before = objects.clone();

@@ -20,7 +20,10 @@ pub fn referenced_by_manifest(kind: ObjectKind, manifest: &Value, wanted: Object
     // A ReferenceGrant only permits references; it makes none.
     let refers = kind.names().group.starts_with("gateway.") && kind != ObjectKind::ReferenceGrant;
     if let Some(spec) = manifest.get("spec").filter(|_| refers) {
-        let namespace = manifest.pointer("/metadata/namespace").and_then(Value::as_str).unwrap_or("default");
+        let namespace = manifest
+            .pointer("/metadata/namespace")
+            .and_then(Value::as_str)
+            .unwrap_or("default");
         collect(spec, namespace, wanted, &mut named);
     }
     named
@@ -40,12 +43,19 @@ fn collect(value: &Value, namespace: &str, wanted: ObjectKind, named: &mut BTree
             let inner = fields.iter().filter(|(name, _)| *name != "kubernetesService");
             inner.for_each(|(_, field)| collect(field, namespace, wanted, named));
             // The Service of a Backend is named without a kind.
-            let service = fields.get("kubernetesService").filter(|_| wanted == ObjectKind::Service);
-            named.extend(service.and_then(|it| it.get("name")?.as_str()).map(|name| ObjectKey::new(namespace, name)));
+            let service = fields
+                .get("kubernetesService")
+                .filter(|_| wanted == ObjectKind::Service);
+            named.extend(
+                service
+                    .and_then(|it| it.get("name")?.as_str())
+                    .map(|name| ObjectKey::new(namespace, name)),
+            );
             let text = |field| fields.get(field).and_then(Value::as_str);
             // A backendRef may have filters of its own.
-            let is_flat =
-                !fields.iter().any(|(name, field)| field.is_object() || (field.is_array() && name != "filters"));
+            let is_flat = !fields
+                .iter()
+                .any(|(name, field)| field.is_object() || (field.is_array() && name != "filters"));
             let kind = text("kind").or_else(|| (!fields.contains_key("value")).then_some("Secret"));
             if let Some(name) = text("name").filter(|_| is_flat && kind == Some(wanted.names().kind)) {
                 named.insert(ObjectKey::new(text("namespace").unwrap_or(namespace), name));
@@ -76,14 +86,20 @@ mod tests {
             "tls": {"certificateRefs": [{"group": "", "kind": "Secret", "name": "a"}, {"name": "b", "namespace": "certs"}]},
         });
         let secrets = |kind, spec| named(kind, ObjectKind::Secret, spec);
-        assert_eq!(secrets(ObjectKind::Gateway, json!({"listeners": [listener]})), ["certs/b", "shop/a"]);
+        assert_eq!(
+            secrets(ObjectKind::Gateway, json!({"listeners": [listener]})),
+            ["certs/b", "shop/a"]
+        );
         let policy = json!({
             "targetRefs": [{"group": "gateway.networking.k8s.io", "kind": "HTTPRoute", "name": "checkout"}],
             "oidc": {"clientSecret": {"name": "oidc"}},
             "lua": [{"valueRef": {"kind": "ConfigMap", "name": "script"}}],
         });
         assert_eq!(secrets(ObjectKind::SecurityPolicy, policy.clone()), ["shop/oidc"]);
-        assert_eq!(named(ObjectKind::SecurityPolicy, ObjectKind::ConfigMap, policy), ["shop/script"]);
+        assert_eq!(
+            named(ObjectKind::SecurityPolicy, ObjectKind::ConfigMap, policy),
+            ["shop/script"]
+        );
         let rule = json!({
             "matches": [{"headers": [{"type": "Exact", "name": "x", "value": "y"}]}],
             "backendRefs": [{"group": "", "kind": "Service", "name": "cart", "port": 80}],

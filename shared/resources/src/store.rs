@@ -194,10 +194,12 @@ impl Resources {
     fn note_places(&mut self, object: &AnyObject) {
         match object {
             AnyObject::EndpointSlice(slice) => {
-                self.slices_by_service.extend(slice_keys(slice).map(|key| (key, PointerFirstEq(Arc::clone(slice)))));
+                self.slices_by_service
+                    .extend(slice_keys(slice).map(|key| (key, PointerFirstEq(Arc::clone(slice)))));
             }
             AnyObject::ListenerSet(set) => {
-                self.sets_by_gateway.extend(set.gateway().map(|gateway| ((gateway, set.key()), Arc::clone(set))));
+                self.sets_by_gateway
+                    .extend(set.gateway().map(|gateway| ((gateway, set.key()), Arc::clone(set))));
             }
             _ => {}
         }
@@ -206,7 +208,12 @@ impl Resources {
     /// Takes the object of `kind` under `key` out of the indexes.
     fn forget_places(&mut self, kind: ObjectKind, key: &ObjectKey) {
         if kind == EndpointSlice::ROW {
-            for key in self.endpoint_slices.get(key).into_iter().flat_map(|slice| slice_keys(slice)) {
+            for key in self
+                .endpoint_slices
+                .get(key)
+                .into_iter()
+                .flat_map(|slice| slice_keys(slice))
+            {
                 self.slices_by_service.remove(&key);
             }
         } else if kind == ListenerSet::ROW
@@ -219,7 +226,10 @@ impl Resources {
     /// The ListenerSets whose parent is `gateway`, oldest first, then by namespace and name.
     pub fn listener_sets_of(&self, gateway: &ObjectKey) -> Vec<&Arc<ListenerSet>> {
         let first = (gateway.clone(), ObjectKey::new("", ""));
-        let sets = self.sets_by_gateway.range(first..).take_while(|((of, _), _)| of == gateway);
+        let sets = self
+            .sets_by_gateway
+            .range(first..)
+            .take_while(|((of, _), _)| of == gateway);
         let mut sets: Vec<&Arc<ListenerSet>> = sets.map(|(_, set)| set).collect();
         sets.sort_by_key(|set| set.metadata.creation_timestamp);
         sets
@@ -274,7 +284,11 @@ impl Resources {
 
     /// The EndpointSlices of a Service or ServiceImport, from the oldest to the youngest, then by name.
     pub fn slices_of(&self, owner: ServiceOwner, service: &ObjectKey) -> Vec<&Arc<EndpointSlice>> {
-        let first = SliceKey { owner, service: service.clone(), slice: Arc::default() };
+        let first = SliceKey {
+            owner,
+            service: service.clone(),
+            slice: Arc::default(),
+        };
         let mut slices: Vec<&Arc<EndpointSlice>> = self
             .slices_by_service
             .range(first..)
@@ -291,14 +305,23 @@ impl Resources {
         let mut lookups = self.changed_reads_by_key(newer);
         for TableChange { key: _, old, new } in self.gateways.changes(&newer.gateways) {
             for gateway in old.into_iter().chain(new) {
-                lookups.insert(LookupKey::named(LookupKind::GatewaysOfClass, &gateway.spec.gateway_class_name));
+                lookups.insert(LookupKey::named(
+                    LookupKind::GatewaysOfClass,
+                    &gateway.spec.gateway_class_name,
+                ));
             }
         }
         for TableChange { key, old, new } in self.services.changes(&newer.services) {
             lookups.insert(LookupKey::named(LookupKind::ServicesOfNamespace, &key.namespace));
             for service in old.into_iter().chain(new) {
-                for owner in OWNER_LABELS.into_iter().filter_map(|label| service.metadata.labels.get(label)) {
-                    lookups.insert(LookupKey::new(LookupKind::ServicesOfOwner, ObjectKey::new(&key.namespace, owner)));
+                for owner in OWNER_LABELS
+                    .into_iter()
+                    .filter_map(|label| service.metadata.labels.get(label))
+                {
+                    lookups.insert(LookupKey::new(
+                        LookupKind::ServicesOfOwner,
+                        ObjectKey::new(&key.namespace, owner),
+                    ));
                 }
             }
         }
@@ -328,14 +351,19 @@ impl Resources {
 fn slice_keys(slice: &EndpointSlice) -> impl Iterator<Item = SliceKey> {
     let own = slice.key();
     let labels = &slice.metadata.labels;
-    [ServiceOwner::Service, ServiceOwner::ServiceImport].into_iter().filter_map(move |owner| {
-        let service = labels.get(owner.label())?;
-        Some(SliceKey {
-            owner,
-            service: ObjectKey { namespace: Arc::clone(&own.namespace), name: Arc::from(service) },
-            slice: Arc::clone(&own.name),
+    [ServiceOwner::Service, ServiceOwner::ServiceImport]
+        .into_iter()
+        .filter_map(move |owner| {
+            let service = labels.get(owner.label())?;
+            Some(SliceKey {
+                owner,
+                service: ObjectKey {
+                    namespace: Arc::clone(&own.namespace),
+                    name: Arc::from(service),
+                },
+                slice: Arc::clone(&own.name),
+            })
         })
-    })
 }
 
 #[cfg(test)]
@@ -358,7 +386,10 @@ mod tests {
         resources.insert(slice("cart"));
         resources.insert(slice("till"));
         let of = |resources: &Resources, service| resources.slices_of(ServiceOwner::Service, service).len();
-        assert_eq!((of(&resources, &cart), of(&resources, &till), resources.len()), (0, 1, 1));
+        assert_eq!(
+            (of(&resources, &cart), of(&resources, &till), resources.len()),
+            (0, 1, 1)
+        );
         assert_eq!(resources.keys("EndpointSlice"), [ObjectKey::new("shop", "a")]);
         assert!(resources.remove_key("EndpointSlice", &ObjectKey::new("shop", "a")));
         assert_eq!(resources, Resources::default());

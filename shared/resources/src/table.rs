@@ -101,11 +101,24 @@ impl<T: Object + PartialEq> Kind<T> {
     /// The differences between `self` and `newer`. Takes time proportional to the diff.
     pub fn changes<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = TableChange<'a, T>> {
         self.by_key.diff(&newer.by_key).map(|item| match item {
-            DiffItem::Add(key, new) => TableChange { key, old: None, new: Some(&new.0) },
-            DiffItem::Update { old: (_, old), new: (key, new) } => {
-                TableChange { key, old: Some(&old.0), new: Some(&new.0) }
-            }
-            DiffItem::Remove(key, old) => TableChange { key, old: Some(&old.0), new: None },
+            DiffItem::Add(key, new) => TableChange {
+                key,
+                old: None,
+                new: Some(&new.0),
+            },
+            DiffItem::Update {
+                old: (_, old),
+                new: (key, new),
+            } => TableChange {
+                key,
+                old: Some(&old.0),
+                new: Some(&new.0),
+            },
+            DiffItem::Remove(key, old) => TableChange {
+                key,
+                old: Some(&old.0),
+                new: None,
+            },
         })
     }
 

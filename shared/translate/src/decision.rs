@@ -277,7 +277,11 @@ impl ParentDecision {
     /// Its TCP and UDP IR routes, one for each ready listener.
     pub fn layer4_routes(&self) -> impl Iterator<Item = (&ListenerDecision, &Layer4Route)> {
         self.listeners().iter().filter_map(|decision| match &decision.outcome {
-            ListenerOutcome::Attached { layer4: Some(route), listener_ready: true, .. } => Some((decision, route)),
+            ListenerOutcome::Attached {
+                layer4: Some(route),
+                listener_ready: true,
+                ..
+            } => Some((decision, route)),
             _ => None,
         })
     }
@@ -299,9 +303,18 @@ impl RouteFragment {
 
     /// The faults of policies that make rules fail closed. Some of them occur only at one listener.
     pub(crate) fn closing_policy_faults(&self) -> impl Iterator<Item = (&RawId, &Diagnostic)> {
-        let closed = self.parents.iter().flat_map(ParentDecision::listeners).flat_map(|listener| &listener.closed);
+        let closed = self
+            .parents
+            .iter()
+            .flat_map(ParentDecision::listeners)
+            .flat_map(|listener| &listener.closed);
         closed.filter_map(|rule| {
-            let FailClosedCause { by, field: _, covered: _, fault } = &rule.because;
+            let FailClosedCause {
+                by,
+                field: _,
+                covered: _,
+                fault,
+            } = &rule.because;
             by.policy().zip(fault.as_deref())
         })
     }
@@ -309,8 +322,13 @@ impl RouteFragment {
     /// Reuses the `Arc`s of IR routes that are unchanged from `old`, so that results derived from them stay cached.
     pub(super) fn reuse_unchanged_routes(&mut self, old: &Self) {
         for (parent, old_parent) in self.parents.iter_mut().zip(&old.parents) {
-            let (ParentOutcome::Ours { listeners, .. }, ParentOutcome::Ours { listeners: old_listeners, .. }) =
-                (&mut parent.outcome, &old_parent.outcome)
+            let (
+                ParentOutcome::Ours { listeners, .. },
+                ParentOutcome::Ours {
+                    listeners: old_listeners,
+                    ..
+                },
+            ) = (&mut parent.outcome, &old_parent.outcome)
             else {
                 continue;
             };

@@ -57,11 +57,15 @@ fn default_gateways(path: &str, scope: Option<GatewayDefaultScope>) -> Vec<Ignor
 
 fn tls_options(listeners: &[Listener]) -> impl Iterator<Item = IgnoredField> {
     let has_options = |listener: &Listener| listener.tls.as_ref().is_some_and(|tls| !tls.options.is_empty());
-    listeners.iter().enumerate().filter(move |(_, listener)| has_options(listener)).map(|(index, _)| IgnoredField {
-        path: format!("spec.listeners[{index}].tls.options"),
-        reason: "this controller defines no TLS options",
-        fix: "set TLS versions, ciphers and client validation in a ClientTrafficPolicy",
-    })
+    listeners
+        .iter()
+        .enumerate()
+        .filter(move |(_, listener)| has_options(listener))
+        .map(|(index, _)| IgnoredField {
+            path: format!("spec.listeners[{index}].tls.options"),
+            reason: "this controller defines no TLS options",
+            fix: "set TLS versions, ciphers and client validation in a ClientTrafficPolicy",
+        })
 }
 
 fn session_timeouts<M>(spec: &RequestRouteSpec<M>) -> impl Iterator<Item = IgnoredField> {
@@ -96,13 +100,20 @@ mod tests {
         );
         let decoded = decode::manifests("test.yaml", &text);
         assert_eq!(decoded.errors, []);
-        ignored_fields(&decoded.objects[0].object).into_iter().map(|field| field.path).collect()
+        ignored_fields(&decoded.objects[0].object)
+            .into_iter()
+            .map(|field| field.path)
+            .collect()
     }
 
     #[test]
     fn use_default_gateways_is_reported_on_every_route_kind_unless_none() {
         for kind in ["HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"] {
-            let hostnames = if kind == "TLSRoute" { "hostnames: [a.example.com], " } else { "" };
+            let hostnames = if kind == "TLSRoute" {
+                "hostnames: [a.example.com], "
+            } else {
+                ""
+            };
             let spec = |scope: &str| {
                 format!("useDefaultGateways: {scope}, {hostnames}rules: [{{backendRefs: [{{name: a, port: 80}}]}}]")
             };
@@ -118,14 +129,24 @@ mod tests {
         let options = "spec.listeners[1].tls.options";
         let gateway = format!("gatewayClassName: eg, defaultScope: All, {listeners}");
         assert_eq!(ignored_paths("Gateway", &gateway), ["spec.defaultScope", options]);
-        assert_eq!(ignored_paths("ListenerSet", &format!("parentRef: {{name: a}}, {listeners}")), [options]);
+        assert_eq!(
+            ignored_paths("ListenerSet", &format!("parentRef: {{name: a}}, {listeners}")),
+            [options]
+        );
     }
 
     #[test]
     fn absolute_timeout_is_reported_unless_the_cookie_is_permanent() {
-        let rules = ["type: Header, sessionName: a", "cookieConfig: {lifetimeType: Permanent}", "type: Cookie"]
-            .map(|session| format!("{{sessionPersistence: {{absoluteTimeout: 1h, {session}}}}}"));
+        let rules = [
+            "type: Header, sessionName: a",
+            "cookieConfig: {lifetimeType: Permanent}",
+            "type: Cookie",
+        ]
+        .map(|session| format!("{{sessionPersistence: {{absoluteTimeout: 1h, {session}}}}}"));
         let expected = [0, 2].map(|index| format!("spec.rules[{index}].sessionPersistence.absoluteTimeout"));
-        assert_eq!(ignored_paths("HTTPRoute", &format!("rules: [{}]", rules.join(", "))), expected);
+        assert_eq!(
+            ignored_paths("HTTPRoute", &format!("rules: [{}]", rules.join(", "))),
+            expected
+        );
     }
 }

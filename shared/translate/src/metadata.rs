@@ -8,7 +8,12 @@ const PREFIX: &str = "gateway.envoyproxy.io/";
 
 /// The object's name and annotations; `section` names a rule, listener or port within it.
 pub(super) fn resource_metadata<T: Object>(object: &T, section: Option<String>) -> ResourceMetadata {
-    let ObjectMeta { name, namespace, annotations, .. } = object.metadata();
+    let ObjectMeta {
+        name,
+        namespace,
+        annotations,
+        ..
+    } = object.metadata();
     ResourceMetadata {
         kind: T::KIND.to_owned(),
         name: name.clone(),
@@ -16,7 +21,10 @@ pub(super) fn resource_metadata<T: Object>(object: &T, section: Option<String>) 
         annotations: annotations
             .iter()
             .filter_map(|(key, value)| {
-                Some(MapEntry { key: key.strip_prefix(PREFIX)?.to_owned(), value: value.to_owned() })
+                Some(MapEntry {
+                    key: key.strip_prefix(PREFIX)?.to_owned(),
+                    value: value.to_owned(),
+                })
             })
             .collect(),
         section_name: section.unwrap_or_default(),
@@ -34,13 +42,24 @@ mod tests {
     fn resource_metadata_keeps_only_prefixed_annotations() {
         let mut service = Service::default();
         service.metadata.name = "cart".to_owned();
-        service.metadata.annotations =
-            [("gateway.envoyproxy.io/owner", "shop"), ("example.com/x", "y")].into_iter().collect();
+        service.metadata.annotations = [("gateway.envoyproxy.io/owner", "shop"), ("example.com/x", "y")]
+            .into_iter()
+            .collect();
         let metadata = resource_metadata(&service, Some("8080".to_owned()));
         assert_eq!(
-            (metadata.kind.as_str(), metadata.namespace.as_str(), metadata.section_name.as_str()),
+            (
+                metadata.kind.as_str(),
+                metadata.namespace.as_str(),
+                metadata.section_name.as_str()
+            ),
             ("Service", "default", "8080")
         );
-        assert_eq!(metadata.annotations, [MapEntry { key: "owner".to_owned(), value: "shop".to_owned() }]);
+        assert_eq!(
+            metadata.annotations,
+            [MapEntry {
+                key: "owner".to_owned(),
+                value: "shop".to_owned()
+            }]
+        );
     }
 }

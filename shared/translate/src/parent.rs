@@ -47,12 +47,18 @@ pub struct Parent {
 impl Parent {
     /// A Gateway.
     pub const fn gateway(key: ObjectKey) -> Self {
-        Self { kind: ParentKind::Gateway, key }
+        Self {
+            kind: ParentKind::Gateway,
+            key,
+        }
     }
 
     /// A ListenerSet.
     pub const fn listener_set(key: ObjectKey) -> Self {
-        Self { kind: ParentKind::ListenerSet, key }
+        Self {
+            kind: ParentKind::ListenerSet,
+            key,
+        }
     }
 
     /// The parent named by a parentRef of an object in `namespace`; `None` if it is neither a Gateway nor a

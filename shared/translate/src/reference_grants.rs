@@ -20,7 +20,11 @@ pub struct ReferenceFrom<'a> {
 
 impl<'a> From<&'a Parent> for ReferenceFrom<'a> {
     fn from(parent: &'a Parent) -> Self {
-        Self { group: Gateway::GROUP, kind: parent.kind.kind(), namespace: &parent.key.namespace }
+        Self {
+            group: Gateway::GROUP,
+            kind: parent.kind.kind(),
+            namespace: &parent.key.namespace,
+        }
     }
 }
 
@@ -56,7 +60,10 @@ fn grants(grant: &ReferenceGrant, from: ReferenceFrom<'_>, to: ReferenceTo<'_>) 
         && grant.spec.to.iter().any(|entry| {
             entry.group == to.group
                 && entry.kind == to.kind
-                && entry.name.as_deref().is_none_or(|name| name.is_empty() || name == to.name)
+                && entry
+                    .name
+                    .as_deref()
+                    .is_none_or(|name| name.is_empty() || name == to.name)
         })
 }
 
@@ -64,9 +71,17 @@ fn grants(grant: &ReferenceGrant, from: ReferenceFrom<'_>, to: ReferenceTo<'_>) 
 mod tests {
     use super::*;
 
-    const GATEWAY: ReferenceFrom<'static> =
-        ReferenceFrom { group: "gateway.networking.k8s.io", kind: "Gateway", namespace: "infra" };
-    const SECRET: ReferenceTo<'static> = ReferenceTo { group: "", kind: "Secret", namespace: "certs", name: "tls" };
+    const GATEWAY: ReferenceFrom<'static> = ReferenceFrom {
+        group: "gateway.networking.k8s.io",
+        kind: "Gateway",
+        namespace: "infra",
+    };
+    const SECRET: ReferenceTo<'static> = ReferenceTo {
+        group: "",
+        kind: "Secret",
+        namespace: "certs",
+        name: "tls",
+    };
 
     fn grant(to_name: Option<&str>) -> ReferenceGrant {
         let mut grant: ReferenceGrant = serde_json::from_str(
@@ -83,7 +98,14 @@ mod tests {
     fn a_grant_without_a_name_covers_every_object_of_the_kind() {
         assert!(grants(&grant(None), GATEWAY, SECRET));
         assert!(grants(&grant(Some("")), GATEWAY, SECRET));
-        assert!(!grants(&grant(None), GATEWAY, ReferenceTo { kind: "ConfigMap", ..SECRET }));
+        assert!(!grants(
+            &grant(None),
+            GATEWAY,
+            ReferenceTo {
+                kind: "ConfigMap",
+                ..SECRET
+            }
+        ));
     }
 
     #[test]
@@ -94,7 +116,21 @@ mod tests {
 
     #[test]
     fn a_grant_is_for_one_kind_in_one_namespace() {
-        assert!(!grants(&grant(None), ReferenceFrom { kind: "HTTPRoute", ..GATEWAY }, SECRET));
-        assert!(!grants(&grant(None), ReferenceFrom { namespace: "shop", ..GATEWAY }, SECRET));
+        assert!(!grants(
+            &grant(None),
+            ReferenceFrom {
+                kind: "HTTPRoute",
+                ..GATEWAY
+            },
+            SECRET
+        ));
+        assert!(!grants(
+            &grant(None),
+            ReferenceFrom {
+                namespace: "shop",
+                ..GATEWAY
+            },
+            SECRET
+        ));
     }
 }

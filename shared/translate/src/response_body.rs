@@ -24,7 +24,11 @@ pub(super) fn response_body(
     body: &CustomResponseBody,
     reason: &'static str,
 ) -> Result<Option<Bytes>, Diagnostic> {
-    let CustomResponseBody { r#type, inline, value_ref } = body;
+    let CustomResponseBody {
+        r#type,
+        inline,
+        value_ref,
+    } = body;
     let readable = |body: &[u8]| check_body_format(&String::from_utf8_lossy(body));
     let reference = match (r#type, value_ref) {
         (Some(ResponseValueType::ValueRef), Some(reference)) => reference,

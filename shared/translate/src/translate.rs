@@ -71,20 +71,29 @@ impl Translation {
             return true;
         }
         match key.split_once('/') {
-            Some((namespace, name)) => {
-                self.gateway(&ObjectKey::new(namespace, name)).is_some_and(|context| context.failed.is_some())
-            }
+            Some((namespace, name)) => self
+                .gateway(&ObjectKey::new(namespace, name))
+                .is_some_and(|context| context.failed.is_some()),
             None => self.classes.get(key).is_some_and(|class| class.fault.is_some()),
         }
     }
 
     /// The fleets that are in no plan and that [`Translation::keeps_current_config`] would keep.
     pub fn kept_unplanned(&self) -> impl Iterator<Item = String> {
-        let classes = self.classes.values().filter(|class| class.fault.is_some()).map(|class| class.name.to_string());
+        let classes = self
+            .classes
+            .values()
+            .filter(|class| class.fault.is_some())
+            .map(|class| class.name.to_string());
         let contexts = self.fleets.values().flat_map(|fleet| &fleet.gateways);
-        let gateways = contexts.filter(|context| context.failed.is_some()).map(|it| it.gateway.key().to_string());
+        let gateways = contexts
+            .filter(|context| context.failed.is_some())
+            .map(|it| it.gateway.key().to_string());
         let unclassed = self.unclassed.iter().map(ToString::to_string);
-        classes.chain(gateways).chain(unclassed).filter(|key| !self.fleets.contains_key(key.as_str()))
+        classes
+            .chain(gateways)
+            .chain(unclassed)
+            .filter(|key| !self.fleets.contains_key(key.as_str()))
     }
 
     /// One Gateway of ours.
@@ -136,7 +145,10 @@ fn update_fleets(
     let stale: FxHashSet<Arc<str>> = cache.fleets.readers_of(changed).into_iter().collect();
     let no_attachments = Attachments::default();
     for plan in &plans {
-        let is_unexpired = cache.fleets.get(&plan.ir_key).is_some_and(|fleet| fleet.is_valid_at(resources.now()));
+        let is_unexpired = cache
+            .fleets
+            .get(&plan.ir_key)
+            .is_some_and(|fleet| fleet.is_valid_at(resources.now()));
         if is_unexpired && !stale.contains(&plan.ir_key) {
             continue;
         }
@@ -161,7 +173,9 @@ fn update_fleets(
         }
         cache.last.policies.add(&decider, &fleet.policies);
         for listener in &fleet.frame.http {
-            cache.assembly.set_keep_order(&listener.core.name, listener.preserve_route_order);
+            cache
+                .assembly
+                .set_keep_order(&listener.core.name, listener.preserve_route_order);
         }
         cache.fleets.put(Arc::clone(&plan.ir_key), Arc::new(fleet), &reads);
     }
@@ -170,29 +184,48 @@ fn update_fleets(
 
 /// The look-ups that the plan itself depends on.
 fn plan_reads(plan: &FleetPlan) -> impl Iterator<Item = LookupKey> {
-    let gateways = plan.gateways.iter().map(|gateway| LookupKey::new(LookupKind::Object(Gateway::ROW), gateway.key()));
-    let parameters = plan.class.parameters().map(|key| LookupKey::new(LookupKind::Object(EnvoyProxy::ROW), key));
+    let gateways = plan
+        .gateways
+        .iter()
+        .map(|gateway| LookupKey::new(LookupKind::Object(Gateway::ROW), gateway.key()));
+    let parameters = plan
+        .class
+        .parameters()
+        .map(|key| LookupKey::new(LookupKind::Object(EnvoyProxy::ROW), key));
     let class = [LookupKind::Object(GatewayClass::ROW), LookupKind::GatewaysOfClass]
         .map(|kind| LookupKey::named(kind, &plan.class.name));
     // An unmerged fleet doesn't depend on the other Gateways of its class.
     let merged = plan.class.merge_gateways;
-    gateways
-        .chain(parameters)
-        .chain(class.into_iter().filter(move |read| merged || read.kind != LookupKind::GatewaysOfClass))
+    gateways.chain(parameters).chain(
+        class
+            .into_iter()
+            .filter(move |read| merged || read.kind != LookupKind::GatewaysOfClass),
+    )
 }
 
 /// Forgets fleets that are no longer planned, and Gateways that are in no fleet any more.
 fn forget_gone_fleets(plans: &[FleetPlan], changed: &mut FxHashSet<LookupKey>, cache: &mut TranslationCache) {
     let planned: FxHashSet<&Arc<str>> = plans.iter().map(|plan| &plan.ir_key).collect();
-    let gone: Vec<Arc<str>> = cache.fleets.keys().filter(|key| !planned.contains(key)).cloned().collect();
+    let gone: Vec<Arc<str>> = cache
+        .fleets
+        .keys()
+        .filter(|key| !planned.contains(key))
+        .cloned()
+        .collect();
     for key in &gone {
         if let Some(fleet) = cache.fleets.get(key) {
-            cache.last.policies.remove(&Decider::Fleet(Arc::clone(key)), &fleet.policies);
+            cache
+                .last
+                .policies
+                .remove(&Decider::Fleet(Arc::clone(key)), &fleet.policies);
         }
         cache.fleets.remove(key);
     }
-    let served: FxHashSet<ObjectKey> =
-        plans.iter().flat_map(|plan| &plan.gateways).map(|gateway| gateway.key()).collect();
+    let served: FxHashSet<ObjectKey> = plans
+        .iter()
+        .flat_map(|plan| &plan.gateways)
+        .map(|gateway| gateway.key())
+        .collect();
     cache.attachments.retain(|key, _| {
         let stays = served.contains(key);
         if !stays {
@@ -212,8 +245,13 @@ fn update_routes(
 ) {
     let mut stale = cache.routes.readers_of(changed);
     stale.extend(changed.iter().filter_map(|read| {
-        let LookupKind::Object(kind) = read.kind else { return None };
-        Some(RouteId { kind: RouteKind::of(kind)?, key: read.key.clone() })
+        let LookupKind::Object(kind) = read.kind else {
+            return None;
+        };
+        Some(RouteId {
+            kind: RouteKind::of(kind)?,
+            key: read.key.clone(),
+        })
     }));
     stale.sort_unstable();
     stale.dedup();
@@ -243,7 +281,11 @@ fn update_routes(
         }
         let fragment = Arc::new(fragment);
         let attachments = &cache.attachments;
-        cache.assembly.insert(&fragment, |listener| keeps_order(attachments, &fragment, listener), touched);
+        cache.assembly.insert(
+            &fragment,
+            |listener| keeps_order(attachments, &fragment, listener),
+            touched,
+        );
         cache.last.policies.add_route(&id, &fragment);
         cache.last.routes.insert(id.clone(), Arc::clone(&fragment));
         cache.routes.put(id, fragment, &reads);
@@ -254,8 +296,14 @@ fn update_routes(
 fn route_fragment(view: &TrackedResources<'_>, resources: &Resources, id: &RouteId) -> Option<RouteFragment> {
     let RouteId { kind, key } = id;
     match kind {
-        RouteKind::Http => resources.http_routes().get(key).map(|route| request_route(view, *kind, route)),
-        RouteKind::Grpc => resources.grpc_routes().get(key).map(|route| request_route(view, *kind, route)),
+        RouteKind::Http => resources
+            .http_routes()
+            .get(key)
+            .map(|route| request_route(view, *kind, route)),
+        RouteKind::Grpc => resources
+            .grpc_routes()
+            .get(key)
+            .map(|route| request_route(view, *kind, route)),
         RouteKind::Tls => resources.tls_routes().get(key).map(|route| tls_route(view, route)),
         RouteKind::Tcp => resources.tcp_routes().get(key).map(|route| tcp_route(view, route)),
         RouteKind::Udp => resources.udp_routes().get(key).map(|route| udp_route(view, route)),
@@ -267,7 +315,12 @@ fn keeps_order(attachments: &Attachments, fragment: &RouteFragment, listener: &s
     fragment
         .gateways()
         .filter_map(|gateway| attachments.get(gateway))
-        .filter(|context| context.listeners.iter().any(|candidate| &*candidate.ir_name == listener))
+        .filter(|context| {
+            context
+                .listeners
+                .iter()
+                .any(|candidate| &*candidate.ir_name == listener)
+        })
         .any(|context| context.preserves_route_order())
 }
 
@@ -294,8 +347,15 @@ fn assemble(
             Arc::ptr_eq(&old.frame, &fleet.frame) && (Arc::ptr_eq(old, fleet) || traffic(old) == traffic(fleet))
         });
         let untouched = || {
-            fleet.frame.listeners().all(|listener| !touched.contains(listener.name.as_str()))
-                && fleet.frame.unready_listeners.iter().all(|listener| !touched.contains(listener.name.as_str()))
+            fleet
+                .frame
+                .listeners()
+                .all(|listener| !touched.contains(listener.name.as_str()))
+                && fleet
+                    .frame
+                    .unready_listeners
+                    .iter()
+                    .all(|listener| !touched.contains(listener.name.as_str()))
         };
         let assembled = match last.xds.get(key) {
             Some(old) if unchanged && untouched() => Arc::clone(old),
@@ -304,17 +364,36 @@ fn assemble(
         let fleet = match default_host::with_faults(&fleet.policies, &assembled) {
             None => Arc::clone(fleet),
             Some(policies) => {
-                let fleet = Fleet { policies, ..Fleet::clone(fleet) };
-                last.fleets.get(key).filter(|old| ***old == fleet).map_or_else(|| Arc::new(fleet), Arc::clone)
+                let fleet = Fleet {
+                    policies,
+                    ..Fleet::clone(fleet)
+                };
+                last.fleets
+                    .get(key)
+                    .filter(|old| ***old == fleet)
+                    .map_or_else(|| Arc::new(fleet), Arc::clone)
             }
         };
         xds.insert(Arc::clone(key), assembled);
         fleets.insert(Arc::clone(key), fleet);
     }
     listeners.retain(|_, summary| summary.attached > 0);
-    let wanted = cache.fleets.external_reads().chain(cache.routes.external_reads()).collect();
+    let wanted = cache
+        .fleets
+        .external_reads()
+        .chain(cache.routes.external_reads())
+        .collect();
     let (routes, policies) = (last.routes.clone(), last.policies.clone());
-    Translation { classes, fleets, routes, policies, listeners, xds, unclassed, wanted }
+    Translation {
+        classes,
+        fleets,
+        routes,
+        policies,
+        listeners,
+        xds,
+        unclassed,
+        wanted,
+    }
 }
 
 /// The XdsIR of a fleet with its listeners' routes added.
@@ -347,8 +426,14 @@ fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
 
 /// Removes the proxies' client certificate from a fleet that calls no control plane service.
 fn keep_client_certificate_if_used(xds: &mut ir::xds::Xds, assembly: &Assembly) {
-    let Some(global) = &mut xds.global_resources else { return };
-    if !xds.http.iter().any(|listener| assembly.calls_control_plane(&listener.core.name)) {
+    let Some(global) = &mut xds.global_resources else {
+        return;
+    };
+    if !xds
+        .http
+        .iter()
+        .any(|listener| assembly.calls_control_plane(&listener.core.name))
+    {
         global.envoy_client_certificate = None;
     }
     if *global == GlobalResources::default() {
@@ -362,13 +447,25 @@ fn shared_clusters(fleet: &Fleet, assembly: &Assembly, xds: &ir::xds::Xds) -> Ve
     if clusters.is_empty() {
         return Vec::new();
     }
-    let http =
-        xds.http.iter().flat_map(|listener| listener.routes.iter()).filter_map(|route| route.destination.as_ref());
-    let tcp = xds.tcp.iter().flat_map(|listener| &listener.routes).filter_map(|route| route.destination.as_ref());
-    let udp = xds.udp.iter().filter_map(|listener| listener.route.as_ref()?.destination.as_ref());
+    let http = xds
+        .http
+        .iter()
+        .flat_map(|listener| listener.routes.iter())
+        .filter_map(|route| route.destination.as_ref());
+    let tcp = xds
+        .tcp
+        .iter()
+        .flat_map(|listener| &listener.routes)
+        .filter_map(|route| route.destination.as_ref());
+    let udp = xds
+        .udp
+        .iter()
+        .filter_map(|listener| listener.route.as_ref()?.destination.as_ref());
     let destinations = http.chain(tcp).chain(udp);
-    let used: FxHashSet<&Arc<str>> =
-        destinations.flat_map(|destination| &destination.backend_cluster_refs).map(|shared| &shared.name).collect();
+    let used: FxHashSet<&Arc<str>> = destinations
+        .flat_map(|destination| &destination.backend_cluster_refs)
+        .map(|shared| &shared.name)
+        .collect();
     // `mergeBackends` excludes `mergeGateways`, so the fleet has only one Gateway.
     let traffic = fleet.gateways.first().and_then(|gateway| gateway.traffic.as_ref());
     let served = clusters.into_iter().filter(|cluster| used.contains(&cluster.name));

@@ -71,7 +71,9 @@ pub(super) fn add_filter_hashes(table: &mut XdsResources, additions: &ListenerAd
 /// `table` for display, with the route configuration names that EnvoyPatchPolicies and extension servers see.
 pub fn with_plain_names(table: &XdsResources) -> XdsResources {
     let mut table = table.clone();
-    rename(&mut table, &ListenerAdditions::default(), |name, _| plain_name(name).to_owned());
+    rename(&mut table, &ListenerAdditions::default(), |name, _| {
+        plain_name(name).to_owned()
+    });
     table
 }
 
@@ -83,10 +85,17 @@ fn rename(table: &mut XdsResources, additions: &ListenerAdditions, new_name: New
     let mut renamed: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let listeners: Vec<Arc<Resource>> = table.of(ResourceType::Listener).iter().cloned().collect();
     for resource in listeners {
-        let Ok(mut listener) = Listener::decode(resource.body.as_ref()) else { continue };
-        let chains = listener.filter_chains.iter_mut().chain(&mut listener.default_filter_chain);
+        let Ok(mut listener) = Listener::decode(resource.body.as_ref()) else {
+            continue;
+        };
+        let chains = listener
+            .filter_chains
+            .iter_mut()
+            .chain(&mut listener.default_filter_chain);
         let filters = chains.flat_map(|chain| &mut chain.filters);
-        let names = filters.filter_map(|filter| rename_reference(filter, additions, new_name)).collect::<Vec<_>>();
+        let names = filters
+            .filter_map(|filter| rename_reference(filter, additions, new_name))
+            .collect::<Vec<_>>();
         let is_logged = listener.udp_listener_config.is_none()
             && !additions.listener_logs.is_empty()
             && (!names.is_empty() || proxies_tcp(&listener));
@@ -103,12 +112,17 @@ fn rename(table: &mut XdsResources, additions: &ListenerAdditions, new_name: New
     }
     let configurations = table.of_mut(ResourceType::Route);
     for (old, names) in renamed {
-        let Some(configuration) = configurations.get(&old).cloned() else { continue };
+        let Some(configuration) = configurations.get(&old).cloned() else {
+            continue;
+        };
         configurations.remove(&old);
         for name in names {
             // The body is shared and keeps the plain name. The sender appends the hashed name, and in protobuf the last
             // value wins.
-            configurations.insert(Arc::new(Resource { name: name.into(), ..Resource::clone(&configuration) }));
+            configurations.insert(Arc::new(Resource {
+                name: name.into(),
+                ..Resource::clone(&configuration)
+            }));
         }
     }
 }
@@ -121,12 +135,16 @@ fn proxies_tcp(listener: &Listener) -> bool {
 /// Renames the route configuration that a connection manager refers to, and returns the old and new names; `None` for
 /// other filters.
 fn rename_reference(filter: &mut Filter, additions: &ListenerAdditions, new_name: NewName) -> Option<(String, String)> {
-    let Some(ConfigType::TypedConfig(config)) = &mut filter.config_type else { return None };
+    let Some(ConfigType::TypedConfig(config)) = &mut filter.config_type else {
+        return None;
+    };
     if !config.type_url.ends_with(".HttpConnectionManager") {
         return None;
     }
     let mut manager = HttpConnectionManager::decode(config.value.as_slice()).ok()?;
-    let Some(RouteSpecifier::Rds(rds)) = &mut manager.route_specifier else { return None };
+    let Some(RouteSpecifier::Rds(rds)) = &mut manager.route_specifier else {
+        return None;
+    };
     if let Some(first) = additions.first_filters.get(&rds.route_config_name) {
         manager.http_filters.insert(0, first.clone());
     }
@@ -136,8 +154,15 @@ fn rename_reference(filter: &mut Filter, additions: &ListenerAdditions, new_name
     }
     let new = new_name(&rds.route_config_name, &manager.http_filters);
     let old = std::mem::replace(&mut rds.route_config_name, new.clone());
-    let serves_grpc = manager.http_filters.iter().any(|filter| filter.name.starts_with("envoy.filters.http.grpc_"));
-    manager.access_log.extend_from_slice(if serves_grpc { &additions.grpc_logs } else { &additions.logs });
+    let serves_grpc = manager
+        .http_filters
+        .iter()
+        .any(|filter| filter.name.starts_with("envoy.filters.http.grpc_"));
+    manager.access_log.extend_from_slice(if serves_grpc {
+        &additions.grpc_logs
+    } else {
+        &additions.logs
+    });
     *config = pack(&manager);
     Some((old, new))
 }

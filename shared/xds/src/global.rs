@@ -69,11 +69,17 @@ pub(super) fn add_global(
             // Envoy compares endpoint zones with those of its own fleet; one member is enough.
             let balancer = LoadBalancer {
                 least_request: Some(LeastRequest::default()),
-                prefer_local: Some(PreferLocalZone { min_endpoints_threshold: Some(1), ..PreferLocalZone::default() }),
+                prefer_local: Some(PreferLocalZone {
+                    min_endpoints_threshold: Some(1),
+                    ..PreferLocalZone::default()
+                }),
                 ..LoadBalancer::default()
             };
             let cluster = ClusterSource {
-                traffic: ClusterTraffic { load_balancer: Some(&balancer), ..ClusterTraffic::default() },
+                traffic: ClusterTraffic {
+                    load_balancer: Some(&balancer),
+                    ..ClusterTraffic::default()
+                },
                 ..ClusterSource::of(destination)
             };
             note(cluster.name, add_cluster(&cluster, resources));
@@ -89,7 +95,14 @@ pub(super) fn add_shared_cluster(
     health_check_log: Option<&ProxyHealthCheckLog>,
     resources: &mut ResourceCollector,
 ) -> Result<(), BuildError> {
-    let BackendCluster { name, stat_name, setting, metadata, traffic, use_client_protocol } = source;
+    let BackendCluster {
+        name,
+        stat_name,
+        setting,
+        metadata,
+        traffic,
+        use_client_protocol,
+    } = source;
     let Some(setting) = setting else {
         return Err(BuildError::new("backendClusters", "the shared cluster has no backend"));
     };

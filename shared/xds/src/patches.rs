@@ -31,13 +31,21 @@ pub(super) fn apply(policies: &[EnvoyPatchPolicy], table: &mut XdsResources) -> 
         if result.is_ok() {
             *table = changed;
         }
-        all.push(PatchResult { name: status.name.clone(), namespace: status.namespace.clone(), fault: result.err() });
+        all.push(PatchResult {
+            name: status.name.clone(),
+            namespace: status.namespace.clone(),
+            fault: result.err(),
+        });
     }
     all
 }
 
 fn apply_one(patch: &JsonPatchConfig, table: &mut XdsResources, allowance: &mut Allowance) -> Result<(), Diagnostic> {
-    let JsonPatchConfig { r#type: url, name, operation } = patch;
+    let JsonPatchConfig {
+        r#type: url,
+        name,
+        operation,
+    } = patch;
     let fault = |field: &'static str, message: String| Diagnostic::new(FieldPath::field(field), INVALID, message);
     let kind = ResourceType::from_type_url(url)
         .ok_or_else(|| fault("type", format!("{url:?} is not a supported xDS resource type")))?;
@@ -68,7 +76,10 @@ fn apply_one(patch: &JsonPatchConfig, table: &mut XdsResources, allowance: &mut 
     limit_wait_for_missing_secrets(&mut json, table);
     let resource: Resource = from_json(kind, &json).map_err(|error| fault("operation", error.message))?;
     if let Some(wrong) = rules::violation(kind.message(), &resource.body) {
-        return Err(fault("operation", format!("Envoy does not accept the {}, whose {wrong}", kind.label())));
+        return Err(fault(
+            "operation",
+            format!("Envoy does not accept the {}, whose {wrong}", kind.label()),
+        ));
     }
     if is_reserved(&resource.name) {
         let message = format!("the name {} is reserved for the shared system CA bundle", resource.name);
@@ -91,13 +102,19 @@ fn limit_wait_for_missing_secrets(json: &mut Value, table: &XdsResources) {
             if name.is_some_and(|name| table.of(ResourceType::Secret).get(name).is_none())
                 && let Some(Value::Object(source)) = fields.get_mut("sds_config")
                 && source.contains_key("ads")
-                && source.get("initial_fetch_timeout").is_some_and(|timeout| timeout == "0s")
+                && source
+                    .get("initial_fetch_timeout")
+                    .is_some_and(|timeout| timeout == "0s")
             {
                 source.shift_remove("initial_fetch_timeout");
             }
-            fields.values_mut().for_each(|field| limit_wait_for_missing_secrets(field, table));
+            fields
+                .values_mut()
+                .for_each(|field| limit_wait_for_missing_secrets(field, table));
         }
-        Value::Array(items) => items.iter_mut().for_each(|item| limit_wait_for_missing_secrets(item, table)),
+        Value::Array(items) => items
+            .iter_mut()
+            .for_each(|item| limit_wait_for_missing_secrets(item, table)),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }
@@ -118,13 +135,27 @@ mod tests {
     fn all_patches_of_a_policy_are_applied_or_none() {
         let cluster = |json: &Value| Arc::new(from_json(ResourceType::Cluster, json).unwrap());
         let mut table = XdsResources::default();
-        table.of_mut(ResourceType::Cluster).insert(cluster(&json!({"name": "a"})));
+        table
+            .of_mut(ResourceType::Cluster)
+            .insert(cluster(&json!({"name": "a"})));
         let add = |path: &str, value: Value| json!({"op": "add", "path": path, "value": value});
         let policies = [
-            policy("half", &[("a", add("/connect_timeout", json!("1s"))), ("b", add("/connect_timeout", json!("1s")))]),
+            policy(
+                "half",
+                &[
+                    ("a", add("/connect_timeout", json!("1s"))),
+                    ("b", add("/connect_timeout", json!("1s"))),
+                ],
+            ),
             policy("unknown", &[("a", add("/there_is_none", json!(1)))]),
             policy("new", &[("c", add("", json!({"name": "c", "type": "STATIC"})))]),
-            policy("whole", &[("a", add("/alt_stat_name", json!("x"))), ("c", add("/alt_stat_name", json!("y")))]),
+            policy(
+                "whole",
+                &[
+                    ("a", add("/alt_stat_name", json!("x"))),
+                    ("c", add("/alt_stat_name", json!("y"))),
+                ],
+            ),
         ];
         let results: Vec<_> = apply(&policies, &mut table)
             .into_iter()
@@ -140,6 +171,9 @@ mod tests {
         assert_eq!(results, wanted.map(|(name, fault)| (name.to_owned(), fault)));
         let clusters: Vec<_> = table.of(ResourceType::Cluster).iter().cloned().collect();
         let c = json!({"name": "c", "type": "STATIC", "altStatName": "y"});
-        assert_eq!(clusters, [cluster(&json!({"name": "a", "altStatName": "x"})), cluster(&c)]);
+        assert_eq!(
+            clusters,
+            [cluster(&json!({"name": "a", "altStatName": "x"})), cluster(&c)]
+        );
     }
 }

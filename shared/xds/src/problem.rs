@@ -32,11 +32,18 @@ pub(super) struct BuildError {
 
 impl BuildError {
     pub(super) fn new(feature: &'static str, message: impl Into<String>) -> Self {
-        Self { feature, message: message.into() }
+        Self {
+            feature,
+            message: message.into(),
+        }
     }
 
     /// Turns it into a problem of the named object.
     pub(super) fn into_problem(self, object: &str) -> XdsProblem {
-        XdsProblem { object: object.into(), feature: self.feature, message: self.message }
+        XdsProblem {
+            object: object.into(),
+            feature: self.feature,
+            message: self.message,
+        }
     }
 }

@@ -25,12 +25,19 @@ pub fn configurations<'i>(listeners: impl IntoIterator<Item = &'i HttpListener>)
             let Some(limit) = global::limit(route) else { continue };
             for rule_descriptor in global::rule_descriptors(limit, &listener.core.name, &route.name) {
                 let entries = rule_descriptor.entries();
-                domains.entry(rule_descriptor.domain).or_default().add(entries, rule_descriptor.rule);
+                domains
+                    .entry(rule_descriptor.domain)
+                    .or_default()
+                    .add(entries, rule_descriptor.rule);
             }
         }
     }
     let configuration = |(domain, node): (String, DescriptorNode)| {
-        pack(&RateLimitConfig { name: domain.clone(), domain, descriptors: node.descriptors() })
+        pack(&RateLimitConfig {
+            name: domain.clone(),
+            domain,
+            descriptors: node.descriptors(),
+        })
     };
     domains.into_iter().map(configuration).collect()
 }
@@ -44,8 +51,11 @@ struct DescriptorNode {
 
 impl DescriptorNode {
     fn add(&mut self, entries: Vec<DescriptorEntry>, rule: &RateLimitRule) {
-        let leaf = entries.into_iter().fold(self, |node, name| node.children.entry(name).or_default());
-        leaf.limit.get_or_insert_with(|| (policy(&rule.limit), rule.shadow_mode.unwrap_or_default()));
+        let leaf = entries
+            .into_iter()
+            .fold(self, |node, name| node.children.entry(name).or_default());
+        leaf.limit
+            .get_or_insert_with(|| (policy(&rule.limit), rule.shadow_mode.unwrap_or_default()));
     }
 
     fn descriptors(self) -> Vec<RateLimitDescriptor> {
@@ -65,7 +75,11 @@ impl DescriptorNode {
 
 fn policy(source: &RateLimitValue) -> RateLimitPolicy {
     // A limit from request metadata is sent by the proxy with each call.
-    let RateLimitValue { requests, unit, from_metadata: _ } = source;
+    let RateLimitValue {
+        requests,
+        unit,
+        from_metadata: _,
+    } = source;
     let unit = match unit {
         Some(RateLimitUnit::Second) => Unit::Second,
         Some(RateLimitUnit::Minute) => Unit::Minute,
@@ -76,7 +90,10 @@ fn policy(source: &RateLimitValue) -> RateLimitPolicy {
         Some(RateLimitUnit::Year) => Unit::Year,
         Some(RateLimitUnit::Other(_)) | None => Unit::Unknown,
     };
-    RateLimitPolicy { unit: unit.into(), requests_per_unit: *requests }
+    RateLimitPolicy {
+        unit: unit.into(),
+        requests_per_unit: *requests,
+    }
 }
 
 /// The configuration of one domain.
@@ -176,7 +193,11 @@ mod tests {
         fn walk(descriptors: &[RateLimitDescriptor], path: &str, found: &mut Vec<String>) {
             for it in descriptors {
                 let path = format!("{path}/{}={}", it.key, it.value);
-                found.extend(it.rate_limit.as_ref().map(|limit| format!("{path} {}", limit.requests_per_unit)));
+                found.extend(
+                    it.rate_limit
+                        .as_ref()
+                        .map(|limit| format!("{path} {}", limit.requests_per_unit)),
+                );
                 walk(&it.descriptors, &path, found);
             }
         }
@@ -193,10 +214,16 @@ mod tests {
         let rule =
             |shared: bool| json!([{"name": "a/p/rule/0", "shared": shared, "limit": {"requests": 5, "unit": "Hour"}}]);
         let of = |shared| limits(&[listener("one", "r1", rule(shared)), listener("two", "r2", rule(shared))]);
-        assert_eq!(of(true), ["a/p/a/p/rule/0=a/p/rule/0/rule-0-match--1=rule-0-match--1 5"]);
+        assert_eq!(
+            of(true),
+            ["a/p/a/p/rule/0=a/p/rule/0/rule-0-match--1=rule-0-match--1 5"]
+        );
         assert_eq!(
             of(false),
-            ["one/r1=r1/rule-0-match--1=rule-0-match--1 5", "two/r2=r2/rule-0-match--1=rule-0-match--1 5",]
+            [
+                "one/r1=r1/rule-0-match--1=rule-0-match--1 5",
+                "two/r2=r2/rule-0-match--1=rule-0-match--1 5",
+            ]
         );
     }
 

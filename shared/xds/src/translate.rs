@@ -109,7 +109,12 @@ impl DraftXds {
         responses: &HookResponses,
         validation_cache: &mut ValidationCache,
     ) -> TranslatedXds {
-        let Self { ir, table, problems, strict_route_configs } = self;
+        let Self {
+            ir,
+            table,
+            problems,
+            strict_route_configs,
+        } = self;
         let (mut table, mut patched) = (table.clone(), Vec::new());
         let patch = |table: &mut XdsResources| patched = patches::apply(&ir.envoy_patch_policies, table);
         let mut heard = extension_hooks::apply(ir, options, responses, validation_cache, &mut table, patch);
@@ -126,11 +131,22 @@ impl DraftXds {
         }
         // Health checks with an unusual Host are answered by an earlier filter.
         for name in strict_route_configs {
-            additions.last_filters.insert(name.to_string(), misdirected::malformed_host_filter());
+            additions
+                .last_filters
+                .insert(name.to_string(), misdirected::malformed_host_filter());
         }
         add_filter_hashes(&mut table, &additions);
-        let problems = problems.iter().cloned().chain(std::mem::take(&mut heard.problems)).collect();
-        TranslatedXds { table, problems, patched, heard }
+        let problems = problems
+            .iter()
+            .cloned()
+            .chain(std::mem::take(&mut heard.problems))
+            .collect();
+        TranslatedXds {
+            table,
+            problems,
+            patched,
+            heard,
+        }
     }
 }
 
@@ -147,7 +163,11 @@ fn listener_name_errors(ir: &Xds) -> Vec<Diagnostic> {
         } else {
             continue;
         };
-        faults.push(Diagnostic::new(FieldPath::field("name").within_item("http", index), "InvalidListener", message));
+        faults.push(Diagnostic::new(
+            FieldPath::field("name").within_item("http", index),
+            "InvalidListener",
+            message,
+        ));
     }
     faults
 }
@@ -168,7 +188,13 @@ impl ContributionChanges {
     }
 
     fn apply(self, cache: &mut XdsBuildCache) {
-        let XdsBuildCache { registry, listeners, shared_clusters, global, .. } = cache;
+        let XdsBuildCache {
+            registry,
+            listeners,
+            shared_clusters,
+            global,
+            ..
+        } = cache;
         for contribution in &self.removed {
             registry.remove(contribution);
         }
@@ -177,9 +203,16 @@ impl ContributionChanges {
         }
         let of_listeners = listeners.iter().flat_map(|listener| {
             let own = listener.secrets.contributions.iter();
-            own.chain(listener.slots.iter().flat_map(|slot| slot.fragment.contributions.iter()))
+            own.chain(
+                listener
+                    .slots
+                    .iter()
+                    .flat_map(|slot| slot.fragment.contributions.iter()),
+            )
         });
-        let of_shared = shared_clusters.values().flat_map(|shared| shared.built.contributions.iter());
+        let of_shared = shared_clusters
+            .values()
+            .flat_map(|shared| shared.built.contributions.iter());
         registry.resolve_conflicts(of_listeners.chain(of_shared).chain(global.contributions.iter()));
     }
 }
@@ -201,12 +234,26 @@ fn update_shared_clusters(ir: &Xds, cache: &mut XdsBuildCache, changes: &mut Con
             continue;
         }
         let mut resources = ResourceCollector::default();
-        let result = add_shared_cluster(source, ir.metrics.as_ref(), ir.health_check_log.as_ref(), &mut resources);
+        let result = add_shared_cluster(
+            source,
+            ir.metrics.as_ref(),
+            ir.health_check_log.as_ref(),
+            &mut resources,
+        );
         let problems = result.err().map(|invalid| invalid.into_problem(&source.name));
         let problems = problems.into_iter().chain(resources.take_problems()).collect();
-        let built = BuiltResources { contributions: resources.into_contributions(), problems };
+        let built = BuiltResources {
+            contributions: resources.into_contributions(),
+            problems,
+        };
         changes.replace(previous.map(|previous| previous.built).unwrap_or_default(), &built);
-        cache.shared_clusters.insert(Arc::clone(&source.name), SharedCluster { source: source.clone(), built });
+        cache.shared_clusters.insert(
+            Arc::clone(&source.name),
+            SharedCluster {
+                source: source.clone(),
+                built,
+            },
+        );
     }
     for gone in old.into_values() {
         changes.removed.extend(gone.built.contributions);
@@ -236,21 +283,35 @@ fn update_listeners(
     cache: &mut XdsBuildCache,
     changes: &mut ContributionChanges,
 ) -> Vec<ListenerUpdate> {
-    let mut old: FxHashMap<String, ListenerState> =
-        std::mem::take(&mut cache.listeners).into_iter().map(|state| (state.header.core.name.clone(), state)).collect();
+    let mut old: FxHashMap<String, ListenerState> = std::mem::take(&mut cache.listeners)
+        .into_iter()
+        .map(|state| (state.header.core.name.clone(), state))
+        .collect();
     let mut updated = Vec::with_capacity(ir.http.len());
-    let has_host_stats = ir.metrics.as_ref().is_some_and(|metrics| metrics.enable_virtual_host_stats);
+    let has_host_stats = ir
+        .metrics
+        .as_ref()
+        .is_some_and(|metrics| metrics.enable_virtual_host_stats);
     let compressors = compressors(ir, &old);
     let location_headers = location_headers(ir, &old);
     for ((listener, compressors), location_headers) in ir.http.iter().zip(compressors).zip(location_headers) {
         let port = ports.get(&(listener.core.address.as_str(), listener.core.port));
-        let route_config: Arc<str> =
-            port.map_or_else(|| listener.core.name.clone(), |port| port.route_config(listener, options)).into();
+        let route_config: Arc<str> = port
+            .map_or_else(
+                || listener.core.name.clone(),
+                |port| port.route_config(listener, options),
+            )
+            .into();
         let mut previous = old.remove(&listener.core.name);
-        let header = HttpListener { routes: Arc::default(), ..listener.clone() };
+        let header = HttpListener {
+            routes: Arc::default(),
+            ..listener.clone()
+        };
         let same_header = previous.as_ref().is_some_and(|state| state.header == header);
         let keeps_fragments = (same_header
-            || previous.as_ref().is_some_and(|it| only_secrets_differ(&it.header, &header)))
+            || previous
+                .as_ref()
+                .is_some_and(|it| only_secrets_differ(&it.header, &header)))
             && same_routes_context
             && previous
                 .as_ref()
@@ -260,25 +321,37 @@ fn update_listeners(
                 changes.removed.extend(slot.fragment.contributions);
             }
         }
-        let misdirected = port.map(|port| misdirected_hostnames(listener, &port.http)).unwrap_or_default();
-        let neighbors =
-            port.map(|port| PortNeighbors { http: &port.http, tcp: &port.tcp, unready: &ir.unready_listeners });
-        let guards = neighbors.map(|neighbors| host_guards(listener, neighbors)).unwrap_or_default();
-        let same_misdirected =
-            previous.as_ref().is_some_and(|state| state.misdirected == misdirected && state.guards == guards);
+        let misdirected = port
+            .map(|port| misdirected_hostnames(listener, &port.http))
+            .unwrap_or_default();
+        let neighbors = port.map(|port| PortNeighbors {
+            http: &port.http,
+            tcp: &port.tcp,
+            unready: &ir.unready_listeners,
+        });
+        let guards = neighbors
+            .map(|neighbors| host_guards(listener, neighbors))
+            .unwrap_or_default();
+        let same_misdirected = previous
+            .as_ref()
+            .is_some_and(|state| state.misdirected == misdirected && state.guards == guards);
         let secrets = match &mut previous {
             Some(state) if same_header => std::mem::take(&mut state.secrets),
             previous => {
                 let secrets = listener_secrets(listener);
                 changes.replace(
-                    previous.as_mut().map(|state| std::mem::take(&mut state.secrets)).unwrap_or_default(),
+                    previous
+                        .as_mut()
+                        .map(|state| std::mem::take(&mut state.secrets))
+                        .unwrap_or_default(),
                     &secrets,
                 );
                 secrets
             }
         };
-        let (before, mut slots, mut hosts, mut problems) =
-            previous.map(|state| (state.routes, state.slots, state.hosts, state.problems)).unwrap_or_default();
+        let (before, mut slots, mut hosts, mut problems) = previous
+            .map(|state| (state.routes, state.slots, state.hosts, state.problems))
+            .unwrap_or_default();
         let advertised = listener.http3.and_then(|http3| http3.advertised_port);
         let alt_svc = serves_http3(listener).then(|| alt_svc(advertised.unwrap_or(listener.core.external_port)));
         let context = RouteContext {
@@ -302,7 +375,11 @@ fn update_listeners(
         }
         let hosts_differ = !routes.hosts.is_empty();
         if hosts_differ {
-            hosts.refresh(routes.hosts, &mut slots, &VirtualHostTemplate::new(&header, has_host_stats, options));
+            hosts.refresh(
+                routes.hosts,
+                &mut slots,
+                &VirtualHostTemplate::new(&header, has_host_stats, options),
+            );
         }
         updated.push(ListenerUpdate {
             hosts: hosts_differ || !keeps_fragments || !same_misdirected,
@@ -327,7 +404,9 @@ fn update_listeners(
     gone.sort_by(|a, b| a.header.core.name.cmp(&b.header.core.name));
     for state in gone {
         changes.removed.extend(state.secrets.contributions);
-        changes.removed.extend(state.slots.into_iter().flat_map(|slot| slot.fragment.contributions));
+        changes
+            .removed
+            .extend(state.slots.into_iter().flat_map(|slot| slot.fragment.contributions));
     }
     updated
 }
@@ -348,8 +427,14 @@ fn only_secrets_differ(old: &HttpListener, new: &HttpListener) -> bool {
 fn location_headers(ir: &Xds, old: &FxHashMap<String, ListenerState>) -> Vec<Vec<&'static str>> {
     let mut used = Vec::new();
     for listener in &ir.http {
-        let without = old.get(&listener.core.name).filter(|previous| previous.location_headers.is_empty());
-        used.extend(geo_ip::headers(candidate_routes(listener, without)).into_iter().map(|name| (listener, name)));
+        let without = old
+            .get(&listener.core.name)
+            .filter(|previous| previous.location_headers.is_empty());
+        used.extend(
+            geo_ip::headers(candidate_routes(listener, without))
+                .into_iter()
+                .map(|name| (listener, name)),
+        );
     }
     let of_chain = |listener: &HttpListener| {
         let mut names = Vec::new();
@@ -374,13 +459,23 @@ fn share_filter_chain(one: &HttpListener, other: &HttpListener) -> bool {
 /// For each HTTP listener, the compressors of its filter chain that have plain names.
 fn compressors(ir: &Xds, old: &FxHashMap<String, ListenerState>) -> Vec<Vec<Compression>> {
     let own = |listener: &HttpListener| {
-        let without = old.get(&listener.core.name).filter(|previous| previous.compressors.is_empty());
+        let without = old
+            .get(&listener.core.name)
+            .filter(|previous| previous.compressors.is_empty());
         first_of_each_type(candidate_routes(listener, without).flat_map(compressions))
     };
-    let with_some: Vec<_> = ir.http.iter().map(|it| (it, own(it))).filter(|(_, own)| !own.is_empty()).collect();
+    let with_some: Vec<_> = ir
+        .http
+        .iter()
+        .map(|it| (it, own(it)))
+        .filter(|(_, own)| !own.is_empty())
+        .collect();
     let of_chain = |listener: &HttpListener| {
         first_of_each_type(
-            with_some.iter().filter(|(other, _)| share_filter_chain(listener, other)).flat_map(|(_, own)| own),
+            with_some
+                .iter()
+                .filter(|(other, _)| share_filter_chain(listener, other))
+                .flat_map(|(_, own)| own),
         )
     };
     ir.http.iter().map(of_chain).collect()
@@ -394,8 +489,15 @@ fn candidate_routes<'a>(
     let before = without.map_or(&[][..], |state| &state.routes);
     let is_known = move |index: usize, route| before.get(index).is_some_and(|previous| Arc::ptr_eq(previous, route));
     let (start, end) = common_ends(before, &listener.routes);
-    let between = listener.routes.iter().enumerate().take(listener.routes.len() - end).skip(start);
-    between.filter(move |(index, route)| !is_known(*index, route)).map(|(_, route)| &**route)
+    let between = listener
+        .routes
+        .iter()
+        .enumerate()
+        .take(listener.routes.len() - end)
+        .skip(start);
+    between
+        .filter(move |(index, route)| !is_known(*index, route))
+        .map(|(_, route)| &**route)
 }
 
 /// Secrets that a listener's own TLS needs.
@@ -417,18 +519,27 @@ fn listener_secrets(listener: &HttpListener) -> BuiltResources {
         }
     }
     problems.extend(resources.take_problems());
-    BuiltResources { contributions: resources.into_contributions(), problems }
+    BuiltResources {
+        contributions: resources.into_contributions(),
+        problems,
+    }
 }
 
 /// Rebuilds the route configurations in which something changed.
 fn join_route_configs(updated: &[ListenerUpdate], cache: &mut XdsBuildCache, changes: &mut ContributionChanges) {
     let mut members: BTreeMap<Arc<str>, Vec<(&ListenerState, &ListenerUpdate)>> = BTreeMap::new();
     for (state, updated) in cache.listeners.iter().zip(updated) {
-        members.entry(Arc::clone(&state.route_config)).or_default().push((state, updated));
+        members
+            .entry(Arc::clone(&state.route_config))
+            .or_default()
+            .push((state, updated));
     }
     let mut old = std::mem::take(&mut cache.route_configs);
     for (name, members) in members {
-        let names: Vec<String> = members.iter().map(|(state, _)| state.header.core.name.clone()).collect();
+        let names: Vec<String> = members
+            .iter()
+            .map(|(state, _)| state.header.core.name.clone())
+            .collect();
         let previous = old.remove(&name);
         if let Some(previous) = &previous
             && previous.members == names
@@ -443,21 +554,39 @@ fn join_route_configs(updated: &[ListenerUpdate], cache: &mut XdsBuildCache, cha
             state.hosts.append_to(&mut body);
             let foreign = state.hosts.unserved_domains(&state.misdirected);
             if !foreign.is_empty() {
-                put_field(&mut body, VIRTUAL_HOSTS, &encode(&misdirected::host(&state.header, foreign)));
+                put_field(
+                    &mut body,
+                    VIRTUAL_HOSTS,
+                    &encode(&misdirected::host(&state.header, foreign)),
+                );
             }
         }
         let guarded = guarded_domains(&members);
         if !guarded.is_empty() {
-            put_field(&mut body, VIRTUAL_HOSTS, &encode(&misdirected::guard_host(&name, guarded)));
+            put_field(
+                &mut body,
+                VIRTUAL_HOSTS,
+                &encode(&misdirected::guard_host(&name, guarded)),
+            );
         }
         let longest_response = members.iter().map(|(state, _)| state.hosts.longest_response()).max();
         body.extend(config_tail(longest_response.unwrap_or_default()));
         let resource = Arc::new(Resource::new(Arc::clone(&name), body));
-        changes.removed.extend(previous.map(|previous| (ResourceType::Route, previous.resource)));
+        changes
+            .removed
+            .extend(previous.map(|previous| (ResourceType::Route, previous.resource)));
         changes.added.push((ResourceType::Route, Arc::clone(&resource)));
-        cache.route_configs.insert(name, RouteConfig { members: names, resource });
+        cache.route_configs.insert(
+            name,
+            RouteConfig {
+                members: names,
+                resource,
+            },
+        );
     }
-    changes.removed.extend(old.into_values().map(|gone| (ResourceType::Route, gone.resource)));
+    changes
+        .removed
+        .extend(old.into_values().map(|gone| (ResourceType::Route, gone.resource)));
 }
 
 /// The domains that get 421 in the route configuration of `members`. Envoy rejects a domain that occurs twice.
@@ -479,18 +608,23 @@ fn update_ports(
     cache: &mut XdsBuildCache,
     changes: &mut ContributionChanges,
 ) {
-    let by_name: FxHashMap<&str, usize> =
-        ir.http.iter().enumerate().map(|(index, listener)| (listener.core.name.as_str(), index)).collect();
+    let by_name: FxHashMap<&str, usize> = ir
+        .http
+        .iter()
+        .enumerate()
+        .map(|(index, listener)| (listener.core.name.as_str(), index))
+        .collect();
     let index_of = |listener: &HttpListener| by_name.get(listener.core.name.as_str()).copied();
     let mut old = std::mem::take(&mut cache.ports);
     for ((address, number), port) in ports {
         let key = ((*address).to_owned(), *number);
         let previous = old.remove(&key);
         let members: Vec<String> = port.http.iter().map(|listener| listener.core.name.clone()).collect();
-        let chains_same = port
-            .http
-            .iter()
-            .all(|listener| index_of(listener).and_then(|index| updated.get(index)).is_some_and(|one| !one.chain));
+        let chains_same = port.http.iter().all(|listener| {
+            index_of(listener)
+                .and_then(|index| updated.get(index))
+                .is_some_and(|one| !one.chain)
+        });
         if let Some(previous) = &previous
             && same_fleet
             && chains_same
@@ -515,7 +649,10 @@ fn update_ports(
                 .unwrap_or_default(),
         };
         let contributions = build_port_listeners(port, ir, options, chain_listener, &mut problems);
-        let built = BuiltResources { contributions, problems };
+        let built = BuiltResources {
+            contributions,
+            problems,
+        };
         changes.replace(previous.map(|previous| previous.built).unwrap_or_default(), &built);
         cache.ports.insert(key, PortState { members, built });
     }
@@ -530,17 +667,28 @@ fn update_global(ir: &Xds, options: &XdsBuildOptions, cache: &mut XdsBuildCache,
     let mut problems = Vec::new();
     add_global(ir, options, &mut resources, &mut problems);
     problems.extend(resources.take_problems());
-    let built = BuiltResources { contributions: resources.into_contributions(), problems };
+    let built = BuiltResources {
+        contributions: resources.into_contributions(),
+        problems,
+    };
     changes.replace(std::mem::take(&mut cache.global), &built);
     cache.global = built;
 }
 
 /// All problems: those of ports, listeners, shared clusters and fleet-wide resources, in that order.
 fn problems(cache: &XdsBuildCache) -> Vec<XdsProblem> {
-    let of_listeners = cache.listeners.iter().flat_map(|state| state.secrets.problems.iter().chain(&state.problems));
+    let of_listeners = cache
+        .listeners
+        .iter()
+        .flat_map(|state| state.secrets.problems.iter().chain(&state.problems));
     let of_ports = cache.ports.values().flat_map(|port| &port.built.problems);
     let of_shared = cache.shared_clusters.values().flat_map(|shared| &shared.built.problems);
-    of_ports.chain(of_listeners).chain(of_shared).chain(&cache.global.problems).cloned().collect()
+    of_ports
+        .chain(of_listeners)
+        .chain(of_shared)
+        .chain(&cache.global.problems)
+        .cloned()
+        .collect()
 }
 
 #[cfg(test)]
@@ -557,7 +705,14 @@ mod tests {
         for ir in [http, tcp] {
             let ir = Arc::new(serde_json::from_value(ir).unwrap());
             let draft = translate(&ir, &XdsBuildOptions::default(), &mut XdsBuildCache::default()).unwrap();
-            assert!(draft.table.of(ResourceType::Cluster).iter().any(|it| it.name.starts_with("sds_")), "{ir:?}");
+            assert!(
+                draft
+                    .table
+                    .of(ResourceType::Cluster)
+                    .iter()
+                    .any(|it| it.name.starts_with("sds_")),
+                "{ir:?}"
+            );
         }
     }
 }

@@ -36,7 +36,10 @@ async fn check_delivery(cluster: &Cluster, processes: Option<&Path>) -> anyhow::
         wait_for_200(scene.address, &home_request(NAMESPACE)).await?;
         // Its pod starts during the other steps.
         let settings = "envoyService: {loadBalancerClass: example.com/none, loadBalancerIP: 192.0.2.10}";
-        cluster.kubectl.apply(&[&gateway(NAMESPACE, "pending", HTTP, settings)]).await?;
+        cluster
+            .kubectl
+            .apply(&[&gateway(NAMESPACE, "pending", HTTP, settings)])
+            .await?;
         let started = Instant::now();
         let step = |name: &str, result: anyhow::Result<()>| {
             println!("  {name}: {:.1} s", started.elapsed().as_secs_f32());
@@ -44,9 +47,15 @@ async fn check_delivery(cluster: &Cluster, processes: Option<&Path>) -> anyhow::
         };
         step("changes", changes_are_served_at_once(scene).await)?;
         step("no address", a_missing_address_is_a_warning(scene).await)?;
-        step("a pod that isn't connected", a_ready_pod_that_is_not_connected_is_named(scene).await)?;
+        step(
+            "a pod that isn't connected",
+            a_ready_pod_that_is_not_connected_is_named(scene).await,
+        )?;
         if let Some(processes) = processes {
-            step("a frozen replica", a_frozen_replica_is_waited_for(scene, processes).await)?;
+            step(
+                "a frozen replica",
+                a_frozen_replica_is_waited_for(scene, processes).await,
+            )?;
         }
         step("no agent", changes_without_an_agent_are_not_confirmed(scene).await)
     })
@@ -74,10 +83,20 @@ spec:
 /// Checks that all requests with `key` get `status`, and those that succeed the Route's `version`.
 async fn all_get(scene: &TwoReplicas<'_>, key: &str, status: u16, version: &str) -> anyhow::Result<()> {
     for _ in 0..CONNECTIONS {
-        let answer = home_request(NAMESPACE).header("x-api-key", key).send_to(scene.address).await?;
+        let answer = home_request(NAMESPACE)
+            .header("x-api-key", key)
+            .send_to(scene.address)
+            .await?;
         let found = answer.header("x-version").unwrap_or_default();
-        ensure!(answer.status == status, "the key {key} got {}, not {status}", answer.status);
-        ensure!(status != 200 || found == version, "version {found} is served, not {version}");
+        ensure!(
+            answer.status == status,
+            "the key {key} got {}, not {status}",
+            answer.status
+        );
+        ensure!(
+            status != 200 || found == version,
+            "version {found} is served, not {version}"
+        );
     }
     Ok(())
 }
@@ -85,10 +104,14 @@ async fn all_get(scene: &TwoReplicas<'_>, key: &str, status: u16, version: &str)
 async fn changes_are_served_at_once(scene: &TwoReplicas<'_>) -> anyhow::Result<()> {
     // The second change returns to a version that the proxies have acknowledged before.
     for version in ["second", "first"] {
-        scene.apply_and_wait(&route(NAMESPACE, "home", version), 0, "1 of 1").await?;
+        scene
+            .apply_and_wait(&route(NAMESPACE, "home", version), 0, "1 of 1")
+            .await?;
         all_get(scene, "none", 200, version).await?;
     }
-    scene.apply_and_wait(&policy("hone", "keys"), 1, "there is no HTTPRoute every-proxy/hone").await?;
+    scene
+        .apply_and_wait(&policy("hone", "keys"), 1, "there is no HTTPRoute every-proxy/hone")
+        .await?;
     scene.apply_and_wait(&policy("home", "kees"), 1, "EGX-2211").await?;
     scene.apply_and_wait(&policy("home", "keys"), 0, "1 of 1").await?;
     all_get(scene, "none", 401, "").await?;
@@ -99,13 +122,26 @@ async fn changes_are_served_at_once(scene: &TwoReplicas<'_>) -> anyhow::Result<(
 }
 
 async fn a_missing_address_is_a_warning(scene: &TwoReplicas<'_>) -> anyhow::Result<()> {
-    scene.expect(0, "wait gateway/pending", "has no address (EGX-6102)").await?;
-    scene.expect(4, "wait gateway/pending --fail-on warning --timeout=1s", "EGX-6102").await?;
+    scene
+        .expect(0, "wait gateway/pending", "has no address (EGX-6102)")
+        .await?;
+    scene
+        .expect(4, "wait gateway/pending --fail-on warning --timeout=1s", "EGX-6102")
+        .await?;
     for command in ["status", "explain"] {
-        scene.expect(0, &format!("{command} gateway/pending"), "EGX-6102").await?;
-        scene.expect(1, &format!("{command} gateway/pending --fail-on warning"), "EGX-6102").await?;
+        scene
+            .expect(0, &format!("{command} gateway/pending"), "EGX-6102")
+            .await?;
+        scene
+            .expect(1, &format!("{command} gateway/pending --fail-on warning"), "EGX-6102")
+            .await?;
     }
-    scene.cluster.kubectl.run(&["delete", "gateway/pending", "-n", NAMESPACE]).await.map(drop)
+    scene
+        .cluster
+        .kubectl
+        .run(&["delete", "gateway/pending", "-n", NAMESPACE])
+        .await
+        .map(drop)
 }
 
 /// The Deployment's count matches the streams, so only the pod's name shows that it is missing.
@@ -120,12 +156,30 @@ async fn a_ready_pod_that_is_not_connected_is_named(scene: &TwoReplicas<'_>) -> 
         .apply(&[&json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}).to_string()])
         .await?;
     let checked = async {
-        let explain = async || scene.expect(3, "explain securitypolicy/key", "unconnected is ready").await;
+        let explain = async || {
+            scene
+                .expect(3, "explain securitypolicy/key", "unconnected is ready")
+                .await
+        };
         wait::within(WAIT_TIMEOUT, "a ready pod", explain).await?;
-        for object in ["httproute/home", "gateway/edge", "secret/keys", "envoyproxy/edge", "gatewayclass/eg"] {
-            scene.expect(3, &format!("status {object}"), "only 2 of 3 proxies").await?;
+        for object in [
+            "httproute/home",
+            "gateway/edge",
+            "secret/keys",
+            "envoyproxy/edge",
+            "gatewayclass/eg",
+        ] {
+            scene
+                .expect(3, &format!("status {object}"), "only 2 of 3 proxies")
+                .await?;
         }
-        scene.expect(4, "wait securitypolicy/key --for=acked --timeout=1s", "only 2 of 3 proxies").await?;
+        scene
+            .expect(
+                4,
+                "wait securitypolicy/key --for=acked --timeout=1s",
+                "only 2 of 3 proxies",
+            )
+            .await?;
         let printed = scene.run_plugin("check", "").await?;
         ensure!(printed.code != 0, "check passes: {}", printed.out);
         Ok(())
@@ -138,19 +192,33 @@ async fn a_ready_pod_that_is_not_connected_is_named(scene: &TwoReplicas<'_>) -> 
 
 async fn a_frozen_replica_is_waited_for(scene: &TwoReplicas<'_>, processes: &Path) -> anyhow::Result<()> {
     let proxies: Value = serde_json::from_str(&scene.run_plugin("proxies edge -o json", "").await?.out)?;
-    let replica = proxies["items"][0]["agent"].as_str().context("the proxy has no agent")?;
-    let pod = scene.cluster.kubectl.get(&["pod", replica, "-n", CONTROL_PLANE]).await?;
-    let id = pod["status"]["containerStatuses"][0]["containerID"].as_str().context("the agent has no container")?;
+    let replica = proxies["items"][0]["agent"]
+        .as_str()
+        .context("the proxy has no agent")?;
+    let pod = scene
+        .cluster
+        .kubectl
+        .get(&["pod", replica, "-n", CONTROL_PLANE])
+        .await?;
+    let id = pod["status"]["containerStatuses"][0]["containerID"]
+        .as_str()
+        .context("the agent has no container")?;
     let signal = async |name: &str| {
         let mut ctr = tokio::process::Command::new("ctr");
-        ctr.arg("-a").arg(processes.join("containerd.sock")).args(["-n", "k8s.io", "tasks", "kill", "-s", name]);
+        ctr.arg("-a")
+            .arg(processes.join("containerd.sock"))
+            .args(["-n", "k8s.io", "tasks", "kill", "-s", name]);
         let status = ctr.arg(id.trim_start_matches("containerd://")).status().await?;
         ensure!(status.success(), "ctr can't send {name} to {replica}");
         Ok(())
     };
     signal("SIGSTOP").await?;
     let checked = async {
-        scene.cluster.kubectl.apply(&[&route(NAMESPACE, "home", "frozen")]).await?;
+        scene
+            .cluster
+            .kubectl
+            .apply(&[&route(NAMESPACE, "home", "frozen")])
+            .await?;
         // A query that reaches the frozen replica gets no answer, so several are sent at once.
         wait::within(WAIT_TIMEOUT, "an answer of the other replica", async || {
             let wait = "wait httproute/home --for=acked --timeout=1ms --request-timeout=5s";
@@ -161,7 +229,10 @@ async fn a_frozen_replica_is_waited_for(scene: &TwoReplicas<'_>, processes: &Pat
             )?);
             assert!(all.iter().all(|printed| printed.code != 0), "wait passes: {all:#?}");
             let named = format!("agent replica {replica} did not respond");
-            ensure!(all.iter().any(|printed| check(printed, 4, wait, &named).is_ok()), "{all:#?}");
+            ensure!(
+                all.iter().any(|printed| check(printed, 4, wait, &named).is_ok()),
+                "{all:#?}"
+            );
             Ok(())
         })
         .await
@@ -175,7 +246,9 @@ async fn a_frozen_replica_is_waited_for(scene: &TwoReplicas<'_>, processes: &Pat
 
 async fn changes_without_an_agent_are_not_confirmed(scene: &TwoReplicas<'_>) -> anyhow::Result<()> {
     let kubectl = &scene.cluster.kubectl;
-    scene.apply_and_wait(&route(NAMESPACE, "home", "last"), 0, "1 of 1").await?;
+    scene
+        .apply_and_wait(&route(NAMESPACE, "home", "last"), 0, "1 of 1")
+        .await?;
     wait::within(WAIT_TIMEOUT, "a status for the Route's generation", async || {
         let route = kubectl.get(&["httproute/home", "-n", NAMESPACE]).await?;
         let observed = route.pointer("/status/parents/0/conditions/0/observedGeneration");
@@ -186,10 +259,22 @@ async fn changes_without_an_agent_are_not_confirmed(scene: &TwoReplicas<'_>) -> 
     scale_agents(scene.cluster, 0).await?;
     kubectl.apply(&[&keys("three")]).await?;
     for object in ["securitypolicy/key", "secret/keys", "httproute/home"] {
-        scene.expect(3, &format!("explain {object}"), "may have an earlier version of Secret every-proxy/keys").await?;
+        scene
+            .expect(
+                3,
+                &format!("explain {object}"),
+                "may have an earlier version of Secret every-proxy/keys",
+            )
+            .await?;
     }
-    kubectl.run(&["delete", "pod", "-l", "app=echo", "-n", NAMESPACE]).await?;
-    let outdated = async || scene.expect(1, "explain httproute/home", "out of date: the agent is stopped").await;
+    kubectl
+        .run(&["delete", "pod", "-l", "app=echo", "-n", NAMESPACE])
+        .await?;
+    let outdated = async || {
+        scene
+            .expect(1, "explain httproute/home", "out of date: the agent is stopped")
+            .await
+    };
     wait::within(WAIT_TIMEOUT, "a new endpoint", outdated).await?;
 
     // The proxies reconnect at different times.

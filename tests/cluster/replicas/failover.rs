@@ -42,8 +42,13 @@ pub(crate) async fn plugin_queries_the_other_replica_when_one_hangs_or_dies(
 
 /// Fails unless an agent answers.
 async fn query(who: &Kubectl) -> anyhow::Result<()> {
-    let printed = who.output(&["gateway", "status", "-n", NAMESPACE, "--request-timeout=40s"]).await?;
-    ensure!(printed.out.contains("listed") && !printed.err.contains("source: the cluster"), "{printed:#?}");
+    let printed = who
+        .output(&["gateway", "status", "-n", NAMESPACE, "--request-timeout=40s"])
+        .await?;
+    ensure!(
+        printed.out.contains("listed") && !printed.err.contains("source: the cluster"),
+        "{printed:#?}"
+    );
     Ok(())
 }
 
@@ -55,7 +60,10 @@ fn process_of(pod: &str) -> anyhow::Result<Pid> {
         let name = std::fs::read_to_string(entry.path().join("comm")).ok();
         name.filter(|name| ["gateway-agent", "envoy-gateway"].contains(&name.trim()))?;
         let environment = std::fs::read(entry.path().join("environ")).ok()?;
-        environment.split(|byte| *byte == 0).any(|it| it == variable.as_bytes()).then_some(pid)
+        environment
+            .split(|byte| *byte == 0)
+            .any(|it| it == variable.as_bytes())
+            .then_some(pid)
     });
     found.with_context(|| format!("no process of {pod}"))
 }

@@ -33,7 +33,11 @@ impl TwoReplicas<'_> {
             cluster.create_namespace(namespace).await?;
             let gateway = gateway(namespace, "edge", listeners, "envoyDeployment: {replicas: 2}");
             cluster.kubectl.apply(&[&class(CLASS), &gateway, objects]).await?;
-            let scene = TwoReplicas { cluster, namespace, address: cluster.address(namespace, "edge").await? };
+            let scene = TwoReplicas {
+                cluster,
+                namespace,
+                address: cluster.address(namespace, "edge").await?,
+            };
             scene.expect(0, "wait gateway/edge --fail-on warning", "").await?;
             test(&scene).await
         };
@@ -45,8 +49,15 @@ impl TwoReplicas<'_> {
 
     /// Runs a command of the plugin in the namespace, with `stdin`.
     async fn run_plugin(&self, command: &str, stdin: &str) -> anyhow::Result<KubectlOutput> {
-        let namespace = (command != "check").then_some(["-n", self.namespace]).into_iter().flatten();
-        let words: Vec<&str> = ["gateway"].into_iter().chain(command.split(' ')).chain(namespace).collect();
+        let namespace = (command != "check")
+            .then_some(["-n", self.namespace])
+            .into_iter()
+            .flatten();
+        let words: Vec<&str> = ["gateway"]
+            .into_iter()
+            .chain(command.split(' '))
+            .chain(namespace)
+            .collect();
         self.cluster.kubectl.output_with_stdin(&words, stdin).await
     }
 
@@ -63,7 +74,10 @@ impl TwoReplicas<'_> {
 }
 
 fn check(printed: &KubectlOutput, code: i32, command: &str, text: &str) -> anyhow::Result<()> {
-    let all = format!("{} {}", printed.out, printed.err).split_whitespace().collect::<Vec<_>>().join(" ");
+    let all = format!("{} {}", printed.out, printed.err)
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
     let KubectlOutput { code: found, out, err } = printed;
     ensure!(
         *found == code && all.contains(text),
@@ -75,10 +89,16 @@ fn check(printed: &KubectlOutput, code: i32, command: &str, text: &str) -> anyho
 /// Scales the agent, and waits until exactly that many replicas run.
 async fn scale_agents(cluster: &Cluster, replicas: usize) -> anyhow::Result<()> {
     let flag = format!("--replicas={replicas}");
-    cluster.kubectl.run(&["scale", "deployment/envoy-gateway", "-n", CONTROL_PLANE, &flag]).await?;
+    cluster
+        .kubectl
+        .run(&["scale", "deployment/envoy-gateway", "-n", CONTROL_PLANE, &flag])
+        .await?;
     cluster.agents_ready().await?;
     wait::within(WAIT_TIMEOUT, "the number of agents", async || {
-        let pods = cluster.kubectl.list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"]).await?;
+        let pods = cluster
+            .kubectl
+            .list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"])
+            .await?;
         ensure!(pods.len() == replicas, "there are {}", pods.len());
         Ok(())
     })

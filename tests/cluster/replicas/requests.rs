@@ -52,7 +52,10 @@ pub(crate) async fn failures_at_any_proxy_are_shown(cluster: Arc<Cluster>) -> an
         route("mtls", "mtls", "one", "[]"),
         policy("proxied", "proxyProtocol: {optional: false}"),
         policy("traced", "proxyProtocol: {optional: false}"),
-        policy("mtls", "tls: {clientValidation: {caCertificateRefs: [{kind: ConfigMap, group: '', name: clients}]}}"),
+        policy(
+            "mtls",
+            "tls: {clientValidation: {caCertificateRefs: [{kind: ConfigMap, group: '', name: clients}]}}",
+        ),
         format!(
             "apiVersion: gateway.networking.k8s.io/v1
 kind: UDPRoute
@@ -65,7 +68,10 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
         scene.apply_and_wait(&objects, 0, "").await?;
         send(scene.address.ip(), own, &authority).await?;
         // Each replica has a part of the requests, and either one answers.
-        let (all, endpoint) = (format!("{REQUESTS} requests"), SocketAddr::new(own, failing).to_string());
+        let (all, endpoint) = (
+            format!("{REQUESTS} requests"),
+            SocketAddr::new(own, failing).to_string(),
+        );
         for _ in 0..3 {
             tokio::try_join!(
                 scene.expect(0, "explain httproute/rewritten", &all),
@@ -75,32 +81,67 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
         for (object, finding) in FINDINGS {
             // Requests are recent for 30 seconds.
             send(scene.address.ip(), own, &authority).await?;
-            let explain = async || scene.expect(1, &format!("explain {object} --fail-on warning"), finding).await;
+            let explain = async || {
+                scene
+                    .expect(1, &format!("explain {object} --fail-on warning"), finding)
+                    .await
+            };
             wait::within(WAIT_TIMEOUT, finding, explain).await?;
             let [explain, status, wait] = ["explain", "status", "wait"].map(|command| format!("{command} {object}"));
             let code = scene.run_plugin(&explain, "").await?.code;
             // Only the closed port isn't something that a client can cause, or that other endpoints make up for.
-            ensure!(code == 0 || finding == "EGX-5130", "explain {object} exited with {code}");
-            tokio::try_join!(scene.expect(code, &status, "EGX-51"), scene.expect(code, &wait, finding))?;
+            ensure!(
+                code == 0 || finding == "EGX-5130",
+                "explain {object} exited with {code}"
+            );
+            tokio::try_join!(
+                scene.expect(code, &status, "EGX-51"),
+                scene.expect(code, &wait, finding)
+            )?;
         }
         let printed = scene.run_plugin("check", "").await?;
-        ensure!(printed.out.contains(&format!("-n {NAMESPACE}")), "check shows none of them: {}", printed.out);
+        ensure!(
+            printed.out.contains(&format!("-n {NAMESPACE}")),
+            "check shows none of them: {}",
+            printed.out
+        );
 
         // The agent sends these through a port-forward to a proxy. The request that succeeds has its own listener,
         // because it proves that the Route serves.
-        scene.expect(0, "trace http://traced.example.com:83/api/cart --live --haproxy-protocol", "200").await?;
-        scene.expect(1, "trace https://mtls.example.com/api/cart --live --insecure", "client certificate").await?;
+        scene
+            .expect(
+                0,
+                "trace http://traced.example.com:83/api/cart --live --haproxy-protocol",
+                "200",
+            )
+            .await?;
+        scene
+            .expect(
+                1,
+                "trace https://mtls.example.com/api/cart --live --insecure",
+                "client certificate",
+            )
+            .await?;
 
         for (route, port) in [("rewritten", 80), ("proxied", 82)] {
             let reported = async || {
                 send_to_route(scene.address.ip(), route, port).await;
-                scene.expect(1, &format!("explain httproute/{route} --fail-on warning"), "EGX-512").await
+                scene
+                    .expect(1, &format!("explain httproute/{route} --fail-on warning"), "EGX-512")
+                    .await
             };
             wait::within(WAIT_TIMEOUT, route, reported).await?;
-            scene.expect(0, &format!("explain httproute/{route} --fix=apply --yes"), "").await?;
+            scene
+                .expect(0, &format!("explain httproute/{route} --fix=apply --yes"), "")
+                .await?;
             let recovered = async || {
-                ensure!(send_to_route(scene.address.ip(), route, port).await == REQUESTS, "requests still fail");
-                scene.expect(0, &format!("explain httproute/{route} --fail-on warning"), "").await
+                ensure!(
+                    send_to_route(scene.address.ip(), route, port).await == REQUESTS,
+                    "requests still fail"
+                );
+                scene
+                    .expect(0, &format!("explain httproute/{route} --fail-on warning"), "")
+                    .await
             };
             wait::within(WAIT_TIMEOUT, route, recovered).await?;
         }
@@ -113,7 +154,9 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
 async fn send_to_route(gateway: IpAddr, route: &str, port: u16) -> usize {
     let mut succeeded = 0;
     for _ in 0..REQUESTS {
-        let response = get(&format!("{route}.example.com/api/cart")).send_to(SocketAddr::new(gateway, port)).await;
+        let response = get(&format!("{route}.example.com/api/cart"))
+            .send_to(SocketAddr::new(gateway, port))
+            .await;
         succeeded += usize::from(response.is_ok_and(|it| it.status == 200));
     }
     succeeded
@@ -123,22 +166,37 @@ async fn send_to_route(gateway: IpAddr, route: &str, port: u16) -> usize {
 async fn send(gateway: IpAddr, own: IpAddr, authority: &TestCa) -> anyhow::Result<()> {
     let at = |port| SocketAddr::new(gateway, port);
     let status = async |host: &str, port| {
-        get(&format!("{host}.example.com/api/cart")).send_to(at(port)).await.map(|it| it.status)
+        get(&format!("{host}.example.com/api/cart"))
+            .send_to(at(port))
+            .await
+            .map(|it| it.status)
     };
     let mut failed = 0;
     for _ in 0..REQUESTS {
-        ensure!(status("other", 81).await? == 404 && status("rewritten", 80).await? == 404, "a request succeeds");
-        ensure!(status("proxied", 82).await.is_err(), "a request without a PROXY header gets a response");
+        ensure!(
+            status("other", 81).await? == 404 && status("rewritten", 80).await? == 404,
+            "a request succeeds"
+        );
+        ensure!(
+            status("proxied", 82).await.is_err(),
+            "a request without a PROXY header gets a response"
+        );
         failed += usize::from(status("three", 80).await? == 500);
         let without_certificate = async {
             let mut connection =
                 Connection::open_tls(own, at(443), "mtls.example.com", authority.client_config()).await?;
             connection.send(&get("mtls.example.com/api/cart")).await
         };
-        ensure!(without_certificate.await.is_err(), "a client without a certificate gets a response");
+        ensure!(
+            without_certificate.await.is_err(),
+            "a client without a certificate gets a response"
+        );
         UdpSocket::bind((own, 0)).await?.send_to(b"hello", at(9001)).await?;
     }
-    ensure!((1..REQUESTS).contains(&failed), "{failed} requests reached the endpoint that fails");
+    ensure!(
+        (1..REQUESTS).contains(&failed),
+        "{failed} requests reached the endpoint that fails"
+    );
     Ok(())
 }
 
@@ -146,8 +204,13 @@ async fn send(gateway: IpAddr, own: IpAddr, authority: &TestCa) -> anyhow::Resul
 async fn backend(address: IpAddr, status: StatusCode) -> anyhow::Result<u16> {
     let listener = TcpListener::bind((address, 0)).await?;
     let port = listener.local_addr()?.port();
-    let respond =
-        move |uri: Uri| async move { if uri.path().starts_with("/api/") { status } else { StatusCode::NOT_FOUND } };
+    let respond = move |uri: Uri| async move {
+        if uri.path().starts_with("/api/") {
+            status
+        } else {
+            StatusCode::NOT_FOUND
+        }
+    };
     tokio::spawn(async move { axum::serve(listener, axum::Router::new().fallback(respond)).await });
     Ok(port)
 }

@@ -26,7 +26,9 @@ pub(crate) async fn upgrade_from_a_release_keeps_quarantine_and_backup(cluster: 
     let kubectl = &cluster.kubectl;
     kubectl.run(&["gateway", "uninstall", "--yes"]).await?;
     wait::within(WAIT_TIMEOUT, "the end of all agents", async || {
-        let pods = kubectl.list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"]).await?;
+        let pods = kubectl
+            .list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"])
+            .await?;
         ensure!(pods.is_empty(), "agents still run");
         Ok(())
     })
@@ -36,13 +38,25 @@ pub(crate) async fn upgrade_from_a_release_keeps_quarantine_and_backup(cluster: 
     let release = RELEASE.replace(REPLACED_IMAGE, &cluster.image);
     let apply = ["apply", "--server-side", "--field-manager", MANAGER, "-f", "-"];
     let applied = kubectl.output_with_stdin(&apply, &release).await?;
-    ensure!(applied.code == 0, "the release's objects can't be applied: {}", applied.err);
+    ensure!(
+        applied.code == 0,
+        "the release's objects can't be applied: {}",
+        applied.err
+    );
     let (quarantine, backup) = stored_data(&cluster).await?;
     ensure!(quarantine.len() == 2, "the fixture quarantines {:?}", quarantine.keys());
 
-    kubectl.run(&["gateway", "upgrade", "--yes", "--image", &cluster.image]).await?;
-    let agent = kubectl.get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
-    ensure!(agent["spec"]["template"]["spec"]["containers"][0]["image"] == *cluster.image, "{}", agent["spec"]);
+    kubectl
+        .run(&["gateway", "upgrade", "--yes", "--image", &cluster.image])
+        .await?;
+    let agent = kubectl
+        .get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE])
+        .await?;
+    ensure!(
+        agent["spec"]["template"]["spec"]["containers"][0]["image"] == *cluster.image,
+        "{}",
+        agent["spec"]
+    );
     quarantine_is_in_effect(&cluster).await?;
     let after = stored_data(&cluster).await?;
     ensure!(after.0 == quarantine, "the quarantine changed: {:#?}", after.0);
@@ -56,18 +70,34 @@ pub(crate) async fn upgrade_from_a_release_keeps_quarantine_and_backup(cluster: 
         &config,
         "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\nprovider: {type: Kubernetes}\n",
     )?;
-    cluster.install(&["--take-over", "--accept-differences", "--config", &config.path().to_string_lossy()]).await?;
-    kubectl.run(&["delete", "secret", TAKE_OVER_BACKUP, "-n", CONTROL_PLANE]).await.map(drop)
+    cluster
+        .install(&[
+            "--take-over",
+            "--accept-differences",
+            "--config",
+            &config.path().to_string_lossy(),
+        ])
+        .await?;
+    kubectl
+        .run(&["delete", "secret", TAKE_OVER_BACKUP, "-n", CONTROL_PLANE])
+        .await
+        .map(drop)
 }
 
 /// The records of the quarantine, and the data of the backup.
 async fn stored_data(cluster: &Cluster) -> anyhow::Result<(BTreeMap<String, Value>, Value)> {
-    let map = cluster.kubectl.get(&["configmap", REFUSED_CONFIG_MAP, "-n", CONTROL_PLANE]).await?;
+    let map = cluster
+        .kubectl
+        .get(&["configmap", REFUSED_CONFIG_MAP, "-n", CONTROL_PLANE])
+        .await?;
     let mut records = BTreeMap::new();
     for (name, text) in map["data"].as_object().into_iter().flatten() {
         records.insert(name.clone(), serde_json::from_str(text.as_str().unwrap_or_default())?);
     }
-    let secret = cluster.kubectl.get(&["secret", TAKE_OVER_BACKUP, "-n", CONTROL_PLANE]).await?;
+    let secret = cluster
+        .kubectl
+        .get(&["secret", TAKE_OVER_BACKUP, "-n", CONTROL_PLANE])
+        .await?;
     Ok((records, secret["data"].clone()))
 }
 
@@ -76,14 +106,27 @@ async fn quarantine_is_in_effect(cluster: &Cluster) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     wait::within(WAIT_TIMEOUT, "the quarantine of the release", async || {
         let service = cluster.owned_by_gateway("service", NAMESPACE, "edge").await?;
-        let address = service["status"]["loadBalancer"]["ingress"][0]["ip"].as_str().context("no address")?;
-        let response = home_request(NAMESPACE).send_to((address.parse::<std::net::IpAddr>()?, 80).into()).await?;
+        let address = service["status"]["loadBalancer"]["ingress"][0]["ip"]
+            .as_str()
+            .context("no address")?;
+        let response = home_request(NAMESPACE)
+            .send_to((address.parse::<std::net::IpAddr>()?, 80).into())
+            .await?;
         ensure!(response.status == 302, "{}: {}", response.status, response.body);
         let proxies = format!("gateway.envoyproxy.io/owning-gateway-namespace={NAMESPACE}");
-        let log = kubectl.run(&["logs", "-n", CONTROL_PLANE, "-l", &proxies, "-c", "envoy", "--tail=-1"]).await?;
-        ensure!(log.lines().any(|line| line == "accepted before the upgrade"), "no access log: {log}");
+        let log = kubectl
+            .run(&["logs", "-n", CONTROL_PLANE, "-l", &proxies, "-c", "envoy", "--tail=-1"])
+            .await?;
+        ensure!(
+            log.lines().any(|line| line == "accepted before the upgrade"),
+            "no access log: {log}"
+        );
         let patch = kubectl.get(&["envoypatchpolicy", "duplicate", "-n", NAMESPACE]).await?;
-        ensure!(patch["status"].to_string().contains("rejected by Envoy: "), "{}", patch["status"]);
+        ensure!(
+            patch["status"].to_string().contains("rejected by Envoy: "),
+            "{}",
+            patch["status"]
+        );
         Ok(())
     })
     .await
@@ -92,14 +135,24 @@ async fn quarantine_is_in_effect(cluster: &Cluster) -> anyhow::Result<()> {
 /// `uninstall --restore` gives every object of the backup its earlier owner and content.
 async fn backup_is_restored(cluster: &Cluster, release: &Value) -> anyhow::Result<()> {
     let mut items = release["items"].as_array().into_iter().flatten();
-    let secret =
-        items.find(|item| item["metadata"]["name"] == TAKE_OVER_BACKUP).context("the fixture has no backup")?;
+    let secret = items
+        .find(|item| item["metadata"]["name"] == TAKE_OVER_BACKUP)
+        .context("the fixture has no backup")?;
     let saved: Vec<Value> = serde_json::from_str(secret["stringData"]["objects.json"].as_str().unwrap_or_default())?;
-    ensure!(saved.iter().any(|object| object["kind"] == "Deployment"), "the backup has no Deployment");
-    cluster.kubectl.run(&["gateway", "uninstall", "--restore", "--yes"]).await?;
+    ensure!(
+        saved.iter().any(|object| object["kind"] == "Deployment"),
+        "the backup has no Deployment"
+    );
+    cluster
+        .kubectl
+        .run(&["gateway", "uninstall", "--restore", "--yes"])
+        .await?;
     cluster.agents_ready().await?;
     let list = serde_json::json!({"apiVersion": "v1", "kind": "List", "items": saved}).to_string();
-    let found = cluster.kubectl.output_with_stdin(&["get", "-f", "-", "-o", "json"], &list).await?;
+    let found = cluster
+        .kubectl
+        .output_with_stdin(&["get", "-f", "-", "-o", "json"], &list)
+        .await?;
     ensure!(found.code == 0, "objects of the backup are missing: {}", found.err);
     let found: Value = serde_json::from_str(&found.out)?;
     for (index, object) in saved.iter().enumerate() {

@@ -58,7 +58,10 @@ pub(super) async fn prepare(cluster: &Cluster) -> anyhow::Result<()> {
         wait::within(WAIT_TIMEOUT, "a namespace", async || {
             cluster.create_namespace(namespace).await?;
             let there = cluster.kubectl.get(&["namespace", namespace]).await?;
-            ensure!(there["status"]["phase"] == "Active", "an earlier test's is still being deleted");
+            ensure!(
+                there["status"]["phase"] == "Active",
+                "an earlier test's is still being deleted"
+            );
             Ok(())
         })
         .await?;
@@ -79,13 +82,17 @@ pub(crate) async fn mistake_is_diagnosed(cluster: Arc<Cluster>, case: Case) -> a
     let applied = progress.replace(manifests(&case)?).await;
     progress.save()?;
     let is_admitted = applied?;
-    ensure!(is_admitted != NOT_ADMITTED.contains(&case.name.as_str()), "admitted by the API server: {is_admitted}");
+    ensure!(
+        is_admitted != NOT_ADMITTED.contains(&case.name.as_str()),
+        "admitted by the API server: {is_admitted}"
+    );
     if !is_admitted {
         return Ok(());
     }
 
     let as_admin = explained(&cluster.kubectl, &case).await?;
-    case.check_report(&as_admin).map_err(|why| anyhow!("as the administrator: {why}"))?;
+    case.check_report(&as_admin)
+        .map_err(|why| anyhow!("as the administrator: {why}"))?;
 
     let (user, _kubeconfig) = namespace_user(&cluster, "shop").await?;
     let as_user = explained(&user, &case).await?;
@@ -105,19 +112,37 @@ pub(crate) async fn most_mistakes_were_admitted_and_analyze_reads_them(cluster: 
     let mut progress = Progress::load()?;
     progress.replace(Vec::new()).await?;
 
-    let Progress { objects: _, compared, found_by_namespace_user } = progress;
+    let Progress {
+        objects: _,
+        compared,
+        found_by_namespace_user,
+    } = progress;
     ensure!(compared >= 100, "only {compared} mistakes were compared");
-    ensure!(found_by_namespace_user >= 30, "a user of one namespace found only {found_by_namespace_user}");
+    ensure!(
+        found_by_namespace_user >= 30,
+        "a user of one namespace found only {found_by_namespace_user}"
+    );
     let preview: Value = serde_json::from_str(&analyzed.out).with_context(|| analyzed.err.clone())?;
-    ensure!(preview["migration"].is_object() && preview["migration"]["unknown"].is_null(), "{}", preview["migration"]);
+    ensure!(
+        preview["migration"].is_object() && preview["migration"]["unknown"].is_null(),
+        "{}",
+        preview["migration"]
+    );
     Ok(())
 }
 
 /// The other tests keep their GatewayClass.
 fn with_own_gateway_class(case: MistakeCase) -> MistakeCase {
-    let class = [("name: eg", "name: agentless"), ("gatewayClassName: eg", "gatewayClassName: agentless")];
+    let class = [
+        ("name: eg", "name: agentless"),
+        ("gatewayClassName: eg", "gatewayClassName: agentless"),
+    ];
     let mut case = case.with_replacements(&class.map(|(from, to)| (from.to_owned(), to.to_owned())));
-    case.head.answer.object = case.head.answer.object.replace("GatewayClass eg", "GatewayClass agentless");
+    case.head.answer.object = case
+        .head
+        .answer
+        .object
+        .replace("GatewayClass eg", "GatewayClass agentless");
     case
 }
 
@@ -129,7 +154,11 @@ async fn explained(who: &Kubectl, case: &MistakeCase) -> anyhow::Result<Report> 
         format!("explain {kind}/{name} -n {namespace} --control-plane-namespace {AGENTLESS_CONTROL_PLANE} -o json");
     let printed = gateway(who, &command).await?;
     let mut answer = report(&printed).with_context(|| case.name.clone())?;
-    ensure!(printed.code != 0 && answer.source.is_some(), "{}: {printed:#?}", case.name);
+    ensure!(
+        printed.code != 0 && answer.source.is_some(),
+        "{}: {printed:#?}",
+        case.name
+    );
     answer.layers.truncate(3);
     Ok(answer)
 }
@@ -146,7 +175,11 @@ fn manifests(case: &MistakeCase) -> anyhow::Result<Vec<Value>> {
         let mut object = Value::deserialize(document).with_context(|| case.name.clone())?;
         // The cluster assigns the address, and a selector would replace the endpoints.
         let is_service = object["kind"] == "Service";
-        if let Some(spec) = object.get_mut("spec").and_then(Value::as_object_mut).filter(|_| is_service) {
+        if let Some(spec) = object
+            .get_mut("spec")
+            .and_then(Value::as_object_mut)
+            .filter(|_| is_service)
+        {
             spec.retain(|field, _| field != "clusterIP" && field != "selector");
         }
         if object.is_object() && object["metadata"]["namespace"] != CONTROL_PLANE {
@@ -189,14 +222,21 @@ impl Progress {
         let changed = all.filter(|kind| of_kind(&self.objects, kind) != of_kind(&wanted, kind));
         let changed: BTreeSet<String> = changed.map(Value::to_string).collect();
         let is_changed = |object: &Value| changed.contains(&object["kind"].to_string());
-        for object in self.objects.iter().filter(|it| is_changed(it) && it["kind"] != "Namespace") {
+        for object in self
+            .objects
+            .iter()
+            .filter(|it| is_changed(it) && it["kind"] != "Namespace")
+        {
             let (api, name) = api_and_name(&client, object)?;
             api.delete(name, &DeleteParams::default()).await?;
         }
         self.objects.retain(|object| !is_changed(object));
         for object in wanted.into_iter().filter(is_changed) {
             let (api, name) = api_and_name(&client, &object)?;
-            match api.patch(name, &PatchParams::apply("tests").force(), &Patch::Apply(&object)).await {
+            match api
+                .patch(name, &PatchParams::apply("tests").force(), &Patch::Apply(&object))
+                .await
+            {
                 Ok(_) => self.objects.push(object),
                 // Server-side apply reports a field that the schema lacks with 500.
                 Err(kube::Error::Api(status)) if matches!(status.code, 400 | 422 | 500) => return Ok(false),
@@ -209,7 +249,9 @@ impl Progress {
 
 fn api_and_name<'o>(client: &Client, object: &'o Value) -> anyhow::Result<(Api<DynamicObject>, &'o str)> {
     let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-    let names = ObjectKind::named(text("/kind")).ok_or_else(|| anyhow!("no kind {}", object["kind"]))?.names();
+    let names = ObjectKind::named(text("/kind"))
+        .ok_or_else(|| anyhow!("no kind {}", object["kind"]))?
+        .names();
     let version = text("/apiVersion").rsplit('/').next().unwrap_or_default();
     let resource =
         ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(names.group, version, names.kind), names.plural);

@@ -43,11 +43,19 @@ async fn answer(State((backend, served)): State<(String, Arc<AtomicUsize>)>, req
     if let Some(milliseconds) = number("/delay/") {
         tokio::time::sleep(Duration::from_millis(milliseconds.into())).await;
     }
-    let status = number("/status/").and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or(StatusCode::OK);
-    let bytes = axum::body::to_bytes(body, usize::MAX).await.map(|body| body.len()).unwrap_or_default();
+    let status = number("/status/")
+        .and_then(|status| StatusCode::from_u16(status).ok())
+        .unwrap_or(StatusCode::OK);
+    let bytes = axum::body::to_bytes(body, usize::MAX)
+        .await
+        .map(|body| body.len())
+        .unwrap_or_default();
     let mut headers: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (name, value) in &parts.headers {
-        headers.entry(name.to_string()).or_default().push(String::from_utf8_lossy(value.as_bytes()).into_owned());
+        headers
+            .entry(name.to_string())
+            .or_default()
+            .push(String::from_utf8_lossy(value.as_bytes()).into_owned());
     }
     // HTTP/2 has the host in the address.
     let host = headers.get("host").and_then(|values| values.first()).cloned();
@@ -61,5 +69,9 @@ async fn answer(State((backend, served)): State<(String, Arc<AtomicUsize>)>, req
         "headers": headers,
         "bytes": bytes,
     });
-    (status, [(header::CONTENT_TYPE, "application/json")], format!("{document}\n"))
+    (
+        status,
+        [(header::CONTENT_TYPE, "application/json")],
+        format!("{document}\n"),
+    )
 }

@@ -22,7 +22,16 @@ const HOSTS: usize = 40;
 const SERVICES: [&str; 3] = ["red", "green", "blue"];
 const SEGMENTS: &[&str] = &["/a", "/b", "/ab", "/A", "/a.b", "/@a", "/v1"];
 const PLAIN_ENDS: &[&str] = &["", "", "/"];
-const REGEX_ENDS: &[&str] = &["", "/", "$", "(/|$)(.*)", "/(.*)", "/([0-9]+)/(x|yy)", "/?(.*)", "[a-c]*"];
+const REGEX_ENDS: &[&str] = &[
+    "",
+    "/",
+    "$",
+    "(/|$)(.*)",
+    "/(.*)",
+    "/([0-9]+)/(x|yy)",
+    "/?(.*)",
+    "[a-c]*",
+];
 
 const PLAIN_ANNOTATIONS: &[(&str, &str)] = &[
     ("enable-access-log", "true"),
@@ -60,18 +69,41 @@ fn generate_host(rng: &mut SeededRng) -> Vec<Generated> {
             true if index == 0 || rng.below(2) == 0 => (REGEX_ENDS, REGEX_ANNOTATIONS),
             _ => (PLAIN_ENDS, PLAIN_ANNOTATIONS),
         };
-        let path = if segments.is_empty() { "/".to_owned() } else { segments + ends[rng.below(ends.len())] };
+        let path = if segments.is_empty() {
+            "/".to_owned()
+        } else {
+            segments + ends[rng.below(ends.len())]
+        };
         // nginx refuses two locations that are the same.
-        if !ingresses.iter().any(|it| it.path.trim_end_matches('/') == path.trim_end_matches('/')) {
-            let (is_exact, annotation) = (path != "/" && rng.below(4) == 0, annotations[rng.below(annotations.len())]);
-            ingresses.push(Generated { path, is_exact, annotation, service: rng.below(SERVICES.len()) });
+        if !ingresses
+            .iter()
+            .any(|it| it.path.trim_end_matches('/') == path.trim_end_matches('/'))
+        {
+            let (is_exact, annotation) = (
+                path != "/" && rng.below(4) == 0,
+                annotations[rng.below(annotations.len())],
+            );
+            ingresses.push(Generated {
+                path,
+                is_exact,
+                annotation,
+                service: rng.below(SERVICES.len()),
+            });
         }
     }
     ingresses
 }
 
 fn manifests(host: usize, ingresses: &[Generated]) -> String {
-    let manifest = |(index, Generated { path, is_exact, annotation: (name, value), service }): (usize, &Generated)| {
+    let manifest = |(
+        index,
+        Generated {
+            path,
+            is_exact,
+            annotation: (name, value),
+            service,
+        },
+    ): (usize, &Generated)| {
         let backend = json!({"service": {"name": SERVICES[*service], "port": {"number": 80}}});
         let path = json!({"path": path, "pathType": if *is_exact { "Exact" } else { "ImplementationSpecific" }, "backend": backend});
         let metadata = json!({
@@ -100,12 +132,23 @@ fn server(host: usize, ingresses: &[Generated], ports: &[u16]) -> String {
     locations.extend(Some(&root).filter(|_| !ingresses.iter().any(|it| it.path == "/")));
     locations.sort_by_key(|it| Reverse((it.path.len(), &it.path)));
     let rewrites = |it: &Generated| it.annotation.0 == "rewrite-target" && it.annotation.1 != it.path;
-    let is_regex = locations.iter().any(|it| it.annotation.0 == "use-regex" || rewrites(it));
+    let is_regex = locations
+        .iter()
+        .any(|it| it.annotation.0 == "use-regex" || rewrites(it));
     let mut text = format!("server {{ listen 127.0.0.1:PORT; server_name h{host}.example.com;\n");
     if let Some(it) = ingresses.iter().find(|it| it.annotation.0 == "app-root") {
-        text += &format!("if ($uri = /) {{ return 302 $scheme://$http_host{}; }}\n", it.annotation.1);
+        text += &format!(
+            "if ($uri = /) {{ return 302 $scheme://$http_host{}; }}\n",
+            it.annotation.1
+        );
     }
-    for location @ Generated { path, is_exact, annotation, service } in locations {
+    for location @ Generated {
+        path,
+        is_exact,
+        annotation,
+        service,
+    } in locations
+    {
         let directive = match *annotation {
             ("rewrite-target", target) if rewrites(location) => format!("rewrite \"(?i){path}\" {target} break;"),
             ("permanent-redirect", url) => format!("return 301 \"{url}\";"),
@@ -122,7 +165,10 @@ fn server(host: usize, ingresses: &[Generated], ports: &[u16]) -> String {
             (false, false, false) => vec![format!("{path}/"), format!("= {path}")],
         };
         for matched in matches {
-            text += &format!("location {matched} {{ {directive} proxy_pass http://127.0.0.1:{}; }}\n", ports[*service]);
+            text += &format!(
+                "location {matched} {{ {directive} proxy_pass http://127.0.0.1:{}; }}\n",
+                ports[*service]
+            );
         }
     }
     text + "}\n"
@@ -132,7 +178,11 @@ fn server(host: usize, ingresses: &[Generated], ports: &[u16]) -> String {
 fn describe(response: &TestResponse, port: u16) -> String {
     match (response.status, response.header("location")) {
         (200, _) => {
-            format!("{} at default/{}:80", response.echoed("path").as_str().unwrap_or_default(), response.backend())
+            format!(
+                "{} at default/{}:80",
+                response.echoed("path").as_str().unwrap_or_default(),
+                response.backend()
+            )
         }
         (status, Some(location)) => format!("{status} to {}", location.replace(&format!(":{port}/"), "/")),
         (status, None) => status.to_string(),
@@ -150,26 +200,44 @@ async fn prediction_equals_nginx_and_envoy_differs_only_as_reported() {
     }
     let not_found = Nginx::start(ports::server(0), "").await;
     let ports: Vec<u16> = backends.iter().map(|it| it.port).chain([not_found.port]).collect();
-    let servers: String = hosts.iter().enumerate().map(|(host, it)| server(host, it, &ports)).collect();
+    let servers: String = hosts
+        .iter()
+        .enumerate()
+        .map(|(host, it)| server(host, it, &ports))
+        .collect();
     let ingresses: String = hosts.iter().enumerate().map(|(host, it)| manifests(host, it)).collect();
-    let services = SERVICES.iter().zip(&ports).map(|(name, port)| service("default", name, &[("127.0.0.1", *port)]));
+    let services = SERVICES
+        .iter()
+        .zip(&ports)
+        .map(|(name, port)| service("default", name, &[("127.0.0.1", *port)]));
     let (nginx, gateway) = (
         Nginx::start(ports::server(1), &servers).await,
         ConvertedGateway::start(&ingresses, &services.collect::<Vec<_>>().join("---")),
     );
     let conversion = conversion_of(&ingresses);
     let proof = prove(&conversion, &stand_in_certificate());
-    assert!(proof.holds(), "{:#?}", proof.differences.iter().find(|it| it.known.is_none()));
+    assert!(
+        proof.holds(),
+        "{:#?}",
+        proof.differences.iter().find(|it| it.known.is_none())
+    );
     let known: BTreeSet<&str> = proof.differences.iter().map(|it| it.request.as_str()).collect();
-    gateway_tests::wait::until("Envoy listens", async || get("unknown.invalid/").send(gateway.http).await).await;
+    gateway_tests::wait::until("Envoy listens", async || {
+        get("unknown.invalid/").send(gateway.http).await
+    })
+    .await;
 
     let (mut wrong, mut compared) = (Vec::new(), 0);
     // Requests come from this host, which no list names.
-    for probe in
-        conversion.probes.iter().filter(|it| it.request.from.is_none_or(|from| !from.to_string().starts_with("10.")))
+    for probe in conversion
+        .probes
+        .iter()
+        .filter(|it| it.request.from.is_none_or(|from| !from.to_string().starts_with("10.")))
     {
-        let (request, predicted) =
-            (get(&format!("{}{}", probe.request.host, probe.request.target)), &probe.prediction.outcome);
+        let (request, predicted) = (
+            get(&format!("{}{}", probe.request.host, probe.request.target)),
+            &probe.prediction.outcome,
+        );
         if *predicted == Outcome::Closed {
             continue;
         }
@@ -178,25 +246,45 @@ async fn prediction_equals_nginx_and_envoy_differs_only_as_reported() {
         if of_nginx != predicted.to_string()
             || (of_envoy != of_nginx) != known.contains(probe.request.to_string().as_str())
         {
-            wrong.push(format!("{}: predicted {predicted}, nginx {of_nginx}, Envoy {of_envoy}", probe.request));
+            wrong.push(format!(
+                "{}: predicted {predicted}, nginx {of_nginx}, Envoy {of_envoy}",
+                probe.request
+            ));
         }
         compared += 1;
     }
-    assert!(wrong.is_empty(), "{servers}\n{} of {compared} requests:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(
+        wrong.is_empty(),
+        "{servers}\n{} of {compared} requests:\n{}",
+        wrong.len(),
+        wrong.join("\n")
+    );
     assert!(compared > 10 * HOSTS, "only {compared} requests");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn compare_lists_only_the_requests_that_the_gateways_answer_differently() {
     let backend = EchoBackend::start("red").await;
-    let served = [Generated { path: "/a".to_owned(), is_exact: false, annotation: PLAIN_ANNOTATIONS[0], service: 0 }];
+    let served = [Generated {
+        path: "/a".to_owned(),
+        is_exact: false,
+        annotation: PLAIN_ANNOTATIONS[0],
+        service: 0,
+    }];
     let (ingress, not_found) = (manifests(0, &served), Nginx::start(ports::server(0), "").await);
     let server = server(0, &served, &[backend.port, 0, 0, not_found.port]);
     let gateway = ConvertedGateway::start(&ingress, &service("default", "red", &[("127.0.0.1", backend.port)]));
-    get("h0.example.com/a").send_until(gateway.http, |it| it.status == 200, String::new).await;
+    get("h0.example.com/a")
+        .send_until(gateway.http, |it| it.status == 200, String::new)
+        .await;
     let compare = |old: u16| {
         let addresses = [old, gateway.http].map(|port| format!("127.0.0.1:{port}"));
-        let run = || plugin(&["convert", "-f", "-", "--compare", &addresses[0], &addresses[1]], &ingress);
+        let run = || {
+            plugin(
+                &["convert", "-f", "-", "--compare", &addresses[0], &addresses[1]],
+                &ingress,
+            )
+        };
         std::thread::scope(|scope| {
             tokio::task::block_in_place(|| scope.spawn(run).join().expect("the plugin doesn't panic"))
         })
@@ -204,11 +292,16 @@ async fn compare_lists_only_the_requests_that_the_gateways_answer_differently() 
     let same = Nginx::start(ports::server(1), &server).await;
     let (exit, out, err) = compare(same.port);
     assert!(exit == Exit::Success && out.contains(" 0 differ"), "{out}{err}");
-    let different =
-        Nginx::start(ports::server(2), &server.replacen("location", "location /a/below/ { return 403; } location", 1))
-            .await;
+    let different = Nginx::start(
+        ports::server(2),
+        &server.replacen("location", "location /a/below/ { return 403; } location", 1),
+    )
+    .await;
     let (exit, out, err) = compare(different.port);
     let expected = "http://h0.example.com/a/below/x.js\n  old  403\n  new  200\n";
-    assert!(exit == Exit::Problem && out.starts_with(expected) && out.contains(" 1 differ"), "{out}{err}");
+    assert!(
+        exit == Exit::Problem && out.starts_with(expected) && out.contains(" 1 differ"),
+        "{out}{err}"
+    );
     assert_eq!(compare(ports::CLOSED).0, Exit::Undetermined);
 }

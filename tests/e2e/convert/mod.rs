@@ -28,6 +28,10 @@ impl ConvertedGateway {
         let manifests = manifests
             .replace("HTTP\n    port: 80\n", &format!("HTTP\n    port: {http}\n"))
             .replace("HTTPS\n    port: 443\n", &format!("HTTPS\n    port: {https}\n"));
-        Self { _agent: StandaloneAgent::start(AGENT, &envoy::binary(), &[&manifests, others]), http, https }
+        Self {
+            _agent: StandaloneAgent::start(AGENT, &envoy::binary(), &[&manifests, others]),
+            http,
+            https,
+        }
     }
 }

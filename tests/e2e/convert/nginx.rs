@@ -17,8 +17,9 @@ impl Nginx {
     /// Starts one with `servers`, in which `PORT` stands for `port`. Unknown hosts get 404.
     pub(super) async fn start(port: u16, servers: &str) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let temporary =
-            ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|it| format!("{it}_temp_path {it};")).concat();
+        let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+            .map(|it| format!("{it}_temp_path {it};"))
+            .concat();
         let config = format!(
             "daemon off; master_process off; pid pid; error_log stderr crit; events {{}}
             http {{
@@ -27,10 +28,20 @@ impl Nginx {
                 {servers}
             }}"
         );
-        std::fs::write(directory.path().join("nginx.conf"), config.replace("PORT", &port.to_string())).expect("a file");
+        std::fs::write(
+            directory.path().join("nginx.conf"),
+            config.replace("PORT", &port.to_string()),
+        )
+        .expect("a file");
         let mut command = Command::new("nginx");
-        command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(directory.path());
-        let nginx = Self { port, process: command.spawn().expect("nginx is installed"), _directory: directory };
+        command
+            .args(["-e", "stderr", "-c", "nginx.conf", "-p"])
+            .arg(directory.path());
+        let nginx = Self {
+            port,
+            process: command.spawn().expect("nginx is installed"),
+            _directory: directory,
+        };
         wait::until("nginx listens", async || get("unknown.invalid/").send(port).await).await;
         nginx
     }

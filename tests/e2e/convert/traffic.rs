@@ -14,7 +14,10 @@ use super::ConvertedGateway;
 
 /// The Ingress for `NAME.example.com`. Each line of `annotations` lacks the prefix.
 fn ingress(name: &str, annotations: &[&str], more: &str) -> String {
-    let annotations: String = annotations.iter().map(|it| format!("\n    nginx.ingress.kubernetes.io/{it}")).collect();
+    let annotations: String = annotations
+        .iter()
+        .map(|it| format!("\n    nginx.ingress.kubernetes.io/{it}"))
+        .collect();
     format!(
         "---
 apiVersion: networking.k8s.io/v1
@@ -33,16 +36,28 @@ spec:
 
 /// Starts a Service that admits the cookies `ann` and `guest`, and names only the first.
 async fn start_authorizer() -> String {
-    let check =
-        async |request: HeaderMap| {
-            let url = request.get("x-original-url").cloned().expect("the original URL");
-            let mut response = HeaderMap::from_iter([("x-url".parse().expect("a name"), url)]);
-            let cookie = request.get("cookie").and_then(|it| it.to_str().ok()).unwrap_or_default();
-            response.extend((cookie == "ann").then(|| {
-                ("x-user".parse::<axum::http::HeaderName>().expect("a name"), "ann".parse().expect("a value"))
-            }));
-            (if ["ann", "guest"].contains(&cookie) { StatusCode::OK } else { StatusCode::UNAUTHORIZED }, response)
-        };
+    let check = async |request: HeaderMap| {
+        let url = request.get("x-original-url").cloned().expect("the original URL");
+        let mut response = HeaderMap::from_iter([("x-url".parse().expect("a name"), url)]);
+        let cookie = request
+            .get("cookie")
+            .and_then(|it| it.to_str().ok())
+            .unwrap_or_default();
+        response.extend((cookie == "ann").then(|| {
+            (
+                "x-user".parse::<axum::http::HeaderName>().expect("a name"),
+                "ann".parse().expect("a value"),
+            )
+        }));
+        (
+            if ["ann", "guest"].contains(&cookie) {
+                StatusCode::OK
+            } else {
+                StatusCode::UNAUTHORIZED
+            },
+            response,
+        )
+    };
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let port = listener.local_addr().expect("an address").port();
     tokio::spawn(axum::serve(listener, axum::Router::new().route("/check", axum::routing::any(check))).into_future());
@@ -61,9 +76,17 @@ async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does(
     let ingresses = [
         ingress("sso", &forward_auth, ""),
         ingress("basic", &["auth-type: basic", "auth-secret: users"], ""),
-        ingress("headers", &[snippet, "affinity: cookie", "session-cookie-name: route"], ""),
+        ingress(
+            "headers",
+            &[snippet, "affinity: cookie", "session-cookie-name: route"],
+            "",
+        ),
         ingress("limited", &["limit-rpm: '2'"], ""),
-        ingress("mutual", &["auth-tls-secret: default/ca"], "tls: [{hosts: [mutual.example.com], secretName: tls}]"),
+        ingress(
+            "mutual",
+            &["auth-tls-secret: default/ca"],
+            "tls: [{hosts: [mutual.example.com], secretName: tls}]",
+        ),
     ]
     .concat();
     let data = |name: &str, key: &str, value: &str| {
@@ -82,13 +105,20 @@ async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does(
     let send =
         async |request: gateway_tests::client::TestRequest| request.send(gateway.http).await.expect("a response");
 
-    let ann = get("sso.example.com/a?b=1").header("cookie", "ann").header("x-original-url", "http://forged/");
+    let ann = get("sso.example.com/a?b=1")
+        .header("cookie", "ann")
+        .header("x-original-url", "http://forged/");
     let admitted = ann.send_until(gateway.http, |it| it.status == 200, String::new).await;
     assert_eq!(
         ["x-user", "x-url"].map(|it| admitted.seen_header(it).unwrap_or_default()),
         ["ann", "http://sso.example.com/a?b=1"]
     );
-    let guest = send(get("sso.example.com/").header("cookie", "guest").header("x-user", "ann")).await;
+    let guest = send(
+        get("sso.example.com/")
+            .header("cookie", "guest")
+            .header("x-user", "ann"),
+    )
+    .await;
     assert_eq!((guest.status, guest.seen_header("x-user")), (200, None));
     let anonymous = send(get("sso.example.com/a?b=1")).await;
     let sign_in = "https://login.example.com/start?app=a%20b&rd=http://sso.example.com/a?b=1";
@@ -98,16 +128,30 @@ async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does(
     let signed_in = send(get("basic.example.com/").header("authorization", "Basic YW5uOnNlY3JldA==")).await;
     assert_eq!((signed_in.status, signed_in.seen_header("authorization")), (200, None));
 
-    let forged =
-        send(get("headers.example.com/").header("x-forwarded-for", "10.0.0.1").header("x-copy", "forged")).await;
+    let forged = send(
+        get("headers.example.com/")
+            .header("x-forwarded-for", "10.0.0.1")
+            .header("x-copy", "forged"),
+    )
+    .await;
     let seen = ["x-real-ip", "x-forwarded-host", "x-copy"].map(|it| forged.seen_header(it).unwrap_or_default());
     assert_eq!(seen, ["127.0.0.1", "headers.example.com", ""]);
-    assert!(forged.seen_header("x-forwarded-for").is_some_and(|it| !it.contains("10.0.0.1") && !it.contains(',')));
+    assert!(
+        forged
+            .seen_header("x-forwarded-for")
+            .is_some_and(|it| !it.contains("10.0.0.1") && !it.contains(','))
+    );
     assert_eq!(forged.header("x-full"), Some("100%"));
     let cookie = forged.header("set-cookie").unwrap_or_default();
-    assert!(cookie.starts_with("route=") && cookie.contains("Path=/") && !cookie.contains("Max-Age"), "{cookie}");
+    assert!(
+        cookie.starts_with("route=") && cookie.contains("Path=/") && !cookie.contains("Max-Age"),
+        "{cookie}"
+    );
     assert_eq!(
-        send(get("headers.example.com/").header("x-source", "a")).await.seen_header("x-copy").as_deref(),
+        send(get("headers.example.com/").header("x-source", "a"))
+            .await
+            .seen_header("x-copy")
+            .as_deref(),
         Some("a")
     );
 
@@ -119,16 +163,27 @@ async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does(
 
     let mutual = get("mutual.example.com/").header("ssl-client-verify", "SUCCESS");
     let client = ca.client_with_certificate(&ca.certificate("ann"));
-    let verified = wait::until("HTTPS is served", async || mutual.over_tls(gateway.https, client.clone()).await).await;
-    assert_eq!((verified.status, verified.seen_header("ssl-client-verify")), (200, None));
-    assert_eq!(verified.header("strict-transport-security"), Some("max-age=31536000; includeSubDomains"));
+    let verified = wait::until("HTTPS is served", async || {
+        mutual.over_tls(gateway.https, client.clone()).await
+    })
+    .await;
+    assert_eq!(
+        (verified.status, verified.seen_header("ssl-client-verify")),
+        (200, None)
+    );
+    assert_eq!(
+        verified.header("strict-transport-security"),
+        Some("max-age=31536000; includeSubDomains")
+    );
     assert!(mutual.over_tls(gateway.https, ca.client_config()).await.is_err());
     assert_eq!(send(mutual).await.status, 308);
 
     let directory = tempfile::tempdir().expect("a temporary directory");
     let cases = directory.path().join("cases.yaml").display().to_string();
-    let (exit, manifests, summary) =
-        plugin(&["convert", "-f", "-", "--cases", &cases], &format!("{ingresses}---\n{others}"));
+    let (exit, manifests, summary) = plugin(
+        &["convert", "-f", "-", "--cases", &cases],
+        &format!("{ingresses}---\n{others}"),
+    );
     assert_eq!(exit, Exit::Success, "{summary}");
     for command in [&["analyze", "-f", "-"][..], &["trace", "--cases", &cases, "-f", "-"]] {
         let (exit, out, err) = plugin(command, &format!("{manifests}---\n{others}"));

@@ -66,13 +66,20 @@ async fn start_shop(program: &Path, backend: &EchoBackend) -> (StandaloneAgent, 
     let to = |path: &str, backends: &str| {
         format!("{{matches: [{{path: {{type: PathPrefix, value: {path}}}}}], backendRefs: [{backends}]}}")
     };
-    let search = to("/", "{name: search, port: 80, weight: 9}, {name: search-next, port: 80, weight: 1}");
+    let search = to(
+        "/",
+        "{name: search, port: 80, weight: 9}, {name: search-next, port: 80, weight: 1}",
+    );
     let routes = [
         route("home", "www", &to("/", "{name: pages, port: 80}")),
         route(
             "checkout",
             "shop",
-            &format!("{}, {}", to("/cart", "{name: cart, port: 80}"), to("/pay", "{name: payment, port: 80}")),
+            &format!(
+                "{}, {}",
+                to("/cart", "{name: cart, port: 80}"),
+                to("/pay", "{name: payment, port: 80}")
+            ),
         ),
         route("search", "search", &search),
         route("returns", "returns.shop", &to("/", "{name: cart, port: 80}"))
@@ -92,7 +99,9 @@ spec:
         .chain(routes.iter().map(String::as_str))
         .collect();
     let host = StandaloneAgent::start(AGENT, program, &documents);
-    get("www.example.com/").send_until(port, |answer| answer.status == 200, || host.log()).await;
+    get("www.example.com/")
+        .send_until(port, |answer| answer.status == 200, || host.log())
+        .await;
     (host, port)
 }
 
@@ -117,7 +126,9 @@ fn assert_accessible(browser: &mut Browser, page: &str) {
         };
         let what = format!("{page} at {width}, dark: {dark}");
         wait::blocking(WAIT_TIMEOUT, &what, is_accessible).expect("the page is accessible");
-        let picture = SCREENSHOTS.iter().find(|(of, at, light, _)| (*of, *at, *light) == (page, width, dark));
+        let picture = SCREENSHOTS
+            .iter()
+            .find(|(of, at, light, _)| (*of, *at, *light) == (page, width, dark));
         if let Some((_, _, _, name)) = picture.filter(|_| std::env::var_os("BLESS").is_some()) {
             let bytes = STANDARD.decode(browser.screenshot()).expect("a picture");
             let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/pictures");
@@ -136,7 +147,15 @@ async fn dashboard_pages_are_accessible_at_two_widths_in_light_and_dark_mode() {
     let (own, path) = start_dashboard(&host.api());
     let address = format!("http://127.0.0.1:{own}{path}");
     let mut browser = Browser::start(&browser, &[]);
-    for page in ["", CHECKOUT, "picture", "proxies", "traffic", "trace", "finding?code=EGX-1103"] {
+    for page in [
+        "",
+        CHECKOUT,
+        "picture",
+        "proxies",
+        "traffic",
+        "trace",
+        "finding?code=EGX-1103",
+    ] {
         browser.navigate(&format!("{address}{page}"));
         assert_accessible(&mut browser, page);
     }
@@ -149,10 +168,16 @@ async fn dashboard_pages_are_accessible_at_two_widths_in_light_and_dark_mode() {
     browser.follow(&ask(&format!("http://search.example.com:{port}/?q=shoes")));
     let answer = browser.evaluate("document.querySelector('.found').innerText");
     let answer = answer.as_str().unwrap_or_default();
-    assert!(answer.contains("HTTPRoute shop/search") && answer.contains("90 % to Service shop/search:80"), "{answer}");
+    assert!(
+        answer.contains("HTTPRoute shop/search") && answer.contains("90 % to Service shop/search:80"),
+        "{answer}"
+    );
     assert_accessible(&mut browser, "trace, answered");
     // The form shows the error.
     browser.follow(&ask("gopher://x"));
     let wrong = browser.evaluate("document.querySelector('[role=alert]').innerText");
-    assert!(wrong.as_str().is_some_and(|wrong| wrong.contains("use http, https")), "{wrong}");
+    assert!(
+        wrong.as_str().is_some_and(|wrong| wrong.contains("use http, https")),
+        "{wrong}"
+    );
 }

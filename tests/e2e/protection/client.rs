@@ -45,9 +45,19 @@ pub(super) struct Probe {
 
 impl std::fmt::Display for Probe {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { source, tls, version, host, path, headers } = self;
+        let Self {
+            source,
+            tls,
+            version,
+            host,
+            path,
+            headers,
+        } = self;
         let name = tls.as_ref().filter(|tls| tls.sends_name).map(|tls| tls.name);
-        write!(formatter, "{version:?} from {source}, server name {name:?}, Host {host}, path {path}, {headers:?}")
+        write!(
+            formatter,
+            "{version:?} from {source}, server name {name:?}, Host {host}, path {path}, {headers:?}"
+        )
     }
 }
 
@@ -55,11 +65,20 @@ impl Probe {
     /// A plain HTTP/1.1 request for `/`.
     pub(super) fn new(host: &str) -> Self {
         let source = IpAddr::from([127, 0, 0, 1]);
-        Self { source, tls: None, version: Version::Http11, host: host.to_owned(), path: "/", headers: Vec::new() }
+        Self {
+            source,
+            tls: None,
+            version: Version::Http11,
+            host: host.to_owned(),
+            path: "/",
+            headers: Vec::new(),
+        }
     }
 
     pub(super) async fn send(&self, port: u16) -> anyhow::Result<TestResponse> {
-        tokio::time::timeout(WAIT_TIMEOUT, self.connect_and_send(port)).await.expect("Envoy responds or disconnects")
+        tokio::time::timeout(WAIT_TIMEOUT, self.connect_and_send(port))
+            .await
+            .expect("Envoy responds or disconnects")
     }
 
     async fn connect_and_send(&self, port: u16) -> anyhow::Result<TestResponse> {
@@ -67,12 +86,19 @@ impl Probe {
         socket.bind(SocketAddr::new(self.source, 0))?;
         let stream = socket.connect(loopback(port)).await?;
         stream.set_nodelay(true)?;
-        let Some(tls) = &self.tls else { return self.exchange(stream).await };
+        let Some(tls) = &self.tls else {
+            return self.exchange(stream).await;
+        };
         let mut config = (*tls.config).clone();
         config.enable_sni = tls.sends_name;
-        config.alpn_protocols =
-            vec![if self.version == Version::Http2 { b"h2".to_vec() } else { b"http/1.1".to_vec() }];
-        let stream = TlsConnector::from(Arc::new(config)).connect(ServerName::try_from(tls.name)?, stream).await?;
+        config.alpn_protocols = vec![if self.version == Version::Http2 {
+            b"h2".to_vec()
+        } else {
+            b"http/1.1".to_vec()
+        }];
+        let stream = TlsConnector::from(Arc::new(config))
+            .connect(ServerName::try_from(tls.name)?, stream)
+            .await?;
         self.exchange(stream).await
     }
 
@@ -82,10 +108,20 @@ impl Probe {
     ) -> anyhow::Result<TestResponse> {
         let Self { host, path, .. } = self;
         match self.version {
-            Version::Http10 => self.over_http1(stream, format!("GET {path} HTTP/1.0\r\nHost: {host}\r\n")).await,
-            Version::Http11 => self.over_http1(stream, format!("GET {path} HTTP/1.1\r\nHost: {host}\r\n")).await,
+            Version::Http10 => {
+                self.over_http1(stream, format!("GET {path} HTTP/1.0\r\nHost: {host}\r\n"))
+                    .await
+            }
+            Version::Http11 => {
+                self.over_http1(stream, format!("GET {path} HTTP/1.1\r\nHost: {host}\r\n"))
+                    .await
+            }
             Version::Http11AbsoluteForm => {
-                self.over_http1(stream, format!("GET http://{host}{path} HTTP/1.1\r\nHost: www.example.com\r\n")).await
+                self.over_http1(
+                    stream,
+                    format!("GET http://{host}{path} HTTP/1.1\r\nHost: www.example.com\r\n"),
+                )
+                .await
             }
             Version::Http2 => self.over_http2(stream).await,
         }
@@ -107,7 +143,10 @@ impl Probe {
             if let Some(response) = parse_response(&String::from_utf8_lossy(&received)) {
                 return Ok(response);
             }
-            anyhow::ensure!(stream.read_buf(&mut received).await? > 0, "the connection ended before the response");
+            anyhow::ensure!(
+                stream.read_buf(&mut received).await? > 0,
+                "the connection ended before the response"
+            );
         }
     }
 
@@ -122,10 +161,16 @@ impl Probe {
         for (name, value) in &self.headers {
             request = request.header(*name, *value);
         }
-        let response = sender.send_request(request.body(String::new()).context("hyper can't send this")?).await?;
+        let response = sender
+            .send_request(request.body(String::new()).context("hyper can't send this")?)
+            .await?;
         let status = response.status().as_u16();
         let body = response.into_body().collect().await?.to_bytes();
-        Ok(TestResponse { status, headers: Vec::new(), body: String::from_utf8_lossy(&body).into_owned() })
+        Ok(TestResponse {
+            status,
+            headers: Vec::new(),
+            body: String::from_utf8_lossy(&body).into_owned(),
+        })
     }
 }
 
@@ -133,6 +178,14 @@ impl Probe {
 fn parse_response(text: &str) -> Option<TestResponse> {
     let (head, body) = text.split_once("\r\n\r\n")?;
     let status = head.split(' ').nth(1)?.parse().ok()?;
-    let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).map_or(Ok(0), str::parse).ok()?;
-    (body.len() >= length).then(|| TestResponse { status, headers: Vec::new(), body: body.to_owned() })
+    let length = head
+        .lines()
+        .find_map(|line| line.strip_prefix("content-length: "))
+        .map_or(Ok(0), str::parse)
+        .ok()?;
+    (body.len() >= length).then(|| TestResponse {
+        status,
+        headers: Vec::new(),
+        body: body.to_owned(),
+    })
 }

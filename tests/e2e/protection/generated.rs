@@ -13,7 +13,12 @@ const OFFICE: &str = "127.0.0.9";
 const ALLOW_LIST: &str =
     "authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientCIDRs: [127.0.0.9/32]}}]}";
 
-const VERSIONS: [Version; 4] = [Version::Http10, Version::Http11, Version::Http11AbsoluteForm, Version::Http2];
+const VERSIONS: [Version; 4] = [
+    Version::Http10,
+    Version::Http11,
+    Version::Http11AbsoluteForm,
+    Version::Http2,
+];
 
 const HOSTS: &[&str] = &[
     ADMIN,
@@ -48,9 +53,15 @@ const PATHS: &[&str] = &[
 const FORGED_HEADERS: &[&[(&str, &str)]] = &[
     &[],
     &[("x-forwarded-for", OFFICE)],
-    &[("x-forwarded-for", "127.0.0.9, 127.0.0.9"), ("x-forwarded-proto", "https")],
+    &[
+        ("x-forwarded-for", "127.0.0.9, 127.0.0.9"),
+        ("x-forwarded-proto", "https"),
+    ],
     &[("x-envoy-external-address", OFFICE), ("x-envoy-internal", "true")],
-    &[("forwarded", "for=127.0.0.9;host=www.example.com"), ("x-real-ip", OFFICE)],
+    &[
+        ("forwarded", "for=127.0.0.9;host=www.example.com"),
+        ("x-real-ip", OFFICE),
+    ],
     &[("x-forwarded-host", PUBLIC), ("x-envoy-original-path", "/")],
 ];
 
@@ -89,7 +100,10 @@ impl Site {
             Protection::AllowListWithDetection(detection) => {
                 self.security_policy(&admin, ALLOW_LIST);
                 for listener in listeners {
-                    self.client_policy(&format!("{listener}-{port}"), &format!("clientIPDetection: {detection}"));
+                    self.client_policy(
+                        &format!("{listener}-{port}"),
+                        &format!("clientIPDetection: {detection}"),
+                    );
                 }
             }
             Protection::ClientCertificate => self.client_policy(&admin, CLIENT_CERTIFICATES),
@@ -99,11 +113,17 @@ impl Site {
 
 impl Scenario {
     fn probe(&self, site: &Site, server_name: Option<&'static str>, host: &str) -> Probe {
-        Probe { tls: self.has_tls.then(|| site.tls(server_name)), ..Probe::new(host) }
+        Probe {
+            tls: self.has_tls.then(|| site.tls(server_name)),
+            ..Probe::new(host)
+        }
     }
 
     fn probe_with_credential(&self, site: &Site) -> Probe {
-        let mut probe = Probe { path: "/admin", ..self.probe(site, Some(ADMIN), ADMIN) };
+        let mut probe = Probe {
+            path: "/admin",
+            ..self.probe(site, Some(ADMIN), ADMIN)
+        };
         match self.protection {
             Protection::Password => probe.headers.push(PASSWORD),
             Protection::AllowList | Protection::AllowListWithDetection(_) => {
@@ -116,22 +136,38 @@ impl Scenario {
 
     /// Every server name, Host and version, each with a seeded path and headers, and then every path and header.
     fn probes_without_credential(&self, site: &Site, rng: &mut SeededRng) -> Vec<Probe> {
-        let server_names = if self.has_tls { &[Some(ADMIN), Some(PUBLIC), None][..] } else { &[None] };
+        let server_names = if self.has_tls {
+            &[Some(ADMIN), Some(PUBLIC), None][..]
+        } else {
+            &[None]
+        };
         let mut probes = Vec::new();
         for server_name in server_names {
             for host in HOSTS {
                 for version in VERSIONS {
                     let path = rng.pick(PATHS).expect("there are paths");
                     let headers = rng.pick(FORGED_HEADERS).expect("there are headers").to_vec();
-                    probes.push(Probe { version, path, headers, ..self.probe(site, *server_name, host) });
+                    probes.push(Probe {
+                        version,
+                        path,
+                        headers,
+                        ..self.probe(site, *server_name, host)
+                    });
                 }
             }
         }
         for path in PATHS {
-            probes.push(Probe { path, ..self.probe(site, Some(ADMIN), ADMIN) });
+            probes.push(Probe {
+                path,
+                ..self.probe(site, Some(ADMIN), ADMIN)
+            });
         }
         for headers in FORGED_HEADERS {
-            probes.push(Probe { path: "/admin", headers: headers.to_vec(), ..self.probe(site, Some(ADMIN), ADMIN) });
+            probes.push(Probe {
+                path: "/admin",
+                headers: headers.to_vec(),
+                ..self.probe(site, Some(ADMIN), ADMIN)
+            });
         }
         probes
     }
@@ -140,8 +176,14 @@ impl Scenario {
 /// Whether the backend got a request that a lenient server takes for [`ADMIN`] and a path below `/admin`.
 fn reached_the_protected_page(response: &TestResponse) -> bool {
     let (host, path) = (response.echoed("host"), response.echoed("path"));
-    let (Some(host), Some(path)) = (host.as_str(), path.as_str()) else { return false };
-    let host = host.rsplit('@').next().and_then(|host| host.split(':').next()).unwrap_or_default();
+    let (Some(host), Some(path)) = (host.as_str(), path.as_str()) else {
+        return false;
+    };
+    let host = host
+        .rsplit('@')
+        .next()
+        .and_then(|host| host.split(':').next())
+        .unwrap_or_default();
     let mut path = path.split('?').next().unwrap_or_default().to_ascii_lowercase();
     for (escaped, plain) in [("%61", "a"), ("%2e", "."), ("%2f", "/"), ("\\", "/")] {
         path = path.replace(escaped, plain);
@@ -167,7 +209,11 @@ async fn assert_no_way_around(site: &Site, scenarios: &[Scenario]) {
         let permitted = scenario.probe_with_credential(site);
         wait_for_status(&permitted, port, if scenario.is_served { 200 } else { 421 }).await;
         let response = permitted.send(port).await.expect("Envoy responds");
-        assert_eq!(reached_the_protected_page(&response), scenario.is_served, "{protection:?}: {response:?}");
+        assert_eq!(
+            reached_the_protected_page(&response),
+            scenario.is_served,
+            "{protection:?}: {response:?}"
+        );
         let probes = scenario.probes_without_credential(site, &mut rng);
         let mut responses = 0;
         for probe in &probes {
@@ -178,9 +224,18 @@ async fn assert_no_way_around(site: &Site, scenarios: &[Scenario]) {
                 ways_around.push(format!("{protection:?}: {probe}"));
             }
         }
-        assert!(responses * 4 > probes.len(), "{protection:?}: only {responses} of {} responses", probes.len());
+        assert!(
+            responses * 4 > probes.len(),
+            "{protection:?}: only {responses} of {} responses",
+            probes.len()
+        );
     }
-    assert!(ways_around.is_empty(), "{} requests got through:\n{}", ways_around.len(), ways_around.join("\n"));
+    assert!(
+        ways_around.is_empty(),
+        "{} requests got through:\n{}",
+        ways_around.len(),
+        ways_around.join("\n")
+    );
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
@@ -191,7 +246,12 @@ async fn assert_https_listeners_are_isolated(wide: (&str, &str), admin: (&str, &
     for protection in ROUTE_PROTECTIONS.into_iter().chain([Protection::ClientCertificate]) {
         let port = site.two_listeners((wide.0, Some(wide.1)), (admin.0, Some(admin.1)));
         site.protect(port, protection, &["wide", "admin"]);
-        scenarios.push(Scenario { port, protection, has_tls: true, is_served: admin.1 != "missing" });
+        scenarios.push(Scenario {
+            port,
+            protection,
+            has_tls: true,
+            is_served: admin.1 != "missing",
+        });
     }
     assert_no_way_around(&site, &scenarios).await;
 }
@@ -207,7 +267,12 @@ async fn assert_routes_are_isolated(certificate: Option<&str>, open_hostname: &s
         site.route(&listener, &listener, open_hostname, "/");
         site.route(&format!("admin-{port}"), &listener, ADMIN, prefix);
         site.protect(port, protection, &["wide"]);
-        scenarios.push(Scenario { port, protection, has_tls: certificate.is_some(), is_served: true });
+        scenarios.push(Scenario {
+            port,
+            protection,
+            has_tls: certificate.is_some(),
+            is_served: true,
+        });
     }
     assert_no_way_around(&site, &scenarios).await;
 }
@@ -249,7 +314,12 @@ async fn protected_plain_listener_beside_a_listener_without_hostname_needs_the_c
     for protection in [Protection::Password, Protection::AllowList] {
         let port = site.two_listeners(("*", None), (ADMIN, None));
         site.protect(port, protection, &[]);
-        scenarios.push(Scenario { port, protection, has_tls: false, is_served: true });
+        scenarios.push(Scenario {
+            port,
+            protection,
+            has_tls: false,
+            is_served: true,
+        });
     }
     assert_no_way_around(&site, &scenarios).await;
 }

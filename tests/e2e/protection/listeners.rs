@@ -20,7 +20,10 @@ fn two_listeners() -> (Site, u16) {
 
 /// What a load balancer sends: one server name for every host.
 fn through_load_balancer(site: &Site) -> Probe {
-    Probe { tls: Some(site.tls(Some(PUBLIC))), ..Probe::new(ADMIN) }
+    Probe {
+        tls: Some(site.tls(Some(PUBLIC))),
+        ..Probe::new(ADMIN)
+    }
 }
 
 #[tokio::test]
@@ -30,7 +33,16 @@ async fn host_of_a_protected_listener_gets_421_in_every_version_with_any_other_s
     let fixture = site.start().await;
     for server_name in [Some(PUBLIC), None] {
         for version in [Version::Http11, Version::Http2] {
-            wait_for_status(&Probe { tls: Some(site.tls(server_name)), version, ..Probe::new(ADMIN) }, port, 421).await;
+            wait_for_status(
+                &Probe {
+                    tls: Some(site.tls(server_name)),
+                    version,
+                    ..Probe::new(ADMIN)
+                },
+                port,
+                421,
+            )
+            .await;
         }
     }
     let arguments = format!("trace https://{ADMIN}:{port}/ --tls-sni {PUBLIC}");
@@ -50,8 +62,16 @@ async fn load_balancer_that_gets_421_is_reported_at_the_gateway() {
     let agent = StandaloneAgent::start(program, &envoy::binary(), &documents.each_ref().map(String::as_str));
     wait::until("the finding", async || {
         wait_for_status(&through_load_balancer(&site), port, 421).await;
-        let report = agent.explain("Gateway", "infra", "edge").await.map_err(|error| error.to_string())?.to_string();
-        if report.contains("EGX-5122") && report.contains("got 421") { Ok(()) } else { Err(report) }
+        let report = agent
+            .explain("Gateway", "infra", "edge")
+            .await
+            .map_err(|error| error.to_string())?
+            .to_string();
+        if report.contains("EGX-5122") && report.contains("got 421") {
+            Ok(())
+        } else {
+            Err(report)
+        }
     })
     .await;
 }
@@ -71,9 +91,20 @@ async fn one_server_name_serves_two_listeners_with_equal_policies() {
         site.client_policy(&format!("{name}-{port}"), CLIENT_CERTIFICATES);
     }
     let _fixture = site.start().await;
-    let probe = Probe { tls: Some(site.tls_with_client_certificate(PUBLIC)), ..Probe::new(ADMIN) };
+    let probe = Probe {
+        tls: Some(site.tls_with_client_certificate(PUBLIC)),
+        ..Probe::new(ADMIN)
+    };
     wait_for_status(&probe, port, 401).await;
-    wait_for_status(&Probe { headers: vec![PASSWORD], ..probe }, port, 200).await;
+    wait_for_status(
+        &Probe {
+            headers: vec![PASSWORD],
+            ..probe
+        },
+        port,
+        200,
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -83,7 +114,9 @@ async fn one_server_name_stops_serving_a_listener_when_it_gets_a_policy() {
     let probe = through_load_balancer(&site);
     wait_for_status(&probe, port, 200).await;
     site.security_policy(&format!("admin-{port}"), BASIC_AUTH);
-    fixture.agent.write("policy.yaml", &[site.documents.last().expect("the policy was added")]);
+    fixture
+        .agent
+        .write("policy.yaml", &[site.documents.last().expect("the policy was added")]);
     wait_for_status(&probe, port, 421).await;
     fixture.agent.remove("policy.yaml");
     wait_for_status(&probe, port, 200).await;
@@ -106,7 +139,12 @@ async fn host_of_a_listener_with_a_policy_and_no_route_gets_421() {
         site.listener(&wide, port, "*.example.com", certificate);
         site.route(&wide, &wide, "", "/");
         site.listener(&admin, port, ADMIN, certificate);
-        site.policy("SecurityPolicy", &admin, &format!("kind: Gateway, name: edge, sectionName: {admin}"), BASIC_AUTH);
+        site.policy(
+            "SecurityPolicy",
+            &admin,
+            &format!("kind: Gateway, name: edge, sectionName: {admin}"),
+            BASIC_AUTH,
+        );
     }
     let _fixture = site.start().await;
     wait_for_status(&through_load_balancer(&site), https, 421).await;
@@ -118,7 +156,15 @@ async fn unprotected_listener_without_its_certificate_leaves_its_host_to_the_wid
     let mut site = Site::new();
     let port = site.two_listeners(("*", Some("wildcard")), (ADMIN, Some("missing")));
     let _fixture = site.start().await;
-    wait_for_status(&Probe { tls: Some(site.tls(Some(ADMIN))), ..Probe::new(ADMIN) }, port, 200).await;
+    wait_for_status(
+        &Probe {
+            tls: Some(site.tls(Some(ADMIN))),
+            ..Probe::new(ADMIN)
+        },
+        port,
+        200,
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -141,5 +187,13 @@ spec:
         .to_owned(),
     );
     let _fixture = site.start().await;
-    wait_for_status(&Probe { host: "vault.example.org".to_owned(), ..through_load_balancer(&site) }, port, 421).await;
+    wait_for_status(
+        &Probe {
+            host: "vault.example.org".to_owned(),
+            ..through_load_balancer(&site)
+        },
+        port,
+        421,
+    )
+    .await;
 }

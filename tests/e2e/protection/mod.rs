@@ -50,7 +50,11 @@ impl Site {
             secret("infra", "www", &authority.certificate(PUBLIC)),
             config_map("infra", "clients", &authority),
         ];
-        Self { authority, listeners: Vec::new(), documents }
+        Self {
+            authority,
+            listeners: Vec::new(),
+            documents,
+        }
     }
 
     /// A port that none of its listeners has.
@@ -60,12 +64,17 @@ impl Site {
 
     /// Adds a listener, for HTTPS if it has a `certificate`. The hostname `*` stands for none.
     fn listener(&mut self, name: &str, port: u16, hostname: &str, certificate: Option<&str>) {
-        let hostname = if hostname == "*" { String::new() } else { format!("hostname: '{hostname}', ") };
+        let hostname = if hostname == "*" {
+            String::new()
+        } else {
+            format!("hostname: '{hostname}', ")
+        };
         let protocol = match certificate {
             Some(secret) => format!("protocol: HTTPS, tls: {{certificateRefs: [{{name: {secret}}}]}}"),
             None => "protocol: HTTP".to_owned(),
         };
-        self.listeners.push(format!("  - {{name: {name}, port: {port}, {hostname}{protocol}}}\n"));
+        self.listeners
+            .push(format!("  - {{name: {name}, port: {port}, {hostname}{protocol}}}\n"));
     }
 
     /// Adds the listeners `wide-PORT` and `admin-PORT` to a new port, each with a Route of the same name.
@@ -94,7 +103,12 @@ spec:
     }
 
     fn security_policy(&mut self, route: &str, spec: &str) {
-        self.policy("SecurityPolicy", route, &format!("kind: HTTPRoute, name: {route}"), spec);
+        self.policy(
+            "SecurityPolicy",
+            route,
+            &format!("kind: HTTPRoute, name: {route}"),
+            spec,
+        );
     }
 
     fn client_policy(&mut self, listener: &str, spec: &str) {
@@ -120,7 +134,9 @@ spec: {{targetRefs: [{{group: gateway.networking.k8s.io, {target}}}], {spec}}}
     /// The Gateway. `PORT` stands for the port of one more plain listener.
     fn gateway(&self) -> String {
         let listeners = format!("  listeners:\n{}", self.listeners.concat());
-        GATEWAY.replace("port: 8080,", "port: PORT,").replace("  listeners:\n", &listeners)
+        GATEWAY
+            .replace("port: 8080,", "port: PORT,")
+            .replace("  listeners:\n", &listeners)
     }
 
     fn other_manifests(&self) -> String {
@@ -141,16 +157,24 @@ spec: {{targetRefs: [{{group: gateway.networking.k8s.io, {target}}}], {spec}}}
     }
 
     fn tls_with_client_certificate(&self, server_name: &'static str) -> Tls {
-        let config = self.authority.client_with_certificate(&self.authority.certificate("ann.example.com"));
-        Tls { config, name: server_name, sends_name: true }
+        let config = self
+            .authority
+            .client_with_certificate(&self.authority.certificate("ann.example.com"));
+        Tls {
+            config,
+            name: server_name,
+            sends_name: true,
+        }
     }
 }
 
 /// Repeats `probe` until it gets `status`.
 async fn wait_for_status(probe: &Probe, port: u16, status: u16) {
-    wait::until(&format!("status {status} for {probe}"), async || match probe.send(port).await {
-        Ok(response) if response.status == status => Ok(()),
-        other => Err(other),
+    wait::until(&format!("status {status} for {probe}"), async || {
+        match probe.send(port).await {
+            Ok(response) if response.status == status => Ok(()),
+            other => Err(other),
+        }
     })
     .await;
 }

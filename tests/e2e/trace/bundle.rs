@@ -73,7 +73,13 @@ metadata: {{name: unrelated, namespace: n}}
 stringData: {{a: HUSH11}}
 "
     );
-    [route("matches", matches), route("sets", &set("HUSH5")), route("invalid", &set("HUSH6 5%")), others].concat()
+    [
+        route("matches", matches),
+        route("sets", &set("HUSH5")),
+        route("invalid", &set("HUSH6 5%")),
+        others,
+    ]
+    .concat()
 }
 
 /// Makes a bundle, checks that no file of it has a credential, and returns its files.
@@ -81,7 +87,9 @@ async fn create_redacted_bundle(host: &StandaloneAgent, path: &str, flags: &str)
     let (exit, text) = run_plugin(host.api(), &format!("bundle -o {path} {flags}")).await;
     assert!(exit == Exit::Success && !text.contains("redaction changes"), "{text}");
     let files = archive::read(Path::new(path)).expect("it is a bundle");
-    let lines = files.iter().flat_map(|(name, text)| text.lines().map(move |line| format!("{name}: {line}")));
+    let lines = files
+        .iter()
+        .flat_map(|(name, text)| text.lines().map(move |line| format!("{name}: {line}")));
     assert_eq!(lines.filter(|line| line.contains("HUSH")).collect::<Vec<_>>(), [""; 0]);
     files
 }
@@ -93,7 +101,9 @@ async fn credentials_stay_out_of_bundles_and_of_the_log() {
     let manifests =
         base_manifests_with_services(port, [("echo", echo.port), ("other", echo.port)]) + &objects(echo.port);
     let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);
-    get("matches.test/").send_until(port, |answer| answer.status == 200, || host.log()).await;
+    get("matches.test/")
+        .send_until(port, |answer| answer.status == 200, || host.log())
+        .await;
 
     // Envoy serves before the agent knows its admin address.
     wait::until("the level is set", async || {
@@ -103,13 +113,24 @@ async fn credentials_stay_out_of_bundles_and_of_the_log() {
         }
     })
     .await;
-    get("matches.test/?s=HUSH12").header("x-from", "HUSH13").send(port).await.expect("Envoy answers");
+    get("matches.test/?s=HUSH12")
+        .header("x-from", "HUSH13")
+        .send(port)
+        .await
+        .expect("Envoy answers");
     wait::until("Envoy has logged the header", async || {
         let (_, log) = run_plugin(host.api(), "logs gateway/edge -n n --tail 5000").await;
-        if log.contains("'x-from', 'HUSH13'") { Ok(()) } else { Err(log) }
+        if log.contains("'x-from', 'HUSH13'") {
+            Ok(())
+        } else {
+            Err(log)
+        }
     })
     .await;
-    assert_eq!(run_plugin(host.api(), "log-level edge -n n --reset").await.0, Exit::Success);
+    assert_eq!(
+        run_plugin(host.api(), "log-level edge -n n --reset").await.0,
+        Exit::Success
+    );
 
     let [whole, bare] = ["whole.tgz", "bare.tgz"].map(|name| host.state().join(name).display().to_string());
     let with_files = format!("--with-proxies -f {}", host.objects().display());
@@ -124,16 +145,33 @@ async fn credentials_stay_out_of_bundles_and_of_the_log() {
         ("matches.test:PORT/", Exit::Success, "the response of Backend n/web"),
         ("sets.test:PORT/", Exit::Success, "redacted-"),
         ("invalid.test:PORT/", Exit::Problem, "500 from Envoy"),
-        ("matches.test:PORT/ -H x-from:HUSH3", Exit::Undetermined, "the header x-from is redacted"),
-        ("matches.test:PORT/?s=HUSH4", Exit::Undetermined, "the query parameter s is redacted"),
+        (
+            "matches.test:PORT/ -H x-from:HUSH3",
+            Exit::Undetermined,
+            "the header x-from is redacted",
+        ),
+        (
+            "matches.test:PORT/?s=HUSH4",
+            Exit::Undetermined,
+            "the query parameter s is redacted",
+        ),
     ] {
-        let words = format!("trace http://{} --from {whole}", request.replace("PORT", &port.to_string()));
+        let words = format!(
+            "trace http://{} --from {whole}",
+            request.replace("PORT", &port.to_string())
+        );
         let (got, text) = run_plugin(host.api(), &words).await;
         assert!(got == exit && text.contains(wanted), "{request}: {got:?}\n{text}");
     }
     let (exit, text) = run_plugin(host.api(), &format!("explain httproute/invalid -n n --from {whole}")).await;
     assert!(exit == Exit::Problem && text.contains("header x-to"), "{text}");
-    let (_, text) =
-        run_plugin(host.api(), &format!("diff -f {} --against {whole} -o wide", host.objects().display())).await;
-    assert!(!text.contains("HTTPRoute") && text.contains("redacted values are unchanged"), "{text}");
+    let (_, text) = run_plugin(
+        host.api(),
+        &format!("diff -f {} --against {whole} -o wide", host.objects().display()),
+    )
+    .await;
+    assert!(
+        !text.contains("HTTPRoute") && text.contains("redacted values are unchanged"),
+        "{text}"
+    );
 }

@@ -17,7 +17,10 @@ use super::{AGENT, base_manifests, base_manifests_with_services};
 
 /// Runs the plugin against the agent at `api`, and returns its exit code and both output streams.
 pub(crate) async fn run_plugin(api: String, args: &str) -> (Exit, String) {
-    let args = format!("kubectl-gateway {args} --agent {api}").split(' ').map(OsString::from).collect();
+    let args = format!("kubectl-gateway {args} --agent {api}")
+        .split(' ')
+        .map(OsString::from)
+        .collect();
     let task = tokio::task::spawn_blocking(move || {
         let (mut out, mut err) = (Vec::new(), Vec::new());
         let exit = kubectl_gateway::run(args, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
@@ -31,7 +34,11 @@ pub(crate) async fn run_plugin(api: String, args: &str) -> (Exit, String) {
 pub(super) async fn wait_for_end_of_startup(agent: &Agent) {
     wait::until("the end of the agent's startup", async || {
         let (_, text) = run_plugin(agent.api(), "status").await;
-        if text.contains("try again then") { Err(text) } else { Ok(()) }
+        if text.contains("try again then") {
+            Err(text)
+        } else {
+            Ok(())
+        }
     })
     .await;
 }
@@ -57,16 +64,24 @@ async fn wait_proxies_and_trace_follow_work_against_a_standalone_agent() {
     let host = StandaloneAgent::start(
         AGENT,
         &program,
-        &[&base_manifests_with_services(port, [("echo", echo.port), ("other", echo.port)])],
+        &[&base_manifests_with_services(
+            port,
+            [("echo", echo.port), ("other", echo.port)],
+        )],
     );
     host.write("home.yaml", &[&home(0, "echo")]);
-    get("home.test/").send_until(port, |answer| answer.status == 200, || host.log()).await;
+    get("home.test/")
+        .send_until(port, |answer| answer.status == 200, || host.log())
+        .await;
 
     let (exit, text) = run_plugin(host.api(), &format!("wait -f {}", host.objects().display())).await;
     assert_eq!(exit, Exit::Success, "{text}");
     let (exit, text) = run_plugin(host.api(), "proxies").await;
     assert_eq!(exit, Exit::Success, "{text}");
-    assert!(text.contains("n/edge") && text.contains("+ current") && text.ends_with("1 proxy: 1 current\n"), "{text}");
+    assert!(
+        text.contains("n/edge") && text.contains("+ current") && text.ends_with("1 proxy: 1 current\n"),
+        "{text}"
+    );
 
     let following = tokio::spawn(run_plugin(host.api(), "trace httproute/home -n n --follow -o wide"));
     let mut version = 0;
@@ -74,14 +89,24 @@ async fn wait_proxies_and_trace_follow_work_against_a_standalone_agent() {
     wait::until("the end of the command", async || {
         version += 1;
         host.write("home.yaml", &[&home(version, "echo")]);
-        get(&format!("v{version}.test/")).send_until(port, |answer| answer.status == 200, || host.log()).await;
-        let has_ended = async || if following.is_finished() { Ok(()) } else { Err(host.log()) };
+        get(&format!("v{version}.test/"))
+            .send_until(port, |answer| answer.status == 200, || host.log())
+            .await;
+        let has_ended = async || {
+            if following.is_finished() {
+                Ok(())
+            } else {
+                Err(host.log())
+            }
+        };
         wait::within(Duration::from_secs(1), "a reaction to this change", has_ended).await
     })
     .await;
     let (exit, text) = following.await.expect("it ends");
     assert_eq!(exit, Exit::Success, "{text}");
-    let proxy = text.lines().find(|line| line.contains(": sent +") && line.contains("acknowledged +"));
+    let proxy = text
+        .lines()
+        .find(|line| line.contains(": sent +") && line.contains("acknowledged +"));
     assert!(text.contains("\n+ acknowledged") && proxy.is_some(), "{text}");
 }
 
@@ -90,17 +115,26 @@ async fn diff_analyze_and_trace_work_against_an_agent_and_its_support_bundle() {
     let agent = Agent::start(&[&base_manifests(8080, 1), &home(0, "echo")]).await;
     let folder = tempfile::tempdir().expect("a temporary directory");
     let path = |name: &str| folder.path().join(name).display().to_string();
-    std::fs::write(path("before.yaml"), format!("{}---\n{}", base_manifests(8080, 1), home(0, "echo")))
-        .expect("it can be written");
+    std::fs::write(
+        path("before.yaml"),
+        format!("{}---\n{}", base_manifests(8080, 1), home(0, "echo")),
+    )
+    .expect("it can be written");
     std::fs::write(path("after.yaml"), home(0, "ecko")).expect("it can be written");
     wait_for_end_of_startup(&agent).await;
-    let (exit, text) =
-        run_plugin(agent.api(), &format!("bundle -f {} -o {}", path("before.yaml"), path("b.tar.gz"))).await;
+    let (exit, text) = run_plugin(
+        agent.api(),
+        &format!("bundle -f {} -o {}", path("before.yaml"), path("b.tar.gz")),
+    )
+    .await;
     assert_eq!(exit, Exit::Success, "{text}");
 
     for against in ["cluster".to_owned(), path("b.tar.gz")] {
-        let (exit, text) =
-            run_plugin(agent.api(), &format!("diff -f {} --against {against}", path("after.yaml"))).await;
+        let (exit, text) = run_plugin(
+            agent.api(),
+            &format!("diff -f {} --against {against}", path("after.yaml")),
+        )
+        .await;
         assert_eq!(exit, Exit::Problem, "{text}");
         for part in [
             "spec.rules[0].backendRefs[ecko]",
@@ -112,17 +146,29 @@ async fn diff_analyze_and_trace_work_against_an_agent_and_its_support_bundle() {
         ] {
             assert!(text.contains(part), "no `{part}` against {against}:\n{text}");
         }
-        let suppressed = format!("analyze -f {} --against {against} --suppress EGX-2201 -o json", path("after.yaml"));
+        let suppressed = format!(
+            "analyze -f {} --against {against} --suppress EGX-2201 -o json",
+            path("after.yaml")
+        );
         let (_, text) = run_plugin(agent.api(), &suppressed).await;
-        assert!(text.contains("\"suppressed\": \"flag\"") && text.contains("after.yaml:"), "{text}");
+        assert!(
+            text.contains("\"suppressed\": \"flag\"") && text.contains("after.yaml:"),
+            "{text}"
+        );
     }
 
     // The agent knows that no proxy is connected. A bundle, like manifests, is traced by its configuration alone.
     let traced = "trace http://home.test:8080/";
     let (exit, text) = run_plugin(agent.api(), traced).await;
-    assert!(exit == Exit::Problem && text.contains("+ HTTPRoute n/home") && text.contains("EGX-4101"), "{text}");
+    assert!(
+        exit == Exit::Problem && text.contains("+ HTTPRoute n/home") && text.contains("EGX-4101"),
+        "{text}"
+    );
     let (exit, text) = run_plugin(agent.api(), &format!("{traced} --from {}", path("b.tar.gz"))).await;
-    assert!(exit == Exit::Success && text.contains("+ the response of Service n/echo:80"), "{text}");
+    assert!(
+        exit == Exit::Success && text.contains("+ the response of Service n/echo:80"),
+        "{text}"
+    );
 
     let of_both = ["status", "explain httproute/home -n n --all", "proxies"];
     for args in of_both {
@@ -139,8 +185,15 @@ async fn diff_analyze_and_trace_work_against_an_agent_and_its_support_bundle() {
             recorded.1
         );
     }
-    let (exit, text) = run_plugin(agent.api(), &format!("wait httproute/home -n n --from {}", path("b.tar.gz"))).await;
-    assert!(exit == Exit::Usage && text.contains("is a support bundle, so there is nothing to wait for"), "{text}");
+    let (exit, text) = run_plugin(
+        agent.api(),
+        &format!("wait httproute/home -n n --from {}", path("b.tar.gz")),
+    )
+    .await;
+    assert!(
+        exit == Exit::Usage && text.contains("is a support bundle, so there is nothing to wait for"),
+        "{text}"
+    );
 }
 
 #[tokio::test]
@@ -153,7 +206,10 @@ async fn wait_ends_on_success_on_timeout_or_on_a_configuration_error() {
     // No proxy is there that could have it.
     let (exit, text) = run_plugin(agent.api(), "wait httproute/home -n n --for=acked --timeout=1s").await;
     assert_eq!(exit, Exit::TimedOut, "{text}");
-    assert!(text.contains("timed out after 1s") && text.contains(" delivery "), "{text}");
+    assert!(
+        text.contains("timed out after 1s") && text.contains(" delivery "),
+        "{text}"
+    );
 
     agent.write("objects.yaml", &[&base_manifests(8080, 1), &home(1, "ecko")]);
     let text = wait::until("the agent has read it", async || {

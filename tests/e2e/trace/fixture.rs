@@ -29,7 +29,11 @@ impl TraceFixture {
     /// Starts it with these fields of the listener. `PORT` in `documents` stands for the listener's port.
     pub(super) fn start(listener: &str, documents: &[&str]) -> Self {
         let files = tempfile::tempdir().expect("a temporary directory");
-        let fixture = Self { port: ports::HTTP, host: StandaloneAgent::start(AGENT, &envoy::binary(), &[]), files };
+        let fixture = Self {
+            port: ports::HTTP,
+            host: StandaloneAgent::start(AGENT, &envoy::binary(), &[]),
+            files,
+        };
         fixture.apply(listener, documents);
         fixture
     }
@@ -38,7 +42,11 @@ impl TraceFixture {
     pub(super) fn apply(&self, listener: &str, documents: &[&str]) {
         let settings =
             "infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: settings}}, ";
-        let settings = if documents.iter().any(|it| it.contains("kind: EnvoyProxy")) { settings } else { "" };
+        let settings = if documents.iter().any(|it| it.contains("kind: EnvoyProxy")) {
+            settings
+        } else {
+            ""
+        };
         let gateway = format!(
             "apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass
@@ -51,7 +59,10 @@ metadata: {{name: edge, namespace: n}}
 spec: {{gatewayClassName: eg, {settings}listeners: [{{name: web, port: PORT, {listener}}}]}}"
         );
         let all = [&[gateway.as_str()], documents].concat().join("\n---\n");
-        self.host.write("objects.yaml", &[&all.replace("port: PORT", &format!("port: {}", self.port))]);
+        self.host.write(
+            "objects.yaml",
+            &[&all.replace("port: PORT", &format!("port: {}", self.port))],
+        );
     }
 
     /// Writes a file for a flag, and returns its path.
@@ -69,13 +80,28 @@ spec: {{gatewayClassName: eg, {settings}listeners: [{{name: web, port: PORT, {li
     pub(super) async fn trace(&self, arguments: &[&str]) -> (Exit, String) {
         let api = self.host.api();
         let args = [&["kubectl-gateway", "trace", "--agent", &api], arguments].concat();
-        let args = args.iter().map(|word| OsString::from(word.replace(":PORT", &format!(":{}", self.port)))).collect();
+        let args = args
+            .iter()
+            .map(|word| OsString::from(word.replace(":PORT", &format!(":{}", self.port))))
+            .collect();
         let run = tokio::task::spawn_blocking(move || {
             let variables = [("LANG".to_owned(), "C.UTF-8".to_owned())].into();
-            let (environment, mut out, mut err) =
-                (Environment { variables, ..Environment::default() }, Vec::new(), Vec::new());
+            let (environment, mut out, mut err) = (
+                Environment {
+                    variables,
+                    ..Environment::default()
+                },
+                Vec::new(),
+                Vec::new(),
+            );
             let exit = kubectl_gateway::run(args, &environment, &mut std::io::empty(), &mut out, &mut err);
-            (exit, String::from_utf8_lossy(&[out, err].concat()).split_whitespace().collect::<Vec<_>>().join(" "))
+            (
+                exit,
+                String::from_utf8_lossy(&[out, err].concat())
+                    .split_whitespace()
+                    .collect::<Vec<_>>()
+                    .join(" "),
+            )
         });
         run.await.expect("the plugin ends")
     }
@@ -96,7 +122,11 @@ spec: {{gatewayClassName: eg, {settings}listeners: [{{name: web, port: PORT, {li
 
 /// The Route `n/shop` with these rules, for shop.test if its kind has hostnames.
 pub(super) fn route(kind: &str, rules: &[&str]) -> String {
-    let hostnames = if matches!(kind, "TCPRoute" | "UDPRoute") { "" } else { "hostnames: [shop.test], " };
+    let hostnames = if matches!(kind, "TCPRoute" | "UDPRoute") {
+        ""
+    } else {
+        "hostnames: [shop.test], "
+    };
     let rules: Vec<String> = rules.iter().map(|rule| format!("{{{rule}}}")).collect();
     format!(
         "apiVersion: gateway.networking.k8s.io/v1\nkind: {kind}\nmetadata: {{name: shop, namespace: n}}\n\
@@ -107,8 +137,10 @@ pub(super) fn route(kind: &str, rules: &[&str]) -> String {
 
 /// The Backend `n/app` with these ports of loopback.
 pub(super) fn app(ports: &[u16]) -> String {
-    let endpoints: Vec<String> =
-        ports.iter().map(|port| format!("{{ip: {{address: 127.0.0.1, port: {port}}}}}")).collect();
+    let endpoints: Vec<String> = ports
+        .iter()
+        .map(|port| format!("{{ip: {{address: 127.0.0.1, port: {port}}}}}"))
+        .collect();
     format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {{name: app, namespace: n}}\n\
          spec: {{endpoints: [{}]}}",

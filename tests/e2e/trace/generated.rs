@@ -157,9 +157,15 @@ fn random_security_policy(rng: &mut SeededRng) -> String {
 fn rule(rng: &mut SeededRng, route: usize, rule: usize) -> String {
     let kind = rng.pick(&["PathPrefix", "PathPrefix", "Exact", "RegularExpression"]);
     let path = match kind {
-        "RegularExpression" => {
-            rng.pick(&["/a.*", "/[ab]+", "(?i)/A/b?", r"/\\w/\\d+", "/a|/a/b", "/(x|y)/.*", r"/\\S*b"])
-        }
+        "RegularExpression" => rng.pick(&[
+            "/a.*",
+            "/[ab]+",
+            "(?i)/A/b?",
+            r"/\\w/\\d+",
+            "/a|/a/b",
+            "/(x|y)/.*",
+            r"/\\S*b",
+        ]),
         _ => rng.pick(&["/", "/a", "/a/b", "/ab", "/b/", "/a%20b", "/x/1"]),
     };
     let mut matches = format!("path: {{type: {kind}, value: \"{path}\"}}");
@@ -174,11 +180,19 @@ fn rule(rng: &mut SeededRng, route: usize, rule: usize) -> String {
         ]);
         let _ = write!(matches, ", headers: [{{name: {client}}}]");
     } else if rng.one_in(4) {
-        let value = rng.pick(&["value: one", "value: two", "type: RegularExpression, value: \"o.e|two\""]);
+        let value = rng.pick(&[
+            "value: one",
+            "value: two",
+            "type: RegularExpression, value: \"o.e|two\"",
+        ]);
         let _ = write!(matches, ", headers: [{{name: X-Kind, {value}}}]");
     }
     if rng.one_in(5) {
-        let _ = write!(matches, ", queryParams: [{{name: q, value: \"{}\"}}]", rng.pick(&["1", "2"]));
+        let _ = write!(
+            matches,
+            ", queryParams: [{{name: q, value: \"{}\"}}]",
+            rng.pick(&["1", "2"])
+        );
     }
     if rng.one_in(5) {
         let _ = write!(matches, ", method: {}", rng.pick(&["GET", "POST"]));
@@ -219,7 +233,10 @@ fn rule(rng: &mut SeededRng, route: usize, rule: usize) -> String {
         }
         3 if rng.one_in(3) => format!("filters: [{mark}]\n    backendRefs: [{{name: nobody, port: 80}}]"),
         4 => {
-            let weights = rng.pick(&["1 3", "0 1", "1 0", "50 50"]).split_once(' ').unwrap_or_default();
+            let weights = rng
+                .pick(&["1 3", "0 1", "1 0", "50 50"])
+                .split_once(' ')
+                .unwrap_or_default();
             let backends = format!(
                 "{{name: echo, port: 80, weight: {}}}, {{name: other, port: 80, weight: {}}}",
                 weights.0, weights.1
@@ -246,9 +263,19 @@ pub(super) struct GeneratedRequest {
 
 /// A random request for `port`.
 pub(super) fn random_request(rng: &mut SeededRng, port: u16) -> GeneratedRequest {
-    let host =
-        rng.pick(&["a.example.com", "A.Example.com", "b.example.com", "x.b.example.com", "example.com", "c.org"]);
-    let host = if rng.one_in(3) { format!("{host}:{port}") } else { host.to_owned() };
+    let host = rng.pick(&[
+        "a.example.com",
+        "A.Example.com",
+        "b.example.com",
+        "x.b.example.com",
+        "example.com",
+        "c.org",
+    ]);
+    let host = if rng.one_in(3) {
+        format!("{host}:{port}")
+    } else {
+        host.to_owned()
+    };
     let mut path = rng
         .pick(&[
             "/",
@@ -283,17 +310,26 @@ pub(super) fn random_request(rng: &mut SeededRng, port: u16) -> GeneratedRequest
     }
     let mut headers = Vec::new();
     if rng.one_in(2) {
-        headers.push(("x-kind".to_owned(), rng.pick(&["one", "two", "three", "One"]).to_owned()));
+        headers.push((
+            "x-kind".to_owned(),
+            rng.pick(&["one", "two", "three", "One"]).to_owned(),
+        ));
     }
     if rng.one_in(8) {
         headers.push(("x-kind".to_owned(), rng.pick(&["one", "two"]).to_owned()));
     }
     if rng.one_in(4) {
-        headers.push(("x-forwarded-for".to_owned(), rng.pick(&["203.0.113.9", "203.0.113.9, 10.0.0.1"]).to_owned()));
+        headers.push((
+            "x-forwarded-for".to_owned(),
+            rng.pick(&["203.0.113.9", "203.0.113.9, 10.0.0.1"]).to_owned(),
+        ));
         headers.push(("x-forwarded-proto".to_owned(), "https".to_owned()));
     }
     if rng.one_in(3) {
-        headers.push(("cookie".to_owned(), rng.pick(&["beta=1", "a=b; beta=1", "beta=2", "alphabeta=1"]).to_owned()));
+        headers.push((
+            "cookie".to_owned(),
+            rng.pick(&["beta=1", "a=b; beta=1", "beta=2", "alphabeta=1"]).to_owned(),
+        ));
     }
     if rng.one_in(12) {
         headers.push(("x_odd".to_owned(), "1".to_owned()));
@@ -306,7 +342,10 @@ pub(super) fn random_request(rng: &mut SeededRng, port: u16) -> GeneratedRequest
     }
     let mut method = rng.pick(&["GET", "GET", "POST", "PUT"]).to_owned();
     if rng.one_in(8) {
-        headers.push(("origin".to_owned(), rng.pick(&["http://good.test", "http://bad.test"]).to_owned()));
+        headers.push((
+            "origin".to_owned(),
+            rng.pick(&["http://good.test", "http://bad.test"]).to_owned(),
+        ));
         if rng.one_in(2) {
             "OPTIONS".clone_into(&mut method);
             headers.push(("access-control-request-method".to_owned(), "GET".to_owned()));
@@ -315,7 +354,15 @@ pub(super) fn random_request(rng: &mut SeededRng, port: u16) -> GeneratedRequest
     // After an upgrade with another method, the backend would wait for a body.
     if method == "GET" && rng.one_in(6) {
         headers.push(("connection".to_owned(), "Upgrade".to_owned()));
-        headers.push(("upgrade".to_owned(), rng.pick(&["websocket", "spdy/3.1", "h2c"]).to_owned()));
+        headers.push((
+            "upgrade".to_owned(),
+            rng.pick(&["websocket", "spdy/3.1", "h2c"]).to_owned(),
+        ));
     }
-    GeneratedRequest { method, host, path, headers }
+    GeneratedRequest {
+        method,
+        host,
+        path,
+        headers,
+    }
 }

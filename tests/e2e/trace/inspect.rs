@@ -1,5 +1,9 @@
 //! The commands that look into proxies, typed as for an agent on this host: what these have, count and log.
-#![expect(clippy::indexing_slicing, clippy::panic, reason = "a test that can't go on has failed")]
+#![expect(
+    clippy::indexing_slicing,
+    clippy::panic,
+    reason = "a test that can't go on has failed"
+)]
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,7 +28,9 @@ async fn run_plugin_json(host: &StandaloneAgent, args: &str) -> Value {
     let (exit, text) = run_plugin(host.api(), &format!("{args} -o json")).await;
     assert_eq!(exit, Exit::Success, "{args}: {text}");
     let first = serde_json::Deserializer::from_str(&text).into_iter().next();
-    first.expect("a document").unwrap_or_else(|error| panic!("{args}: {error}: {text}"))
+    first
+        .expect("a document")
+        .unwrap_or_else(|error| panic!("{args}: {error}: {text}"))
 }
 
 fn items<'v>(document: &'v Value, list: &str) -> impl Iterator<Item = &'v Value> {
@@ -34,7 +40,9 @@ fn items<'v>(document: &'v Value, list: &str) -> impl Iterator<Item = &'v Value>
 /// The traffic at an object, of a list of them.
 fn flow<'v>(traffic: &'v Value, list: &str, kind: &str, name: &str) -> &'v Value {
     let is_it = |flow: &&Value| flow["object"]["kind"] == kind && flow["object"]["name"] == name;
-    items(traffic, list).find(is_it).unwrap_or_else(|| panic!("no {kind} {name} in {traffic:#}"))
+    items(traffic, list)
+        .find(is_it)
+        .unwrap_or_else(|| panic!("no {kind} {name} in {traffic:#}"))
 }
 
 #[tokio::test]
@@ -48,11 +56,16 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
         .replace(&plain, &format!("{plain}, {tls}"))
         + &route("good", "echo")
         + &route("dead", "other")
-        + &route("both", "echo").replace("rules: [{backendRefs: [", "rules: [{backendRefs: [{name: other, port: 80}, ")
+        + &route("both", "echo").replace(
+            "rules: [{backendRefs: [",
+            "rules: [{backendRefs: [{name: other, port: 80}, ",
+        )
         + "---"
         + &secret("n", "any", &authority.certificate("good.test"));
     let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);
-    get("good.test/").send_until(port, |answer| answer.status == 200, || host.log()).await;
+    get("good.test/")
+        .send_until(port, |answer| answer.status == 200, || host.log())
+        .await;
     wait_until_explained_as_serving(&host, "n", "good").await;
 
     // Traffic for `stats`: all requests to `dead` fail, and half of those to `both`.
@@ -67,7 +80,11 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     let traffic = wait::until("a measurement of more than 20 requests to each Route", async || {
         let traffic = run_plugin_json(&host, "stats --for 7s").await;
         let has_enough = |name| flow(&traffic, "routes", "HTTPRoute", name)["count"].as_u64() > Some(20);
-        if has_enough("good") && has_enough("dead") { Ok(traffic) } else { Err(traffic) }
+        if has_enough("good") && has_enough("dead") {
+            Ok(traffic)
+        } else {
+            Err(traffic)
+        }
     })
     .await;
     traffic_task.abort();
@@ -78,21 +95,30 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     assert!(dead["errors"] == dead["count"], "{dead:#}");
     let backend = flow(&traffic, "backends", "Service", "echo");
     // It gets a part of the third Route's, too.
-    assert!(backend["count"].as_u64() > Some(count) && backend["errors"] == 0, "{traffic:#}");
+    assert!(
+        backend["count"].as_u64() > Some(count) && backend["errors"] == 0,
+        "{traffic:#}"
+    );
     let gateway = flow(&traffic, "gateways", "Gateway", "edge");
     assert!(
         gateway["port"].as_str() == Some(port.to_string().as_str()) && gateway["count"].as_u64() > Some(2 * count),
         "{gateway:#}"
     );
     let (exit, text) = run_plugin(host.api(), "stats httproute/good -n n --for 1s").await;
-    assert!(exit == Exit::Success && text.contains("HTTPRoute n/good") && !text.contains("dead"), "{text}");
+    assert!(
+        exit == Exit::Success && text.contains("HTTPRoute n/good") && !text.contains("dead"),
+        "{text}"
+    );
 
     let cluster = "httproute/n/good/rule/0";
     for (kind, wants) in [
         ("listener", vec![format!(":{secure} HTTPS"), "n/edge/web".to_owned()]),
         ("route", vec!["good.test PathPrefix /".to_owned(), cluster.to_owned()]),
         ("cluster", vec![cluster.to_owned(), "endpoints by EDS".to_owned()]),
-        ("endpoint", vec![format!("127.0.0.1:{}", echo.port), "Service n/echo:80".to_owned()]),
+        (
+            "endpoint",
+            vec![format!("127.0.0.1:{}", echo.port), "Service n/echo:80".to_owned()],
+        ),
         ("secret", vec!["n/any".to_owned(), "good.test".to_owned()]),
     ] {
         let (exit, text) = run_plugin(host.api(), &format!("config {kind} edge -n n")).await;
@@ -103,23 +129,44 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
         );
         assert!(!text.contains("differs") && !text.contains("missing"), "{kind}: {text}");
         let (exit, text) = run_plugin(host.api(), &format!("config {kind} --diff")).await;
-        assert_eq!((exit, text.as_str()), (Exit::Success, "every proxy matches the snapshot\n"), "{kind}");
+        assert_eq!(
+            (exit, text.as_str()),
+            (Exit::Success, "every proxy matches the snapshot\n"),
+            "{kind}"
+        );
     }
     let secrets = run_plugin_json(&host, "config secret").await;
-    let certificate = &items(&secrets, "items").find(|it| it["name"] == "n/any").expect("it is there")["parts"][0];
-    assert_eq!(certificate["certificate"]["fingerprint"].as_str().map(str::len), Some(95), "{secrets:#}");
+    let certificate = &items(&secrets, "items")
+        .find(|it| it["name"] == "n/any")
+        .expect("it is there")["parts"][0];
+    assert_eq!(
+        certificate["certificate"]["fingerprint"].as_str().map(str::len),
+        Some(95),
+        "{secrets:#}"
+    );
     assert!(!secrets.to_string().contains("PRIVATE"));
-    let proxy = run_plugin_json(&host, "proxies").await["items"][0]["name"].as_str().expect("a name").to_owned();
+    let proxy = run_plugin_json(&host, "proxies").await["items"][0]["name"]
+        .as_str()
+        .expect("a name")
+        .to_owned();
     let bootstrap = run_plugin_json(&host, &format!("config bootstrap {proxy}")).await;
-    assert!(bootstrap[&proxy]["dynamic_resources"]["ads_config"].is_object(), "{bootstrap:#}");
+    assert!(
+        bootstrap[&proxy]["dynamic_resources"]["ads_config"].is_object(),
+        "{bootstrap:#}"
+    );
 
     // A version is a hash of the content, wherever it is made.
     let clusters = |list: &Value| -> BTreeMap<String, String> {
         let clusters = items(list, "items").filter(|it| it["type"] == "cluster");
-        clusters.map(|it| (it["name"].to_string(), it["version"].to_string())).collect()
+        clusters
+            .map(|it| (it["name"].to_string(), it["version"].to_string()))
+            .collect()
     };
     let mut served = clusters(&run_plugin_json(&host, "snapshot edge -n n").await);
-    assert!(served.remove("\"gateway_agent_log\"").is_some(), "only the agent adds the request log's cluster");
+    assert!(
+        served.remove("\"gateway_agent_log\"").is_some(),
+        "only the agent adds the request log's cluster"
+    );
     let files = clusters(&run_plugin_json(&host, &format!("snapshot -f {}", host.objects().display())).await);
     assert_eq!(served, files);
     assert_eq!(served.len(), 3);
@@ -127,9 +174,11 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     assert!(representation["xdsIR"]["n/edge"]["http"].is_array() && representation["infraIR"]["n/edge"].is_object());
 
     let log_with = async |part: &str| {
-        wait::until(part, async || match run_plugin(host.api(), "logs httproute/good -n n --since 5m").await {
-            (Exit::Success, text) if text.contains(part) => Ok(text),
-            other => Err(other),
+        wait::until(part, async || {
+            match run_plugin(host.api(), "logs httproute/good -n n --since 5m").await {
+                (Exit::Success, text) if text.contains(part) => Ok(text),
+                other => Err(other),
+            }
         })
         .await
     };
@@ -140,7 +189,12 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     log_with("/?").await;
     let archive = host.state().join("b.tar.gz").display().to_string();
     assert_eq!(
-        run_plugin(host.api(), &format!("bundle --with-proxies -o {archive} -f {}", host.objects().display())).await.0,
+        run_plugin(
+            host.api(),
+            &format!("bundle --with-proxies -o {archive} -f {}", host.objects().display())
+        )
+        .await
+        .0,
         Exit::Success
     );
     for (args, want) in [
@@ -149,23 +203,46 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
         ("log-level edge -n n", &proxy),
     ] {
         let (exit, text) = run_plugin(host.api(), &format!("{args} --from {archive}")).await;
-        assert!(exit == Exit::Success && text.contains(want) && !text.contains("hush"), "{args}: {text}");
+        assert!(
+            exit == Exit::Success && text.contains(want) && !text.contains("hush"),
+            "{args}: {text}"
+        );
     }
     assert_eq!(
-        run_plugin(host.api(), &format!("logs httproute/god -n n --from {archive}")).await.0,
+        run_plugin(host.api(), &format!("logs httproute/god -n n --from {archive}"))
+            .await
+            .0,
         Exit::Undetermined
     );
-    assert_eq!(run_plugin(host.api(), &format!("log-level edge -n n debug --from {archive}")).await.0, Exit::Usage);
+    assert_eq!(
+        run_plugin(host.api(), &format!("log-level edge -n n debug --from {archive}"))
+            .await
+            .0,
+        Exit::Usage
+    );
 
     let (exit, text) = run_plugin(host.api(), "log-level edge -n n http=debug --for 5m").await;
-    assert!(exit == Exit::Success && text.contains("http=debug") && text.contains("in "), "{text}");
+    assert!(
+        exit == Exit::Success && text.contains("http=debug") && text.contains("in "),
+        "{text}"
+    );
     let (exit, text) = run_plugin(host.api(), "log-level edge -n n htp=debug").await;
     assert!(exit == Exit::Undetermined && text.contains("unknown logger"), "{text}");
-    assert_eq!(run_plugin(host.api(), "log-level edge -n n --reset").await.0, Exit::Success);
-    assert_eq!(run_plugin(host.api(), "log-level edge -n n http=debug --for 1s").await.0, Exit::Success);
-    wait::until("it goes back by itself", async || match run_plugin(host.api(), "log-level").await {
-        (Exit::Success, text) if !text.contains("http=debug") => Ok(()),
-        other => Err(other),
+    assert_eq!(
+        run_plugin(host.api(), "log-level edge -n n --reset").await.0,
+        Exit::Success
+    );
+    assert_eq!(
+        run_plugin(host.api(), "log-level edge -n n http=debug --for 1s")
+            .await
+            .0,
+        Exit::Success
+    );
+    wait::until("it goes back by itself", async || {
+        match run_plugin(host.api(), "log-level").await {
+            (Exit::Success, text) if !text.contains("http=debug") => Ok(()),
+            other => Err(other),
+        }
     })
     .await;
 }

@@ -31,7 +31,11 @@ async fn explain_shows_the_effective_policy_and_the_ones_it_overrides_or_merges(
         + &["plain", "own", "both"].map(|name| route(name, "echo")).concat()
         + &traffic("all", "kind: Gateway, name: edge", "useClientProtocol: true")
         + &traffic("own", "kind: HTTPRoute, name: own", "retry: {numRetries: 3}")
-        + &traffic("both", "kind: HTTPRoute, name: both", "retry: {numRetries: 4}, mergeType: JSONMerge");
+        + &traffic(
+            "both",
+            "kind: HTTPRoute, name: both",
+            "retry: {numRetries: 4}, mergeType: JSONMerge",
+        );
     let agent = Agent::start(&[&manifests]).await;
     let inherited = json!(["all", null, null, {"useClientProtocol": true}]);
     let own = json!(["own", null, "all", {"retry": {"numRetries": 3}}]);
@@ -44,11 +48,29 @@ async fn explain_shows_the_effective_policy_and_the_ones_it_overrides_or_merges(
         ("backendtrafficpolicy/all", json!([inherited, both, own])),
     ] {
         let (_, text) = run_plugin(agent.api(), &format!("explain {object} -n n -o json")).await;
-        let report: Value = serde_json::Deserializer::from_str(&text).into_iter().next().unwrap().unwrap();
+        let report: Value = serde_json::Deserializer::from_str(&text)
+            .into_iter()
+            .next()
+            .unwrap()
+            .unwrap();
         let gist = |it: &Value| {
-            json!([it["policy"]["name"], it["mergedWith"]["name"], it["overrides"][0]["name"], it["settings"]])
+            json!([
+                it["policy"]["name"],
+                it["mergedWith"]["name"],
+                it["overrides"][0]["name"],
+                it["settings"]
+            ])
         };
-        assert_eq!(report["policies"].as_array().unwrap().iter().map(gist).collect::<Value>(), wanted, "{object}");
+        assert_eq!(
+            report["policies"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(gist)
+                .collect::<Value>(),
+            wanted,
+            "{object}"
+        );
     }
 }
 
@@ -66,19 +88,44 @@ spec: {from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: n}]
     let agent = Agent::start(&[&base_manifests(8080, 1), elsewhere]).await;
     let folder = tempfile::tempdir().unwrap();
     gateway_tests::agent::write(folder.path(), "all.yaml", &[&base_manifests(8080, 1), elsewhere]);
-    for command in ["status gateway", "proxies", "snapshot", "graph", &format!("ir -f {}", folder.path().display())] {
-        for (flags, wanted) in [("-A", [true, true]), ("-n n", [true, false]), ("-A -l team=m", [false, true])] {
+    for command in [
+        "status gateway",
+        "proxies",
+        "snapshot",
+        "graph",
+        &format!("ir -f {}", folder.path().display()),
+    ] {
+        for (flags, wanted) in [
+            ("-A", [true, true]),
+            ("-n n", [true, false]),
+            ("-A -l team=m", [false, true]),
+        ] {
             let (_, text) = run_plugin(agent.api(), &format!("{command} {flags} -o json")).await;
-            assert_eq!(["edge\"", "side\""].map(|name| text.contains(name)), wanted, "{command} {flags}: {text}");
+            assert_eq!(
+                ["edge\"", "side\""].map(|name| text.contains(name)),
+                wanted,
+                "{command} {flags}: {text}"
+            );
         }
     }
     let (_, text) = run_plugin(agent.api(), "status -A").await;
     for kind in ["HTTPRouteFilter", "ReferenceGrant"] {
-        assert!(text.lines().any(|line| line.starts_with(kind) && line.contains("unused")), "{text}");
+        assert!(
+            text.lines()
+                .any(|line| line.starts_with(kind) && line.contains("unused")),
+            "{text}"
+        );
     }
-    assert_eq!(run_plugin(agent.api(), "explain referencegrant -A").await.0, Exit::Success);
+    assert_eq!(
+        run_plugin(agent.api(), "explain referencegrant -A").await.0,
+        Exit::Success
+    );
     for (args, wanted, expected_text) in [
-        ("explain gateway/edge gateway/nope -A", Exit::Problem, "there is no Gateway nope"),
+        (
+            "explain gateway/edge gateway/nope -A",
+            Exit::Problem,
+            "there is no Gateway nope",
+        ),
         ("proxies nope -A", Exit::Undetermined, "explain gateway/nope -A"),
         ("stats gateway/edge -A", Exit::Usage, "with -n"),
     ] {
@@ -89,7 +136,10 @@ spec: {from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: n}]
 
 #[tokio::test]
 async fn status_lists_invalid_backends_that_no_route_uses() {
-    let backends = [("unread", "ip: {address: 999.1.1.1, port: 80}"), ("unfit", "fqdn: {hostname: 1.2.3.4, port: 80}")];
+    let backends = [
+        ("unread", "ip: {address: 999.1.1.1, port: 80}"),
+        ("unfit", "fqdn: {hostname: 1.2.3.4, port: 80}"),
+    ];
     let [unread, unfit] = backends.map(|(name, endpoint)| {
         format!(
             "apiVersion: gateway.envoyproxy.io/v1alpha1
@@ -100,7 +150,10 @@ spec: {{endpoints: [{{{endpoint}}}]}}"
     });
     let agent = Agent::start(&[&base_manifests(8080, 1), &unread, &unfit]).await;
     let (exit, text) = run_plugin(agent.api(), "status backend -n n").await;
-    assert!(exit == Exit::Problem && text.contains("2 broken") && text.contains("EGX-2202"), "{text}");
+    assert!(
+        exit == Exit::Problem && text.contains("2 broken") && text.contains("EGX-2202"),
+        "{text}"
+    );
 }
 
 #[tokio::test]
@@ -115,17 +168,28 @@ async fn output_and_bundles_redact_secrets_and_a_bundle_has_no_diff_to_its_sourc
     let folder = tempfile::tempdir().unwrap();
     let [file, archive] = ["all.yaml", "b.tar.gz"].map(|name| folder.path().join(name).display().to_string());
     std::fs::write(&file, manifests).unwrap();
-    assert_eq!(run_plugin(agent.api(), &format!("bundle -f {file} -o {archive}")).await.0, Exit::Success);
+    assert_eq!(
+        run_plugin(agent.api(), &format!("bundle -f {file} -o {archive}"))
+            .await
+            .0,
+        Exit::Success
+    );
 
     let leaks_secret = |text: &str| text.contains("sesame") || text.contains("c2VzYW1l");
-    let unpacked = std::process::Command::new("tar").args(["-xzOf", &archive]).output().unwrap().stdout;
+    let unpacked = std::process::Command::new("tar")
+        .args(["-xzOf", &archive])
+        .output()
+        .unwrap()
+        .stdout;
     let unpacked = String::from_utf8_lossy(&unpacked);
     assert!(unpacked.contains("x-key") && !leaks_secret(&unpacked), "{unpacked}");
     for args in [&format!("ir -f {file}"), "explain httproute/home -n n -o wide"] {
         let (_, text) = run_plugin(agent.api(), args).await;
         assert!(text.contains("x-key") && !leaks_secret(&text), "{text}");
     }
-    assert!(leaks_secret(&run_plugin(agent.api(), &format!("ir -f {file} --show-secrets")).await.1));
+    assert!(leaks_secret(
+        &run_plugin(agent.api(), &format!("ir -f {file} --show-secrets")).await.1
+    ));
 
     let same = run_plugin(agent.api(), &format!("diff -f {file} --against {archive} -o name")).await;
     let note = "assumed: Secret values are unchanged: the bundle doesn't have them\n\
@@ -138,7 +202,9 @@ struct Pipe(mpsc::Sender<String>);
 
 impl Write for Pipe {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.send(String::from_utf8_lossy(bytes).into_owned()).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        self.0
+            .send(String::from_utf8_lossy(bytes).into_owned())
+            .map_err(|_| io::ErrorKind::BrokenPipe)?;
         Ok(bytes.len())
     }
 
@@ -151,10 +217,19 @@ impl Write for Pipe {
 async fn status_watch_prints_only_changed_objects() {
     let agent = Agent::start(&[&(base_manifests(8080, 1) + &route("first", "gone"))]).await;
     wait_for_end_of_startup(&agent).await;
-    let args = format!("kubectl-gateway status httproute -n n -w -o name --agent {}", agent.api());
+    let args = format!(
+        "kubectl-gateway status httproute -n n -w -o name --agent {}",
+        agent.api()
+    );
     let (args, (pipe, lines)) = (args.split(' ').map(Into::into).collect(), mpsc::channel());
     let watching = std::thread::spawn(move || {
-        kubectl_gateway::run(args, &Environment::default(), &mut io::empty(), &mut Pipe(pipe), &mut io::sink())
+        kubectl_gateway::run(
+            args,
+            &Environment::default(),
+            &mut io::empty(),
+            &mut Pipe(pipe),
+            &mut io::sink(),
+        )
     });
     let next = || lines.recv_timeout(WAIT_TIMEOUT).unwrap();
     assert!(next().ends_with("/first\n"));

@@ -17,9 +17,19 @@ use super::{AGENT, base_manifests_with_services};
 
 /// The agent's trace of `request` after it has sent it.
 async fn live_trace(host: &StandaloneAgent, request: &Request) -> anyhow::Result<Trace> {
-    let trace = Some(TraceRequest { request: serde_json::to_vec(request)?, gateway: String::new() });
+    let trace = Some(TraceRequest {
+        request: serde_json::to_vec(request)?,
+        gateway: String::new(),
+    });
     let mut client = AgentClient::new(gateway_tests::agent::channel(&host.api()).await?);
-    let answer = client.send(SendRequest { trace, all_proxies: true, milliseconds: 10_000, tls: None }).await?;
+    let answer = client
+        .send(SendRequest {
+            trace,
+            all_proxies: true,
+            milliseconds: 10_000,
+            tls: None,
+        })
+        .await?;
     Ok(serde_json::from_slice(&answer.into_inner().trace)?)
 }
 
@@ -27,7 +37,10 @@ async fn live_trace(host: &StandaloneAgent, request: &Request) -> anyhow::Result
 async fn live_result(host: &StandaloneAgent, request: &Request) -> LiveResult {
     wait::until("a live result with its log entry", async || {
         let mut trace = live_trace(host, request).await?;
-        let result = trace.live.pop().with_context(|| format!("it wasn't sent: {:?}", trace.unsent))?;
+        let result = trace
+            .live
+            .pop()
+            .with_context(|| format!("it wasn't sent: {:?}", trace.unsent))?;
         anyhow::ensure!(result.log.is_some(), "{result:#?}");
         Ok(result)
     })
@@ -65,7 +78,9 @@ async fn live_trace_reports_status_response_flags_endpoint_and_certificate() {
         + "---"
         + &secret("n", "any", &authority.certificate("good.test"));
     let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);
-    get("good.test/").send_until(port, |answer| answer.status == 200, || host.log()).await;
+    get("good.test/")
+        .send_until(port, |answer| answer.status == 200, || host.log())
+        .await;
     let get_request = |url: &str, headers: &[&str]| {
         let headers: Vec<String> = headers.iter().map(|&header| header.to_owned()).collect();
         Request::parse("GET", url, &headers, None).expect("it is a request")
@@ -85,23 +100,48 @@ async fn live_trace_reports_status_response_flags_endpoint_and_certificate() {
     let refused = live_result(&host, &get_request(&at("dead.test"), &[])).await;
     assert_eq!(refused.response.as_ref().map(|response| response.status), Some(503));
     let flags = &refused.log.as_ref().expect("a line").flags;
-    let failed = flags.iter().find(|flag| flag.flag == "UF").unwrap_or_else(|| panic!("{flags:?}"));
-    assert!(failed.object.as_ref().is_some_and(|object| object.contains("Service n/other:80")), "{failed:?}");
+    let failed = flags
+        .iter()
+        .find(|flag| flag.flag == "UF")
+        .unwrap_or_else(|| panic!("{flags:?}"));
+    assert!(
+        failed
+            .object
+            .as_ref()
+            .is_some_and(|object| object.contains("Service n/other:80")),
+        "{failed:?}"
+    );
 
     let lost = live_result(&host, &get_request(&at("nobody.test"), &[])).await;
     assert_eq!(lost.response.as_ref().map(|response| response.status), Some(404));
     assert_eq!(lost.differences, Vec::<String>::new());
-    assert_eq!(lost.log.as_ref().expect("a line").flags.first().map(|flag| flag.flag.as_str()), Some("NR"));
+    assert_eq!(
+        lost.log
+            .as_ref()
+            .expect("a line")
+            .flags
+            .first()
+            .map(|flag| flag.flag.as_str()),
+        Some("NR")
+    );
 
     let shown = live_result(&host, &get_request(&format!("https://good.test:{secure}/"), &[])).await;
-    let certificate = shown.response.as_ref().and_then(|response| response.certificate.as_deref());
-    assert!(certificate.is_some_and(|certificate| certificate.contains("good.test")), "{shown:#?}");
+    let certificate = shown
+        .response
+        .as_ref()
+        .and_then(|response| response.certificate.as_deref());
+    assert!(
+        certificate.is_some_and(|certificate| certificate.contains("good.test")),
+        "{shown:#?}"
+    );
 
     let tunnel = Request::parse("CONNECT", &at("good.test"), &[], None).expect("it is a request");
     let trace = live_trace(&host, &tunnel).await.expect("an answer");
     assert!(trace.live.is_empty() && trace.unsent.is_some());
 
     // A plugin that sends no TLS settings can't show the result of a TCP probe.
-    let trace = live_trace(&host, &get_request(&format!("http://h:{forwarding}/"), &[])).await.expect("an answer");
+    let trace = live_trace(&host, &get_request(&format!("http://h:{forwarding}/"), &[]))
+        .await
+        .expect("an answer");
     assert!(trace.unsent.is_some_and(|why| why.contains("upgrade the plugin")));
 }

@@ -95,8 +95,13 @@ fn difference(predicted: &Trace, answer: &TestResponse) -> Option<String> {
     };
     if let Some(status) = predicted.answer.status {
         let location = predicted.answer.location.clone().unwrap_or_default();
-        return got("status", status.to_string(), answer.status.to_string())
-            .or_else(|| got("location", location, answer.header("location").unwrap_or_default().to_owned()));
+        return got("status", status.to_string(), answer.status.to_string()).or_else(|| {
+            got(
+                "location",
+                location,
+                answer.header("location").unwrap_or_default().to_owned(),
+            )
+        });
     }
     // The response to an upgrade that the backend ignores has no body.
     if answer.status == 200
@@ -106,13 +111,29 @@ fn difference(predicted: &Trace, answer: &TestResponse) -> Option<String> {
         return None;
     }
     let body: Value = serde_json::from_str(&answer.body).unwrap_or_default();
-    let text = |pointer: &str| body.pointer(pointer).and_then(Value::as_str).unwrap_or("nothing").to_owned();
-    let winner = predicted.winner().and_then(|it| Some(format!("{}/{}", it.object.as_ref()?.name, it.rule?)));
+    let text = |pointer: &str| {
+        body.pointer(pointer)
+            .and_then(Value::as_str)
+            .unwrap_or("nothing")
+            .to_owned()
+    };
+    let winner = predicted
+        .winner()
+        .and_then(|it| Some(format!("{}/{}", it.object.as_ref()?.name, it.rule?)));
     let sent = predicted.sent.clone()?;
     let answered = answer.backend();
-    let goes_to = predicted.backends.iter().filter(|it| it.percent > 0).map(|it| it.name.as_str()).collect::<Vec<_>>();
+    let goes_to = predicted
+        .backends
+        .iter()
+        .filter(|it| it.percent > 0)
+        .map(|it| it.name.as_str())
+        .collect::<Vec<_>>();
     if !goes_to.iter().any(|name| name.contains(&format!("n/{answered}:"))) {
-        let came = if answered.is_empty() { format!("{} {}", answer.status, answer.body) } else { answered };
+        let came = if answered.is_empty() {
+            format!("{} {}", answer.status, answer.body)
+        } else {
+            answered
+        };
         return Some(format!("backend: {goes_to:?} was foretold, and it is {came}"));
     }
     got("rule", winner.unwrap_or_default(), text("/headers/x-rule/0"))
@@ -176,7 +197,11 @@ fn generated_tables(count: usize, ports: &Ports) -> Vec<GeneratedTable> {
             }
             requests.push((name, request));
         }
-        tables.push(GeneratedTable { manifests, client, requests });
+        tables.push(GeneratedTable {
+            manifests,
+            client,
+            requests,
+        });
     }
     tables
 }
@@ -205,12 +230,22 @@ async fn trace_predicts_what_envoy_does_for_generated_tables_45_to_59() {
 async fn assert_predictions_for_tables(numbers: Range<usize>) {
     let program = envoy::binary();
     let (echo, other) = (EchoBackend::start("echo").await, EchoBackend::start("other").await);
-    let (ports, authority) = (Ports { plain: ports::HTTP, secure: ports::HTTPS }, TestCa::new());
+    let (ports, authority) = (
+        Ports {
+            plain: ports::HTTP,
+            secure: ports::HTTPS,
+        },
+        TestCa::new(),
+    );
     let certificate = secret("n", "any", &authority.certificate("*.example.com"));
     let frame = ports.base_manifests([("echo", echo.port), ("other", other.port)], &certificate);
     let host = StandaloneAgent::start(AGENT, &program, &[]);
     let (mut wrong, mut status_counts) = (Vec::new(), BTreeMap::new());
-    for (number, table) in generated_tables(numbers.end, &ports).into_iter().enumerate().skip(numbers.start) {
+    for (number, table) in generated_tables(numbers.end, &ports)
+        .into_iter()
+        .enumerate()
+        .skip(numbers.start)
+    {
         let manifests = frame.clone() + &table.manifests;
         host.write("objects.yaml", &[&manifests]);
         let outcome = run_pipeline(&manifests);
@@ -221,11 +256,16 @@ async fn assert_predictions_for_tables(numbers: Range<usize>) {
             let location = answer.header("location").unwrap_or_default();
             location.contains(&format!("{here}.test")) && answer.header(TABLE_HEADER) == Some(&*here)
         };
-        get("which.test/").header("x-client", "9.9.9.9").send_until(ports.plain, is_here, || host.log()).await;
+        get("which.test/")
+            .header("x-client", "9.9.9.9")
+            .send_until(ports.plain, is_here, || host.log())
+            .await;
         for name in ["a.example.com", "b.example.com"] {
             wait::until(&format!("table {number} over TLS"), async || {
                 let probe = get("nobody.test/").header("x-client", "9.9.9.9");
-                let answer = probe.over_tls_with_sni(name, ports.secure, authority.client_config()).await;
+                let answer = probe
+                    .over_tls_with_sni(name, ports.secure, authority.client_config())
+                    .await;
                 match answer {
                     Ok(answer) if answer.header(TABLE_HEADER) == Some(&*here) => Ok(()),
                     other => Err(format!("{other:?}")),
@@ -243,8 +283,21 @@ async fn assert_predictions_for_tables(numbers: Range<usize>) {
         .await;
         let from = table.client;
         let mut connections: BTreeMap<&str, Connection> = BTreeMap::new();
-        for (name, GeneratedRequest { method, host: authority_of, path, headers }) in table.requests {
-            let (scheme, port) = if name.is_empty() { ("http", ports.plain) } else { ("https", ports.secure) };
+        for (
+            name,
+            GeneratedRequest {
+                method,
+                host: authority_of,
+                path,
+                headers,
+            },
+        ) in table.requests
+        {
+            let (scheme, port) = if name.is_empty() {
+                ("http", ports.plain)
+            } else {
+                ("https", ports.secure)
+            };
             let lines: Vec<String> = headers.iter().map(|(name, value)| format!("{name}: {value}")).collect();
             let lines = [vec![format!("Host: {authority_of}")], lines].concat();
             let request = Request::parse(&method, &format!("{scheme}://h:{port}{path}"), &lines, Some(name));
@@ -260,8 +313,11 @@ async fn assert_predictions_for_tables(numbers: Range<usize>) {
                 None => Connection::open_tls(from, loopback(port), name, authority.client_config()).await,
             };
             let mut connection = connection.expect("Envoy listens");
-            let answer =
-                connection.send(&ask).await.map_err(|error| format!("{ask:?}: {error}")).expect("Envoy answers");
+            let answer = connection
+                .send(&ask)
+                .await
+                .map_err(|error| format!("{ask:?}: {error}"))
+                .expect("Envoy answers");
             // Envoy closes the connection after a request for an upgrade.
             if headers.iter().all(|(name, _)| name != "upgrade") {
                 connections.insert(name, connection);
@@ -275,10 +331,18 @@ async fn assert_predictions_for_tables(numbers: Range<usize>) {
         }
     }
     let few: Vec<&String> = wrong.iter().step_by(1 + wrong.len() / 40).collect();
-    assert!(wrong.is_empty(), "{} of {} requests:\n{few:#?}", wrong.len(), numbers.len() * REQUESTS);
+    assert!(
+        wrong.is_empty(),
+        "{} of {} requests:\n{few:#?}",
+        wrong.len(),
+        numbers.len() * REQUESTS
+    );
     // Not all of them may have come to nothing; chance is the same in every run, and so are these numbers.
     for (scheme, least) in [("http", 100), ("https", 50)] {
-        assert!(status_counts.get(&(scheme, 200)).is_some_and(|count| *count > least), "{status_counts:?}");
+        assert!(
+            status_counts.get(&(scheme, 200)).is_some_and(|count| *count > least),
+            "{status_counts:?}"
+        );
     }
 }
 
@@ -302,16 +366,27 @@ spec:
     let request = Request::parse("GET", &format!("http://h:{port}/"), &[], None).expect("it is a request");
     let predicted =
         trace(&ExplainContext::new(&outcome, &sources, None), &request, None).expect("there is one Gateway");
-    get("h/").send_until(port, |answer| answer.status == 200, || host.log()).await;
+    get("h/")
+        .send_until(port, |answer| answer.status == 200, || host.log())
+        .await;
     let before = [echo.request_count(), other.request_count()];
     let mut connection = Connection::open(loopback(port)).await.expect("Envoy listens");
     for _ in 0..1000 {
         connection.send(&get("h/")).await.expect("Envoy answers");
     }
-    for (name, served) in [("echo", echo.request_count() - before[0]), ("other", other.request_count() - before[1])] {
-        let named = predicted.backends.iter().find(|it| it.name.contains(&format!("n/{name}:")));
+    for (name, served) in [
+        ("echo", echo.request_count() - before[0]),
+        ("other", other.request_count() - before[1]),
+    ] {
+        let named = predicted
+            .backends
+            .iter()
+            .find(|it| it.name.contains(&format!("n/{name}:")));
         let percent = named.expect("it is foretold").percent as usize;
-        assert!((served / 10).abs_diff(percent) <= 5, "{name}: {percent} % were foretold, and {served} of 1000 came");
+        assert!(
+            (served / 10).abs_diff(percent) <= 5,
+            "{name}: {percent} % were foretold, and {served} of 1000 came"
+        );
     }
 }
 
@@ -345,7 +420,10 @@ spec: {parentRefs: [{name: edge}, {name: second}], hostnames: [a.test], rules: [
     assert_eq!(selected("http://10.0.0.9:8080/", None), is("second"));
     assert_eq!(selected("http://a.test:8081/", None), is("second"));
     assert_eq!(selected("http://a.test:8080/", Some(&edge)), is("edge"));
-    assert_eq!(selected("http://a.test:8080/", None), Err(AmbiguousGateway(vec![edge, second])));
+    assert_eq!(
+        selected("http://a.test:8080/", None),
+        Err(AmbiguousGateway(vec![edge, second]))
+    );
 }
 
 /// The route matches, but no proxy is ready. The trace has the cause and a fix.
@@ -369,17 +447,30 @@ fn trace_predicts_no_connection_without_a_ready_proxy() {
                 ..InfraFacts::default()
             }),
         };
-        let live = LiveEvidence { fleets: [("n/edge".into(), fleet)].into(), ..LiveEvidence::default() };
+        let live = LiveEvidence {
+            fleets: [("n/edge".into(), fleet)].into(),
+            ..LiveEvidence::default()
+        };
         let found = predict(&ExplainContext::new(&outcome, &sources, Some(&live)), &request, None)
             .expect("there is one Gateway");
         assert!(found.winner().is_some(), "{found:#?}");
-        (found.answer.text, found.cause, found.fix.into_iter().next().map(|fix| fix.text))
+        (
+            found.answer.text,
+            found.cause,
+            found.fix.into_iter().next().map(|fix| fix.text),
+        )
     };
-    assert_eq!(answer(1, None), ("the response of Service n/echo:80".to_owned(), None, None));
+    assert_eq!(
+        answer(1, None),
+        ("the response of Service n/echo:80".to_owned(), None, None)
+    );
     let scaled = "no proxy of the Gateway is ready: its Deployment is scaled to 0";
     let none = |cause: &str, fix: &str| ("no connection".to_owned(), Some(cause.to_owned()), Some(fix.to_owned()));
     assert_eq!(answer(0, Some("kubectl scale")), none(scaled, "kubectl scale"));
-    assert_eq!(answer(0, None), none("no proxy of the Gateway is ready", "kubectl gateway proxies"));
+    assert_eq!(
+        answer(0, None),
+        none("no proxy of the Gateway is ready", "kubectl gateway proxies")
+    );
 }
 
 #[test]
@@ -410,15 +501,27 @@ spec:
     let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
     for (path, status, is_unsure) in [("moved", 302, true), ("page", 200, true), ("open", 200, false)] {
         let request = Request::parse("GET", &format!("http://a.test:8080/{path}"), &[], None).expect("it is a request");
-        let answer =
-            trace(&ExplainContext::new(&outcome, &sources, None), &request, None).expect("there is one Gateway").answer;
+        let answer = trace(&ExplainContext::new(&outcome, &sources, None), &request, None)
+            .expect("there is one Gateway")
+            .answer;
         let has_caveat = answer.text.ends_with("unless a filter responds first");
-        assert_eq!((answer.status, has_caveat), (Some(status), is_unsure), "{path}: {}", answer.text);
+        assert_eq!(
+            (answer.status, has_caveat),
+            (Some(status), is_unsure),
+            "{path}: {}",
+            answer.text
+        );
     }
     let headers = ["Origin: https://b.test", "Access-Control-Request-Method: GET"].map(str::to_owned);
     let preflight = Request::parse("OPTIONS", "http://a.test:8080/open", &headers, None).expect("it is a request");
     let found = trace(&ExplainContext::new(&outcome, &sources, None), &preflight, None).expect("there is one Gateway");
-    assert!(found.filters.iter().any(|it| it.does.starts_with("adds no CORS headers")), "{found:#?}");
+    assert!(
+        found
+            .filters
+            .iter()
+            .any(|it| it.does.starts_with("adds no CORS headers")),
+        "{found:#?}"
+    );
     assert_eq!(found.answer.text, "200 from Envoy: the route responds directly");
 }
 
@@ -488,15 +591,19 @@ async fn trace_predicts_the_listener_that_sni_selects() {
                 let predicted =
                     trace(&context, &request.expect("it is a request"), None).expect("there is one Gateway");
                 // The listeners of the round before serve until the new ones are there.
-                wait::until(&format!("{name}, {host_header}: {}", predicted.answer.text), async || {
-                    let answer =
-                        get(&format!("{host_header}/")).over_tls_with_sni(name, port, authority.client_config()).await;
-                    match answer {
-                        Ok(answer) => difference(&predicted, &answer).map_or(Ok(()), Err),
-                        Err(_) if predicted.answer.text == "the connection is closed" => Ok(()),
-                        Err(error) => Err(format!("{error:#}")),
-                    }
-                })
+                wait::until(
+                    &format!("{name}, {host_header}: {}", predicted.answer.text),
+                    async || {
+                        let answer = get(&format!("{host_header}/"))
+                            .over_tls_with_sni(name, port, authority.client_config())
+                            .await;
+                        match answer {
+                            Ok(answer) => difference(&predicted, &answer).map_or(Ok(()), Err),
+                            Err(_) if predicted.answer.text == "the connection is closed" => Ok(()),
+                            Err(error) => Err(format!("{error:#}")),
+                        }
+                    },
+                )
                 .await;
                 compared += 1;
             }

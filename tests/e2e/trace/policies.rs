@@ -20,8 +20,9 @@ fn jwt(more: &str) -> String {
 }
 
 fn token(claims: &Value) -> String {
-    let signed =
-        [&json!({"alg": "HS256", "typ": "JWT"}), claims].map(|it| URL_SAFE_NO_PAD.encode(it.to_string())).join(".");
+    let signed = [&json!({"alg": "HS256", "typ": "JWT"}), claims]
+        .map(|it| URL_SAFE_NO_PAD.encode(it.to_string()))
+        .join(".");
     let signature = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, SECRET), signed.as_bytes());
     format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature))
 }
@@ -30,7 +31,11 @@ fn token(claims: &Value) -> String {
 async fn start_with_security_policy(fields: &str) -> (TraceFixture, Server, String) {
     let server = Server::start(Behavior::always(Reply::Success)).await;
     let routed = format!("{}\n---\n{}", route("HTTPRoute", &[TO_APP]), app(&[server.port]));
-    (TraceFixture::start(HTTP, &[&routed, &policy("SecurityPolicy", fields)]), server, routed)
+    (
+        TraceFixture::start(HTTP, &[&routed, &policy("SecurityPolicy", fields)]),
+        server,
+        routed,
+    )
 }
 
 #[tokio::test]
@@ -43,8 +48,20 @@ async fn token_in_the_wrong_place_shows_where_the_policy_reads_it() {
         "live · 401",
         "`extractFrom`",
     ];
-    fixture.expect_trace(&[URL, "-H", &format!("Authorization: Bearer {token}"), "--live"], Success, &texts).await;
-    fixture.expect_trace(&[URL, "-H", &format!("Cookie: session={token}"), "--live"], Success, &["live ✓ 200"]).await;
+    fixture
+        .expect_trace(
+            &[URL, "-H", &format!("Authorization: Bearer {token}"), "--live"],
+            Success,
+            &texts,
+        )
+        .await;
+    fixture
+        .expect_trace(
+            &[URL, "-H", &format!("Cookie: session={token}"), "--live"],
+            Success,
+            &["live ✓ 200"],
+        )
+        .await;
 }
 
 #[tokio::test]
@@ -53,24 +70,58 @@ async fn denied_token_shows_the_scope_or_claim_that_differs() {
     let rules = format!("authorization: {{defaultAction: Deny, rules: [{{action: Allow, principal: {principal}}}]}}");
     let (fixture, _server, _) = start_with_security_policy(&format!("{}, {rules}", jwt(""))).await;
     for (scope, team, texts) in [
-        ("cart:read", "shop", ["needs the scope cart.read, and the token has cart:read", "live · 403"]),
-        ("cart.read", "bank", ["needs the claim team to be shop, and the token has bank", "answer · 403"]),
-        ("cart.read", "shop", ["allows the request by `authorization.rules[0]`", "live ✓ 200"]),
+        (
+            "cart:read",
+            "shop",
+            ["needs the scope cart.read, and the token has cart:read", "live · 403"],
+        ),
+        (
+            "cart.read",
+            "bank",
+            [
+                "needs the claim team to be shop, and the token has bank",
+                "answer · 403",
+            ],
+        ),
+        (
+            "cart.read",
+            "shop",
+            ["allows the request by `authorization.rules[0]`", "live ✓ 200"],
+        ),
     ] {
-        let header = format!("Authorization: Bearer {}", token(&json!({"scope": scope, "team": team})));
-        fixture.expect_trace(&[URL, "-H", &header, "--live"], Success, &texts).await;
+        let header = format!(
+            "Authorization: Bearer {}",
+            token(&json!({"scope": scope, "team": team}))
+        );
+        fixture
+            .expect_trace(&[URL, "-H", &header, "--live"], Success, &texts)
+            .await;
     }
 }
 
 #[tokio::test]
 async fn preflight_that_meets_authentication_fails_until_cors_is_added() {
     let (fixture, _server, routed) = start_with_security_policy(&jwt("")).await;
-    let preflight =
-        ["OPTIONS", URL, "-H", "Origin: https://app.test", "-H", "Access-Control-Request-Method: PUT", "--live"];
+    let preflight = [
+        "OPTIONS",
+        URL,
+        "-H",
+        "Origin: https://app.test",
+        "-H",
+        "Access-Control-Request-Method: PUT",
+        "--live",
+    ];
     fixture
-        .expect_trace(&preflight, Problem, &["answer ✗ 401", "never has credentials (EGX-5128)", "add `cors`"])
+        .expect_trace(
+            &preflight,
+            Problem,
+            &["answer ✗ 401", "never has credentials (EGX-5128)", "add `cors`"],
+        )
         .await;
-    let with_cors = format!("{}, cors: {{allowOrigins: ['https://app.test'], allowMethods: [PUT]}}", jwt(""));
+    let with_cors = format!(
+        "{}, cors: {{allowOrigins: ['https://app.test'], allowMethods: [PUT]}}",
+        jwt("")
+    );
     fixture.apply(HTTP, &[&routed, &policy("SecurityPolicy", &with_cors)]);
     fixture.expect_trace(&preflight, Success, &["live ✓ 200"]).await;
 }
@@ -81,30 +132,65 @@ async fn forwarded_for_is_shown_as_ignored_without_client_ip_detection() {
         "authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientCIDRs: [203.0.113.0/24]}}]}";
     let (fixture, _server, routed) = start_with_security_policy(rules).await;
     let forwarded = [URL, "-H", "X-Forwarded-For: 203.0.113.7"];
-    let texts = ["X-Forwarded-For is ignored", "and the client is 127.0.0.1", "answer · 403", "numTrustedHops"];
-    fixture.expect_trace(&[&forwarded[..], &["--client", "127.0.0.1"]].concat(), Success, &texts).await;
-    let no_hops =
-        policy("ClientTrafficPolicy", &format!("{}, healthCheck: {{path: /up}}", TRUST_BALANCER.replace('1', "0")));
+    let texts = [
+        "X-Forwarded-For is ignored",
+        "and the client is 127.0.0.1",
+        "answer · 403",
+        "numTrustedHops",
+    ];
+    fixture
+        .expect_trace(&[&forwarded[..], &["--client", "127.0.0.1"]].concat(), Success, &texts)
+        .await;
+    let no_hops = policy(
+        "ClientTrafficPolicy",
+        &format!("{}, healthCheck: {{path: /up}}", TRUST_BALANCER.replace('1', "0")),
+    );
     fixture.apply(HTTP, &[&routed, &policy("SecurityPolicy", rules), &no_hops]);
-    fixture.expect_trace(&["http://shop.test:PORT/up"], Success, &["health checks"]).await;
-    fixture.expect_trace(&[&forwarded[..], &["--client", "127.0.0.1"]].concat(), Success, &texts).await;
-    fixture.apply(HTTP, &[&routed, &policy("SecurityPolicy", rules), &policy("ClientTrafficPolicy", TRUST_BALANCER)]);
-    let output = fixture.expect_trace(&[&forwarded[..], &["--live"]].concat(), Success, &["live ✓ 200"]).await;
+    fixture
+        .expect_trace(&["http://shop.test:PORT/up"], Success, &["health checks"])
+        .await;
+    fixture
+        .expect_trace(&[&forwarded[..], &["--client", "127.0.0.1"]].concat(), Success, &texts)
+        .await;
+    fixture.apply(
+        HTTP,
+        &[
+            &routed,
+            &policy("SecurityPolicy", rules),
+            &policy("ClientTrafficPolicy", TRUST_BALANCER),
+        ],
+    );
+    let output = fixture
+        .expect_trace(&[&forwarded[..], &["--live"]].concat(), Success, &["live ✓ 200"])
+        .await;
     assert!(!output.contains("ignored"), "{output}");
 }
 
 #[tokio::test]
 async fn replaced_forwarded_proto_explains_the_redirect_loop_of_an_application() {
-    let server = Server::start(Behavior::script(|request| match request.headers.get("x-forwarded-proto") {
-        Some(scheme) if scheme == "https" => Reply::Success,
-        _ => Reply::Status(301),
+    let server = Server::start(Behavior::script(|request| {
+        match request.headers.get("x-forwarded-proto") {
+            Some(scheme) if scheme == "https" => Reply::Success,
+            _ => Reply::Status(301),
+        }
     }))
     .await;
     let (route, app) = (route("HTTPRoute", &[TO_APP]), app(&[server.port]));
     let fixture = TraceFixture::start(HTTP, &[&route, &app]);
-    let balanced = [URL, "-H", "X-Forwarded-Proto: https", "-H", "X-Forwarded-For: 203.0.113.7", "--live"];
-    let texts =
-        ["replaces x-forwarded-proto https with http", "the redirect loops", "live ✗ 301", "set `clientIPDetection`"];
+    let balanced = [
+        URL,
+        "-H",
+        "X-Forwarded-Proto: https",
+        "-H",
+        "X-Forwarded-For: 203.0.113.7",
+        "--live",
+    ];
+    let texts = [
+        "replaces x-forwarded-proto https with http",
+        "the redirect loops",
+        "live ✗ 301",
+        "set `clientIPDetection`",
+    ];
     fixture.expect_trace(&balanced, Problem, &texts).await;
     fixture.apply(HTTP, &[&route, &app, &policy("ClientTrafficPolicy", TRUST_BALANCER)]);
     fixture.expect_trace(&balanced, Success, &["live ✓ 200"]).await;

@@ -25,7 +25,11 @@ const URL: &str = "http://shop.test:PORT/cart";
 async fn trace_with(fixture: &TraceFixture, texts: &[&str]) -> String {
     wait::until(&format!("a trace with {texts:?}"), async || {
         let (_, output) = fixture.trace(&[URL]).await;
-        if texts.iter().all(|text| output.contains(text)) { Ok(output) } else { Err(output) }
+        if texts.iter().all(|text| output.contains(text)) {
+            Ok(output)
+        } else {
+            Err(output)
+        }
     })
     .await
 }
@@ -34,19 +38,29 @@ async fn trace_with(fixture: &TraceFixture, texts: &[&str]) -> String {
 async fn send(fixture: &TraceFixture, path: &str, count: usize) {
     fixture.expect_trace(&[URL], Success, &[]).await;
     for _ in 0..count {
-        get(&format!("shop.test{path}")).send(fixture.port).await.expect("Envoy responds");
+        get(&format!("shop.test{path}"))
+            .send(fixture.port)
+            .await
+            .expect("Envoy responds");
     }
 }
 
 #[tokio::test]
 async fn failures_on_one_path_are_a_warning_and_predict_no_status() {
-    let server =
-        Server::start(Behavior::script(|it| if it.path == "/report" { Reply::Status(500) } else { Reply::Success }))
-            .await;
+    let server = Server::start(Behavior::script(|it| {
+        if it.path == "/report" {
+            Reply::Status(500)
+        } else {
+            Reply::Success
+        }
+    }))
+    .await;
     let fixture = TraceFixture::start(HTTP, &[&route("HTTPRoute", &[TO_APP]), &app(&[server.port])]);
     send(&fixture, "/cart", 400).await;
     send(&fixture, "/report", 6).await;
-    fixture.expect_trace(&[URL], Success, &["answer ‼ the response of Backend n/app", "got 500"]).await;
+    fixture
+        .expect_trace(&[URL], Success, &["answer ‼ the response of Backend n/app", "got 500"])
+        .await;
 }
 
 #[tokio::test]
@@ -65,19 +79,27 @@ async fn trace_names_the_one_failing_endpoint_of_three() {
 
 #[tokio::test]
 async fn rewrite_that_makes_every_response_404_is_neutral_and_warned_about() {
-    let server =
-        Server::start(Behavior::script(
-            |it| if it.path.starts_with("/api") { Reply::Success } else { Reply::Status(404) },
-        ))
-        .await;
+    let server = Server::start(Behavior::script(|it| {
+        if it.path.starts_with("/api") {
+            Reply::Success
+        } else {
+            Reply::Status(404)
+        }
+    }))
+    .await;
     let rewrite =
         "filters: [{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /}}}]";
     let rule = format!("matches: [{{path: {{value: /api}}}}], {rewrite}, {TO_APP}");
     let fixture = TraceFixture::start(HTTP, &[&route("HTTPRoute", &[&rule]), &app(&[server.port])]);
     let url = "http://shop.test:PORT/api/cart";
-    fixture.expect_trace(&[url, "--live"], Success, &["rewrites the path to /cart", "live · 404"]).await;
+    fixture
+        .expect_trace(&[url, "--live"], Success, &["rewrites the path to /cart", "live · 404"])
+        .await;
     for _ in 0..30 {
-        get("shop.test/api/cart").send(fixture.port).await.expect("Envoy responds");
+        get("shop.test/api/cart")
+            .send(fixture.port)
+            .await
+            .expect("Envoy responds");
     }
     fixture.expect_trace(&[url], Success, &["answer ‼", "EGX-5123"]).await;
 }
@@ -98,13 +120,25 @@ async fn trace_fails_on_a_redirect_loop() {
         redirect("/old", "/cart"),
         TO_APP.to_owned(),
     ];
-    let fixture =
-        TraceFixture::start(HTTP, &[&route("HTTPRoute", &rules.each_ref().map(String::as_str)), &app(&[server.port])]);
-    let output =
-        fixture.expect_trace(&["http://shop.test:PORT/old", "--live"], Success, &["answer ✓ 302", "live ✓ 302"]).await;
+    let fixture = TraceFixture::start(
+        HTTP,
+        &[
+            &route("HTTPRoute", &rules.each_ref().map(String::as_str)),
+            &app(&[server.port]),
+        ],
+    );
+    let output = fixture
+        .expect_trace(
+            &["http://shop.test:PORT/old", "--live"],
+            Success,
+            &["answer ✓ 302", "live ✓ 302"],
+        )
+        .await;
     assert!(!output.contains("loops"), "{output}");
     for url in ["http://shop.test:PORT/self", "http://shop.test:PORT/a"] {
-        fixture.expect_trace(&[url], Problem, &["answer ✗ 302", "the redirect loops", "EGX-2214"]).await;
+        fixture
+            .expect_trace(&[url], Problem, &["answer ✗ 302", "the redirect loops", "EGX-2214"])
+            .await;
         fixture.expect_trace(&[url, "--live"], Problem, &["live ✗ 302"]).await;
     }
 }
@@ -115,10 +149,14 @@ async fn broken_rule_does_not_fail_the_trace_of_another_rule() {
     let missing = "matches: [{path: {value: /gone}}], backendRefs: [{name: missing, port: 80}]";
     let fixture = TraceFixture::start(HTTP, &[&route("HTTPRoute", &[missing, TO_APP]), &app(&[server.port])]);
     fixture.expect_trace(&[URL], Success, &["answer ✓"]).await;
-    fixture.expect_trace(&["http://shop.test:PORT/gone"], Problem, &["answer ✗ 500", "n/missing"]).await;
+    fixture
+        .expect_trace(&["http://shop.test:PORT/gone"], Problem, &["answer ✗ 500", "n/missing"])
+        .await;
     server.restart(Behavior::Closed).await;
     send(&fixture, "/cart", 30).await;
-    fixture.expect_trace(&[URL], Problem, &["answer ✗ 503", "EGX-5105"]).await;
+    fixture
+        .expect_trace(&[URL], Problem, &["answer ✗ 503", "EGX-5105"])
+        .await;
 }
 
 #[tokio::test]
@@ -128,17 +166,42 @@ async fn unready_endpoint_gets_requests_in_panic_mode_unless_that_is_disabled() 
         .replace("ready: true", "ready: false");
     let route = route("HTTPRoute", &["backendRefs: [{name: web, port: 80}]"]);
     let fixture = TraceFixture::start(HTTP, &[&route, &unready]);
-    get("other.test/").send_until(fixture.port, |answer| answer.status == 404, || fixture.log()).await;
-    let output =
-        trace_with(&fixture, &["panic mode", "still sends traffic there (`healthCheck.panicThreshold` is 50)"]).await;
+    get("other.test/")
+        .send_until(fixture.port, |answer| answer.status == 404, || fixture.log())
+        .await;
+    let output = trace_with(
+        &fixture,
+        &[
+            "panic mode",
+            "still sends traffic there (`healthCheck.panicThreshold` is 50)",
+        ],
+    )
+    .await;
     assert!(!output.contains(" 503") && !output.contains("answer ✓"), "{output}");
-    let output =
-        fixture.expect_trace(&[URL, "--live"], Success, &["Envoy is in panic mode", "live ✓ 200", "EGX-2203"]).await;
+    let output = fixture
+        .expect_trace(
+            &[URL, "--live"],
+            Success,
+            &["Envoy is in panic mode", "live ✓ 200", "EGX-2203"],
+        )
+        .await;
     assert!(!output.contains("differs"), "{output}");
 
-    fixture.apply(HTTP, &[&route, &unready, &policy("BackendTrafficPolicy", "healthCheck: {panicThreshold: 0}")]);
-    let output = fixture.expect_trace(&[URL, "--live"], Problem, &["answer ✗ 503", "live ✗ 503"]).await;
-    assert!(!output.contains("differs") && output.contains("`healthCheck.panicThreshold: 0`"), "{output}");
+    fixture.apply(
+        HTTP,
+        &[
+            &route,
+            &unready,
+            &policy("BackendTrafficPolicy", "healthCheck: {panicThreshold: 0}"),
+        ],
+    );
+    let output = fixture
+        .expect_trace(&[URL, "--live"], Problem, &["answer ✗ 503", "live ✗ 503"])
+        .await;
+    assert!(
+        !output.contains("differs") && output.contains("`healthCheck.panicThreshold: 0`"),
+        "{output}"
+    );
 }
 
 #[tokio::test]
@@ -158,21 +221,37 @@ async fn trace_lists_the_endpoints_that_get_requests_when_some_or_all_are_unread
         let service = |name: &str, ports: &[(u16, u16)], conditions: &[&str]| {
             let endpoints: Vec<_> = ports.iter().map(|(_, port)| ("127.0.0.1", *port)).collect();
             let text = gateway_tests::manifests::service("n", name, &endpoints).replace(READY, "CONDITIONS");
-            conditions.iter().fold(text, |text, it| text.replacen("CONDITIONS", it, 1))
+            conditions
+                .iter()
+                .fold(text, |text, it| text.replacen("CONDITIONS", it, 1))
         };
-        [service("web", &ports[..3], &conditions[..3]), service("standby", &ports[3..], &conditions[3..])]
-            .join("\n---\n")
+        [
+            service("web", &ports[..3], &conditions[..3]),
+            service("standby", &ports[3..], &conditions[3..]),
+        ]
+        .join("\n---\n")
     };
     let filter = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: HTTPRouteFilter\n\
                   metadata: {name: standby, namespace: n}\nspec: {backendPriority: 1}";
     let standby = "{name: standby, port: 80, filters: [{type: ExtensionRef, \
                    extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: standby}}]}";
-    let route = route("HTTPRoute", &[&format!("backendRefs: [{{name: web, port: 80}}, {standby}]")]);
+    let route = route(
+        "HTTPRoute",
+        &[&format!("backendRefs: [{{name: web, port: 80}}, {standby}]")],
+    );
     let fixture = TraceFixture::start(HTTP, &[]);
     for (conditions, statuses, texts) in [
         ([READY, UNREADY, TERMINATING, READY], vec![200], vec![]),
-        ([UNREADY, UNREADY, TERMINATING, READY], vec![203], vec!["the other backends get its traffic"]),
-        ([UNREADY, UNREADY, TERMINATING, UNREADY], vec![200, 201, 202, 203], vec!["panicThreshold", "75", "25"]),
+        (
+            [UNREADY, UNREADY, TERMINATING, READY],
+            vec![203],
+            vec!["the other backends get its traffic"],
+        ),
+        (
+            [UNREADY, UNREADY, TERMINATING, UNREADY],
+            vec![200, 201, 202, 203],
+            vec!["panicThreshold", "75", "25"],
+        ),
     ] {
         fixture.apply(HTTP, &[&route, filter, &services(conditions)]);
         wait::until(&format!("{statuses:?} for {conditions:?}"), async || {
@@ -188,7 +267,11 @@ async fn trace_lists_the_endpoints_that_get_requests_when_some_or_all_are_unread
         assert_eq!(output.contains("panic mode"), statuses.len() > 1, "{output}");
         // The fallback's ready endpoint is also listed while it gets no share.
         for (status, port) in &ports[..3] {
-            assert_eq!(output.contains(&format!("127.0.0.1:{port}")), statuses.contains(status), "{output}");
+            assert_eq!(
+                output.contains(&format!("127.0.0.1:{port}")),
+                statuses.contains(status),
+                "{output}"
+            );
         }
     }
 }
@@ -215,24 +298,44 @@ spec:
     );
     let named = app(&[1]).replace("ip: {address: 127.0.0.1", "fqdn: {hostname: cart.corp.test");
     let fixture = TraceFixture::start(HTTP, &[&settings, &route("HTTPRoute", &[TO_APP]), &named]);
-    fixture.expect_trace(&[URL], Problem, &["answer ✗", "DNS", "cart.corp.test"]).await;
+    fixture
+        .expect_trace(&[URL], Problem, &["answer ✗", "DNS", "cart.corp.test"])
+        .await;
 }
 
 #[test]
 fn gateway_without_an_address_is_warned_about_and_an_unqueried_proxy_is_unknown() {
-    let (outcome, sources) = (run_pipeline(&(base_manifests(8080, 1) + &live::route("a", "echo"))), Sources::default());
+    let (outcome, sources) = (
+        run_pipeline(&(base_manifests(8080, 1) + &live::route("a", "echo"))),
+        Sources::default(),
+    );
     let fleet = FleetEvidence {
         snapshot: MaybeKnown::Is(SnapshotFacts {
             table: (*outcome.snapshots["n/edge"].table).clone(),
             held_back: None,
         }),
-        proxies: MaybeKnown::Is(vec![ProxyFacts { connected: true, ..ProxyFacts::default() }]),
-        infra: MaybeKnown::Is(InfraFacts { wanted: 1, ready: 1, behind_service: true, ..InfraFacts::default() }),
+        proxies: MaybeKnown::Is(vec![ProxyFacts {
+            connected: true,
+            ..ProxyFacts::default()
+        }]),
+        infra: MaybeKnown::Is(InfraFacts {
+            wanted: 1,
+            ready: 1,
+            behind_service: true,
+            ..InfraFacts::default()
+        }),
     };
-    let live = LiveEvidence { fleets: [("n/edge".into(), fleet)].into(), ..LiveEvidence::default() };
+    let live = LiveEvidence {
+        fleets: [("n/edge".into(), fleet)].into(),
+        ..LiveEvidence::default()
+    };
     let request = Request::parse("GET", "http://a.test:8080/", &[], None).expect("it is a request");
     let found =
         trace(&ExplainContext::new(&outcome, &sources, Some(&live)), &request, None).expect("there is one Gateway");
-    assert_eq!(found.other_findings().filter(|it| it.code == "EGX-6102").count(), 1, "{found:#?}");
+    assert_eq!(
+        found.other_findings().filter(|it| it.code == "EGX-6102").count(),
+        1,
+        "{found:#?}"
+    );
     assert_eq!(found.rating(), Rating::Unknown, "{found:#?}");
 }

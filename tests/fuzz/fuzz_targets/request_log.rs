@@ -21,8 +21,15 @@ use cause::Cause;
 use request_log::{ConnectionLine, MISDIRECTED_ROUTE, RequestLogLine};
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
-    for line in [RequestLogLine::parse(text), RequestLogLine::parse_full(text)].into_iter().flatten() {
-        assert!([line.flags, line.route, line.cluster, line.endpoint, line.details].iter().all(|it| !it.contains(' ')));
+    for line in [RequestLogLine::parse(text), RequestLogLine::parse_full(text)]
+        .into_iter()
+        .flatten()
+    {
+        assert!(
+            [line.flags, line.route, line.cluster, line.endpoint, line.details]
+                .iter()
+                .all(|it| !it.contains(' '))
+        );
         assert!(text.ends_with(line.reason));
         black_box(Cause::of(&line).map(Cause::effect));
     }

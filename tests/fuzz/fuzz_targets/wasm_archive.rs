@@ -24,7 +24,11 @@ fn gzip(content: &[u8]) -> Vec<u8> {
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| {
     let Some(options) = input.last() else { return };
-    let member = if options & 1 == 0 { ArchiveMember::Plugin } else { ArchiveMember::First };
+    let member = if options & 1 == 0 {
+        ArchiveMember::Plugin
+    } else {
+        ArchiveMember::First
+    };
     let archive = with_tar_checksums(input);
     let archive = if options >> 2 == 1 { gzip(&archive) } else { archive };
     let (download, mut module) = (archive_stream(archive, options & 2 == 0), Vec::new());

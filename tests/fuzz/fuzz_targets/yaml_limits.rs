@@ -29,15 +29,27 @@ fn size(value: &Value) -> (usize, usize) {
 libfuzzer_sys::fuzz_target!(|input: &str| {
     if let Ok(value) = yaml::embedded::<Value>(&sometimes_enlarged(input, 5000)) {
         let (values, bytes) = size(&value);
-        assert!(values <= 200_000 && bytes <= 4 << 20, "{values} values and {bytes} bytes passed the limits");
+        assert!(
+            values <= 200_000 && bytes <= 4 << 20,
+            "{values} values and {bytes} bytes passed the limits"
+        );
     }
     if !input.contains(DEEP) {
         return;
     }
     // The depth is only checked in a text with thousands of brackets. Most are in a comment, where they cost little.
-    let text = format!("{}\n#{}", input.replacen(DEEP, &format!("{}\n", "[".repeat(200)), 1), "[".repeat(2000));
-    let Ok(mut documents) = yaml::documents(&text) else { return };
+    let text = format!(
+        "{}\n#{}",
+        input.replacen(DEEP, &format!("{}\n", "[".repeat(200)), 1),
+        "[".repeat(2000)
+    );
+    let Ok(mut documents) = yaml::documents(&text) else {
+        return;
+    };
     if let Some(error) = documents.find_map(|document| Value::deserialize(document).err()) {
-        assert!(!error.to_string().starts_with("recursion limit exceeded"), "deep nesting reached the parser");
+        assert!(
+            !error.to_string().starts_with("recursion limit exceeded"),
+            "deep nesting reached the parser"
+        );
     }
 });

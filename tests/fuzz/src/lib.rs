@@ -27,13 +27,20 @@ pub fn sometimes_enlarged(text: &str, one_in: u64) -> Cow<'_, str> {
     }
     let (before, rest) = text.split_at(text.floor_char_boundary((hash >> 40) as usize % text.len()));
     let (part, after) = rest.split_at(rest.ceil_char_boundary(1 + (hash >> 32) as usize % 4));
-    [before, &part.repeat(ENLARGED_BYTES / part.len()), after].concat().into()
+    [before, &part.repeat(ENLARGED_BYTES / part.len()), after]
+        .concat()
+        .into()
 }
 
 /// `archive` with a correct checksum in each tar header. Without that, hardly any mutated header would be parsed.
 pub fn with_tar_checksums(archive: &[u8]) -> Vec<u8> {
     let mut archive = archive.to_vec();
-    for block in archive.as_chunks_mut::<512>().0.iter_mut().filter(|block| block[257..].starts_with(b"ustar")) {
+    for block in archive
+        .as_chunks_mut::<512>()
+        .0
+        .iter_mut()
+        .filter(|block| block[257..].starts_with(b"ustar"))
+    {
         let mut header = tar::Header::from_byte_slice(block).clone();
         header.set_cksum();
         *block = *header.as_bytes();

@@ -36,8 +36,14 @@ pub fn read(folders: &[PathBuf], only: &str) -> anyhow::Result<Vec<TranslationCa
         let entries = fs::read_dir(folder).with_context(|| folder.display().to_string())?;
         let mut cases: Vec<PathBuf> = entries.map(|entry| Ok(entry?.path())).collect::<anyhow::Result<_>>()?;
         cases.sort();
-        let named = |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().contains(only));
-        for case in cases.iter().filter(|path| named(path) && path.join("in.yaml").is_file()) {
+        let named = |path: &PathBuf| {
+            path.file_name()
+                .is_some_and(|name| name.to_string_lossy().contains(only))
+        };
+        for case in cases
+            .iter()
+            .filter(|path| named(path) && path.join("in.yaml").is_file())
+        {
             found.push(TranslationCase::read(case).with_context(|| case.display().to_string())?);
         }
     }
@@ -63,7 +69,9 @@ impl TranslationCase {
             name: folder.file_name().unwrap_or_default().to_string_lossy().into_owned(),
             manifests: fs::read_to_string(folder.join("in.yaml"))?,
             config,
-            externals: externals.map_err(|wrong| anyhow!("externals.yaml: {wrong}"))?.map(Arc::new),
+            externals: externals
+                .map_err(|wrong| anyhow!("externals.yaml: {wrong}"))?
+                .map(Arc::new),
         })
     }
 
@@ -84,12 +92,22 @@ impl TranslationCase {
 
     /// The statuses of the objects.
     pub fn statuses(&self, outcome: &PipelineOutput) -> Vec<ObjectStatus> {
-        object_statuses(&outcome.resources, &self.config, &outcome.translation, None, &outcome.xds_build_report())
+        object_statuses(
+            &outcome.resources,
+            &self.config,
+            &outcome.translation,
+            None,
+            &outcome.xds_build_report(),
+        )
     }
 
     /// The same, with what is kept from the translation before.
     pub fn applied_with_cache(&self, manifests: &str, cache: &mut pipeline::Cache) -> PipelineOutput {
-        pipeline::run(&self.resources(decode::applied(&self.name, manifests)), &self.config, cache)
+        pipeline::run(
+            &self.resources(decode::applied(&self.name, manifests)),
+            &self.config,
+            cache,
+        )
     }
 
     fn outcome(&self, decoded: DecodedFile) -> PipelineOutput {

@@ -45,8 +45,13 @@ impl Mutant {
             status.kind.ends_with("Route") && (status.kind != self.kind || name != Some(&self.name))
         };
         let after: Vec<&ObjectStatus> = after.iter().filter(is_neighbour).collect();
-        let changed = before.iter().filter(is_neighbour).filter(|status| !after.contains(status));
-        changed.map(|status| format!("{} {:?}", status.kind, status.metadata)).collect()
+        let changed = before
+            .iter()
+            .filter(is_neighbour)
+            .filter(|status| !after.contains(status));
+        changed
+            .map(|status| format!("{} {:?}", status.kind, status.metadata))
+            .collect()
     }
 }
 
@@ -163,17 +168,28 @@ const GROUPS: [&str; 3] = ["gateway.networking.k8s.io/", "gateway.envoyproxy.io/
 /// `manifests` with one value changed, if there is one that may be.
 pub fn mutant(manifests: &str, rng: &mut SeededRng) -> Option<Mutant> {
     let documents = serde_yaml::Deserializer::from_str(manifests);
-    let mut objects: Vec<Value> = documents.filter_map(|document| Value::deserialize(document).ok()).collect();
+    let mut objects: Vec<Value> = documents
+        .filter_map(|document| Value::deserialize(document).ok())
+        .collect();
     let written = |object: &Value| {
         let version = object["apiVersion"].as_str().unwrap_or_default();
         GROUPS.iter().any(|group| version.starts_with(group)) && object["kind"] != "Namespace"
     };
-    let places: Vec<usize> = (0..objects.len()).filter(|at| objects.get(*at).is_some_and(written)).collect();
+    let places: Vec<usize> = (0..objects.len())
+        .filter(|at| objects.get(*at).is_some_and(written))
+        .collect();
     let object = objects.get_mut(*rng.pick(&places)?)?;
-    let (kind, name) = (object["kind"].as_str()?.to_owned(), object.pointer("/metadata/name")?.as_str()?.to_owned());
+    let (kind, name) = (
+        object["kind"].as_str()?.to_owned(),
+        object.pointer("/metadata/name")?.as_str()?.to_owned(),
+    );
     let mut fields = Vec::new();
     for part in ["spec", "data", "stringData", "endpoints", "ports"] {
-        leaves(object.get(part).unwrap_or(&Value::Null), &format!("/{part}"), &mut fields);
+        leaves(
+            object.get(part).unwrap_or(&Value::Null),
+            &format!("/{part}"),
+            &mut fields,
+        );
     }
     let path = rng.pick(&fields)?.clone();
     let value = object.pointer_mut(&path)?;
@@ -182,19 +198,38 @@ pub fn mutant(manifests: &str, rng: &mut SeededRng) -> Option<Mutant> {
         Value::Number(_) => (*rng.pick(NUMBERS)?).into(),
         _ => (*rng.pick(TEXTS)?).into(),
     };
-    let change = format!("{kind} {name} {} = {value}", path.trim_start_matches('/').replace('/', "."));
-    let manifests = objects.iter().map(|object| format!("{object}\n")).collect::<Vec<_>>().join("---\n");
-    Some(Mutant { manifests, change, kind, name })
+    let change = format!(
+        "{kind} {name} {} = {value}",
+        path.trim_start_matches('/').replace('/', ".")
+    );
+    let manifests = objects
+        .iter()
+        .map(|object| format!("{object}\n"))
+        .collect::<Vec<_>>()
+        .join("---\n");
+    Some(Mutant {
+        manifests,
+        change,
+        kind,
+        name,
+    })
 }
 
 /// The paths of all values below `value` that hold no others.
 fn leaves(value: &Value, path: &str, found: &mut Vec<String>) {
     match value {
         Value::Object(fields) => fields.iter().for_each(|(name, value)| {
-            leaves(value, &format!("{path}/{}", name.replace('~', "~0").replace('/', "~1")), found);
+            leaves(
+                value,
+                &format!("{path}/{}", name.replace('~', "~0").replace('/', "~1")),
+                found,
+            );
         }),
         Value::Array(items) => {
-            items.iter().enumerate().for_each(|(at, value)| leaves(value, &format!("{path}/{at}"), found));
+            items
+                .iter()
+                .enumerate()
+                .for_each(|(at, value)| leaves(value, &format!("{path}/{at}"), found));
         }
         Value::Null => {}
         Value::Bool(_) | Value::Number(_) | Value::String(_) => found.push(path.to_owned()),

@@ -95,7 +95,11 @@ impl Client {
             sni: true,
             protocol,
             host: "shop.example.com",
-            path: if protocol == Protocol::Grpc { "/shop.v1.Cart/Get" } else { "/cart" },
+            path: if protocol == Protocol::Grpc {
+                "/shop.v1.Cart/Get"
+            } else {
+                "/cart"
+            },
             headers: Vec::new(),
             body: 0,
             timeout: WAIT_TIMEOUT,
@@ -112,8 +116,15 @@ impl Client {
     /// The same for a test in which no reply may come: it gives up after a few seconds.
     #[must_use]
     pub fn impatient(self) -> Self {
-        let seconds = if matches!(self.protocol, Protocol::Tcp | Protocol::Udp) { 2 } else { 5 };
-        Self { timeout: Duration::from_secs(seconds), ..self }
+        let seconds = if matches!(self.protocol, Protocol::Tcp | Protocol::Udp) {
+            2
+        } else {
+            5
+        };
+        Self {
+            timeout: Duration::from_secs(seconds),
+            ..self
+        }
     }
 
     /// Makes one attempt.
@@ -121,7 +132,11 @@ impl Client {
     /// # Errors
     /// When the attempt fails, with what the client saw.
     pub async fn attempt(&self) -> AttemptResult {
-        let result = if self.protocol == Protocol::Udp { self.datagram().await } else { self.connection().await };
+        let result = if self.protocol == Protocol::Udp {
+            self.datagram().await
+        } else {
+            self.connection().await
+        };
         result.map_err(|error| format!("{error:#}"))
     }
 
@@ -146,7 +161,9 @@ impl Client {
         let socket = UdpSocket::bind((self.from, 0)).await?;
         socket.connect(loopback(self.port)).await?;
         socket.send(b"ping").await?;
-        timeout(self.timeout, socket.recv(&mut [0; 64])).await.context("no reply")??;
+        timeout(self.timeout, socket.recv(&mut [0; 64]))
+            .await
+            .context("no reply")??;
         Ok("echo".to_owned())
     }
 
@@ -156,7 +173,12 @@ impl Client {
             match self.protocol {
                 Protocol::Tcp => expect_reply(&mut stream, b"ping\n", b"ping\n").await,
                 Protocol::Junk => {
-                    expect_reply(&mut stream, b"\x00\x01\xfe not a protocol \xff\r\n\r\n", b"HTTP/1.1 200").await
+                    expect_reply(
+                        &mut stream,
+                        b"\x00\x01\xfe not a protocol \xff\r\n\r\n",
+                        b"HTTP/1.1 200",
+                    )
+                    .await
                 }
                 _ => self.judge(self.request(stream).await?).await,
             }
@@ -174,15 +196,28 @@ impl Client {
         let mut stream = socket.connect(loopback(self.port)).await.context("connect")?;
         stream.set_nodelay(true)?;
         if self.proxy_header {
-            stream.write_all(format!("PROXY TCP4 {} 127.0.0.1 40000 {}\r\n", self.from, self.port).as_bytes()).await?;
+            stream
+                .write_all(format!("PROXY TCP4 {} 127.0.0.1 40000 {}\r\n", self.from, self.port).as_bytes())
+                .await?;
         }
-        let Some(config) = &self.tls else { return Ok(Box::new(stream)) };
+        let Some(config) = &self.tls else {
+            return Ok(Box::new(stream));
+        };
         let mut config = ClientConfig::clone(config);
         config.enable_sni = self.sni;
-        config.alpn_protocols = if self.is_http2() { vec![b"h2".to_vec()] } else { Vec::new() };
+        config.alpn_protocols = if self.is_http2() {
+            vec![b"h2".to_vec()]
+        } else {
+            Vec::new()
+        };
         let handshake = TlsConnector::from(Arc::new(config)).connect(ServerName::try_from(self.host)?, stream);
         let limit = self.timeout.max(HANDSHAKE);
-        Ok(Box::new(timeout(limit, handshake).await.context("TLS handshake")?.context("TLS handshake")?))
+        Ok(Box::new(
+            timeout(limit, handshake)
+                .await
+                .context("TLS handshake")?
+                .context("TLS handshake")?,
+        ))
     }
 
     async fn request(&self, stream: Box<dyn Stream>) -> anyhow::Result<Response<Incoming>> {
@@ -199,7 +234,9 @@ impl Client {
         head = match self.protocol {
             Protocol::Grpc => {
                 body = [&[0], u32::try_from(self.body)?.to_be_bytes().as_slice(), &body].concat();
-                head.method("POST").header("content-type", "application/grpc").header("te", "trailers")
+                head.method("POST")
+                    .header("content-type", "application/grpc")
+                    .header("te", "trailers")
             }
             Protocol::Preflight => head.method("OPTIONS").header("access-control-request-method", "PUT"),
             Protocol::WebSocket => head

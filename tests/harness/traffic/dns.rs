@@ -55,7 +55,12 @@ fn response(query: &[u8], address: u32) -> Option<Vec<u8>> {
     // The name ends with a zero. The type and the class follow it.
     let question = rest.get(..rest.iter().position(|byte| *byte == 0)? + 5)?;
     let is_for_a = question.ends_with(&[0, 1, 0, 1]);
-    let mut response = [header.get(..2)?, &[0x81, 0x80, 0, 1, 0, u8::from(is_for_a), 0, 0, 0, 0], question].concat();
+    let mut response = [
+        header.get(..2)?,
+        &[0x81, 0x80, 0, 1, 0, u8::from(is_for_a), 0, 0, 0, 0],
+        question,
+    ]
+    .concat();
     if is_for_a {
         response.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4]);
         response.extend(address.to_be_bytes());

@@ -132,7 +132,11 @@ impl Server {
         let reservation = bind(port).expect("the port can be bound");
         let port = reservation.local_addr().expect("a bound socket has an address").port();
         let task = listen(port, behavior).await.expect("its own port can be bound");
-        Self { port, task, _reservation: reservation }
+        Self {
+            port,
+            task,
+            _reservation: reservation,
+        }
     }
 
     /// Closes all connections, and starts again on the same port.
@@ -237,9 +241,14 @@ where
     });
     let stream = TokioIo::new(stream);
     let served = if is_http2 {
-        http2::Builder::new(TokioExecutor::new()).serve_connection(stream, service).await
+        http2::Builder::new(TokioExecutor::new())
+            .serve_connection(stream, service)
+            .await
     } else {
-        http1::Builder::new().serve_connection(stream, service).with_upgrades().await
+        http1::Builder::new()
+            .serve_connection(stream, service)
+            .with_upgrades()
+            .await
     };
     served.map_err(io::Error::other)
 }
@@ -253,9 +262,19 @@ const MESSAGE: &[u8] = &[0, 0, 0, 0, 2, 0x0a, 0];
 const BEFORE_CUT: Duration = Duration::from_millis(100);
 
 async fn respond(mut request: Request<Incoming>, reply: Reply) -> io::Result<Response<Body>> {
-    let is_grpc = request.headers().get("content-type").is_some_and(|it| it == "application/grpc");
-    let upgrade = request.headers().contains_key("upgrade").then(|| hyper::upgrade::on(&mut request));
-    let host = request.headers().get("host").and_then(|host| host.to_str().ok()).or(request.uri().host());
+    let is_grpc = request
+        .headers()
+        .get("content-type")
+        .is_some_and(|it| it == "application/grpc");
+    let upgrade = request
+        .headers()
+        .contains_key("upgrade")
+        .then(|| hyper::upgrade::on(&mut request));
+    let host = request
+        .headers()
+        .get("host")
+        .and_then(|host| host.to_str().ok())
+        .or(request.uri().host());
     let location = format!("https://{}{}", host.unwrap_or_default(), request.uri().path());
     tokio::spawn(request.into_body().collect());
     if let Reply::Slow(delay) = reply {
@@ -264,9 +283,10 @@ async fn respond(mut request: Request<Incoming>, reply: Reply) -> io::Result<Res
     let head = Response::builder().header("content-type", if is_grpc { "application/grpc" } else { "text/plain" });
     let response = match (reply, upgrade) {
         (Reply::Close, _) => return Err(io::ErrorKind::ConnectionAborted.into()),
-        (Reply::Status(status @ 300..400), _) => {
-            Response::builder().status(status).header("location", location).body(whole(""))
-        }
+        (Reply::Status(status @ 300..400), _) => Response::builder()
+            .status(status)
+            .header("location", location)
+            .body(whole("")),
         (Reply::Status(status), _) => Response::builder().status(status).body(whole("failed")),
         (Reply::GrpcInHeaders(status), _) => head.header("grpc-status", status).body(whole("")),
         (Reply::GrpcInTrailers(status), _) => head.body(streamed(1, Duration::ZERO, Some(status))),
@@ -280,7 +300,10 @@ async fn respond(mut request: Request<Incoming>, reply: Reply) -> io::Result<Res
                 }
                 websocket::echo(stream).await
             });
-            let head = Response::builder().status(101).header("connection", "upgrade").header("upgrade", "websocket");
+            let head = Response::builder()
+                .status(101)
+                .header("connection", "upgrade")
+                .header("upgrade", "websocket");
             head.header("sec-websocket-accept", websocket::ACCEPT).body(whole(""))
         }
         (Reply::Cut, None) => head.body(streamed(1, Duration::ZERO, None)),
@@ -291,7 +314,9 @@ async fn respond(mut request: Request<Incoming>, reply: Reply) -> io::Result<Res
 }
 
 fn whole(text: &'static str) -> Body {
-    Full::new(Bytes::from_static(text.as_bytes())).map_err(|never| match never {}).boxed()
+    Full::new(Bytes::from_static(text.as_bytes()))
+        .map_err(|never| match never {})
+        .boxed()
 }
 
 /// A body of gRPC messages that ends with `status` in the trailers. Without a status, it is cut.
@@ -304,7 +329,9 @@ fn streamed(messages: usize, every: Duration, status: Option<u16>) -> Body {
         }
         let Some(status) = status else {
             tokio::time::sleep(BEFORE_CUT).await;
-            return sender.send(Err(io::Error::from(io::ErrorKind::ConnectionAborted))).await;
+            return sender
+                .send(Err(io::Error::from(io::ErrorKind::ConnectionAborted)))
+                .await;
         };
         let trailers = HeaderMap::from_iter([(HeaderName::from_static("grpc-status"), HeaderValue::from(status))]);
         sender.send(Ok(Frame::trailers(trailers))).await

@@ -17,7 +17,9 @@ const MASKED: u8 = 0x80;
 pub(super) async fn converse(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
     for (opcode, payload) in [(TEXT, *b"hi"), (CLOSE, 1000_u16.to_be_bytes())] {
         // A mask of zeros leaves the payload as it is.
-        stream.write_all(&[[opcode, MASKED | 2, 0, 0, 0, 0].as_slice(), &payload].concat()).await?;
+        stream
+            .write_all(&[[opcode, MASKED | 2, 0, 0, 0, 0].as_slice(), &payload].concat())
+            .await?;
         stream.flush().await?;
         let mut echo = [0; 4];
         stream.read_exact(&mut echo).await?;

@@ -60,7 +60,10 @@ async fn virtual_host_hook_gets_the_policies_of_its_own_listener() {
     let reference = "{group: gateway.envoyproxy.io, kind: EnvoyProxy, name: merged, namespace: infra}";
     let gateway = GATEWAY
         .replace("-controller}", &format!("-controller, parametersRef: {reference}}}"))
-        .replace("  listeners:", "  allowedListeners: {namespaces: {from: Same}}\n  listeners:");
+        .replace(
+            "  listeners:",
+            "  allowedListeners: {namespaces: {from: Same}}\n  listeners:",
+        );
     let documents = [
         gateway,
         MERGED.to_owned(),
@@ -68,18 +71,30 @@ async fn virtual_host_hook_gets_the_policies_of_its_own_listener() {
         http_route("checkout", ROUTE),
         rule("class", "targetRefs", "kind: GatewayClass, name: eg"),
         rule("classes", "targetSelectors", "kind: GatewayClass"),
-        rule("section", "targetRefs", "kind: GatewayClass, name: eg, sectionName: http"),
+        rule(
+            "section",
+            "targetRefs",
+            "kind: GatewayClass, name: eg, sectionName: http",
+        ),
         rule("gateway", "targetRefs", "kind: Gateway, name: edge"),
         rule("http", "targetRefs", "kind: Gateway, name: edge, sectionName: http"),
         rule("set", "targetRefs", "kind: ListenerSet, name: team"),
         rule("one", "targetRefs", "kind: ListenerSet, name: team, sectionName: one"),
     ];
     let agent = Agent::start_with_config(&configuration(&server, ""), &documents.each_ref().map(String::as_str)).await;
-    let received = agent.client("eg").until("routes", |received| received.of(Route).count() > 0).await;
-    let hosts = received.of(Route).filter_map(|(_, routes)| routes.get("virtualHosts")?.as_array()).flatten();
+    let received = agent
+        .client("eg")
+        .until("routes", |received| received.of(Route).count() > 0)
+        .await;
+    let hosts = received
+        .of(Route)
+        .filter_map(|(_, routes)| routes.get("virtualHosts")?.as_array())
+        .flatten();
     let mut policies: Vec<(&str, &str)> = hosts
         .filter_map(|host| {
-            host.pointer("/domains/0")?.as_str().zip(host.pointer("/requestHeadersToAdd/1/header/value")?.as_str())
+            host.pointer("/domains/0")?
+                .as_str()
+                .zip(host.pointer("/requestHeadersToAdd/1/header/value")?.as_str())
         })
         .collect();
     policies.sort_unstable();
@@ -89,9 +104,15 @@ async fn virtual_host_hook_gets_the_policies_of_its_own_listener() {
         ("two.example.com", "set,gateway,class,classes"),
     ];
     assert_eq!(policies, wanted);
-    agent.expect_status("Rule", "infra/set", &status("ListenerSet", "True")).await;
-    agent.expect_status("Rule", "infra/classes", &status("GatewayClass", "True")).await;
-    agent.expect_status("Rule", "infra/section", &status("GatewayClass", "False")).await;
+    agent
+        .expect_status("Rule", "infra/set", &status("ListenerSet", "True"))
+        .await;
+    agent
+        .expect_status("Rule", "infra/classes", &status("GatewayClass", "True"))
+        .await;
+    agent
+        .expect_status("Rule", "infra/section", &status("GatewayClass", "False"))
+        .await;
 }
 
 #[tokio::test]
@@ -101,10 +122,16 @@ async fn class_policy_needs_merge_gateways_and_a_slow_hook_times_out() {
     let on_class = rule("class", "targetRefs", "kind: GatewayClass, name: eg");
     let documents = [GATEWAY, &cart, &http_route("checkout", ROUTE), &on_class];
     let agent = Agent::start_with_config(&configuration(&server, ", timeout: 250ms"), &documents).await;
-    agent.expect_status("Rule", "infra/class", &status("GatewayClass", "False")).await;
+    agent
+        .expect_status("Rule", "infra/class", &status("GatewayClass", "False"))
+        .await;
     wait::until("the timeout", async || {
         let answers = format!("{:?}", agent.translated().outcome.resources.hook_responses());
-        if answers.contains("no response within 0.25 s") { Ok(()) } else { Err(answers) }
+        if answers.contains("no response within 0.25 s") {
+            Ok(())
+        } else {
+            Err(answers)
+        }
     })
     .await;
 }

@@ -33,7 +33,11 @@ async fn expect_header(agent: &Agent, host: &str, value: &str) {
     wait::until(&format!("the header of {host}"), async || {
         let config = agent.proxy("infra/edge").await;
         let is_there = config.domains().iter().any(|domain| domain.ends_with(host));
-        if is_there && config.route(host).to_string().contains(value) { Ok(()) } else { Err(config.domains()) }
+        if is_there && config.route(host).to_string().contains(value) {
+            Ok(())
+        } else {
+            Err(config.domains())
+        }
     })
     .await;
 }
@@ -43,12 +47,26 @@ async fn extension_server_is_called_only_for_changed_resources() {
     let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), ServerMode::Modifies).await;
     let at = format!("{{ip: {{address: 127.0.0.1, port: {}}}}}", server.port());
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let documents = [GATEWAY, MARK, &cart, &route_with_mark_filter("one"), &route_with_mark_filter("two")];
+    let documents = [
+        GATEWAY,
+        MARK,
+        &cart,
+        &route_with_mark_filter("one"),
+        &route_with_mark_filter("two"),
+    ];
     let agent = Agent::start_with_config(&configuration(&at, "Route, VirtualHost"), &documents).await;
     expect_header(&agent, "one.example.com", "mark/").await;
     let mut calls = server.take_calls();
     calls.sort();
-    assert_eq!(calls, ["host", "host", "route mark/ one.example.com", "route mark/ two.example.com"]);
+    assert_eq!(
+        calls,
+        [
+            "host",
+            "host",
+            "route mark/ one.example.com",
+            "route mark/ two.example.com"
+        ]
+    );
 
     agent.write("more.yaml", &[&route_with_mark_filter("three")]);
     expect_header(&agent, "three.example.com", "mark/").await;
@@ -57,7 +75,11 @@ async fn extension_server_is_called_only_for_changed_resources() {
     agent.write("service.yaml", &[&service("shop", "cart", &[("10.0.0.2", 8080)])]);
     wait::until("the endpoint", async || {
         let endpoints = agent.proxy("infra/edge").await.endpoints("httproute/shop/one/rule/0");
-        if endpoints == ["10.0.0.2:8080"] { Ok(()) } else { Err(endpoints) }
+        if endpoints == ["10.0.0.2:8080"] {
+            Ok(())
+        } else {
+            Err(endpoints)
+        }
     })
     .await;
     assert_eq!(server.take_calls(), Vec::<String>::new());
@@ -73,21 +95,44 @@ async fn extension_server_is_called_only_for_changed_resources() {
 /// The layers of an explanation, each as its verdict and summary, and the causes of what it found.
 async fn explained(agent: &Agent, kind: &str, name: &str) -> String {
     let report = agent.explain(kind, "shop", name).await;
-    let text = |value: &Value, path: &str| value.pointer(path).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let layers = report.pointer("/layers").and_then(Value::as_array).into_iter().flatten();
+    let text = |value: &Value, path: &str| {
+        value
+            .pointer(path)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+            .to_owned()
+    };
+    let layers = report
+        .pointer("/layers")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
     let reported = layers.take(2).map(|layer| {
         let findings = layer.get("findings").and_then(Value::as_array).into_iter().flatten();
-        let causes: String = findings.map(|finding| format!(" [{}]", text(finding, "/cause"))).collect();
+        let causes: String = findings
+            .map(|finding| format!(" [{}]", text(finding, "/cause")))
+            .collect();
         format!("{}: {}{causes}\n", text(layer, "/verdict"), text(layer, "/summary"))
     });
-    format!("{} {}\n{}", text(&report, "/object/kind"), text(&report, "/object/name"), reported.collect::<String>())
+    format!(
+        "{} {}\n{}",
+        text(&report, "/object/kind"),
+        text(&report, "/object/name"),
+        reported.collect::<String>()
+    )
 }
 
 #[tokio::test]
 async fn explain_finds_extension_resources_by_every_name_of_their_kind() {
     let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), ServerMode::Modifies).await;
-    let configuration = configuration(&format!("{{ip: {{address: 127.0.0.1, port: {}}}}}", server.port()), "Route")
-        .replace("  hooks", "  policyResources: [{group: example.com, version: v1, kind: Policy}]\n  hooks");
+    let configuration = configuration(
+        &format!("{{ip: {{address: 127.0.0.1, port: {}}}}}", server.port()),
+        "Route",
+    )
+    .replace(
+        "  hooks",
+        "  policyResources: [{group: example.com, version: v1, kind: Policy}]\n  hooks",
+    );
     let target = |kind: &str, name: &str| {
         let target = format!("targetRef: {{group: gateway.networking.k8s.io, kind: {kind}, name: {name}}}");
         MARK.replace("Mark", "Policy").replace("a: 1", &target)
@@ -109,15 +154,27 @@ async fn explain_finds_extension_resources_by_every_name_of_their_kind() {
         let wanted = format!("Mark mark\nyes: rule 0 of HTTPRoute shop/one\n{taken}");
         assert_eq!(explained(&agent, kind, "mark").await, wanted, "{kind}");
     }
-    assert_eq!(explained(&agent, "policies", "route").await, format!("Policy route\nyes: infra/edge\n{taken}"));
+    assert_eq!(
+        explained(&agent, "policies", "route").await,
+        format!("Policy route\nyes: infra/edge\n{taken}")
+    );
     let idle = explained(&agent, "mark", "idle").await;
     assert!(idle.contains("[no served route refers to it"), "{idle}");
     let on_gateway = agent.explain("policy", "infra", "route").await.to_string();
-    assert!(on_gateway.contains("it isn't sent to any extension server, so it has no effect"), "{on_gateway}");
+    assert!(
+        on_gateway.contains("it isn't sent to any extension server, so it has no effect"),
+        "{on_gateway}"
+    );
     let missing = explained(&agent, "mark", "marc").await;
-    assert!(missing.starts_with("Mark marc\nno: there is no Mark shop/marc"), "{missing}");
+    assert!(
+        missing.starts_with("Mark marc\nno: there is no Mark shop/marc"),
+        "{missing}"
+    );
     let unknown = explain(&agent.api(), "pod", "shop", "a").await.unwrap_err().to_string();
-    assert!(unknown.contains("unknown resource type `pod`") && unknown.contains("mark"), "{unknown}");
+    assert!(
+        unknown.contains("unknown resource type `pod`") && unknown.contains("mark"),
+        "{unknown}"
+    );
 
     // If the server returns an error, the route fails closed, and the extension resource reports it.
     server.set_mode(ServerMode::ReturnsError);
@@ -127,7 +184,11 @@ async fn explain_finds_extension_resources_by_every_name_of_their_kind() {
         let failed = format!(
             "no: extension server extension failed at {route}: no licence (FailedPrecondition); the route returns 500"
         );
-        if reported.contains(&failed) { Ok(()) } else { Err(reported) }
+        if reported.contains(&failed) {
+            Ok(())
+        } else {
+            Err(reported)
+        }
     })
     .await;
 }
@@ -135,8 +196,16 @@ async fn explain_finds_extension_resources_by_every_name_of_their_kind() {
 #[tokio::test]
 async fn failed_fail_open_extension_server_is_a_warning() {
     let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), ServerMode::ReturnsError).await;
-    let at = format!("{{ip: {{address: 127.0.0.1, port: {}}}}}\n  failOpen: true", server.port());
-    let documents = [GATEWAY, MARK, &service("shop", "cart", &[("10.0.0.1", 8080)]), &route_with_mark_filter("one")];
+    let at = format!(
+        "{{ip: {{address: 127.0.0.1, port: {}}}}}\n  failOpen: true",
+        server.port()
+    );
+    let documents = [
+        GATEWAY,
+        MARK,
+        &service("shop", "cart", &[("10.0.0.1", 8080)]),
+        &route_with_mark_filter("one"),
+    ];
     let agent = Agent::start_with_config(&configuration(&at, "Route"), &documents).await;
     for (kind, name, layer) in [("HTTPRoute", "one", 2), ("mark", "mark", 1)] {
         wait::until("a warning", async || {
@@ -146,7 +215,11 @@ async fn failed_fail_open_extension_server_is_a_warning() {
             let is_warning = layer["verdict"] == "yes" && finding["severity"] == "warning";
             let is_reported = cause.contains("no licence")
                 && cause.ends_with("the configuration is served without the server's changes");
-            if is_warning && is_reported { Ok(()) } else { Err(layer.clone()) }
+            if is_warning && is_reported {
+                Ok(())
+            } else {
+                Err(layer.clone())
+            }
         })
         .await;
     }
@@ -167,14 +240,29 @@ fn offline_commands_report_that_extension_hooks_were_not_applied() {
     assert!(err.contains(lacking) && !err.contains("Mark"), "{err}");
 
     let (exit, out, err) = run(&["explain", "marks/mark", "-n", "shop", "-f", "-"]);
-    assert!(exit == Exit::Success && out.contains("rule 0 of HTTPRoute shop/one"), "{out}{err}");
-    assert!(out.contains("IR           unknown, because only files were read"), "{out}");
+    assert!(
+        exit == Exit::Success && out.contains("rule 0 of HTTPRoute shop/one"),
+        "{out}{err}"
+    );
+    assert!(
+        out.contains("IR           unknown, because only files were read"),
+        "{out}"
+    );
     let (exit, out, _) = run(&["status", "marks.example.com", "-f", "-"]);
-    assert!(exit == Exit::Success && out.contains("Mark") && !out.contains("HTTPRoute  "), "{out}");
+    assert!(
+        exit == Exit::Success && out.contains("Mark") && !out.contains("HTTPRoute  "),
+        "{out}"
+    );
     let (exit, _, err) = run(&["explain", "pod/mark", "-f", "-"]);
-    assert!(exit == Exit::Usage && err.contains("unknown resource type `pod`"), "{err}");
+    assert!(
+        exit == Exit::Usage && err.contains("unknown resource type `pod`"),
+        "{err}"
+    );
     let (exit, _, err) = run(&["explain", "marks", "-f", "-"]);
-    assert!(exit == Exit::Usage && err.contains("missing name for marks: use marks/NAME"), "{err}");
+    assert!(
+        exit == Exit::Usage && err.contains("missing name for marks: use marks/NAME"),
+        "{err}"
+    );
 }
 
 #[tokio::test]
@@ -183,7 +271,12 @@ async fn extension_server_is_called_over_a_unix_socket() {
     let socket = folder.path().join("extension.sock");
     let _server = ExtensionServer::on_socket(&socket);
     let at = format!("{{unix: {{path: '{}'}}}}", socket.display());
-    let documents = [GATEWAY, MARK, &service("shop", "cart", &[("10.0.0.1", 8080)]), &route_with_mark_filter("one")];
+    let documents = [
+        GATEWAY,
+        MARK,
+        &service("shop", "cart", &[("10.0.0.1", 8080)]),
+        &route_with_mark_filter("one"),
+    ];
     let agent = Agent::start_with_config(&configuration(&at, "Route"), &documents).await;
     expect_header(&agent, "one.example.com", "mark/").await;
 }
@@ -198,7 +291,14 @@ async fn mtls_extension_server_is_called_once_its_ca_secret_exists() {
     );
     let namespace = "envoy-gateway-system";
     let own = test_ca.certificate("agent");
-    let ca = secret(namespace, "ca", &CertAndKey { certificate: test_ca.ca_pem(), ..own.clone() });
+    let ca = secret(
+        namespace,
+        "ca",
+        &CertAndKey {
+            certificate: test_ca.ca_pem(),
+            ..own.clone()
+        },
+    );
     let own = secret(namespace, "own", &own);
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let documents = [GATEWAY, MARK, &cart, &route_with_mark_filter("one"), &own];

@@ -31,7 +31,10 @@ spec:
 async fn start_issuer(address: &str) -> std::io::Result<u16> {
     let listener = TcpListener::bind(address).await?;
     let port = listener.local_addr()?.port();
-    let app = Router::new().route("/.well-known/openid-configuration", get(|| std::future::ready(ENDPOINTS)));
+    let app = Router::new().route(
+        "/.well-known/openid-configuration",
+        get(|| std::future::ready(ENDPOINTS)),
+    );
     tokio::spawn(async move { axum::serve(listener, app).await });
     Ok(port)
 }
@@ -42,7 +45,10 @@ fn status(accepted: &str) -> String {
 
 #[tokio::test]
 async fn unreachable_oidc_issuer_fails_only_its_policy_and_is_retried() {
-    let (up, down) = (start_issuer("127.0.0.1:0").await.unwrap(), format!("127.0.0.1:{}", ports::server(0)));
+    let (up, down) = (
+        start_issuer("127.0.0.1:0").await.unwrap(),
+        format!("127.0.0.1:{}", ports::server(0)),
+    );
     let named = "authorizationEndpoint: 'https://[::1]/auth', tokenEndpoint: 'https://[::1]:8443/token'";
     let agent = Agent::start(&[
         GATEWAY,
@@ -57,7 +63,9 @@ async fn unreachable_oidc_issuer_fails_only_its_policy_and_is_retried() {
         agent.expect_status("SecurityPolicy", name, &status(accepted)).await;
     }
     start_issuer(&down).await.unwrap();
-    agent.expect_status("SecurityPolicy", "shop/down", &status("True")).await;
+    agent
+        .expect_status("SecurityPolicy", "shop/down", &status("True"))
+        .await;
 }
 
 #[tokio::test]
@@ -67,8 +75,10 @@ async fn oidc_issuer_with_a_private_ca_needs_a_backend_tls_policy() {
     let server = ca.certificate("127.0.0.1").server_config(None);
     let (address, accepting) = tls_terminator(issuer, server).await;
     let _accepting = tokio::spawn(accepting);
-    let policy =
-        route_with_oidc("page", &format!("issuer: 'https://{address}', backendRefs: [{{name: login, port: 80}}]"));
+    let policy = route_with_oidc(
+        "page",
+        &format!("issuer: 'https://{address}', backendRefs: [{{name: login, port: 80}}]"),
+    );
     let trusted = "apiVersion: gateway.networking.k8s.io/v1
 kind: BackendTLSPolicy
 metadata: {name: login, namespace: shop}
@@ -91,7 +101,11 @@ spec:
         if reported.contains(why) { Ok(()) } else { Err(reported) }
     })
     .await;
-    agent.expect_status("SecurityPolicy", "shop/page", &status("False")).await;
+    agent
+        .expect_status("SecurityPolicy", "shop/page", &status("False"))
+        .await;
     agent.write("trusted.yaml", &[trusted]);
-    agent.expect_status("SecurityPolicy", "shop/page", &status("True")).await;
+    agent
+        .expect_status("SecurityPolicy", "shop/page", &status("True"))
+        .await;
 }

@@ -30,7 +30,10 @@ fn routes(values: [&str; 8]) -> String {
 
 /// How often a header has this value in what a client has.
 fn count(received: &ReceivedResources, value: &str) -> usize {
-    received.of(Route).map(|(_, routes)| routes.to_string().matches(&format!("\"value\":\"{value}\"")).count()).sum()
+    received
+        .of(Route)
+        .map(|(_, routes)| routes.to_string().matches(&format!("\"value\":\"{value}\"")).count())
+        .sum()
 }
 
 /// Waits until the agent has the ACKs for all that it sent. Only then does it know a good configuration.
@@ -38,7 +41,11 @@ async fn expect_acknowledged(agent: &Agent) {
     wait::until("the ACKs", async || {
         let nodes = agent.ledger().read();
         let mut deliveries = nodes.iter().flat_map(|node| node.types.values());
-        if nodes.is_empty() || deliveries.any(|delivery| delivery.is_unsettled) { Err(nodes) } else { Ok(()) }
+        if nodes.is_empty() || deliveries.any(|delivery| delivery.is_unsettled) {
+            Err(nodes)
+        } else {
+            Ok(())
+        }
     })
     .await;
 }
@@ -54,8 +61,13 @@ async fn only_nacked_routes_are_quarantined_when_many_change_at_once() {
     expect_acknowledged(&agent).await;
     let before = agent.status("HTTPRoute", "shop/r0");
 
-    agent.write("routes.yaml", &[&routes(["new", "new", "odd", "new", "new", "new", "odd", "new"])]);
-    proxy.until("the new routes but for two", |received| count(received, "new") == 6).await;
+    agent.write(
+        "routes.yaml",
+        &[&routes(["new", "new", "odd", "new", "new", "new", "odd", "new"])],
+    );
+    proxy
+        .until("the new routes but for two", |received| count(received, "new") == 6)
+        .await;
     let refused = "parents: [{conditions: [{type: Accepted, status: 'False', reason: UnsupportedValue}, {}]}]";
     for route in ["shop/r2", "shop/r6"] {
         agent.expect_status("HTTPRoute", route, refused).await;
@@ -65,10 +77,18 @@ async fn only_nacked_routes_are_quarantined_when_many_change_at_once() {
     assert_eq!(agent.status("HTTPRoute", "shop/r0"), before);
 
     // A fixed route is served again, and a route that breaks again is quarantined again.
-    agent.write("routes.yaml", &[&routes(["new", "new", "new", "new", "new", "new", "odd", "new"])]);
+    agent.write(
+        "routes.yaml",
+        &[&routes(["new", "new", "new", "new", "new", "new", "odd", "new"])],
+    );
     proxy.until("one more", |received| count(received, "new") == 7).await;
-    agent.write("routes.yaml", &[&routes(["last", "last", "odd", "last", "last", "last", "last", "last"])]);
-    proxy.until("all but one", |received| count(received, "last") == 7).await;
+    agent.write(
+        "routes.yaml",
+        &[&routes(["last", "last", "odd", "last", "last", "last", "last", "last"])],
+    );
+    proxy
+        .until("all but one", |received| count(received, "last") == 7)
+        .await;
     agent.expect_status("HTTPRoute", "shop/r2", refused).await;
 }
 
@@ -86,9 +106,15 @@ async fn changed_routes_are_not_quarantined_before_a_first_ack() {
             let served = snapshot.table.of(Route).iter().next().cloned().ok_or("no routes")?;
             let is_newest = String::from_utf8_lossy(&served.body).contains(value);
             let nodes = agent.ledger().read();
-            let rejected = nodes.iter().filter_map(|node| node.types.get(&Route)?.rejected.as_ref());
+            let rejected = nodes
+                .iter()
+                .filter_map(|node| node.types.get(&Route)?.rejected.as_ref());
             let mut versions = rejected.flat_map(|it| &it.resources).map(|it| &it.version);
-            if is_newest && versions.any(|it| *it == served.version_info()) { Ok(()) } else { Err("not yet") }
+            if is_newest && versions.any(|it| *it == served.version_info()) {
+                Ok(())
+            } else {
+                Err("not yet")
+            }
         })
         .await;
     };
@@ -105,7 +131,10 @@ async fn changed_routes_are_not_quarantined_before_a_first_ack() {
 
 #[tokio::test]
 async fn nacked_tcp_route_is_quarantined() {
-    let gateway = GATEWAY.replace("  - {name: http", "  - {name: db, protocol: TCP, port: 5432}\n  - {name: http");
+    let gateway = GATEWAY.replace(
+        "  - {name: http",
+        "  - {name: db, protocol: TCP, port: 5432}\n  - {name: http",
+    );
     let agent = Agent::start(&[&gateway]).await;
     let tcp = |name: &str, namespace: &str| {
         format!(
@@ -118,7 +147,9 @@ async fn nacked_tcp_route_is_quarantined() {
     });
     let listener =
         |received: &ReceivedResources, port: &str| received.of(Listener).any(|(_, it)| contains_text(it, port));
-    proxy.until("the listeners", |received| listener(received, "\"portValue\":5432")).await;
+    proxy
+        .until("the listeners", |received| listener(received, "\"portValue\":5432"))
+        .await;
     expect_acknowledged(&agent).await;
 
     agent.write("odd.yaml", &[&tcp("odd", "infra")]);
@@ -128,7 +159,10 @@ async fn nacked_tcp_route_is_quarantined() {
         let rejected: Vec<_> = ledger.read().into_iter().flat_map(|node| node.types).collect();
         rejected.into_iter().all(|(_, delivery)| delivery.rejected.is_none())
     };
-    wait::until("nothing is refused", async || settled(agent.ledger()).then_some(()).ok_or("still")).await;
+    wait::until("nothing is refused", async || {
+        settled(agent.ledger()).then_some(()).ok_or("still")
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -15,6 +15,9 @@ async fn version_command_prints_client_and_agent_versions() {
     let (exit, out, err) = command.await.expect("it ends");
     assert_eq!((exit, err.as_str()), (Exit::Success, ""));
     let version = env!("CARGO_PKG_VERSION");
-    assert!(out.starts_with(&format!("client           v{version}\nagent            v{version}\n")), "{out}");
+    assert!(
+        out.starts_with(&format!("client           v{version}\nagent            v{version}\n")),
+        "{out}"
+    );
     assert!(out.ends_with("\n+ the versions are compatible\n"), "{out}");
 }

@@ -32,9 +32,16 @@ const CI_FORMATS: &[&str] = &["table", "wide", "json", "yaml", "name", "junit", 
 /// Manifests that refer to `name`. The Gateway lacks its Secret, Route `cart` its Service, and Route `grant` its grant.
 fn manifests(name: &str) -> String {
     let object = |kind: &str, namespace: &str, name: &str, spec: Value| {
-        let version = if kind == "Service" { "v1" } else { "gateway.networking.k8s.io/v1" };
-        let metadata =
-            if namespace.is_empty() { json!({"name": name}) } else { json!({"name": name, "namespace": namespace}) };
+        let version = if kind == "Service" {
+            "v1"
+        } else {
+            "gateway.networking.k8s.io/v1"
+        };
+        let metadata = if namespace.is_empty() {
+            json!({"name": name})
+        } else {
+            json!({"name": name, "namespace": namespace})
+        };
         json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec})
     };
     let all = json!({"namespaces": {"from": "All"}});
@@ -45,12 +52,27 @@ fn manifests(name: &str) -> String {
     let route = |route: &str, namespace: &str| {
         let rules = json!([{"backendRefs": [{"name": name, "namespace": namespace, "port": 80}]}]);
         let parents = json!([{"name": "edge", "namespace": "infra"}]);
-        object("HTTPRoute", "shop", route, json!({"parentRefs": parents, "rules": rules}))
+        object(
+            "HTTPRoute",
+            "shop",
+            route,
+            json!({"parentRefs": parents, "rules": rules}),
+        )
     };
     let ports = json!({"ports": [{"port": 80}]});
     let objects = [
-        object("GatewayClass", "", "eg", json!({"controllerName": "gateway.envoyproxy.io/gatewayclass-controller"})),
-        object("Gateway", "infra", "edge", json!({"gatewayClassName": "eg", "listeners": listeners})),
+        object(
+            "GatewayClass",
+            "",
+            "eg",
+            json!({"controllerName": "gateway.envoyproxy.io/gatewayclass-controller"}),
+        ),
+        object(
+            "Gateway",
+            "infra",
+            "edge",
+            json!({"gatewayClassName": "eg", "listeners": listeners}),
+        ),
         route("cart", "shop"),
         route("grant", "other"),
         object("Service", "other", name, ports),
@@ -60,7 +82,13 @@ fn manifests(name: &str) -> String {
 
 /// `value` as a YAML document in ASCII, since a parser refuses most raw control characters.
 fn document(value: &Value) -> String {
-    let escape = |it: char| if matches!(it, ' '..='~') { it.to_string() } else { format!("\\u{:04x}", u32::from(it)) };
+    let escape = |it: char| {
+        if matches!(it, ' '..='~') {
+            it.to_string()
+        } else {
+            format!("\\u{:04x}", u32::from(it))
+        }
+    };
     format!("---\n{}\n", value.to_string().chars().map(escape).collect::<String>())
 }
 
@@ -95,7 +123,11 @@ fn check_every_command(name: &str) {
         "metadata": {"name": name, "namespace": "shop"},
         "spec": {name: name},
     });
-    let file = write(folder.path(), &format!("{name}.yaml"), &(manifests(name) + &document(&invalid)));
+    let file = write(
+        folder.path(),
+        &format!("{name}.yaml"),
+        &(manifests(name) + &document(&invalid)),
+    );
     let before = tempfile::tempdir().unwrap();
     write(before.path(), "app.yaml", &manifests("plain"));
     let cases = json!([{"name": name, "request": "http://shop.example.com/", "expect": {"status": 200}}]);
@@ -108,13 +140,20 @@ fn check_every_command(name: &str) {
         (&["explain", "httproute/grant", "-n", "shop", "--fix"], FORMATS),
         (&["trace", "http://shop.example.com/"], FORMATS),
         (&["trace", "--cases", &cases], FORMATS),
-        (&["graph", "-A"], &["tree", "svg", "mermaid", "dot", "json", "yaml", "name"]),
+        (
+            &["graph", "-A"],
+            &["tree", "svg", "mermaid", "dot", "json", "yaml", "name"],
+        ),
         (&["ir"], FORMATS),
         (&["translate", "--to", "status,ir,xds,infra"], &["json", "yaml"]),
     ];
     for (command, formats) in commands {
         for format in formats {
-            let color = if ["table", "tree"].contains(format) { "--color=always" } else { "--color=never" };
+            let color = if ["table", "tree"].contains(format) {
+                "--color=always"
+            } else {
+                "--color=never"
+            };
             let arguments = [command, &["-f", &file, "-o", format, color]].concat();
             let (exit, out) = run_safely(&arguments, "");
             assert_ne!(exit, Exit::Usage, "{arguments:?}");
@@ -138,7 +177,10 @@ fn check_every_command(name: &str) {
     for arguments in [&[name][..], &["status", "-o", name], &["status", &format!("--{name}")]] {
         assert_eq!(run_safely(arguments, "").0, Exit::Usage, "{arguments:?}");
     }
-    assert_eq!(run_safely(&["translate", "-f", &format!("{file}.absent")], "").0, Exit::BadInput);
+    assert_eq!(
+        run_safely(&["translate", "-f", &format!("{file}.absent")], "").0,
+        Exit::BadInput
+    );
 }
 
 proptest! {
@@ -162,16 +204,30 @@ fn manifests_on_stdout_keep_their_values() {
     let arguments = ["explain", "httproute/grant", "-n", "shop", "-f", "-", "--fix=apply"];
     let (_, out, err) = run_plugin(&arguments, input.as_bytes());
     let (first, _) = out.split_once(safe_one).unwrap_or_else(|| panic!("{out}{err}"));
-    assert!(first.is_ascii() && !first.lines().any(|line| line.trim_start().starts_with("::")), "{first}");
-    assert_eq!(serde_yaml::from_str::<Value>(first).unwrap(), serde_yaml::from_str::<Value>(unsafe_one).unwrap());
+    assert!(
+        first.is_ascii() && !first.lines().any(|line| line.trim_start().starts_with("::")),
+        "{first}"
+    );
+    assert_eq!(
+        serde_yaml::from_str::<Value>(first).unwrap(),
+        serde_yaml::from_str::<Value>(unsafe_one).unwrap()
+    );
 }
 
 /// Runs `script` with a kubectl that prints its arguments, a line each, and then its input. Nothing else may run.
 fn paste(script: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
     let script = format!("kubectl() {{ printf '%s\\n' \"$@\"; cat; }}\n{script}");
-    let output = Command::new("sh").args(["-c", &script]).current_dir(&folder).stdin(Stdio::null()).output().unwrap();
-    assert!(output.status.success() && output.stderr.is_empty(), "{script}\n{output:?}");
+    let output = Command::new("sh")
+        .args(["-c", &script])
+        .current_dir(&folder)
+        .stdin(Stdio::null())
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success() && output.stderr.is_empty(),
+        "{script}\n{output:?}"
+    );
     assert_eq!(folder.path().read_dir().unwrap().count(), 0, "{script}");
     String::from_utf8(output.stdout).unwrap()
 }
@@ -193,11 +249,16 @@ fn pasted_commands_run_only_kubectl() {
         let file = write(folder.path(), "app.yaml", &manifests(name));
         let run = |arguments: &[&str]| {
             let (exit, out, err) = run_plugin(&[arguments, &["-f", &file]].concat(), empty());
-            assert!(!out.is_empty(), "{arguments:?} for {name:?} prints nothing and exits with {exit:?}: {err}");
+            assert!(
+                !out.is_empty(),
+                "{arguments:?} for {name:?} prints nothing and exits with {exit:?}: {err}"
+            );
             out
         };
         for report in [run(&["analyze"]), run(&["explain", "gateway/edge", "-n", "infra"])] {
-            let commands = report.lines().filter_map(|line| line.get(line.find("kubectl create")?..));
+            let commands = report
+                .lines()
+                .filter_map(|line| line.get(line.find("kubectl create")?..));
             let received: String = commands.map(paste).collect();
             let shown = name.replace('\n', "\\n");
             let want = match name {

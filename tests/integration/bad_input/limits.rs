@@ -47,9 +47,14 @@ fn is_capped(name: &str) -> bool {
         return true;
     }
     let mut capped = Command::new("sh");
-    capped.args(["-c", r#"ulimit -v 2000000 && exec "$0" --exact "$1""#]).env("UNDER_MEMORY_CAP", "1");
-    let output =
-        capped.arg(std::env::current_exe().unwrap()).arg(format!("bad_input::limits::{name}")).output().unwrap();
+    capped
+        .args(["-c", r#"ulimit -v 2000000 && exec "$0" --exact "$1""#])
+        .env("UNDER_MEMORY_CAP", "1");
+    let output = capped
+        .arg(std::env::current_exe().unwrap())
+        .arg(format!("bad_input::limits::{name}"))
+        .output()
+        .unwrap();
     let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && printed.contains("1 passed"), "{printed}");
     false
@@ -65,11 +70,16 @@ fn every_reader_refuses_large_files_and_aliases_under_a_memory_cap() {
     std::fs::write(path("good.yaml"), valid_manifests()).unwrap();
     std::fs::write(path("wide.yaml"), config_map_with_aliases("a", 5000)).unwrap();
     // It is sparse, and all zeros: a reader that looked at its content would call it binary.
-    std::fs::File::create(path("large.yaml")).unwrap().set_len(8 << 30).unwrap();
+    std::fs::File::create(path("large.yaml"))
+        .unwrap()
+        .set_len(8 << 30)
+        .unwrap();
     for (file, limit) in [("wide.yaml", EXPANDED), ("large.yaml", TOO_LARGE)] {
         for arguments in READERS {
             let output = plugin(
-                &arguments.replace("FILE", &path(file)).replace("GOOD", &path("good.yaml")),
+                &arguments
+                    .replace("FILE", &path(file))
+                    .replace("GOOD", &path("good.yaml")),
                 &mut std::io::empty(),
             );
             assert!(
@@ -79,7 +89,10 @@ fn every_reader_refuses_large_files_and_aliases_under_a_memory_cap() {
             );
         }
     }
-    assert_bad_input(&plugin("status -f -", &mut std::io::repeat(b'#')), &format!("stdin: {TOO_LARGE}"));
+    assert_bad_input(
+        &plugin("status -f -", &mut std::io::repeat(b'#')),
+        &format!("stdin: {TOO_LARGE}"),
+    );
     assert_bad_input(
         &plugin("status -f -", &mut config_map_with_aliases("a", 5000).as_bytes()),
         &format!("stdin:1: {EXPANDED}"),
@@ -88,12 +101,20 @@ fn every_reader_refuses_large_files_and_aliases_under_a_memory_cap() {
 
 #[test]
 fn alias_expansion_limit_applies_across_documents_and_files() {
-    let twice = format!("{}---\n{}", config_map_with_aliases("a", 70), config_map_with_aliases("b", 70));
+    let twice = format!(
+        "{}---\n{}",
+        config_map_with_aliases("a", 70),
+        config_map_with_aliases("b", 70)
+    );
     assert_bad_input(&translate(twice.as_bytes()), &format!("FILE:75: {EXPANDED}"));
 
     let folder = tempfile::tempdir().unwrap();
     for name in ["a", "b"] {
-        std::fs::write(folder.path().join(format!("{name}.yaml")), config_map_with_aliases(name, 70)).unwrap();
+        std::fs::write(
+            folder.path().join(format!("{name}.yaml")),
+            config_map_with_aliases(name, 70),
+        )
+        .unwrap();
     }
     let output = plugin(&format!("status -f {}", folder.path().display()), &mut std::io::empty());
     assert_bad_input(&output, &format!("b.yaml:1: {EXPANDED}"));
@@ -109,8 +130,16 @@ spec:
   - &rule {backendRefs: [{name: cart, port: 80}]}
   - {<<: *rule, name: second}
 ";
-    let output = super::run(&["status", "-A"], format!("{}\n---\n{route}", valid_manifests()).as_bytes());
-    assert!(output.out.contains("merged") && !output.err.contains("error"), "{}{}", output.out, output.err);
+    let output = super::run(
+        &["status", "-A"],
+        format!("{}\n---\n{route}", valid_manifests()).as_bytes(),
+    );
+    assert!(
+        output.out.contains("merged") && !output.err.contains("error"),
+        "{}{}",
+        output.out,
+        output.err
+    );
 }
 
 #[test]
@@ -123,6 +152,9 @@ fn oversized_support_bundle_is_rejected_by_its_tar_headers() {
     let mut packed = flate2::write::GzEncoder::new(file.as_file(), flate2::Compression::fast());
     packed.write_all(header.as_bytes()).unwrap();
     packed.finish().unwrap();
-    let output = plugin(&format!("status --from {}", file.path().display()), &mut std::io::empty());
+    let output = plugin(
+        &format!("status --from {}", file.path().display()),
+        &mut std::io::empty(),
+    );
     assert_bad_input(&output, "it unpacks to more than the limit of 2 GiB");
 }

@@ -22,7 +22,11 @@ fn run(command: &[&str], content: &[u8]) -> PluginOutput {
     std::fs::write(file.path(), content).unwrap();
     let name = file.path().display().to_string();
     let (exit, out, err) = run_plugin(&[command, &["-f", name.as_str()]].concat(), std::io::empty());
-    PluginOutput { exit, out: out.replace(&name, "FILE"), err: err.replace(&name, "FILE") }
+    PluginOutput {
+        exit,
+        out: out.replace(&name, "FILE"),
+        err: err.replace(&name, "FILE"),
+    }
 }
 
 fn translate(content: &[u8]) -> PluginOutput {
@@ -40,7 +44,10 @@ fn assert_bad_input(output: &PluginOutput, place: &str) {
 /// A valid Gateway, Service and HTTPRoute.
 fn valid_manifests() -> String {
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    format!("{GATEWAY}\n---\n{}\n---\n{route}", service("shop", "cart", &[("10.0.0.1", 8080)]))
+    format!(
+        "{GATEWAY}\n---\n{}\n---\n{route}",
+        service("shop", "cart", &[("10.0.0.1", 8080)])
+    )
 }
 
 #[test]
@@ -69,7 +76,14 @@ fn binary_file_is_rejected_as_binary() {
 
 #[test]
 fn yaml_that_is_not_a_kubernetes_object_is_rejected() {
-    for content in ["just words\n", "- 1\n- 2\n", "42\n", "name: x\n", "apiVersion: v1\n", "kind: Gateway\n"] {
+    for content in [
+        "just words\n",
+        "- 1\n- 2\n",
+        "42\n",
+        "name: x\n",
+        "apiVersion: v1\n",
+        "kind: Gateway\n",
+    ] {
         assert_bad_input(&translate(content.as_bytes()), "FILE:1");
     }
 }
@@ -97,17 +111,27 @@ fn type_error_has_line_and_path_and_other_objects_are_translated() {
     let broken = http_route("broken", "  rules: [{backendRefs: [{name: cart, port: eighty}]}]");
     let output = translate(format!("{good}\n---{broken}").as_bytes());
     assert_bad_input(&output, &format!("FILE:{line}"));
-    assert!(output.err.contains("spec.rules[0].backendRefs[0].port"), "{}", output.err);
+    assert!(
+        output.err.contains("spec.rules[0].backendRefs[0].port"),
+        "{}",
+        output.err
+    );
     assert!(output.out.contains("httproute/shop/checkout/rule/0"), "{}", output.out);
 }
 
 #[test]
 fn an_unknown_field_is_a_warning_with_its_line_and_path() {
     let output = translate(
-        valid_manifests().replace("  gatewayClassName: eg", "  gatewayClasName: x\n  gatewayClassName: eg").as_bytes(),
+        valid_manifests()
+            .replace("  gatewayClassName: eg", "  gatewayClasName: x\n  gatewayClassName: eg")
+            .as_bytes(),
     );
     assert_eq!(output.exit, Exit::Success, "{}", output.err);
-    assert!(output.err.contains("FILE:11") && output.err.contains("spec.gatewayClasName"), "{}", output.err);
+    assert!(
+        output.err.contains("FILE:11") && output.err.contains("spec.gatewayClasName"),
+        "{}",
+        output.err
+    );
 }
 
 #[test]
@@ -115,12 +139,18 @@ fn ten_thousand_valid_and_broken_documents_are_all_read() {
     let mut many = valid_manifests();
     for number in 0..5_000 {
         many.push_str("\n---");
-        many.push_str(&http_route(&format!("route-{number}"), "  rules: [{backendRefs: [{name: cart, port: 80}]}]"));
+        many.push_str(&http_route(
+            &format!("route-{number}"),
+            "  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+        ));
         many.push_str("\n---\nkind: [\n");
     }
     let output = translate(many.as_bytes());
     assert_bad_input(&output, "FILE:");
-    assert!(output.out.contains("httproute/shop/route-4999/rule/0"), "the last good document is used");
+    assert!(
+        output.out.contains("httproute/shop/route-4999/rule/0"),
+        "the last good document is used"
+    );
 }
 
 #[test]

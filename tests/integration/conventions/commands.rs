@@ -27,37 +27,59 @@ fn every_plugin_command_in_sources_and_docs_parses() {
             for command in line.split(PROGRAM).skip(1).filter(|command| !is_prose(command)) {
                 found += 1;
                 if let Err(why) = parse_command(command) {
-                    wrong.push(format!("{}:{}: {PROGRAM}{command}\n  {why}", path.display(), number + 1));
+                    wrong.push(format!(
+                        "{}:{}: {PROGRAM}{command}\n  {why}",
+                        path.display(),
+                        number + 1
+                    ));
                 }
             }
         }
     }
-    assert!(found > 20, "only {found} commands were found: the test looks in the wrong place");
+    assert!(
+        found > 20,
+        "only {found} commands were found: the test looks in the wrong place"
+    );
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 /// Whether `command` is a sentence or a usage line, and not a command to run.
 fn is_prose(command: &str) -> bool {
-    let first = command.split(|c: char| !c.is_alphanumeric() && c != '-').next().unwrap_or_default();
+    let first = command
+        .split(|c: char| !c.is_alphanumeric() && c != '-')
+        .next()
+        .unwrap_or_default();
     first.is_empty() || PROSE.contains(&first) || command.contains("[OPTIONS]")
 }
 
 /// Parses the command that `text` begins with. A sentence may continue after it, so the longest prefix that parses is
 /// accepted, unless a flag follows it.
 fn parse_command(text: &str) -> Result<(), String> {
-    let text = text.split(['`', '"', '\'', '|', ';', '#', '<', ')', '…']).next().unwrap_or_default();
-    let text = text.split(" && ").next().unwrap_or_default().trim_end().trim_end_matches('\\');
+    let text = text
+        .split(['`', '"', '\'', '|', ';', '#', '<', ')', '…'])
+        .next()
+        .unwrap_or_default();
+    let text = text
+        .split(" && ")
+        .next()
+        .unwrap_or_default()
+        .trim_end()
+        .trim_end_matches('\\');
     let help = vec!["kubectl-gateway".into(), text.into(), "--help".into()];
     if !text.trim().contains(' ') && parse(help, "kubectl gateway").is_err_and(|it| !it.use_stderr()) {
         // The name of a verb, in a sentence about it.
         return Ok(());
     }
-    let words: Vec<String> =
-        text.split_whitespace().map(|word| fill_placeholders(word.trim_end_matches(['.', ',', ':']))).collect();
+    let words: Vec<String> = text
+        .split_whitespace()
+        .map(|word| fill_placeholders(word.trim_end_matches(['.', ',', ':'])))
+        .collect();
     let mut why = String::new();
     for length in (1..=words.len()).rev() {
         let (command, rest) = words.split_at(length);
-        let given = std::iter::once("kubectl-gateway").chain(command.iter().map(String::as_str)).map(OsString::from);
+        let given = std::iter::once("kubectl-gateway")
+            .chain(command.iter().map(String::as_str))
+            .map(OsString::from);
         match parse(given.collect(), "kubectl gateway") {
             Err(error) if error.use_stderr() => why = error.to_string().lines().next().unwrap_or_default().to_owned(),
             _ if rest.first().is_some_and(|next| next.starts_with('-')) => {}
@@ -71,5 +93,7 @@ fn parse_command(text: &str) -> Result<(), String> {
 fn fill_placeholders(word: &str) -> String {
     let mut parts = word.split('{');
     let first = parts.next().unwrap_or_default().to_owned();
-    parts.fold(first, |filled, part| format!("{filled}x{}", part.split_once('}').map_or("", |(_, rest)| rest)))
+    parts.fold(first, |filled, part| {
+        format!("{filled}x{}", part.split_once('}').map_or("", |(_, rest)| rest))
+    })
 }

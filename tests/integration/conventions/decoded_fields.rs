@@ -20,7 +20,10 @@ const UNREAD: &[(&str, &str)] = &[
     ("lb_policy_name", POLICY_FINDING),
     ("socket_buffer_limit", POLICY_FINDING),
     ("target_refs", "not ignored: targets are read from the policy's JSON"),
-    ("target_selectors", "not ignored: targets are read from the policy's JSON"),
+    (
+        "target_selectors",
+        "not ignored: targets are read from the policy's JSON",
+    ),
 ];
 
 /// The lines of a file, without comments and unit tests.
@@ -42,12 +45,17 @@ fn is_identifier(sign: char) -> bool {
 
 /// The identifiers in `text`, except where a field is declared or bound to `_`.
 fn used_names(text: &str) -> impl Iterator<Item = &str> {
-    code_lines(text).filter(|line| declared_field(line).is_none()).flat_map(|line| {
-        let mut parts: Vec<&str> = line.split(": _").collect();
-        let last = parts.pop();
-        let parts = parts.into_iter().map(|part| part.trim_end_matches(is_identifier)).chain(last);
-        parts.flat_map(|part| part.split(|sign| !is_identifier(sign)))
-    })
+    code_lines(text)
+        .filter(|line| declared_field(line).is_none())
+        .flat_map(|line| {
+            let mut parts: Vec<&str> = line.split(": _").collect();
+            let last = parts.pop();
+            let parts = parts
+                .into_iter()
+                .map(|part| part.trim_end_matches(is_identifier))
+                .chain(last);
+            parts.flat_map(|part| part.split(|sign| !is_identifier(sign)))
+        })
 }
 
 #[test]
@@ -57,19 +65,38 @@ fn every_api_field_is_read_or_listed_as_ignored() {
     let used: BTreeSet<&str> = product.flat_map(|(_, text)| used_names(text)).collect();
     let api = sources("shared/api/src");
     // The other fields of Services, EndpointSlices and other core kinds are for Kubernetes itself.
-    let api = api.iter().filter(|(path, _)| !path.parent().is_some_and(|folder| folder.ends_with("kubernetes")));
-    let declared: BTreeSet<&str> = api.flat_map(|(_, text)| code_lines(text).filter_map(declared_field)).collect();
+    let api = api
+        .iter()
+        .filter(|(path, _)| !path.parent().is_some_and(|folder| folder.ends_with("kubernetes")));
+    let declared: BTreeSet<&str> = api
+        .flat_map(|(_, text)| code_lines(text).filter_map(declared_field))
+        .collect();
     let listed: BTreeSet<&str> = UNREAD.iter().map(|(name, _)| *name).collect();
-    let silent: Vec<&&str> = declared.difference(&used).filter(|name| !listed.contains(**name)).collect();
-    assert!(silent.is_empty(), "no code reads {silent:?}: use them, or report them to the user and add them to UNREAD");
+    let silent: Vec<&&str> = declared
+        .difference(&used)
+        .filter(|name| !listed.contains(**name))
+        .collect();
+    assert!(
+        silent.is_empty(),
+        "no code reads {silent:?}: use them, or report them to the user and add them to UNREAD"
+    );
     let stale: Vec<&&str> = listed.difference(&declared).collect();
-    assert!(stale.is_empty(), "the API types have no {stale:?}: remove them from UNREAD");
+    assert!(
+        stale.is_empty(),
+        "the API types have no {stale:?}: remove them from UNREAD"
+    );
 }
 
 #[test]
 fn field_that_is_only_declared_or_bound_to_underscore_counts_as_unread() {
     let text = "    pub first: u8,\n// first\nlet Spec { first: _, second } = spec;\nother.third\n";
-    assert_eq!(code_lines(text).filter_map(declared_field).collect::<Vec<_>>(), ["first"]);
+    assert_eq!(
+        code_lines(text).filter_map(declared_field).collect::<Vec<_>>(),
+        ["first"]
+    );
     let used: BTreeSet<&str> = used_names(text).collect();
-    assert_eq!(["first", "second", "third"].map(|name| used.contains(name)), [false, true, true]);
+    assert_eq!(
+        ["first", "second", "third"].map(|name| used.contains(name)),
+        [false, true, true]
+    );
 }

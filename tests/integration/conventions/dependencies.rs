@@ -7,10 +7,26 @@ use crate::conventions::root;
 /// The packages that `package` depends on, down to `depth`.
 fn dependencies(package: &str, depth: u8) -> Vec<String> {
     let mut tree = Command::new(env!("CARGO"));
-    tree.args(["tree", "--offline", "--locked", "--edges=normal", "--prefix=none", "--package", package]);
-    let output = tree.arg(format!("--depth={depth}")).current_dir(root()).output().expect("cargo runs");
+    tree.args([
+        "tree",
+        "--offline",
+        "--locked",
+        "--edges=normal",
+        "--prefix=none",
+        "--package",
+        package,
+    ]);
+    let output = tree
+        .arg(format!("--depth={depth}"))
+        .current_dir(root())
+        .output()
+        .expect("cargo runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8_lossy(&output.stdout).lines().filter_map(|line| line.split(' ').next()).map(Into::into).collect()
+    String::from_utf8_lossy(&output.stdout)
+        .lines()
+        .filter_map(|line| line.split(' ').next())
+        .map(Into::into)
+        .collect()
 }
 
 #[test]
@@ -28,7 +44,11 @@ fn no_crate_depends_on_a_later_layer_or_on_io() {
         ("gateway-convert", 1, &["tokio", "tonic"]),
         ("gateway-agent", u8::MAX, &["gateway-convert", "kubectl-gateway"]),
         // `make test-fast` must not wait for them.
-        ("gateway-pipeline-tests", u8::MAX, &["gateway-agent", "kubectl-gateway", "gateway-convert"]),
+        (
+            "gateway-pipeline-tests",
+            u8::MAX,
+            &["gateway-agent", "kubectl-gateway", "gateway-convert"],
+        ),
         ("kubectl-gateway", u8::MAX, &["gateway-agent"]),
     ];
     for (package, depth, forbidden) in rules {

@@ -19,10 +19,17 @@ type Imports = BTreeMap<Module, BTreeSet<Module>>;
 
 /// The code of a file without comments and without the unit tests at its end.
 fn code(text: &str) -> String {
-    let mut lines = text.lines().map(|line| line.split("//").next().unwrap_or_default()).peekable();
+    let mut lines = text
+        .lines()
+        .map(|line| line.split("//").next().unwrap_or_default())
+        .peekable();
     let mut code = String::new();
     while let Some(line) = lines.next() {
-        if line == "#[cfg(test)]" && lines.peek().is_some_and(|next| next.contains("mod ") && next.ends_with('{')) {
+        if line == "#[cfg(test)]"
+            && lines
+                .peek()
+                .is_some_and(|next| next.contains("mod ") && next.ends_with('{'))
+        {
             break;
         }
         code.extend([line, "\n"]);
@@ -35,7 +42,10 @@ fn paths(code: &str) -> Vec<String> {
     let mut paths = Vec::new();
     let mut lines = code.lines().map(str::trim_start);
     while let Some(line) = lines.next() {
-        let restricted = line.strip_prefix("pub(").and_then(|line| line.split_once(") ")).map(|(_, item)| item);
+        let restricted = line
+            .strip_prefix("pub(")
+            .and_then(|line| line.split_once(") "))
+            .map(|(_, item)| item);
         let visible = restricted.or_else(|| line.strip_prefix("pub "));
         let item = visible.unwrap_or(line);
         let Some(tree) = item.strip_prefix("use ") else {
@@ -58,7 +68,9 @@ fn paths(code: &str) -> Vec<String> {
 /// The paths from `crate` or `super` in a line.
 fn inline_paths(line: &str) -> impl Iterator<Item = String> {
     let words = line.split(|sign: char| !sign.is_alphanumeric() && !"_:".contains(sign));
-    words.filter(|word| word.starts_with("crate::") || word.starts_with("super::")).map(str::to_owned)
+    words
+        .filter(|word| word.starts_with("crate::") || word.starts_with("super::"))
+        .map(str::to_owned)
 }
 
 /// `a::{b, c::{d, e}}` as `a::b`, `a::c::d` and `a::c::e`.
@@ -89,7 +101,10 @@ fn expand_use_tree(before: &str, tree: &str, paths: &mut Vec<String>) {
 fn module_of(file: &Path) -> Module {
     let names = file.with_extension("");
     let mut names: Module = names.iter().map(|name| name.to_string_lossy().into_owned()).collect();
-    if names.last().is_some_and(|name| ["mod", "lib", "main"].contains(&name.as_str())) {
+    if names
+        .last()
+        .is_some_and(|name| ["mod", "lib", "main"].contains(&name.as_str()))
+    {
         names.pop();
     }
     names
@@ -122,11 +137,20 @@ fn target(path: &str, here: &Module, known: &BTreeSet<Module>) -> Option<Module>
 fn imports(folder: &str) -> Imports {
     let base = root().join(folder);
     let files = sources(folder).into_iter();
-    let files: Vec<(Module, String)> =
-        files.map(|(path, text)| (module_of(path.strip_prefix(&base).unwrap_or(&path)), code(&text))).collect();
+    let files: Vec<(Module, String)> = files
+        .map(|(path, text)| (module_of(path.strip_prefix(&base).unwrap_or(&path)), code(&text)))
+        .collect();
     let known: BTreeSet<Module> = files.iter().map(|(module, _)| module.clone()).collect();
-    let of = |module: &Module, code: &str| paths(code).iter().filter_map(|path| target(path, module, &known)).collect();
-    files.iter().map(|(module, code)| (module.clone(), of(module, code))).collect()
+    let of = |module: &Module, code: &str| {
+        paths(code)
+            .iter()
+            .filter_map(|path| target(path, module, &known))
+            .collect()
+    };
+    files
+        .iter()
+        .map(|(module, code)| (module.clone(), of(module, code)))
+        .collect()
 }
 
 /// The shortest import cycle through `start`, if there is one.
@@ -151,7 +175,8 @@ fn cycles(folder: &str) -> Vec<Vec<Module>> {
     let imports = imports(folder);
     let mut seen = BTreeSet::new();
     let ways = imports.keys().filter_map(|module| shortest_cycle(module, &imports));
-    ways.filter(|way| seen.insert(way.iter().cloned().collect::<BTreeSet<_>>())).collect()
+    ways.filter(|way| seen.insert(way.iter().cloned().collect::<BTreeSet<_>>()))
+        .collect()
 }
 
 #[test]
@@ -159,7 +184,11 @@ fn source_files_have_no_import_cycles() {
     let mut broken = Vec::new();
     for folder in product_folders() {
         for cycle in cycles(&folder) {
-            let names: Vec<String> = cycle.iter().chain(cycle.first()).map(|module| module.join("::")).collect();
+            let names: Vec<String> = cycle
+                .iter()
+                .chain(cycle.first())
+                .map(|module| module.join("::"))
+                .collect();
             broken.push(format!("{folder}: {}", names.join(" imports ")));
         }
     }
@@ -186,7 +215,10 @@ fn cycle_check_finds_indirect_cycles_through_every_path_form() {
         .iter()
         .map(|(file, text)| {
             let module = module_of(Path::new(file));
-            let found = paths(&code(text)).iter().filter_map(|path| target(path, &module, &known)).collect();
+            let found = paths(&code(text))
+                .iter()
+                .filter_map(|path| target(path, &module, &known))
+                .collect();
             (module, found)
         })
         .collect();
@@ -194,7 +226,10 @@ fn cycle_check_finds_indirect_cycles_through_every_path_form() {
     let module = |name: &str| name.split("::").map(str::to_owned).collect::<Module>();
     assert_eq!(names(&mut imports[&module("a")].iter()), ["b", "b::c", "d"]);
     assert_eq!(names(&mut imports[&module("b::c")].iter()), ["d"]);
-    assert_eq!(names(&mut shortest_cycle(&module("b::c"), &imports).unwrap().iter()), ["b::c", "d", "a"]);
+    assert_eq!(
+        names(&mut shortest_cycle(&module("b::c"), &imports).unwrap().iter()),
+        ["b::c", "d", "a"]
+    );
     assert_eq!(shortest_cycle(&module("b"), &imports), None);
 }
 
@@ -202,7 +237,10 @@ fn cycle_check_finds_indirect_cycles_through_every_path_form() {
 fn no_folder_has_more_than_16_source_files() {
     let mut files: BTreeMap<String, usize> = BTreeMap::new();
     for (path, _) in product_folders().into_iter().flat_map(sources) {
-        let folder = path.parent().and_then(|folder| folder.strip_prefix(root()).ok()).expect("it is below the root");
+        let folder = path
+            .parent()
+            .and_then(|folder| folder.strip_prefix(root()).ok())
+            .expect("it is below the root");
         *files.entry(folder.display().to_string()).or_default() += 1;
     }
     let crowded: Vec<String> = files

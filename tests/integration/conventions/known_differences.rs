@@ -20,6 +20,13 @@ fn every_known_golden_difference_has_a_documented_reason() {
         Some(row) => page.contains(&format!("\n| {row}")),
         None => why.starts_with("no cluster stores this input: "),
     };
-    let without: Vec<&str> = entries.iter().map(|it| it.why.as_str()).filter(|why| !has_reason(why)).collect();
-    assert!(!entries.is_empty() && without.is_empty(), "no row of docs/compat.md begins with {without:#?}");
+    let without: Vec<&str> = entries
+        .iter()
+        .map(|it| it.why.as_str())
+        .filter(|why| !has_reason(why))
+        .collect();
+    assert!(
+        !entries.is_empty() && without.is_empty(),
+        "no row of docs/compat.md begins with {without:#?}"
+    );
 }

@@ -40,7 +40,9 @@ fn read(path: &Path) -> Document {
             Event::End(TagEnd::CodeBlock) => in_block = false,
             Event::Text(text) if in_block => {
                 // In a code block, only commands are checked: the rest is output and manifests.
-                document.code.extend(text.lines().filter(|line| line.starts_with("make ")).map(str::to_owned));
+                document
+                    .code
+                    .extend(text.lines().filter(|line| line.starts_with("make ")).map(str::to_owned));
             }
             Event::Text(text) => heading.iter_mut().for_each(|heading| heading.push_str(&text)),
             Event::Code(text) => {
@@ -55,8 +57,12 @@ fn read(path: &Path) -> Document {
 
 /// A heading's anchor, as GitHub makes it.
 fn anchor(heading: &str) -> String {
-    let kept = heading.chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
-    kept.map(|c| if c == ' ' { '-' } else { c }).flat_map(char::to_lowercase).collect()
+    let kept = heading
+        .chars()
+        .filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
+    kept.map(|c| if c == ' ' { '-' } else { c })
+        .flat_map(char::to_lowercase)
+        .collect()
 }
 
 /// Every document of the project.
@@ -79,7 +85,10 @@ pub(super) fn documents() -> Vec<PathBuf> {
 
 /// `a/{b,c}.rs` as `a/b.rs` and `a/c.rs`.
 fn expand_braces(path: &str) -> Vec<String> {
-    match path.split_once('{').and_then(|(head, rest)| Some((head, rest.split_once('}')?))) {
+    match path
+        .split_once('{')
+        .and_then(|(head, rest)| Some((head, rest.split_once('}')?)))
+    {
         Some((head, (names, tail))) => names.split(',').map(|name| format!("{head}{name}{tail}")).collect(),
         None => vec![path.to_owned()],
     }
@@ -90,14 +99,24 @@ fn named_file(code: &str) -> Option<&str> {
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-{},".contains(c);
     let is_path = code.contains('/') && !code.starts_with('/') && code.chars().all(plain);
     let first = code.split('/').next()?;
-    let ours = BASES.iter().any(|base| !first.starts_with('.') && root().join(base).join(first).is_dir());
+    let ours = BASES
+        .iter()
+        .any(|base| !first.starts_with('.') && root().join(base).join(first).is_dir());
     (is_path && ours && ENDINGS.iter().any(|ending| code.ends_with(ending))).then_some(code)
 }
 
 fn make_targets() -> BTreeSet<String> {
     let text = fs::read_to_string(root().join("Makefile")).unwrap_or_default();
-    let names = text.lines().filter_map(|line| line.split_once(':')).map(|(name, _)| name.to_owned());
-    names.filter(|name| name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')).collect()
+    let names = text
+        .lines()
+        .filter_map(|line| line.split_once(':'))
+        .map(|(name, _)| name.to_owned());
+    names
+        .filter(|name| {
+            name.chars()
+                .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
+        })
+        .collect()
 }
 
 #[test]
@@ -105,12 +124,23 @@ fn links_paths_and_make_targets_in_docs_exist() {
     let targets = make_targets();
     let mut broken = Vec::new();
     for path in documents() {
-        let Document { links, code, anchors: _ } = read(&path);
+        let Document {
+            links,
+            code,
+            anchors: _,
+        } = read(&path);
         let folder = path.parent().unwrap_or(&path);
         let mut fault = |what: String| broken.push(format!("{}: {what}", path.display()));
-        for link in links.iter().filter(|link| !link.contains("://") && !link.starts_with("mailto:")) {
+        for link in links
+            .iter()
+            .filter(|link| !link.contains("://") && !link.starts_with("mailto:"))
+        {
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-            let target = if file.is_empty() { path.clone() } else { folder.join(file) };
+            let target = if file.is_empty() {
+                path.clone()
+            } else {
+                folder.join(file)
+            };
             if !target.exists() {
                 fault(format!("the link {link} leads nowhere"));
             } else if !anchor.is_empty() && !read(&target).anchors.contains(anchor) {

@@ -35,7 +35,10 @@ fn pure_folders() -> Vec<String> {
     let crates = fs::read_dir(root().join("shared")).into_iter().flatten().flatten();
     let folders = crates.map(|entry| format!("shared/{}/src", entry.file_name().display()));
     let folders: Vec<String> = folders.filter(|folder| root().join(folder).is_dir()).collect();
-    assert!(folders.len() > 5, "no crates under shared: the test looks in the wrong place");
+    assert!(
+        folders.len() > 5,
+        "no crates under shared: the test looks in the wrong place"
+    );
     folders
 }
 
@@ -60,7 +63,10 @@ fn sources(folder: impl AsRef<str>) -> Vec<(PathBuf, String)> {
         }
     }
     found.sort();
-    assert!(!found.is_empty(), "no sources under {folder}: the test looks in the wrong place");
+    assert!(
+        !found.is_empty(),
+        "no sources under {folder}: the test looks in the wrong place"
+    );
     found
 }
 
@@ -89,7 +95,10 @@ fn every_source_file_has_a_module_doc_and_a_specific_name() {
             }
             let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
             if BANNED_NAMES.contains(&stem) {
-                broken.push(format!("{}: the name says nothing about what is inside", path.display()));
+                broken.push(format!(
+                    "{}: the name says nothing about what is inside",
+                    path.display()
+                ));
             }
         }
     }
@@ -101,7 +110,9 @@ fn product_code_has_no_allow_attributes() {
     let mut broken = Vec::new();
     for folder in product_folders() {
         for (path, text) in sources(folder) {
-            let is_generated = path.parent().is_some_and(|folder| folder.ends_with("proto/src/generated"));
+            let is_generated = path
+                .parent()
+                .is_some_and(|folder| folder.ends_with("proto/src/generated"));
             if !is_generated && (text.contains("#[allow(") || text.contains("#![allow(")) {
                 broken.push(format!("{}: use `#[expect(lint, reason = \"…\")]`", path.display()));
             }

@@ -7,12 +7,30 @@ use crate::conventions::{pure_folders, root, sources};
 
 /// The files that construct resources, each with the reason why its resources are valid.
 const VALIDATING_FILES: &[(&str, &str)] = &[
-    ("shared/xds/src/table/resources.rs", "each resource is validated when it is added"),
-    ("shared/xds/src/translate.rs", "a route configuration consists of routes that were validated in their fragments"),
-    ("shared/xds/src/message/json.rs", "patches are validated when they are applied, and bootstraps by Envoy"),
-    ("shared/xds/src/extension_hooks/responses.rs", "extension server responses are validated first"),
-    ("shared/xds/src/extension_hooks/routes.rs", "each part of the route configuration was validated"),
-    ("shared/xds/src/filter_hash.rs", "a validated listener only gets another route configuration name"),
+    (
+        "shared/xds/src/table/resources.rs",
+        "each resource is validated when it is added",
+    ),
+    (
+        "shared/xds/src/translate.rs",
+        "a route configuration consists of routes that were validated in their fragments",
+    ),
+    (
+        "shared/xds/src/message/json.rs",
+        "patches are validated when they are applied, and bootstraps by Envoy",
+    ),
+    (
+        "shared/xds/src/extension_hooks/responses.rs",
+        "extension server responses are validated first",
+    ),
+    (
+        "shared/xds/src/extension_hooks/routes.rs",
+        "each part of the route configuration was validated",
+    ),
+    (
+        "shared/xds/src/filter_hash.rs",
+        "a validated listener only gets another route configuration name",
+    ),
     (
         "shared/explain/src/preview/resource_changes.rs",
         "parts of two route configurations are compared, and never served",
@@ -31,5 +49,8 @@ fn xds_resources_are_constructed_only_in_files_that_validate_them() {
     let makers: Vec<&str> = found.iter().map(String::as_str).collect();
     let mut known: Vec<&str> = VALIDATING_FILES.iter().map(|(path, _)| *path).collect();
     known.sort_unstable();
-    assert_eq!(makers, known, "validate new resources with `xds/message/rules.rs`, and list the file here");
+    assert_eq!(
+        makers, known,
+        "validate new resources with `xds/message/rules.rs`, and list the file here"
+    );
 }

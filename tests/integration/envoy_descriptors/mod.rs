@@ -45,7 +45,11 @@ fn checked_in_envoy_descriptors_match_the_envoy_types_package() {
             let packed = std::mem::take(&mut written);
             GzDecoder::new(packed.as_slice()).read_to_end(&mut written).unwrap();
         }
-        assert!(written == wanted, "{} is not current; BLESS=1 writes it", file.display());
+        assert!(
+            written == wanted,
+            "{} is not current; BLESS=1 writes it",
+            file.display()
+        );
     }
 }
 
@@ -60,15 +64,24 @@ fn package() -> PathBuf {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     let packages = metadata.get("packages").and_then(serde_json::Value::as_array).unwrap();
-    let found = packages.iter().find(|package| package.get("name").is_some_and(|name| name == "envoy-types")).unwrap();
-    Path::new(found.get("manifest_path").and_then(serde_json::Value::as_str).unwrap()).parent().unwrap().to_path_buf()
+    let found = packages
+        .iter()
+        .find(|package| package.get("name").is_some_and(|name| name == "envoy-types"))
+        .unwrap();
+    Path::new(found.get("manifest_path").and_then(serde_json::Value::as_str).unwrap())
+        .parent()
+        .unwrap()
+        .to_path_buf()
 }
 
 /// The host platform. Packages for other platforms may not be downloaded.
 fn host() -> String {
     let output = Command::new("rustc").arg("-vV").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
-    text.lines().find_map(|line| line.strip_prefix("host: ")).unwrap().to_owned()
+    text.lines()
+        .find_map(|line| line.strip_prefix("host: "))
+        .unwrap()
+        .to_owned()
 }
 
 /// The set without comments, and without options other than `map_entry`.
@@ -99,8 +112,11 @@ fn cel_matchers() -> FileDescriptorProto {
         type_name: Some(".xds.type.v3.CelExpression".to_owned()),
         ..field("expr_match", 1, Type::Message)
     };
-    let message =
-        |name: &str, field| DescriptorProto { name: Some(name.to_owned()), field, ..DescriptorProto::default() };
+    let message = |name: &str, field| DescriptorProto {
+        name: Some(name.to_owned()),
+        field,
+        ..DescriptorProto::default()
+    };
     FileDescriptorProto {
         name: Some("xds/type/matcher/v3/cel.proto".to_owned()),
         package: Some("xds.type.matcher.v3".to_owned()),
@@ -116,7 +132,10 @@ fn cel_matchers() -> FileDescriptorProto {
 
 fn without_options(message: &mut DescriptorProto) {
     let is_entry = message.options.as_ref().is_some_and(MessageOptions::map_entry);
-    message.options = is_entry.then(|| MessageOptions { map_entry: Some(true), ..MessageOptions::default() });
+    message.options = is_entry.then(|| MessageOptions {
+        map_entry: Some(true),
+        ..MessageOptions::default()
+    });
     message.extension.clear();
     for field in &mut message.field {
         field.options = None;
@@ -179,8 +198,12 @@ fn map_shapes(set: &FileDescriptorSet) -> String {
             break;
         }
     }
-    let kept: BTreeMap<&str, usize> =
-        holds_map.iter().filter(|(_, holds)| **holds).enumerate().map(|(index, (name, _))| (*name, index)).collect();
+    let kept: BTreeMap<&str, usize> = holds_map
+        .iter()
+        .filter(|(_, holds)| **holds)
+        .enumerate()
+        .map(|(index, (name, _))| (*name, index))
+        .collect();
     let mut source = String::from(HEAD);
     for (name, fields) in messages.iter().filter(|(name, _)| kept.contains_key(name.as_str())) {
         let mut entries = String::new();
@@ -206,7 +229,11 @@ fn map_shapes(set: &FileDescriptorSet) -> String {
 
 /// Adds `message` and all messages inside it, by full name.
 fn collect(scope: &str, message: &DescriptorProto, messages: &mut BTreeMap<String, Vec<(i32, Field)>>) {
-    let name = if scope.is_empty() { message.name().to_owned() } else { format!("{scope}.{}", message.name()) };
+    let name = if scope.is_empty() {
+        message.name().to_owned()
+    } else {
+        format!("{scope}.{}", message.name())
+    };
     let mut fields = Vec::new();
     for field in &message.field {
         if field.r#type() != Type::Message {

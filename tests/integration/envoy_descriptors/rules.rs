@@ -36,16 +36,30 @@ pub(super) fn table(descriptors: &[u8]) -> String {
     let required = pool.get_extension_by_name("validate.required").unwrap();
     let messages: BTreeMap<String, MessageRules> = pool
         .all_messages()
-        .filter(|message| !UNSERVED_PACKAGES.iter().any(|other| message.full_name().starts_with(other)))
+        .filter(|message| {
+            !UNSERVED_PACKAGES
+                .iter()
+                .any(|other| message.full_name().starts_with(other))
+        })
         .filter(|message| message.full_name() != ANY)
-        .map(|message| (message.full_name().to_owned(), message_rules(&message, &rules, &required)))
+        .map(|message| {
+            (
+                message.full_name().to_owned(),
+                message_rules(&message, &rules, &required),
+            )
+        })
         .collect();
-    let mut kept: BTreeSet<&str> =
-        messages.iter().filter(|(_, it)| it.has_rules).map(|(name, _)| name.as_str()).collect();
+    let mut kept: BTreeSet<&str> = messages
+        .iter()
+        .filter(|(_, it)| it.has_rules)
+        .map(|(name, _)| name.as_str())
+        .collect();
     kept.insert(ANY);
     loop {
         let holds = |it: &MessageRules| {
-            it.fields.iter().any(|(_, held)| held.as_deref().is_some_and(|held| kept.contains(held)))
+            it.fields
+                .iter()
+                .any(|(_, held)| held.as_deref().is_some_and(|held| kept.contains(held)))
         };
         let more: Vec<&str> = messages
             .iter()
@@ -75,12 +89,19 @@ fn message_rules(
     rules: &ExtensionDescriptor,
     required: &ExtensionDescriptor,
 ) -> MessageRules {
-    let mut ruled = MessageRules { fields: Vec::new(), has_rules: false };
+    let mut ruled = MessageRules {
+        fields: Vec::new(),
+        has_rules: false,
+    };
     for field in message.fields() {
         let options = field.options();
-        let rules = options.has_extension(rules).then(|| options.get_extension(rules).into_owned());
-        let mut words =
-            rules.as_ref().map(|rules| field_rules(&field, rules.as_message().unwrap())).unwrap_or_default();
+        let rules = options
+            .has_extension(rules)
+            .then(|| options.get_extension(rules).into_owned());
+        let mut words = rules
+            .as_ref()
+            .map(|rules| field_rules(&field, rules.as_message().unwrap()))
+            .unwrap_or_default();
         let skipped = words.iter().any(|word| word == "skipped");
         // No single field of a `oneof` is required.
         if field.containing_oneof().is_some() {
@@ -95,8 +116,14 @@ fn message_rules(
         }
         ruled.has_rules |= !words.is_empty();
         let list = if field.is_list() || field.is_map() { "[]" } else { "" };
-        let is_wrapper = held.as_deref().is_some_and(|held| held.ends_with("Value") && held.starts_with("google."));
-        let optional = if field.containing_oneof().is_some() || is_wrapper { "?" } else { "" };
+        let is_wrapper = held
+            .as_deref()
+            .is_some_and(|held| held.ends_with("Value") && held.starts_with("google."));
+        let optional = if field.containing_oneof().is_some() || is_wrapper {
+            "?"
+        } else {
+            ""
+        };
         let mut line = format!("{} {} {optional}{list}{}", field.number(), field.name(), kind(&field));
         words.iter().for_each(|word| line.extend([" ", word]));
         ruled.fields.push((line, held));
@@ -105,7 +132,9 @@ fn message_rules(
         let options = choice.options();
         if options.has_extension(required) && options.get_extension(required).as_bool() == Some(true) {
             let numbers: Vec<String> = choice.fields().map(|field| field.number().to_string()).collect();
-            ruled.fields.push((format!("0 {} ?whole one={}", choice.name(), numbers.join("|")), None));
+            ruled
+                .fields
+                .push((format!("0 {} ?whole one={}", choice.name(), numbers.join("|")), None));
             ruled.has_rules = true;
         }
     }
@@ -131,7 +160,10 @@ fn kind(field: &FieldDescriptor) -> String {
             "google.protobuf.FloatValue" => "float".to_owned(),
             name => format!(".{name}"),
         },
-        other => panic!("{}: no rule was about a field of type {other:?} before", field.full_name()),
+        other => panic!(
+            "{}: no rule was about a field of type {other:?} before",
+            field.full_name()
+        ),
     }
 }
 
@@ -140,7 +172,11 @@ fn field_rules(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> {
     let mut words = Vec::new();
     for (part, value) in rules.fields() {
         let of_part = value.as_message().unwrap();
-        let set = || of_part.fields().filter(|(rule, value)| rule.name() == "const" || value.as_bool() != Some(false));
+        let set = || {
+            of_part
+                .fields()
+                .filter(|(rule, value)| rule.name() == "const" || value.as_bool() != Some(false))
+        };
         match part.name() {
             "message" => {
                 for (rule, _) in set() {
@@ -187,7 +223,9 @@ fn scalar_rules(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> 
         true => rules.get_field_by_name(name).and_then(|value| value.as_bool()).unwrap(),
         false => otherwise,
     };
-    let set = rules.fields().filter(|(rule, value)| rule.name() == "const" || value.as_bool() != Some(false));
+    let set = rules
+        .fields()
+        .filter(|(rule, value)| rule.name() == "const" || value.as_bool() != Some(false));
     for (rule, value) in set {
         words.push(match rule.name() {
             // A minimum length of 0 always holds.
@@ -196,9 +234,14 @@ fn scalar_rules(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> 
             "ignore_empty" | "strict" => continue,
             "required" => "needed".to_owned(),
             "defined_only" => {
-                let Kind::Enum(kind) = field.kind() else { panic!("{}", field.full_name()) };
+                let Kind::Enum(kind) = field.kind() else {
+                    panic!("{}", field.full_name())
+                };
                 let numbers: BTreeSet<i32> = kind.values().map(|value| value.number()).collect();
-                format!("in={}", numbers.iter().map(ToString::to_string).collect::<Vec<_>>().join("|"))
+                format!(
+                    "in={}",
+                    numbers.iter().map(ToString::to_string).collect::<Vec<_>>().join("|")
+                )
             }
             "well_known_regex" => {
                 let strict = if flag("strict", true) { "_strictly" } else { "" };
@@ -209,7 +252,16 @@ fn scalar_rules(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> 
                 }
             }
             name @ ("in" | "not_in") => {
-                format!("{name}={}", value.as_list().unwrap().iter().map(number).collect::<Vec<_>>().join("|"))
+                format!(
+                    "{name}={}",
+                    value
+                        .as_list()
+                        .unwrap()
+                        .iter()
+                        .map(number)
+                        .collect::<Vec<_>>()
+                        .join("|")
+                )
             }
             name @ ("const" | "gt" | "gte" | "lt" | "lte" | "max_bytes" | "max_len" | "min_len" | "prefix"
             | "suffix" | "pattern") => format!("{name}={}", number(value)),

@@ -18,7 +18,12 @@ spec:
         let backends =
             format!("{{name: cart, port: 80, filters: [{rewrite}]}}, {{name: cart, port: 80, filters: [{second}]}}");
         let route = http_route("home", &format!("  rules: [{{backendRefs: [{backends}]}}]"));
-        let objects = file(&[GATEWAY, &service("shop", "cart", &[("10.0.0.1", 8080)]), &route, hashing]);
+        let objects = file(&[
+            GATEWAY,
+            &service("shop", "cart", &[("10.0.0.1", 8080)]),
+            &route,
+            hashing,
+        ]);
         let (_, text) = plugin_output(&["explain", "httproute/home", "-n", "shop"], &objects);
         assert_eq!(text.contains("EGX-2220"), is_reported, "{text}");
     }

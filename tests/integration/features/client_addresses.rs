@@ -26,14 +26,31 @@ fn policy_by_address_is_a_warning_if_every_client_can_name_its_address() {
     let unrelated = route_policy("BackendTrafficPolicy", "loadBalancer: {type: Random}");
     let everyone = "clientIPDetection: {xForwardedFor: {trustedCIDRs: [10.0.0.0/8, '::/0']}}";
     for (clients, policy, expected) in [
-        (everyone, &allow_list, "with X-Forwarded-For, and bypass the authorization rules"),
+        (
+            everyone,
+            &allow_list,
+            "with X-Forwarded-For, and bypass the authorization rules",
+        ),
         (everyone, &limit, "with X-Forwarded-For, and bypass the rate limit"),
         (everyone, &unrelated, "no findings"),
-        ("clientIPDetection: {xForwardedFor: {trustedCIDRs: [10.0.0.0/8]}}", &allow_list, "no findings"),
-        ("proxyProtocol: {optional: true}", &allow_list, "the PROXY header is optional"),
+        (
+            "clientIPDetection: {xForwardedFor: {trustedCIDRs: [10.0.0.0/8]}}",
+            &allow_list,
+            "no findings",
+        ),
+        (
+            "proxyProtocol: {optional: true}",
+            &allow_list,
+            "the PROXY header is optional",
+        ),
         ("proxyProtocol: {}", &allow_list, "no findings"),
     ] {
-        let output = analyze(&[GATEWAY, &checkout(TO_CART), policy, &gateway_policy("ClientTrafficPolicy", clients)]);
+        let output = analyze(&[
+            GATEWAY,
+            &checkout(TO_CART),
+            policy,
+            &gateway_policy("ClientTrafficPolicy", clients),
+        ]);
         assert!(output.contains(expected), "{clients}: {output}");
     }
 }
@@ -43,18 +60,27 @@ fn container_port_that_a_backend_gets_is_a_warning_if_it_is_not_the_listener_por
     let on_80 = |gateway: &str| gateway.replace("port: 8080", "port: 80");
     let unshifted =
         gateway_with_envoy_proxy("provider: {type: Kubernetes, kubernetes: {useListenerPortAsContainerPort: true}}");
-    let (route, sending) = (checkout(TO_CART), route_policy("BackendTrafficPolicy", "proxyProtocol: {version: V1}"));
+    let (route, sending) = (
+        checkout(TO_CART),
+        route_policy("BackendTrafficPolicy", "proxyProtocol: {version: V1}"),
+    );
     let receiving = gateway_policy("ClientTrafficPolicy", "proxyProtocol: {}");
     let with_header = checkout(&format!(
         "{TO_CART}, filters: [{{type: RequestHeaderModifier, requestHeaderModifier: \
          {{set: [{{name: x-forwarded-port, value: '%DOWNSTREAM_LOCAL_PORT%'}}]}}}}]"
     ));
-    let as_tcp = |text: &str| text.replace("protocol: HTTP,", "protocol: TCP,").replace("HTTPRoute", "TCPRoute");
+    let as_tcp = |text: &str| {
+        text.replace("protocol: HTTP,", "protocol: TCP,")
+            .replace("HTTPRoute", "TCPRoute")
+    };
     let shifted = "the PROXY header for the backend has the container port 10080 instead of the listener's port 80";
     for (manifests, expected) in [
         (file(&[&on_80(GATEWAY), &route, &sending]), shifted),
         (as_tcp(&file(&[&on_80(GATEWAY), &route, &sending])), shifted),
-        (file(&[&on_80(GATEWAY), &with_header]), "the header x-forwarded-port has the container port 10080"),
+        (
+            file(&[&on_80(GATEWAY), &with_header]),
+            "the header x-forwarded-port has the container port 10080",
+        ),
         (file(&[&on_80(GATEWAY), &route]), "no findings"),
         (file(&[GATEWAY, &route, &sending]), "no findings"),
         (file(&[&on_80(&unshifted), &route, &sending]), "no findings"),
@@ -62,6 +88,10 @@ fn container_port_that_a_backend_gets_is_a_warning_if_it_is_not_the_listener_por
     ] {
         let output = analyze(&[&manifests]);
         assert!(output.contains(expected), "{manifests}\n{output}");
-        assert_eq!(output.contains("useListenerPortAsContainerPort"), expected != "no findings", "{output}");
+        assert_eq!(
+            output.contains("useListenerPortAsContainerPort"),
+            expected != "no findings",
+            "{output}"
+        );
     }
 }

@@ -1,6 +1,10 @@
 //! EnvoyProxy settings that show in a fleet's Kubernetes objects, and those that are ignored or deprecated.
 
-#![expect(clippy::indexing_slicing, clippy::unwrap_used, reason = "unexpected output fails the test")]
+#![expect(
+    clippy::indexing_slicing,
+    clippy::unwrap_used,
+    reason = "unexpected output fails the test"
+)]
 
 use gateway_tests::manifests::{GATEWAY, file};
 use serde_json::{Value, json};
@@ -19,7 +23,12 @@ fn manifests(configuration: &str, spec: &str) -> String {
 }
 
 fn of_kind<'t>(made: &'t TranslatedManifests, list: &str, kind: &str) -> &'t Value {
-    made.document[list].as_array().unwrap().iter().find(|it| it["kind"] == kind).unwrap()
+    made.document[list]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|it| it["kind"] == kind)
+        .unwrap()
 }
 
 fn conditions(made: &TranslatedManifests) -> &Value {
@@ -30,10 +39,21 @@ fn conditions(made: &TranslatedManifests) -> &Value {
 fn prefer_dual_stack_leaves_the_families_to_the_cluster() {
     let made = translated(&[], &manifests("", "ipFamily: PreferDualStack"));
     let service = &of_kind(&made, "infra", "Service")["spec"];
-    assert_eq!((&service["ipFamilyPolicy"], &service["ipFamilies"]), (&json!("PreferDualStack"), &Value::Null));
-    let sockets = made.xds("listeners").iter().map(|listener| &listener["address"]["socketAddress"]);
-    let sockets: Vec<_> = sockets.map(|socket| (socket["address"].as_str(), socket["ipv4Compat"].as_bool())).collect();
-    assert!(!sockets.is_empty() && sockets.iter().all(|it| *it == (Some("::"), Some(true))), "{sockets:?}");
+    assert_eq!(
+        (&service["ipFamilyPolicy"], &service["ipFamilies"]),
+        (&json!("PreferDualStack"), &Value::Null)
+    );
+    let sockets = made
+        .xds("listeners")
+        .iter()
+        .map(|listener| &listener["address"]["socketAddress"]);
+    let sockets: Vec<_> = sockets
+        .map(|socket| (socket["address"].as_str(), socket["ipv4Compat"].as_bool()))
+        .collect();
+    assert!(
+        !sockets.is_empty() && sockets.iter().all(|it| *it == (Some("::"), Some(true))),
+        "{sockets:?}"
+    );
 }
 
 #[test]
@@ -43,22 +63,51 @@ fn invalid_telemetry_and_filter_order_are_ignored_with_the_behavior_of_1_10() {
         {type: OpenTelemetry, openTelemetry: {backendRefs: [{name: lost-collector, port: 4317}]}},
         {type: OpenTelemetry, openTelemetry: {host: otel.example.com, prefix: shopfront}}]}}";
     let before = translated(&[], &manifests("", spec));
-    assert!(before.problems("Gateway", "edge").contains("Accepted=False InvalidParameters"));
-    assert!(conditions(&before)[0]["message"].as_str().unwrap().starts_with("spec.filterOrder[0]"));
-    assert!(conditions(&before)[1]["message"].as_str().unwrap().starts_with("spec.telemetry.metrics.clusterStatName"));
+    assert!(
+        before
+            .problems("Gateway", "edge")
+            .contains("Accepted=False InvalidParameters")
+    );
+    assert!(
+        conditions(&before)[0]["message"]
+            .as_str()
+            .unwrap()
+            .starts_with("spec.filterOrder[0]")
+    );
+    assert!(
+        conditions(&before)[1]["message"]
+            .as_str()
+            .unwrap()
+            .starts_with("spec.telemetry.metrics.clusterStatName")
+    );
 
     let text = manifests("behavior: v1.10", spec);
     let made = translated(&[], &text);
-    assert_eq!(made.problems("Gateway", "edge") + &made.problems("EnvoyProxy", "settings"), "");
+    assert_eq!(
+        made.problems("Gateway", "edge") + &made.problems("EnvoyProxy", "settings"),
+        ""
+    );
     let warning = &conditions(&made)[1];
-    assert_eq!((&warning["type"], &warning["reason"]), (&json!("Warning"), &json!("Warnings")));
-    for field in
-        ["filterOrder[0]", "clusterStatName", "sinks[0].openTelemetry.backendRefs", "sinks[1].openTelemetry.host"]
-    {
-        assert!(warning["message"].as_str().unwrap().contains(field), "{field}: {warning}");
+    assert_eq!(
+        (&warning["type"], &warning["reason"]),
+        (&json!("Warning"), &json!("Warnings"))
+    );
+    for field in [
+        "filterOrder[0]",
+        "clusterStatName",
+        "sinks[0].openTelemetry.backendRefs",
+        "sinks[1].openTelemetry.host",
+    ] {
+        assert!(
+            warning["message"].as_str().unwrap().contains(field),
+            "{field}: {warning}"
+        );
     }
     let pod = made.pod().unwrap().to_string();
-    assert!(pod.contains("--concurrency") && pod.contains("shopfront") && !pod.contains("lost-collector"), "{pod}");
+    assert!(
+        pod.contains("--concurrency") && pod.contains("shopfront") && !pod.contains("lost-collector"),
+        "{pod}"
+    );
     let (_, report) = plugin_output(&["explain", "gateway/edge", "-n", "infra", "-o", "json"], &text);
     assert!(report.contains("EGX-2290") && report.contains("EGX-2291"), "{report}");
 }
@@ -81,6 +130,14 @@ fn envoy_gateway_shutdown_manager_gets_a_tmp_volume_if_read_only() {
     let spec = "provider: {type: Kubernetes, kubernetes: {envoyDeployment: {container: {securityContext: {readOnlyRootFilesystem: true}}}}}";
     let made = translated(&[], &manifests(configuration, spec));
     let pod = &made.pod().unwrap()["spec"];
-    assert_eq!(pod["containers"][1]["volumeMounts"], json!([{"name": "shutdown-manager-tmp", "mountPath": "/tmp"}]));
-    assert!(pod["volumes"].as_array().unwrap().contains(&json!({"name": "shutdown-manager-tmp", "emptyDir": {}})));
+    assert_eq!(
+        pod["containers"][1]["volumeMounts"],
+        json!([{"name": "shutdown-manager-tmp", "mountPath": "/tmp"}])
+    );
+    assert!(
+        pod["volumes"]
+            .as_array()
+            .unwrap()
+            .contains(&json!({"name": "shutdown-manager-tmp", "emptyDir": {}}))
+    );
 }

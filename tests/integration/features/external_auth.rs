@@ -30,7 +30,10 @@ fn filter(backend: &str) -> String {
 
 /// A route whose only rule calls `backend`, and `more`.
 fn objects(backend: &str, more: &str) -> String {
-    let rules = format!("  rules: [{{filters: [{}], backendRefs: [{{name: cart, port: 80}}]}}]", filter(backend));
+    let rules = format!(
+        "  rules: [{{filters: [{}], backendRefs: [{{name: cart, port: 80}}]}}]",
+        filter(backend)
+    );
     file(&[
         GATEWAY,
         &service("shop", "cart", &[("10.0.0.1", 8080)]),
@@ -47,7 +50,10 @@ fn external_auth_with_an_unusable_backend_fails_closed() {
         (FAR, "RefNotPermitted"),
         ("{name: gone, port: 80}", "BackendNotFound"),
         ("{name: empty, port: 80}", "EndpointsNotFound"),
-        ("{group: gateway.envoyproxy.io, kind: Backend, name: any}", "UnsupportedValue"),
+        (
+            "{group: gateway.envoyproxy.io, kind: Backend, name: any}",
+            "UnsupportedValue",
+        ),
     ] {
         let made = translated(&[], &objects(backend, RESOLVER));
         assert_eq!(made.responses(), [Some(500)], "{backend}");
@@ -55,15 +61,27 @@ fn external_auth_with_an_unusable_backend_fails_closed() {
         assert!(problems.contains(&format!("ResolvedRefs=False {reason}")), "{problems}");
     }
     let (exit, text) = plugin_output(&["explain", "httproute/home", "-n", "shop"], &objects(FAR, RESOLVER));
-    assert!(exit == Exit::Problem && text.contains("filters[0].externalAuth.backendRef"), "{text}");
+    assert!(
+        exit == Exit::Problem && text.contains("filters[0].externalAuth.backendRef"),
+        "{text}"
+    );
 }
 
 #[test]
 fn external_auth_across_namespaces_works_with_a_grant_and_is_traced() {
     let made = translated(&[], &objects(FAR, GRANT));
-    assert_eq!((made.responses(), made.problems("HTTPRoute", "home")), (vec![None], String::new()));
-    let (_, text) = plugin_output(&["trace", "http://shop.example.com:8080/", "-o", "json"], &objects(FAR, GRANT));
-    assert!(text.contains("calls the service of the rule's ExternalAuth filter"), "{text}");
+    assert_eq!(
+        (made.responses(), made.problems("HTTPRoute", "home")),
+        (vec![None], String::new())
+    );
+    let (_, text) = plugin_output(
+        &["trace", "http://shop.example.com:8080/", "-o", "json"],
+        &objects(FAR, GRANT),
+    );
+    assert!(
+        text.contains("calls the service of the rule's ExternalAuth filter"),
+        "{text}"
+    );
 }
 
 /// A route with the backends `cart`, which has `filters`, and `stock`.
@@ -82,7 +100,10 @@ fn with_backend_filters(filters: &str) -> String {
 fn external_auth_on_a_backend_ref_needs_a_grant_for_another_namespace() {
     let problems = translated(&[], &with_backend_filters(&filter(FAR))).problems("HTTPRoute", "home");
     assert!(problems.contains("ResolvedRefs=False RefNotPermitted"), "{problems}");
-    assert!(problems.contains("backendRefs[0].filters[0].externalAuth.backendRef"), "{problems}");
+    assert!(
+        problems.contains("backendRefs[0].filters[0].externalAuth.backendRef"),
+        "{problems}"
+    );
 }
 
 #[test]
@@ -95,13 +116,22 @@ fn standby_does_not_replace_a_backend_whose_authorizer_is_missing() {
 
 #[test]
 fn hash_does_not_choose_among_backends_if_one_has_an_authorizer() {
-    let policy =
-        route_policy("BackendTrafficPolicy", "loadBalancer: {type: ConsistentHash, consistentHash: {type: SourceIP}}");
+    let policy = route_policy(
+        "BackendTrafficPolicy",
+        "loadBalancer: {type: ConsistentHash, consistentHash: {type: SourceIP}}",
+    );
     for (filters, is_hashed) in [(String::new(), true), (filter("{name: stock, port: 80}"), false)] {
         let headers = "{type: RequestHeaderModifier, requestHeaderModifier: {remove: [a]}}";
-        let objects =
-            file(&[&with_backend_filters(&format!("{headers}, {filters}")), &policy.replace("checkout", "home")]);
-        assert_eq!(plugin_output(&["translate", "--to", "xds"], &objects).1.contains("useHashPolicy"), is_hashed);
+        let objects = file(&[
+            &with_backend_filters(&format!("{headers}, {filters}")),
+            &policy.replace("checkout", "home"),
+        ]);
+        assert_eq!(
+            plugin_output(&["translate", "--to", "xds"], &objects)
+                .1
+                .contains("useHashPolicy"),
+            is_hashed
+        );
         assert_eq!(plugin_output(&["analyze"], &objects).1.contains("EGX-2220"), !is_hashed);
     }
 }

@@ -25,10 +25,17 @@ n++odrnGZf1b3DAKBggqhkjOPQQDAgNHADBEAiB5kvb1MPZyILSv5OPRZirXOEmg
     );
     let kubeconfig = folder.path().join("config").display().to_string();
     let stderr_of = |more: &[&str]| {
-        run_plugin(&[&["status", "--kubeconfig", kubeconfig.as_str()], more].concat(), std::io::empty()).2
+        run_plugin(
+            &[&["status", "--kubeconfig", kubeconfig.as_str()], more].concat(),
+            std::io::empty(),
+        )
+        .2
     };
     let refused = stderr_of(&[]);
-    assert!(refused.contains("X.509 version 1") && refused.contains("--token"), "{refused}");
+    assert!(
+        refused.contains("X.509 version 1") && refused.contains("--token"),
+        "{refused}"
+    );
     let with_token = stderr_of(&["--token", "t"]);
     assert!(with_token.contains("can't be reached"), "{with_token}");
 }

@@ -20,7 +20,12 @@ pub(crate) fn plugin_output(arguments: &[&str], manifests: &str) -> (Exit, Strin
 
 /// Translates `manifests` to statuses, IR, xDS and Kubernetes objects.
 pub(crate) fn translated(flags: &[&str], manifests: &str) -> TranslatedManifests {
-    let (_, out, errors) =
-        run(&[&["translate", "--to", "status,ir,xds,infra", "-o", "json"], flags].concat(), manifests);
-    TranslatedManifests { document: serde_json::from_str(&out).unwrap_or_else(|_| panic!("{out}{errors}")), errors }
+    let (_, out, errors) = run(
+        &[&["translate", "--to", "status,ir,xds,infra", "-o", "json"], flags].concat(),
+        manifests,
+    );
+    TranslatedManifests {
+        document: serde_json::from_str(&out).unwrap_or_else(|_| panic!("{out}{errors}")),
+        errors,
+    }
 }

@@ -1,6 +1,10 @@
 //! What the owner of a Gateway can't do with its EnvoyProxy and labels (docs/operating/security.md).
 
-#![expect(clippy::indexing_slicing, clippy::unwrap_used, reason = "unexpected output fails the test")]
+#![expect(
+    clippy::indexing_slicing,
+    clippy::unwrap_used,
+    reason = "unexpected output fails the test"
+)]
 
 use gateway_shared::api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
@@ -16,7 +20,10 @@ const CONFIGURATION: &str = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: E
 fn with_proxy(spec: &str) -> String {
     let reference = "  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: own}}";
     let proxy = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyProxy\nmetadata: {name: own, namespace: infra}";
-    file(&[&GATEWAY.replace("  listeners:", &format!("{reference}\n  listeners:")), &format!("{proxy}\nspec: {spec}")])
+    file(&[
+        &GATEWAY.replace("  listeners:", &format!("{reference}\n  listeners:")),
+        &format!("{proxy}\nspec: {spec}"),
+    ])
 }
 
 fn provider(kubernetes: &str) -> String {
@@ -24,14 +31,26 @@ fn provider(kubernetes: &str) -> String {
 }
 
 fn rendered(kubernetes: &str, configuration: &str) -> TranslatedManifests {
-    translated(&[], &file(&[&format!("{CONFIGURATION}{configuration}"), &with_proxy(&provider(kubernetes))]))
+    translated(
+        &[],
+        &file(&[
+            &format!("{CONFIGURATION}{configuration}"),
+            &with_proxy(&provider(kubernetes)),
+        ]),
+    )
 }
 
 /// The security contexts of the pod's containers.
 fn contexts(written: &str) -> Vec<Value> {
-    let made = rendered(&format!("{{envoyDeployment: {{container: {{securityContext: {written}}}}}}}"), "");
+    let made = rendered(
+        &format!("{{envoyDeployment: {{container: {{securityContext: {written}}}}}}}"),
+        "",
+    );
     let containers = made.pod().unwrap()["spec"]["containers"].as_array().unwrap();
-    containers.iter().map(|container| container["securityContext"].clone()).collect()
+    containers
+        .iter()
+        .map(|container| container["securityContext"].clone())
+        .collect()
 }
 
 #[test]
@@ -47,7 +66,10 @@ fn a_security_context_is_merged_on_top_of_the_hardened_one() {
 #[test]
 fn security_context_defaults_that_contradict_user_fields_are_dropped() {
     let context = &contexts("{privileged: true, runAsUser: 0}")[0];
-    assert_eq!((context.get("allowPrivilegeEscalation"), context.get("runAsNonRoot")), (None, None));
+    assert_eq!(
+        (context.get("allowPrivilegeEscalation"), context.get("runAsNonRoot")),
+        (None, None)
+    );
     assert_eq!(context["seccompProfile"]["type"], "RuntimeDefault");
 }
 
@@ -57,7 +79,10 @@ fn container_security_context_does_not_override_the_pods_user() {
         "{pod: {securityContext: {runAsUser: 2000}}, container: {securityContext: {readOnlyRootFilesystem: true}}}";
     let made = rendered(&format!("{{envoyDeployment: {contexts}}}"), "");
     let context = &made.pod().unwrap()["spec"]["containers"][0]["securityContext"];
-    assert_eq!((context.get("runAsUser"), &context["runAsGroup"]), (None, &json!(65532)));
+    assert_eq!(
+        (context.get("runAsUser"), &context["runAsGroup"]),
+        (None, &json!(65532))
+    );
 }
 
 /// Kubernetes providers that name the object NAME, each with the path of that field.
@@ -74,7 +99,10 @@ const SECRET_REFERENCES: [(&str, &str); 8] = [
         "{envoyDeployment: {pod: {volumes: [{name: v, csi: {driver: d, nodePublishSecretRef: {name: NAME}}}]}}}",
         "envoyDeployment.pod.volumes[0].csi.nodePublishSecretRef.name",
     ),
-    ("{envoyDeployment: {pod: {imagePullSecrets: [{name: NAME}]}}}", "envoyDeployment.pod.imagePullSecrets[0].name"),
+    (
+        "{envoyDeployment: {pod: {imagePullSecrets: [{name: NAME}]}}}",
+        "envoyDeployment.pod.imagePullSecrets[0].name",
+    ),
     (
         "{envoyDeployment: {container: {env: [{name: K, valueFrom: {secretKeyRef: {name: NAME, key: k}}}]}}}",
         "envoyDeployment.container.env[0].valueFrom.secretKeyRef.name",
@@ -120,7 +148,10 @@ const ACCOUNT_REFERENCES: [(&str, &str); 3] = [
 const OBJECT_NAMES: [(&str, &str); 4] = [
     ("{envoyDeployment: {name: NAME}}", "envoyDeployment.name"),
     ("{envoyService: {name: NAME}}", "envoyService.name"),
-    ("{envoyService: {patch: {value: {metadata: {name: NAME}}}}}", "envoyService.patch.value.metadata.name"),
+    (
+        "{envoyService: {patch: {value: {metadata: {name: NAME}}}}}",
+        "envoyService.patch.value.metadata.name",
+    ),
     (
         "{envoyHpa: {maxReplicas: 2, patch: {value: {spec: {scaleTargetRef: {name: NAME}}}}}}",
         "envoyHpa.patch.value.spec.scaleTargetRef.name",
@@ -129,11 +160,22 @@ const OBJECT_NAMES: [(&str, &str); 4] = [
 
 #[test]
 fn envoy_proxy_that_names_control_plane_objects_is_rejected() {
-    let secrets = ["envoy-gateway", "envoy-oidc-hmac", "envoy-rate-limit", "envoy-gateway-before-take-over"];
+    let secrets = [
+        "envoy-gateway",
+        "envoy-oidc-hmac",
+        "envoy-rate-limit",
+        "envoy-gateway-before-take-over",
+    ];
     let cases: [(&[_], &[&str]); 4] = [
         (&SECRET_REFERENCES, &secrets),
-        (&CONFIG_MAP_REFERENCES, &["envoy-gateway-config", "envoy-gateway-ca", "envoy-gateway-refused"]),
-        (&ACCOUNT_REFERENCES, &["envoy-gateway", "eg-gateway-helm-certgen", "envoy-ratelimit"]),
+        (
+            &CONFIG_MAP_REFERENCES,
+            &["envoy-gateway-config", "envoy-gateway-ca", "envoy-gateway-refused"],
+        ),
+        (
+            &ACCOUNT_REFERENCES,
+            &["envoy-gateway", "eg-gateway-helm-certgen", "envoy-ratelimit"],
+        ),
         (&OBJECT_NAMES, &["envoy-gateway", "envoy-ratelimit"]),
     ];
     for (references, names) in cases {
@@ -143,12 +185,22 @@ fn envoy_proxy_that_names_control_plane_objects_is_rejected() {
                 assert_eq!(made.document["infra"], json!([]), "{path} {name}");
                 for (kind, object) in [("Gateway", "edge"), ("EnvoyProxy", "own")] {
                     let problems = made.problems(kind, object);
-                    assert!(problems.starts_with("Accepted=False InvalidParameters"), "{path} {name}: {problems}");
-                    assert!(problems.contains(&format!("spec.provider.kubernetes.{path}: ")), "{problems}");
+                    assert!(
+                        problems.starts_with("Accepted=False InvalidParameters"),
+                        "{path} {name}: {problems}"
+                    );
+                    assert!(
+                        problems.contains(&format!("spec.provider.kubernetes.{path}: ")),
+                        "{problems}"
+                    );
                 }
             }
             let own = rendered(&kubernetes.replace("NAME", "mine"), "");
-            assert_eq!((own.problems("Gateway", "edge").as_str(), own.errors.as_str()), ("", ""), "{path}");
+            assert_eq!(
+                (own.problems("Gateway", "edge").as_str(), own.errors.as_str()),
+                ("", ""),
+                "{path}"
+            );
         }
     }
 }
@@ -161,7 +213,11 @@ fn reserved_names_are_allowed_outside_the_control_plane_namespace() {
     assert!(rendered(&kubernetes, GATEWAY_NAMESPACE).pod().is_some());
     // Unless the control plane runs there too.
     let beside = rendered(&kubernetes, &format!("{GATEWAY_NAMESPACE}\nx-namespace: infra"));
-    assert!(beside.pod().is_none() && beside.errors.contains("belongs to the control plane"), "{}", beside.errors);
+    assert!(
+        beside.pod().is_none() && beside.errors.contains("belongs to the control plane"),
+        "{}",
+        beside.errors
+    );
 }
 
 #[test]
@@ -179,18 +235,30 @@ fn runtime_flag_disables_envoy_proxy_patches() {
         assert_eq!(rendered(&kubernetes, "").problems("Gateway", "edge"), "");
         let made = rendered(&kubernetes, disabled);
         let problems = made.problems("Gateway", "edge");
-        assert!(problems.contains(&format!("{object}.patch: patches are disabled")), "{problems}");
+        assert!(
+            problems.contains(&format!("{object}.patch: patches are disabled")),
+            "{problems}"
+        );
         assert_eq!(made.document["infra"], json!([]));
     }
     assert!(rendered("{envoyDeployment: {replicas: 2}}", disabled).pod().is_some());
-    let by_default =
-        format!("{CONFIGURATION}{disabled}\nenvoyProxy: {}", provider(&format!("{{envoyService: {{{patch}}}}}")));
-    assert!(translated(&[], &file(&[&by_default, GATEWAY])).errors.contains("patches are disabled"));
+    let by_default = format!(
+        "{CONFIGURATION}{disabled}\nenvoyProxy: {}",
+        provider(&format!("{{envoyService: {{{patch}}}}}"))
+    );
+    assert!(
+        translated(&[], &file(&[&by_default, GATEWAY]))
+            .errors
+            .contains("patches are disabled")
+    );
 }
 
 #[test]
 fn labels_of_the_control_plane_or_another_fleet_are_rejected() {
-    for label in ["control-plane: envoy-gateway", "gateway.envoyproxy.io/owning-gatewayclass: shared"] {
+    for label in [
+        "control-plane: envoy-gateway",
+        "gateway.envoyproxy.io/owning-gatewayclass: shared",
+    ] {
         for kubernetes in [
             format!("{{envoyDeployment: {{pod: {{labels: {{{label}}}}}}}}}"),
             format!("{{envoyService: {{patch: {{value: {{spec: {{selector: {{{label}}}}}}}}}}}}}"),
@@ -204,11 +272,20 @@ fn labels_of_the_control_plane_or_another_fleet_are_rejected() {
         }
         let labels = format!("  infrastructure: {{labels: {{team: a, {label}}}}}\n  listeners:");
         let made = translated(&[], &GATEWAY.replace("  listeners:", &labels));
-        assert!(made.problems("Gateway", "edge").contains("spec.infrastructure.labels: the label"));
-        let apart = file(&[&format!("{CONFIGURATION}{GATEWAY_NAMESPACE}"), &GATEWAY.replace("  listeners:", &labels)]);
+        assert!(
+            made.problems("Gateway", "edge")
+                .contains("spec.infrastructure.labels: the label")
+        );
+        let apart = file(&[
+            &format!("{CONFIGURATION}{GATEWAY_NAMESPACE}"),
+            &GATEWAY.replace("  listeners:", &labels),
+        ]);
         assert_eq!(translated(&[], &apart).problems("Gateway", "edge"), "");
         let labels = &made.pod().unwrap()["metadata"]["labels"];
-        assert_eq!((&labels["team"], labels.get(label.split_once(':').unwrap().0)), (&json!("a"), None));
+        assert_eq!(
+            (&labels["team"], labels.get(label.split_once(':').unwrap().0)),
+            (&json!("a"), None)
+        );
     }
 }
 
@@ -219,11 +296,23 @@ fn the_client_certificate_of_a_foreign_backend_needs_a_grant() {
     let backend = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {name: db, namespace: shop}\n\
                    spec: {endpoints: [{ip: {address: 10.0.0.1, port: 443}}], tls: {insecureSkipVerify: true, clientCertificateRef: {name: client}}}";
     let reference = "{group: gateway.envoyproxy.io, kind: Backend, name: db, namespace: shop}";
-    let proxy = with_proxy(&format!("{{telemetry: {{tracing: {{provider: {{backendRefs: [{reference}]}}}}}}}}"));
-    let objects = file(&[&format!("{CONFIGURATION}extensionApis: {{enableBackend: true}}"), &proxy, backend, &key]);
+    let proxy = with_proxy(&format!(
+        "{{telemetry: {{tracing: {{provider: {{backendRefs: [{reference}]}}}}}}}}"
+    ));
+    let objects = file(&[
+        &format!("{CONFIGURATION}extensionApis: {{enableBackend: true}}"),
+        &proxy,
+        backend,
+        &key,
+    ]);
     let has_key = |made: &TranslatedManifests| made.xds("secrets").iter().any(|it| it["name"] == "shop/client");
     let refused = translated(&[], &objects);
-    assert!(!has_key(&refused) && refused.problems("Gateway", "edge").contains("a ReferenceGrant in namespace shop"));
+    assert!(
+        !has_key(&refused)
+            && refused
+                .problems("Gateway", "edge")
+                .contains("a ReferenceGrant in namespace shop")
+    );
     let grant = "apiVersion: gateway.networking.k8s.io/v1\nkind: ReferenceGrant\nmetadata: {name: g, namespace: shop}\n\
                  spec: {from: [{group: gateway.envoyproxy.io, kind: EnvoyProxy, namespace: infra}], to: [{group: gateway.envoyproxy.io, kind: Backend}]}";
     assert!(has_key(&translated(&[], &file(&[&objects, grant]))));
@@ -238,7 +327,11 @@ fn proxies_run_a_patched_envoy_that_encrypts_cookies_with_gcm() {
     let envoy = &made.pod().unwrap()["spec"]["containers"][0];
     assert_eq!(ENVOY_PROXY_IMAGE, "docker.io/envoyproxy/envoy:distroless-v1.40.2");
     assert_eq!(envoy["image"], ENVOY_PROXY_IMAGE);
-    let mut arguments = envoy["args"].as_array().unwrap().iter().skip_while(|it| *it != "--config-yaml");
+    let mut arguments = envoy["args"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .skip_while(|it| *it != "--config-yaml");
     let bootstrap: Value = serde_yaml::from_str(arguments.nth(1).unwrap().as_str().unwrap()).unwrap();
     let runtime = &bootstrap["layered_runtime"]["layers"][0]["static_layer"];
     assert_eq!((&runtime[GCM], &runtime[CBC]), (&json!(true), &json!(false)));
@@ -253,8 +346,14 @@ fn envoy_arguments_depend_on_behavior_and_image_version() {
         ["jwt_authn_sanitize_payload_headers_filter_wide", "--cpuset-threads"].map(|it| arguments.contains(it))
     };
     let tags = ["v1.39.6", "v1.40.2", "custom"];
-    assert_eq!(tags.map(|tag| has("v1.9", tag)), [[false, true], [true, true], [true, true]]);
-    assert_eq!(tags.map(|tag| has("v1.10", tag)), [[false, true], [false, false], [false, true]]);
+    assert_eq!(
+        tags.map(|tag| has("v1.9", tag)),
+        [[false, true], [true, true], [true, true]]
+    );
+    assert_eq!(
+        tags.map(|tag| has("v1.10", tag)),
+        [[false, true], [false, false], [false, true]]
+    );
 }
 
 #[test]
@@ -276,7 +375,10 @@ fn a_bootstrap_without_gcm_is_a_warning_where_there_is_oidc() {
     let replaced = |keys: &str| format!("{{type: Replace, value: {}}}", layer(keys));
     assert!(warns(&replaced("a: 1"), login));
     assert!(warns(&replaced(&format!("{GCM}: true")), login));
-    assert!(warns(&format!("{{type: Merge, value: {}}}", layer(&format!("{CBC}: true"))), login));
+    assert!(warns(
+        &format!("{{type: Merge, value: {}}}", layer(&format!("{CBC}: true"))),
+        login
+    ));
     // This listener exists only in a pod's bootstrap.
     let patches =
         "[{op: remove, path: /layered_runtime}, {op: add, path: /static_resources/listeners/0/stat_prefix, value: a}]";

@@ -22,7 +22,10 @@ fn report(arguments: &[&str], documents: &[&str]) -> String {
 fn analyze(rule: &str, policies: &[String]) -> String {
     let route = checkout(&format!("{TO_CART}, {rule}"));
     let policies = policies.iter().map(String::as_str);
-    report(&["analyze"], &[GATEWAY, &route].into_iter().chain(policies).collect::<Vec<_>>())
+    report(
+        &["analyze"],
+        &[GATEWAY, &route].into_iter().chain(policies).collect::<Vec<_>>(),
+    )
 }
 
 fn of_route(spec: &str) -> String {
@@ -34,7 +37,10 @@ fn of_clients(spec: &str) -> String {
 }
 
 fn ext_auth(more: &str, of_service: &str) -> String {
-    route_policy("SecurityPolicy", &format!("extAuth: {{http: {{{TO_CART}, {of_service}}}, {more}}}"))
+    route_policy(
+        "SecurityPolicy",
+        &format!("extAuth: {{http: {{{TO_CART}, {of_service}}}, {more}}}"),
+    )
 }
 
 #[test]
@@ -42,9 +48,15 @@ fn rule_retry_without_a_request_timeout_gets_time_for_every_try() {
     for (rule, timeout) in [
         ("retry: {attempts: 1}, timeouts: {backendRequest: 20s}", Some("41s")),
         ("retry: {attempts: 0}, timeouts: {backendRequest: 20s}", Some("20s")),
-        ("retry: {attempts: 2, backoff: 1s}, timeouts: {backendRequest: 10s}", Some("34s")),
+        (
+            "retry: {attempts: 2, backoff: 1s}, timeouts: {backendRequest: 10s}",
+            Some("34s"),
+        ),
         ("retry: {attempts: 1}, timeouts: {backendRequest: 0s}", Some("0s")),
-        ("retry: {attempts: 1}, timeouts: {backendRequest: 20s, request: 30s}", Some("30s")),
+        (
+            "retry: {attempts: 1}, timeouts: {backendRequest: 20s, request: 30s}",
+            Some("30s"),
+        ),
         ("retry: {attempts: 1}, timeouts: {backendRequest: 2s}", None),
         ("retry: {attempts: 1}", None),
     ] {
@@ -57,10 +69,18 @@ fn rule_retry_without_a_request_timeout_gets_time_for_every_try() {
 #[test]
 fn stream_duration_is_only_on_the_cluster_if_the_request_timeout_is_shorter() {
     for (timeout, is_on_route) in [("2s", false), ("10m", true), ("0s", true)] {
-        let policy = of_route(&format!("timeout: {{http: {{maxStreamDuration: 5m, requestTimeout: {timeout}}}}}"));
+        let policy = of_route(&format!(
+            "timeout: {{http: {{maxStreamDuration: 5m, requestTimeout: {timeout}}}}}"
+        ));
         let output = translate(&[GATEWAY, &checkout(TO_CART), &policy]);
-        assert_eq!(envoy_route(&output)["route"].get("maxStreamDuration").is_some(), is_on_route, "{timeout}");
-        let is_on_cluster = envoy_cluster(&output).to_string().contains(r#""maxStreamDuration":"300s""#);
+        assert_eq!(
+            envoy_route(&output)["route"].get("maxStreamDuration").is_some(),
+            is_on_route,
+            "{timeout}"
+        );
+        let is_on_cluster = envoy_cluster(&output)
+            .to_string()
+            .contains(r#""maxStreamDuration":"300s""#);
         assert_eq!(is_on_cluster, !is_on_route, "{timeout}");
     }
 }
@@ -72,26 +92,53 @@ fn a_setting_that_cannot_take_effect_is_a_warning_at_its_field() {
     let forward_body = "filters: [{type: ExternalAuth, externalAuth: \
                         {protocol: HTTP, http: {}, backendRef: {name: cart, port: 80}, forwardBody: {maxSize: 1000}}}]";
     let cases = [
-        ("", vec![of_route("retry: {perRetry: {timeout: 20s}}")], "spec.retry.perRetry.timeout", "15s (the default)"),
+        (
+            "",
+            vec![of_route("retry: {perRetry: {timeout: 20s}}")],
+            "spec.retry.perRetry.timeout",
+            "15s (the default)",
+        ),
         (
             "retry: {attempts: 1}, timeouts: {backendRequest: 20s}",
             vec![gateway_policy(TRAFFIC, "timeout: {http: {requestTimeout: 10s}}")],
             "spec.rules[0].timeouts.backendRequest",
             "10s (spec.timeout.http.requestTimeout of BackendTrafficPolicy infra/gateway)",
         ),
-        ("retry: {backoff: 5s}, timeouts: {request: 5s}", vec![], "spec.rules[0].retry.backoff", "first retry"),
-        ("", vec![of_route("retry: {perRetry: {backOff: {baseInterval: 1m}}}")], "baseInterval", "first retry"),
-        ("", vec![of_route("timeout: {tcp: {connectTimeout: 30s}}")], "connectTimeout", "15s (the default)"),
+        (
+            "retry: {backoff: 5s}, timeouts: {request: 5s}",
+            vec![],
+            "spec.rules[0].retry.backoff",
+            "first retry",
+        ),
+        (
+            "",
+            vec![of_route("retry: {perRetry: {backOff: {baseInterval: 1m}}}")],
+            "baseInterval",
+            "first retry",
+        ),
+        (
+            "",
+            vec![of_route("timeout: {tcp: {connectTimeout: 30s}}")],
+            "connectTimeout",
+            "15s (the default)",
+        ),
         (
             "timeouts: {request: 10s, backendRequest: 2s}",
             vec![of_route("retry: {numRetries: 3}")],
             "spec.rules[0].timeouts.request",
             "limits all tries together",
         ),
-        ("", vec![of_route("retry: {numRetries: 1, numAttemptsPerPriority: 2}")], "PerPriority", "next priority"),
         (
             "",
-            vec![of_route("retry: {retryOn: {triggers: [gateway-error], httpStatusCodes: [429, 503]}}")],
+            vec![of_route("retry: {numRetries: 1, numAttemptsPerPriority: 2}")],
+            "PerPriority",
+            "next priority",
+        ),
+        (
+            "",
+            vec![of_route(
+                "retry: {retryOn: {triggers: [gateway-error], httpStatusCodes: [429, 503]}}",
+            )],
             "spec.retry.retryOn.triggers",
             "doesn't retry status 429:",
         ),
@@ -103,7 +150,9 @@ fn a_setting_that_cannot_take_effect_is_a_warning_at_its_field() {
         ),
         (
             "retry: {}, timeouts: {backendRequest: 1m}",
-            vec![of_clients("connection: {connectionLimit: {value: 9, maxStreamDuration: 10s}}")],
+            vec![of_clients(
+                "connection: {connectionLimit: {value: 9, maxStreamDuration: 10s}}",
+            )],
             "spec.rules[0].timeouts.backendRequest",
             "maximum stream duration of 10s",
         ),
@@ -115,37 +164,70 @@ fn a_setting_that_cannot_take_effect_is_a_warning_at_its_field() {
         ),
         (
             "",
-            vec![of_clients("timeout: {http: {requestReceivedTimeout: 5s, requestHeadersReceivedTimeout: 9s}}")],
+            vec![of_clients(
+                "timeout: {http: {requestReceivedTimeout: 5s, requestHeadersReceivedTimeout: 9s}}",
+            )],
             "spec.timeout.http.requestHeadersReceivedTimeout",
             "request receive timeout of 5s",
         ),
-        ("", vec![delay(), of_clients("timeout: {http: {streamIdleTimeout: 5s}}")], "fixedDelay", "never reach"),
-        ("", vec![delay(), of_clients("timeout: {http: {requestReceivedTimeout: 5s}}")], "fixedDelay", "never reach"),
         (
             "",
-            vec![delay(), of_clients("connection: {connectionLimit: {value: 9, maxStreamDuration: 5s}}")],
+            vec![delay(), of_clients("timeout: {http: {streamIdleTimeout: 5s}}")],
             "fixedDelay",
             "never reach",
         ),
-        ("timeouts: {request: 2s}", vec![delay()], "fixedDelay", "starts after the delay"),
         (
             "",
-            vec![ext_auth("", "backendSettings: {timeout: {http: {requestTimeout: 30s}}}")],
+            vec![delay(), of_clients("timeout: {http: {requestReceivedTimeout: 5s}}")],
+            "fixedDelay",
+            "never reach",
+        ),
+        (
+            "",
+            vec![
+                delay(),
+                of_clients("connection: {connectionLimit: {value: 9, maxStreamDuration: 5s}}"),
+            ],
+            "fixedDelay",
+            "never reach",
+        ),
+        (
+            "timeouts: {request: 2s}",
+            vec![delay()],
+            "fixedDelay",
+            "starts after the delay",
+        ),
+        (
+            "",
+            vec![ext_auth(
+                "",
+                "backendSettings: {timeout: {http: {requestTimeout: 30s}}}",
+            )],
             "spec.extAuth.http.backendSettings.timeout.http.requestTimeout",
             "10s (the default)",
         ),
-        ("", vec![buffer("1Mi"), ext_auth("bodyToExtAuth: {maxRequestBytes: 1000}", "")], "requestBuffer.limit", "413"),
+        (
+            "",
+            vec![buffer("1Mi"), ext_auth("bodyToExtAuth: {maxRequestBytes: 1000}", "")],
+            "requestBuffer.limit",
+            "413",
+        ),
         (forward_body, vec![buffer("1Mi")], "requestBuffer.limit", "413"),
         (
             "",
-            vec![buffer("64Ki"), ext_auth("bodyToExtAuth: {maxRequestBytes: 1000000}", "")],
+            vec![
+                buffer("64Ki"),
+                ext_auth("bodyToExtAuth: {maxRequestBytes: 1000000}", ""),
+            ],
             "requestBuffer.limit",
             "whatever its size",
         ),
     ];
     let wrong = cases.iter().filter_map(|(rule, policies, field, cause)| {
         let report = analyze(rule, policies);
-        let is_right = ["warning EGX-2230", field, cause, "1 finding:"].iter().all(|part| report.contains(part));
+        let is_right = ["warning EGX-2230", field, cause, "1 finding:"]
+            .iter()
+            .all(|part| report.contains(part));
         (!is_right).then(|| format!("{field}, {cause}: {report}"))
     });
     assert_eq!(wrong.collect::<Vec<_>>(), [""; 0]);
@@ -156,34 +238,76 @@ fn settings_that_work_together_have_no_finding() {
     let idle = || of_clients("timeout: {http: {streamIdleTimeout: 10s}}");
     let cases = [
         // A Route shortens what the Gateway allows.
-        ("timeouts: {request: 2s}", vec![gateway_policy(TRAFFIC, "retry: {perRetry: {timeout: 10s}}")]),
-        ("timeouts: {request: 2s}", vec![gateway_policy(TRAFFIC, "timeout: {tcp: {connectTimeout: 5s}}")]),
+        (
+            "timeouts: {request: 2s}",
+            vec![gateway_policy(TRAFFIC, "retry: {perRetry: {timeout: 10s}}")],
+        ),
+        (
+            "timeouts: {request: 2s}",
+            vec![gateway_policy(TRAFFIC, "timeout: {tcp: {connectTimeout: 5s}}")],
+        ),
         // Streams.
-        ("timeouts: {request: 1h}", vec![of_route("timeout: {http: {streamIdleTimeout: 30s}}")]),
-        ("timeouts: {request: 0s}", vec![idle(), of_route("timeout: {http: {maxStreamDuration: 1h}}")]),
-        ("timeouts: {request: 1m}", vec![idle(), of_route("timeout: {http: {streamIdleTimeout: 0s}}")]),
+        (
+            "timeouts: {request: 1h}",
+            vec![of_route("timeout: {http: {streamIdleTimeout: 30s}}")],
+        ),
+        (
+            "timeouts: {request: 0s}",
+            vec![idle(), of_route("timeout: {http: {maxStreamDuration: 1h}}")],
+        ),
+        (
+            "timeouts: {request: 1m}",
+            vec![idle(), of_route("timeout: {http: {streamIdleTimeout: 0s}}")],
+        ),
         ("", vec![idle()]),
         ("", vec![of_route("timeout: {http: {maxStreamDuration: 5s}}")]),
         // Retries until the deadline, and a rule's retry in place of the policy's.
-        ("retry: {attempts: 50, backoff: 1s}, timeouts: {request: 5s, backendRequest: 5s}", vec![]),
+        (
+            "retry: {attempts: 50, backoff: 1s}, timeouts: {request: 5s, backendRequest: 5s}",
+            vec![],
+        ),
         ("retry: {attempts: 0, backoff: 1m}", vec![]),
-        ("retry: {attempts: 1}", vec![of_route("retry: {perRetry: {timeout: 20s}}")]),
+        (
+            "retry: {attempts: 1}",
+            vec![of_route("retry: {perRetry: {timeout: 20s}}")],
+        ),
         ("timeouts: {request: 10s, backendRequest: 2s}", vec![]),
-        ("timeouts: {request: 10s}", vec![of_route("retry: {numRetries: 2, numAttemptsPerPriority: 2}")]),
-        ("", vec![of_route("retry: {retryOn: {triggers: [5xx], httpStatusCodes: [500]}}")]),
+        (
+            "timeouts: {request: 10s}",
+            vec![of_route("retry: {numRetries: 2, numAttemptsPerPriority: 2}")],
+        ),
+        (
+            "",
+            vec![of_route("retry: {retryOn: {triggers: [5xx], httpStatusCodes: [500]}}")],
+        ),
         ("", vec![of_route("retry: {retryOn: {httpStatusCodes: [429]}}")]),
         ("", vec![of_route("faultInjection: {delay: {fixedDelay: 20s}}")]),
         // The filter raises the buffer limit by itself.
         ("", vec![ext_auth("bodyToExtAuth: {maxRequestBytes: 1000000}", "")]),
-        ("", vec![of_route("requestBuffer: {limit: 1Mi}"), ext_auth("bodyToExtAuth: {maxRequestBytes: 1048576}", "")]),
+        (
+            "",
+            vec![
+                of_route("requestBuffer: {limit: 1Mi}"),
+                ext_auth("bodyToExtAuth: {maxRequestBytes: 1048576}", ""),
+            ],
+        ),
     ];
-    let reports = cases.iter().map(|(rule, policies)| format!("{rule} {policies:?}: {}", analyze(rule, policies)));
-    assert_eq!(reports.filter(|it| !it.contains("no findings")).collect::<Vec<_>>(), [""; 0]);
+    let reports = cases
+        .iter()
+        .map(|(rule, policies)| format!("{rule} {policies:?}: {}", analyze(rule, policies)));
+    assert_eq!(
+        reports.filter(|it| !it.contains("no findings")).collect::<Vec<_>>(),
+        [""; 0]
+    );
 }
 
 #[test]
 fn explain_shows_an_unreachable_setting_for_the_policy_and_its_route() {
-    let documents = [GATEWAY, &checkout(TO_CART), &of_route("retry: {perRetry: {timeout: 20s}}")];
+    let documents = [
+        GATEWAY,
+        &checkout(TO_CART),
+        &of_route("retry: {perRetry: {timeout: 20s}}"),
+    ];
     for subject in ["backendtrafficpolicy/route", "httproute/checkout"] {
         let report = report(&["explain", subject, "-n", "shop"], &documents);
         assert!(report.contains("EGX-2230"), "{report}");
@@ -198,7 +322,14 @@ fn absolute_timeout_of_a_session_that_cannot_expire_is_a_warning() {
         ("cookie: {name: s, lifetimeType: Permanent}", true),
     ] {
         let report = analyze(&format!("sessionPersistence: {{absoluteTimeout: 2s, {session}}}"), &[]);
-        assert!(report.contains(if expires { "no findings" } else { "absoluteTimeout has no effect" }), "{report}");
+        assert!(
+            report.contains(if expires {
+                "no findings"
+            } else {
+                "absoluteTimeout has no effect"
+            }),
+            "{report}"
+        );
     }
 }
 
@@ -222,14 +353,26 @@ fn override_redirect_is_a_warning_only_if_no_route_of_the_port_matches() {
     ];
     let path = |path: &str| format!("path: {{type: ReplaceFullPath, replaceFullPath: '{path}'}}");
     for (redirect, expected) in [
-        ("scheme: https, hostname: status.example.org".to_owned(), "no route there matches status.example.org"),
-        ("hostname: other.example.org, port: 8081".to_owned(), "no route there matches other.example.org"),
+        (
+            "scheme: https, hostname: status.example.org".to_owned(),
+            "no route there matches status.example.org",
+        ),
+        (
+            "hostname: other.example.org, port: 8081".to_owned(),
+            "no route there matches other.example.org",
+        ),
         (path("/404"), "no route there matches /404"),
-        (format!("hostname: a.errors.example.com, {}", path("/404")), "matches a.errors.example.com/404"),
+        (
+            format!("hostname: a.errors.example.com, {}", path("/404")),
+            "matches a.errors.example.com/404",
+        ),
         (path("/shop/404#top"), "must not have a fragment"),
         (path("/shop?error=404"), "no findings"),
         ("hostname: same.example.org".to_owned(), "no findings"),
-        (format!("hostname: a.b.errors.example.com, {}", path("/pages/404")), "no findings"),
+        (
+            format!("hostname: a.b.errors.example.com, {}", path("/pages/404")),
+            "no findings",
+        ),
     ] {
         let policy = of_route(&format!(
             "responseOverride: [{{match: {{statusCodes: [{{value: 404}}]}}, redirect: {{{redirect}}}}}]"
@@ -238,7 +381,11 @@ fn override_redirect_is_a_warning_only_if_no_route_of_the_port_matches() {
         let analyzed = report(&["analyze"], &documents);
         assert!(analyzed.contains(expected), "{redirect}: {analyzed}");
         let explained = report(&["explain", "backendtrafficpolicy/route", "-n", "shop"], &documents);
-        assert_eq!(explained.contains("EGX-2214"), analyzed.contains("EGX-2214"), "{redirect}: {explained}");
+        assert_eq!(
+            explained.contains("EGX-2214"),
+            analyzed.contains("EGX-2214"),
+            "{redirect}: {explained}"
+        );
     }
 }
 
@@ -247,7 +394,12 @@ fn transcoded(more: &str) -> String {
     let source = "protoDescriptor: {valueRef: {group: '', kind: ConfigMap, name: api}}";
     file(&[
         GATEWAY,
-        &config_map("api", "binaryData", "proto-descriptor", &authorization(&[(GET, "/a")], &[])),
+        &config_map(
+            "api",
+            "binaryData",
+            "proto-descriptor",
+            &authorization(&[(GET, "/a")], &[]),
+        ),
         &route_filter("json", &format!("grpcJSONTranscoder: {{{source}}}")),
         &checkout(&format!("{TO_CART}, filters: [{}, {more}]", filter_ref("json"))),
     ])
@@ -257,14 +409,21 @@ fn transcoded(more: &str) -> String {
 fn transcoder_with_any_path_rewrite_returns_500_and_a_host_rewrite_works() {
     let regex = "urlRewrite: {path: {type: ReplaceRegexMatch, replaceRegexMatch: {pattern: ^/api, substitution: ''}}}";
     for (filter, status) in [
-        ("{type: URLRewrite, urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: /a}}}", Some(500)),
+        (
+            "{type: URLRewrite, urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: /a}}}",
+            Some(500),
+        ),
         (&filter_ref("regex"), Some(500)),
         ("{type: URLRewrite, urlRewrite: {hostname: cart.example.com}}", None),
     ] {
         let output = translate(&[&transcoded(filter), &route_filter("regex", regex)]);
         assert_eq!(output.responses(), [status], "{filter}");
         let problems = output.problems("HTTPRoute", "checkout");
-        assert_eq!(problems.contains("would rewrite the gRPC path"), status.is_some(), "{filter}: {problems}");
+        assert_eq!(
+            problems.contains("would rewrite the gRPC path"),
+            status.is_some(),
+            "{filter}: {problems}"
+        );
     }
 }
 
@@ -272,11 +431,18 @@ fn transcoder_with_any_path_rewrite_returns_500_and_a_host_rewrite_works() {
 fn transcoder_buffers_a_whole_grpc_message_unless_a_policy_sets_a_limit() {
     for (policy, limit) in [
         (of_route("timeout: {}"), Some("4194304")),
-        (of_route("requestBuffer: {limit: 1Mi, mode: LimitOnly}"), Some("1048576")),
+        (
+            of_route("requestBuffer: {limit: 1Mi, mode: LimitOnly}"),
+            Some("1048576"),
+        ),
         (of_clients("connection: {bufferLimit: 64Ki}"), None),
     ] {
         let output = translate(&[&transcoded(""), &policy]);
-        assert_eq!(envoy_route(&output)["requestBodyBufferLimit"].as_str(), limit, "{policy}");
+        assert_eq!(
+            envoy_route(&output)["requestBodyBufferLimit"].as_str(),
+            limit,
+            "{policy}"
+        );
     }
 }
 
@@ -284,20 +450,36 @@ fn transcoder_buffers_a_whole_grpc_message_unless_a_policy_sets_a_limit() {
 fn grpc_route_and_transcoder_use_http2_despite_use_client_protocol() {
     let policy = gateway_policy(TRAFFIC, "useClientProtocol: true");
     let plain = translate(&[GATEWAY, &checkout(TO_CART), &policy]);
-    assert!(envoy_cluster(&plain).to_string().contains("useDownstreamProtocolConfig"));
-    for routes in [transcoded(""), file(&[GATEWAY, &checkout(TO_CART).replace("HTTPRoute", "GRPCRoute")])] {
+    assert!(
+        envoy_cluster(&plain)
+            .to_string()
+            .contains("useDownstreamProtocolConfig")
+    );
+    for routes in [
+        transcoded(""),
+        file(&[GATEWAY, &checkout(TO_CART).replace("HTTPRoute", "GRPCRoute")]),
+    ] {
         let clusters = serde_json::json!(translate(&[&routes, &policy]).xds("clusters")).to_string();
-        assert!(clusters.contains(r#""explicitHttpConfig":{"http2ProtocolOptions""#), "{clusters}");
+        assert!(
+            clusters.contains(r#""explicitHttpConfig":{"http2ProtocolOptions""#),
+            "{clusters}"
+        );
         assert!(!clusters.contains("useDownstreamProtocolConfig"), "{clusters}");
     }
 }
 
 #[test]
 fn a_setting_that_breaks_a_protocol_is_a_warning_only_if_the_protocol_is_configured() {
-    let (buffer, limit) = ("requestBuffer: {limit: 1Mi}", "requestBuffer: {limit: 1Mi, mode: LimitOnly}");
+    let (buffer, limit) = (
+        "requestBuffer: {limit: 1Mi}",
+        "requestBuffer: {limit: 1Mi, mode: LimitOnly}",
+    );
     let (spdy, websocket) = ("httpUpgrade: [{type: spdy/3.1}]", "httpUpgrade: [{type: websocket}]");
     let (connect, as_client) = ("httpUpgrade: [{type: CONNECT}]", "useClientProtocol: true");
-    let (web, trailers) = (of_clients("grpc: {enableWeb: true}"), of_clients("http1: {enableTrailers: true}"));
+    let (web, trailers) = (
+        of_clients("grpc: {enableWeb: true}"),
+        of_clients("http1: {enableTrailers: true}"),
+    );
     let (http_auth, body_auth) = (ext_auth("", ""), ext_auth("bodyToExtAuth: {maxRequestBytes: 1000}", ""));
     let grpc_auth = route_policy("SecurityPolicy", &format!("extAuth: {{grpc: {{{TO_CART}}}}}"));
     let forward_body = "filters: [{type: ExternalAuth, externalAuth: \
@@ -319,7 +501,13 @@ fn a_setting_that_breaks_a_protocol_is_a_warning_only_if_the_protocol_is_configu
         ("http", forward_body, spdy, "", "with `forwardBody`"),
         ("http", "", spdy, &http_auth, none),
         ("http", "", connect, &http_auth, "CONNECT requests can't be authorized"),
-        ("http", forward_body, connect, "", "CONNECT requests can't be authorized"),
+        (
+            "http",
+            forward_body,
+            connect,
+            "",
+            "CONNECT requests can't be authorized",
+        ),
         ("http", "", connect, &grpc_auth, none),
     ] {
         let backend = service("shop", "app", &[("10.0.0.2", 8080)]);
@@ -327,9 +515,16 @@ fn a_setting_that_breaks_a_protocol_is_a_warning_only_if_the_protocol_is_configu
         let route = checkout(&format!("{}, {rule}", TO_CART.replace("cart", "app")));
         let documents = [GATEWAY, &backend, &route, &of_route(traffic), other];
         let analyzed = report(&["analyze"], &documents);
-        assert!(analyzed.contains(expected), "{protocol}, {traffic}, {other}: {analyzed}");
+        assert!(
+            analyzed.contains(expected),
+            "{protocol}, {traffic}, {other}: {analyzed}"
+        );
         let explained = report(&["explain", "backendtrafficpolicy/route", "-n", "shop"], &documents);
-        assert_eq!(explained.contains("EGX-2230"), expected != none, "{traffic}: {explained}");
+        assert_eq!(
+            explained.contains("EGX-2230"),
+            expected != none,
+            "{traffic}: {explained}"
+        );
     }
 }
 
@@ -342,9 +537,15 @@ fn override_redirect_is_a_warning_if_its_route_refuses_the_redirected_request() 
     let keys = "{apiVersion: v1, kind: Secret, metadata: {name: keys, namespace: shop}, stringData: {ann: secret}}";
     let auth = |sanitize: bool| {
         let source = "credentialRefs: [{name: keys}], extractFrom: [{headers: [x-key]}]";
-        route_policy("SecurityPolicy", &format!("apiKeyAuth: {{{source}, sanitize: {sanitize}}}"))
+        route_policy(
+            "SecurityPolicy",
+            &format!("apiKeyAuth: {{{source}, sanitize: {sanitize}}}"),
+        )
     };
-    let errors = http_route("errors", &format!("  rules: [{{matches: [{{path: {{value: /errors}}}}], {TO_CART}}}]"));
+    let errors = http_route(
+        "errors",
+        &format!("  rules: [{{matches: [{{path: {{value: /errors}}}}], {TO_CART}}}]"),
+    );
     for (rule, more, expected) in [
         ("matches: [{method: POST}]", vec![], "match only other methods"),
         ("matches: [{method: POST}, {method: GET}]", vec![], "no findings"),
@@ -360,7 +561,10 @@ fn override_redirect_is_a_warning_if_its_route_refuses_the_redirected_request() 
 
 #[test]
 fn a_filter_that_a_direct_response_hides_is_a_warning() {
-    let (gone, direct) = (route_filter("gone", "directResponse: {statusCode: 410}"), filter_ref("gone"));
+    let (gone, direct) = (
+        route_filter("gone", "directResponse: {statusCode: 410}"),
+        filter_ref("gone"),
+    );
     let redirect = "{type: RequestRedirect, requestRedirect: {hostname: new.example.org}}";
     let cors = "{type: CORS, cors: {allowOrigins: ['https://a.example.org']}}";
     for (first, second, expected) in [
@@ -369,7 +573,10 @@ fn a_filter_that_a_direct_response_hides_is_a_warning() {
         (&direct, cors, "the CORS filter has no effect"),
         (cors, &direct, "no findings"),
     ] {
-        let report = report(&["analyze"], &[GATEWAY, &gone, &checkout(&format!("filters: [{first}, {second}]"))]);
+        let report = report(
+            &["analyze"],
+            &[GATEWAY, &gone, &checkout(&format!("filters: [{first}, {second}]"))],
+        );
         assert!(report.contains(expected), "{first}, {second}: {report}");
     }
 }
@@ -390,17 +597,36 @@ fn a_policy_that_weakens_or_replaces_the_client_validation_of_its_gateway_is_a_w
         &certificates::secret("infra", "tls", &own.certificate("www.example.com")),
     ]);
     for (name, more, expected) in [
-        ("own", "mode: VerifyIfGiven", Some("accepts clients without a certificate")),
-        ("own", "mode: RequireAny", Some("accepts certificates that the Gateway rejects")),
-        ("own", "allowExpiredCertificate: true", Some("accepts certificates that the Gateway rejects")),
+        (
+            "own",
+            "mode: VerifyIfGiven",
+            Some("accepts clients without a certificate"),
+        ),
+        (
+            "own",
+            "mode: RequireAny",
+            Some("accepts certificates that the Gateway rejects"),
+        ),
+        (
+            "own",
+            "allowExpiredCertificate: true",
+            Some("accepts certificates that the Gateway rejects"),
+        ),
         ("other", "", Some("trusts other CA certificates")),
         ("own", "", None),
         ("own", "subjectAltNames: {dnsNames: [{value: ann}]}", None),
     ] {
         let policy = of_clients(&format!("tls: {{clientValidation: {{{}, {more}}}}}", ca(name)));
         let report = report(&["analyze"], &[&objects, &policy]);
-        assert_eq!(report.contains("EGX-2270"), expected.is_some(), "{name}, {more}: {report}");
-        assert!(expected.is_none_or(|it| report.contains(it)), "{name}, {more}: {report}");
+        assert_eq!(
+            report.contains("EGX-2270"),
+            expected.is_some(),
+            "{name}, {more}: {report}"
+        );
+        assert!(
+            expected.is_none_or(|it| report.contains(it)),
+            "{name}, {more}: {report}"
+        );
     }
 }
 
@@ -417,7 +643,10 @@ fn override_redirect_to_a_route_with_the_same_oidc_login_is_a_warning() {
         "oidc: {clientID: shop, clientSecret: {name: login}, provider: {issuer: 'https://id.example.org', \
          authorizationEndpoint: 'https://id.example.org/auth', tokenEndpoint: 'https://id.example.org/token'}}",
     );
-    let errors = http_route("errors", &format!("  rules: [{{matches: [{{path: {{value: /errors}}}}], {TO_CART}}}]"));
+    let errors = http_route(
+        "errors",
+        &format!("  rules: [{{matches: [{{path: {{value: /errors}}}}], {TO_CART}}}]"),
+    );
     let mut documents = vec![redirect, secret.to_owned(), login];
     let report = analyze("", &documents);
     assert!(report.contains("has removed the session cookies"), "{report}");
@@ -434,18 +663,30 @@ fn a_rate_limit_for_only_a_redirect_is_a_warning() {
         let limit = format!("rateLimit: {{{scope}: {{rules: [{{limit: {{requests: 1, unit: Hour}}}}]}}}}");
         for (policy, is_reported) in [(of_route(&limit), true), (gateway_policy(TRAFFIC, &limit), false)] {
             let report = report(&["analyze"], &[config, GATEWAY, &route, &policy]);
-            assert_eq!(report.contains("the rate limit has no effect"), is_reported, "{scope}: {report}");
+            assert_eq!(
+                report.contains("the rate limit has no effect"),
+                is_reported,
+                "{scope}: {report}"
+            );
         }
     }
 }
 
 #[test]
 fn http3_with_an_inherited_proxy_protocol_uses_tcp_and_is_a_warning() {
-    let policies =
-        [gateway_policy(TRAFFIC, "proxyProtocol: {version: V2}"), of_route("mergeType: JSONMerge, http3: {}")];
-    assert_eq!(translate(&[GATEWAY, &checkout(TO_CART), &policies.join("\n---\n")]).responses(), [None]);
+    let policies = [
+        gateway_policy(TRAFFIC, "proxyProtocol: {version: V2}"),
+        of_route("mergeType: JSONMerge, http3: {}"),
+    ];
+    assert_eq!(
+        translate(&[GATEWAY, &checkout(TO_CART), &policies.join("\n---\n")]).responses(),
+        [None]
+    );
     let report = analyze("", &policies);
-    assert!(report.contains("EGX-2269") && report.contains("can't be used with `proxyProtocol`"), "{report}");
+    assert!(
+        report.contains("EGX-2269") && report.contains("can't be used with `proxyProtocol`"),
+        "{report}"
+    );
 }
 
 #[test]
@@ -459,7 +700,10 @@ fn a_credential_that_a_later_filter_replaces_is_a_warning() {
         )
     };
     let objects = [secret.to_owned(), filter("one"), filter("two")];
-    let both = analyze(&format!("filters: [{}, {}]", filter_ref("one"), filter_ref("two")), &objects);
+    let both = analyze(
+        &format!("filters: [{}, {}]", filter_ref("one"), filter_ref("two")),
+        &objects,
+    );
     assert!(both.contains("only its last credential, that of filters[1]"), "{both}");
     assert!(!analyze(&format!("filters: [{}]", filter_ref("one")), &objects).contains("EGX-2230"));
 }

@@ -20,18 +20,25 @@ pub(super) fn infra() -> String {
 #[test]
 fn application_deploys_its_path_to_the_destination_namespace() {
     let repository = Repository::with_gateway(&[
-        ("argo/apps.yaml", &joined(&[&infra(), &application("shop", "path: shop", "namespace: shop")])),
+        (
+            "argo/apps.yaml",
+            &joined(&[&infra(), &application("shop", "path: shop", "namespace: shop")]),
+        ),
         ("shop/app.yaml", &without_namespace(&joined(&[ROUTE, SERVICE]))),
     ]);
     repository.analyze().is_clean(&[]);
-    repository.run("trace http://shop.example.com/ -f TREE").is(Exit::Success, &["shop/cart"]);
+    repository
+        .run("trace http://shop.example.com/ -f TREE")
+        .is(Exit::Success, &["shop/cart"]);
 }
 
 #[test]
 fn file_that_two_applications_deploy_is_no_duplicate() {
     let [first, second] = ["shop", "again"].map(|name| application(name, "path: shop", "namespace: shop"));
-    let files =
-        [("argo/apps.yaml", &*joined(&[&infra(), &first, &second])), ("shop/app.yaml", &joined(&[ROUTE, SERVICE]))];
+    let files = [
+        ("argo/apps.yaml", &*joined(&[&infra(), &first, &second])),
+        ("shop/app.yaml", &joined(&[ROUTE, SERVICE])),
+    ];
     Repository::with_gateway(&files).analyze().is_clean(&[]);
 }
 
@@ -45,9 +52,15 @@ fn application_set_deploys_each_directory_of_its_git_generator() {
     );
     let repository = Repository::with_gateway(&[
         ("argo/apps.yaml", &joined(&[&infra(), &set])),
-        ("apps/shop/app.yaml", &without_namespace(&joined(&[&wrong_port(), SERVICE]))),
+        (
+            "apps/shop/app.yaml",
+            &without_namespace(&joined(&[&wrong_port(), SERVICE])),
+        ),
     ]);
-    repository.analyze().is(Exit::Problem, &["EGX-2201: HTTPRoute shop/shop", "apps/shop/app.yaml:12"]);
+    repository.analyze().is(
+        Exit::Problem,
+        &["EGX-2201: HTTPRoute shop/shop", "apps/shop/app.yaml:12"],
+    );
 }
 
 #[test]
@@ -64,6 +77,9 @@ fn destinations_are_separate_clusters() {
         ("shop/east/app.yaml", &joined(&[&wrong_port(), SERVICE])),
         ("shop/west/app.yaml", &joined(&[ROUTE, SERVICE])),
     ]);
-    repository.analyze().is(Exit::Problem, &["shop/east/app.yaml:12", "in cluster east", "in cluster west"]);
+    repository.analyze().is(
+        Exit::Problem,
+        &["shop/east/app.yaml:12", "in cluster east", "in cluster west"],
+    );
     repository.run("analyze TREE --cluster west").is_clean(&[]);
 }

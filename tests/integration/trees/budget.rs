@@ -23,7 +23,10 @@ fn base_that_is_included_twice_at_each_level_is_refused() {
         repository.write(".git/HEAD", "");
         for level in 1..30 {
             let base = format!("../k{}", level - 1);
-            repository.write(&format!("k{level}/kustomization.yaml"), &format!("resources: [{base}, {base}]\n"));
+            repository.write(
+                &format!("k{level}/kustomization.yaml"),
+                &format!("resources: [{base}, {base}]\n"),
+            );
         }
         repository.analyze().is(Exit::BadInput, &[&format!("k29: {OBJECTS}")]);
         repository.run("analyze -k TREE/k29").is(Exit::BadInput, &[OBJECTS]);
@@ -56,7 +59,9 @@ fn nested_matrix_of_an_application_set_is_refused() {
          generators: [{generator}]\n  template: {{spec: {{source: {{repoURL: a, path: infra}}}}}}\n"
     );
     let repository = Repository::with_gateway(&[("set.yaml", &set)]);
-    repository.analyze().is(Exit::BadInput, &[&format!("set.yaml: {BYTES}")]);
+    repository
+        .analyze()
+        .is(Exit::BadInput, &[&format!("set.yaml: {BYTES}")]);
 }
 
 #[test]
@@ -75,7 +80,10 @@ fn aliases_count_with_their_expanded_size_for_each_cluster() {
 fn chart_that_depends_on_itself_many_times_is_refused() {
     let repository = chart("");
     let dependencies = "- {name: app, version: 1.0.0, repository: 'file://.'}\n".repeat(50);
-    repository.write("app/Chart.yaml", &format!("{}dependencies:\n{dependencies}", repository.read("app/Chart.yaml")));
+    repository.write(
+        "app/Chart.yaml",
+        &format!("{}dependencies:\n{dependencies}", repository.read("app/Chart.yaml")),
+    );
     repository.analyze().is(Exit::BadInput, &[CYCLE]);
 }
 
@@ -83,7 +91,10 @@ fn chart_that_depends_on_itself_many_times_is_refused() {
 fn chart_that_depends_on_a_large_chart_many_times_is_refused() {
     let repository = chart("");
     let dependencies = "- {name: large, version: 1.0.0, repository: 'file://../large'}\n".repeat(100);
-    repository.write("app/Chart.yaml", &format!("{}dependencies:\n{dependencies}", repository.read("app/Chart.yaml")));
+    repository.write(
+        "app/Chart.yaml",
+        &format!("{}dependencies:\n{dependencies}", repository.read("app/Chart.yaml")),
+    );
     repository.write("large/Chart.yaml", "apiVersion: v2\nname: large\nversion: 1.0.0\n");
     repository.write("large/large.txt", &"x".repeat(8 << 20));
     repository.analyze().is(Exit::BadInput, &[BYTES]);
@@ -94,7 +105,10 @@ fn chart_that_does_not_end_is_stopped_at_the_time_limit() {
     let endless =
         "{{ $all := until 10000 }}{{ range $all }}{{ range $all }}{{ range $all }}{{ end }}{{ end }}{{ end }}";
     let output = chart(endless).run("analyze TREE --render-timeout 1s");
-    output.is(Exit::BadInput, &["rendering takes longer than the limit of 1s", "--render-timeout"]);
+    output.is(
+        Exit::BadInput,
+        &["rendering takes longer than the limit of 1s", "--render-timeout"],
+    );
 }
 
 #[test]
@@ -107,15 +121,20 @@ fn chart_output_that_could_hold_millions_of_values_is_refused_before_it_is_parse
 #[test]
 fn chart_that_fills_the_memory_is_stopped() {
     let growing = "{{ $all := list }}{{ range until 40 }}{{ $all = append $all (repeat 100000000 \"x\") }}{{ end }}";
-    chart(growing).analyze().is(Exit::BadInput, &["app: a tool uses more memory than the limit of 1024 MiB"]);
+    chart(growing).analyze().is(
+        Exit::BadInput,
+        &["app: a tool uses more memory than the limit of 1024 MiB"],
+    );
 }
 
 #[test]
 fn chart_that_depends_on_itself_through_a_link_is_refused() {
     let repository = chart(ROUTE);
     let dependencies = "- {name: app, version: 1.0.0, repository: 'file://again'}\n".repeat(20);
-    repository
-        .write("app/Chart.yaml", &format!("apiVersion: v2\nname: app\nversion: 1.0.0\ndependencies:\n{dependencies}"));
+    repository.write(
+        "app/Chart.yaml",
+        &format!("apiVersion: v2\nname: app\nversion: 1.0.0\ndependencies:\n{dependencies}"),
+    );
     std::os::unix::fs::symlink(".", repository.path("app/again")).unwrap();
     repository.analyze().is(Exit::BadInput, &[CYCLE]);
 }

@@ -16,8 +16,14 @@ pub(super) fn release(name: &str, namespace: &str, values: &str) -> String {
 
 /// Writes the chart `app`, whose Route has the port in the value `port`.
 pub(super) fn write_chart(repository: &Repository, directory: &str) {
-    let template = without_namespace(&joined(&[&ROUTE.replace("port: 80", "port: {{ .Values.port }}"), SERVICE]));
-    repository.write(&format!("{directory}/Chart.yaml"), "apiVersion: v2\nname: app\nversion: 1.0.0\n");
+    let template = without_namespace(&joined(&[
+        &ROUTE.replace("port: 80", "port: {{ .Values.port }}"),
+        SERVICE,
+    ]));
+    repository.write(
+        &format!("{directory}/Chart.yaml"),
+        "apiVersion: v2\nname: app\nversion: 1.0.0\n",
+    );
     repository.write(&format!("{directory}/values.yaml"), "port: 80\n");
     repository.write(&format!("{directory}/templates/all.yaml"), &template);
 }
@@ -32,27 +38,40 @@ fn local_chart_is_rendered_with_the_values_of_its_application() {
     write_chart(&repository, "charts/app");
     repository.analyze().is_clean(&[]);
     repository.write("argo/apps.yaml", &apps(8181));
-    repository.analyze().is(Exit::Problem, &["EGX-2201: HTTPRoute shop/shop", "8181"]);
+    repository
+        .analyze()
+        .is(Exit::Problem, &["EGX-2201: HTTPRoute shop/shop", "8181"]);
 }
 
 #[test]
 fn remote_chart_with_parent_refs_is_not_checked_until_a_copy_is_named() {
     let values = "{port: 8181, route: {parentRefs: [{name: edge, namespace: infra}]}}";
     let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);
-    let parts = ["no Route", "not checked: the Routes of HelmRelease shop/shop", "--download"];
+    let parts = [
+        "no Route",
+        "not checked: the Routes of HelmRelease shop/shop",
+        "--download",
+    ];
     repository.analyze().is(Exit::Success, &parts);
-    repository.run("trace http://shop.example.com/ -f TREE").is(Exit::Undetermined, &["a Route that wasn't checked"]);
+    repository
+        .run("trace http://shop.example.com/ -f TREE")
+        .is(Exit::Undetermined, &["a Route that wasn't checked"]);
     let copies = Repository::with(&[]);
     write_chart(&copies, "app");
     let command = format!("analyze TREE --chart-dir {}", copies.0.path().display());
-    repository.run(&command).is(Exit::Problem, &["EGX-2201", "8181"]).lacks("not checked");
+    repository
+        .run(&command)
+        .is(Exit::Problem, &["EGX-2201", "8181"])
+        .lacks("not checked");
 }
 
 #[test]
 fn parent_in_the_values_of_a_remote_chart_must_exist() {
     let values = "{route: {parentRefs: [{name: egde, namespace: infra}]}}";
     let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);
-    repository.analyze().is(Exit::Success, &["there is no Gateway infra/egde", "shop.yaml:6"]);
+    repository
+        .analyze()
+        .is(Exit::Success, &["there is no Gateway infra/egde", "shop.yaml:6"]);
 }
 
 #[test]
@@ -68,22 +87,32 @@ fn service_of_a_remote_chart_is_assumed_if_its_name_fits_the_release() {
 #[test]
 fn remote_chart_does_not_hide_a_wrong_port_of_a_service_in_the_files() {
     let all = joined(&[&super::wrong_port(), SERVICE, &release("cart", "shop", "{}")]);
-    Repository::with_gateway(&[("shop.yaml", &all)]).analyze().is(Exit::Problem, &["EGX-2201"]);
+    Repository::with_gateway(&[("shop.yaml", &all)])
+        .analyze()
+        .is(Exit::Problem, &["EGX-2201"]);
 }
 
 #[test]
 fn chart_in_another_git_repository_may_create_a_service() {
     let remote =
         application("cart", "path: charts/cart, helm: {}", "namespace: shop").replace("deploy.git", "cart.git");
-    let apps = joined(&[&infra(), &remote, &application("route", "path: shop", "namespace: shop")]);
+    let apps = joined(&[
+        &infra(),
+        &remote,
+        &application("route", "path: shop", "namespace: shop"),
+    ]);
     let repository = Repository::with_gateway(&[("argo/apps.yaml", &apps), ("shop/route.yaml", ROUTE)]);
-    repository.analyze().is_clean(&["assumed: Service shop/cart: created by a chart"]);
+    repository
+        .analyze()
+        .is_clean(&["assumed: Service shop/cart: created by a chart"]);
 }
 
 #[test]
 fn values_file_with_parent_refs_that_no_release_uses_is_listed_as_not_checked() {
     let repository = Repository::with_gateway(&[("shop/values.yaml", "route:\n  parentRefs: [{name: edge}]\n")]);
-    repository.analyze().is(Exit::Success, &["not checked: shop/values.yaml"]);
+    repository
+        .analyze()
+        .is(Exit::Success, &["not checked: shop/values.yaml"]);
 }
 
 #[test]
@@ -92,13 +121,18 @@ fn remote_chart_does_not_hide_a_mistyped_policy_target() {
         spec: {targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: shop-apis}], cors: {}}\n";
     let route = ROUTE.replace("name: shop,", "name: shop-api,");
     let all = joined(&[&route, SERVICE, policy, &release("shop", "shop", "{}")]);
-    Repository::with_gateway(&[("shop.yaml", &all)]).analyze().is(Exit::Success, &["EGX-1108"]);
+    Repository::with_gateway(&[("shop.yaml", &all)])
+        .analyze()
+        .is(Exit::Success, &["EGX-1108"]);
 }
 
 #[test]
 fn values_of_the_envoy_gateway_release_are_the_configuration() {
     let route = ROUTE
-        .replace("- name: cart", "- {group: gateway.envoyproxy.io, kind: Backend, name: cart}")
+        .replace(
+            "- name: cart",
+            "- {group: gateway.envoyproxy.io, kind: Backend, name: cart}",
+        )
         .replace("          port: 80\n", "");
     let backend = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {name: cart, namespace: shop}\n\
         spec: {endpoints: [{ip: {address: 192.0.2.10, port: 80}}]}\n";

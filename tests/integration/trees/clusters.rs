@@ -6,14 +6,22 @@ use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined, wrong_port};
 
 fn two_clusters() -> Repository {
     Repository::with(&[
-        ("production/all.yaml", &joined(&[&wrong_port(), SERVICE, CLASS, GATEWAY])),
+        (
+            "production/all.yaml",
+            &joined(&[&wrong_port(), SERVICE, CLASS, GATEWAY]),
+        ),
         ("staging/all.yaml", &joined(&[ROUTE, SERVICE, CLASS, GATEWAY])),
     ])
 }
 
 #[test]
 fn directories_that_define_the_same_objects_are_checked_separately() {
-    let parts = ["EGX-2201", "production/all.yaml:12", "in cluster production", "in cluster staging"];
+    let parts = [
+        "EGX-2201",
+        "production/all.yaml:12",
+        "in cluster production",
+        "in cluster staging",
+    ];
     two_clusters().analyze().is(Exit::Problem, &parts).lacks("EGX-9103");
 }
 
@@ -22,14 +30,20 @@ fn flag_or_path_selects_one_cluster() {
     let repository = two_clusters();
     repository.run("analyze TREE --cluster staging").is_clean(&[]);
     repository.run("analyze TREE/staging").is_clean(&[]);
-    repository.run("analyze TREE --cluster test").is(Exit::Usage, &["production, staging"]);
+    repository
+        .run("analyze TREE --cluster test")
+        .is(Exit::Usage, &["production, staging"]);
 }
 
 #[test]
 fn text_output_covers_each_cluster_and_json_needs_one() {
     let repository = two_clusters();
-    repository.run("status -A -f TREE").is(Exit::Problem, &["Cluster production", "Cluster staging"]);
-    repository.run("status -A -f TREE -o json").is(Exit::Usage, &["--cluster"]);
+    repository
+        .run("status -A -f TREE")
+        .is(Exit::Problem, &["Cluster production", "Cluster staging"]);
+    repository
+        .run("status -A -f TREE -o json")
+        .is(Exit::Usage, &["--cluster"]);
 }
 
 #[test]
@@ -40,7 +54,13 @@ fn overlays_of_one_base_are_checked_separately() {
         ("base/kustomization.yaml", "resources: [all.yaml]\n"),
         ("base/all.yaml", &joined(&[ROUTE, SERVICE, CLASS, GATEWAY])),
         ("overlays/dev/kustomization.yaml", "resources: [../../base]\n"),
-        ("overlays/prod/kustomization.yaml", &format!("resources: [../../base]\n{patch}")),
+        (
+            "overlays/prod/kustomization.yaml",
+            &format!("resources: [../../base]\n{patch}"),
+        ),
     ]);
-    repository.analyze().is(Exit::Problem, &["EGX-2201", ", in prod ", "1 finding:", "in cluster dev"]);
+    repository.analyze().is(
+        Exit::Problem,
+        &["EGX-2201", ", in prod ", "1 finding:", "in cluster dev"],
+    );
 }

@@ -29,10 +29,15 @@ impl Server {
         std::thread::spawn(move || {
             for mut stream in listener.incoming().flatten() {
                 counted.fetch_add(1, Ordering::SeqCst);
-                BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+                BufReader::new(&stream)
+                    .lines()
+                    .map_while(Result::ok)
+                    .find(String::is_empty);
                 let length = body.len();
-                let _ =
-                    write!(stream, "HTTP/1.1 200 OK\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{body}");
+                let _ = write!(
+                    stream,
+                    "HTTP/1.1 200 OK\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{body}"
+                );
             }
         });
         Self { url, connections }
@@ -54,7 +59,9 @@ fn shop(more: &str) -> Repository {
 
 /// A Route with an error.
 fn outsider() -> String {
-    wrong_port().replace("name: shop,", "name: outsider,").replace("shop.example", "outside.example")
+    wrong_port()
+        .replace("name: shop,", "name: outsider,")
+        .replace("shop.example", "outside.example")
 }
 
 fn transformer(kind: &str, fields: &str) -> String {
@@ -76,7 +83,9 @@ fn transformer_with_a_field_that_is_not_allowed_is_left_out_and_fetches_nothing(
         let repository = shop(&format!("transformers: [t.yaml, {}]\n", serde_json::json!(written)));
         repository.write("t.yaml", &written);
         for command in ["analyze TREE", "analyze -k TREE --download"] {
-            repository.run(command).is_clean(&["t.yaml of kustomization.yaml", "the transformer isn't run"]);
+            repository
+                .run(command)
+                .is_clean(&["t.yaml of kustomization.yaml", "the transformer isn't run"]);
         }
         assert_eq!(server.connections(), 0, "{written}");
     }
@@ -86,8 +95,14 @@ fn transformer_with_a_field_that_is_not_allowed_is_left_out_and_fetches_nothing(
 fn built_in_generator_and_validator_fetch_nothing() {
     let server = Server::with(ROUTE.to_owned());
     let repository = shop("generators: [generator.yaml]\nvalidators: [validator.yaml]\n");
-    repository.write("generator.yaml", &transformer("ConfigMapGenerator", &format!("files: ['{}']", server.url)));
-    repository.write("validator.yaml", &transformer("PatchTransformer", &format!("path: '{}'", server.url)));
+    repository.write(
+        "generator.yaml",
+        &transformer("ConfigMapGenerator", &format!("files: ['{}']", server.url)),
+    );
+    repository.write(
+        "validator.yaml",
+        &transformer("PatchTransformer", &format!("path: '{}'", server.url)),
+    );
     repository.analyze().is_clean(&["not checked: generator.yaml"]);
     assert_eq!(server.connections(), 0);
 }
@@ -97,15 +112,25 @@ fn transformer_with_known_fields_applies() {
     let repository = shop("transformers: [t.yaml]\n");
     let patch = "target: {kind: Service}\npatch: '- {op: replace, path: /spec/ports/0/port, value: 81}'";
     let labels = "labels: {team: a}\nfieldSpecs: [{path: metadata/labels, create: true}]";
-    let both = joined(&[&transformer("PatchTransformer", patch), &transformer("LabelTransformer", labels)]);
+    let both = joined(&[
+        &transformer("PatchTransformer", patch),
+        &transformer("LabelTransformer", labels),
+    ]);
     repository.write("t.yaml", &both);
-    repository.analyze().is(Exit::Problem, &["EGX-2201", "its ports are 81"]).lacks("not checked");
+    repository
+        .analyze()
+        .is(Exit::Problem, &["EGX-2201", "its ports are 81"])
+        .lacks("not checked");
 }
 
 #[test]
 fn unknown_field_of_a_kustomization_is_reported() {
-    shop("patchez: []\n").analyze().is_clean(&["not checked: `patchez` of kustomization.yaml"]);
-    shop("images: [{name: a, file: b}]\n").analyze().is(Exit::Problem, &["EGX-9105", "`images[0].file`"]);
+    shop("patchez: []\n")
+        .analyze()
+        .is_clean(&["not checked: `patchez` of kustomization.yaml"]);
+    shop("images: [{name: a, file: b}]\n")
+        .analyze()
+        .is(Exit::Problem, &["EGX-9105", "`images[0].file`"]);
 }
 
 #[test]
@@ -113,10 +138,14 @@ fn remote_resource_is_fetched_only_with_download() {
     let server = Server::with(outsider());
     let repository = shop(&format!("- {}\n", server.url));
     for command in ["analyze TREE", "analyze -k TREE"] {
-        repository.run(command).is_clean(&[&format!("not checked: {}", server.url)]);
+        repository
+            .run(command)
+            .is_clean(&[&format!("not checked: {}", server.url)]);
     }
     assert_eq!(server.connections(), 0);
-    repository.run("analyze TREE --download").is(Exit::Problem, &["shop/outsider"]);
+    repository
+        .run("analyze TREE --download")
+        .is(Exit::Problem, &["shop/outsider"]);
 }
 
 /// With `-k`, kustomize gets the kustomization itself if the copy lacks a file. Only the kernel stops this request.
@@ -125,14 +154,21 @@ fn remote_resource_is_fetched_only_with_download() {
 fn kustomize_that_is_given_a_url_cannot_connect_without_download() {
     let server = Server::with(wrong_port());
     let repository = shop(&format!("patches: [{{path: '{}'}}]\n", server.url));
-    repository.run("analyze -k TREE").is(Exit::BadInput, &["socket: permission denied", "--download"]);
+    repository
+        .run("analyze -k TREE")
+        .is(Exit::BadInput, &["socket: permission denied", "--download"]);
     assert_eq!(server.connections(), 0);
-    repository.run("analyze -k TREE --download").is(Exit::Problem, &["EGX-2201"]);
+    repository
+        .run("analyze -k TREE --download")
+        .is(Exit::Problem, &["EGX-2201"]);
 }
 
 #[test]
 fn url_that_is_a_local_path_is_refused_with_download() {
-    let outside = Repository::with(&[("kustomization.yaml", "resources: [route.yaml]\n"), ("route.yaml", &outsider())]);
+    let outside = Repository::with(&[
+        ("kustomization.yaml", "resources: [route.yaml]\n"),
+        ("route.yaml", &outsider()),
+    ]);
     let (path, up) = (outside.0.path().display(), "/..".repeat(12));
     for reference in [
         format!("a:/{up}{path}"),
@@ -145,17 +181,26 @@ fn url_that_is_a_local_path_is_refused_with_download() {
     ] {
         let repository = shop(&format!("- '{reference}'\n"));
         for command in ["analyze TREE --download", "analyze -k TREE --download"] {
-            repository.run(command).is_clean(&["could name a path outside the tree"]).lacks("shop/outsider");
+            repository
+                .run(command)
+                .is_clean(&["could name a path outside the tree"])
+                .lacks("shop/outsider");
         }
     }
 }
 
 #[test]
 fn only_base_outside_the_work_tree_is_not_read_with_k() {
-    let outside = Repository::with(&[("kustomization.yaml", "resources: [route.yaml]\n"), ("route.yaml", &outsider())]);
+    let outside = Repository::with(&[
+        ("kustomization.yaml", "resources: [route.yaml]\n"),
+        ("route.yaml", &outsider()),
+    ]);
     let kustomization = format!("resources: [../{}]\n", outside.0.path().file_name().unwrap().display());
     let repository = Repository::with(&[(".git/HEAD", ""), ("kustomization.yaml", &kustomization)]);
-    repository.run("analyze -k TREE").is(Exit::Success, &["outside the tree"]).lacks("shop/outsider");
+    repository
+        .run("analyze -k TREE")
+        .is(Exit::Success, &["outside the tree"])
+        .lacks("shop/outsider");
 }
 
 #[test]
@@ -177,7 +222,13 @@ fn ignore_file_that_is_a_link_or_a_pipe_is_not_read() {
             repository.analyze().is_clean(&[]);
             std::fs::remove_file(&path).unwrap();
         }
-        assert!(std::process::Command::new("mkfifo").arg(&path).status().unwrap().success());
+        assert!(
+            std::process::Command::new("mkfifo")
+                .arg(&path)
+                .status()
+                .unwrap()
+                .success()
+        );
         repository.analyze().is_clean(&[]);
         std::fs::remove_file(&path).unwrap();
         repository.write(name, "route.yaml\n");
@@ -201,9 +252,17 @@ fn nearest_ignore_file_takes_precedence_and_those_of_parents_apply() {
 #[test]
 fn manifest_that_is_a_pipe_is_not_opened() {
     let repository = Repository::with_gateway(&[("shop.yaml", &joined(&[ROUTE, SERVICE]))]);
-    assert!(std::process::Command::new("mkfifo").arg(repository.path("pipe.yaml")).status().unwrap().success());
+    assert!(
+        std::process::Command::new("mkfifo")
+            .arg(repository.path("pipe.yaml"))
+            .status()
+            .unwrap()
+            .success()
+    );
     repository.analyze().is_clean(&[]);
-    repository.run("translate -f TREE").is(Exit::BadInput, &["pipe.yaml: it isn't a regular file"]);
+    repository
+        .run("translate -f TREE")
+        .is(Exit::BadInput, &["pipe.yaml: it isn't a regular file"]);
 }
 
 #[test]
@@ -212,9 +271,15 @@ fn chart_directory_in_the_tree_may_not_link_outside() {
     let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", "{}"))]);
     write_chart(&repository, ".copies/app");
     repository.run("analyze TREE --chart-dir TREE/.copies").is_clean(&[]);
-    symlink(outside.path("route.yaml"), repository.path(".copies/app/templates/route.yaml")).unwrap();
+    symlink(
+        outside.path("route.yaml"),
+        repository.path(".copies/app/templates/route.yaml"),
+    )
+    .unwrap();
     let output = repository.run("analyze TREE --chart-dir TREE/.copies");
-    output.is(Exit::Success, &["has a link that isn't followed"]).lacks("shop/outsider");
+    output
+        .is(Exit::Success, &["has a link that isn't followed"])
+        .lacks("shop/outsider");
 }
 
 /// The commands that take the output of kustomize as it is, and need no agent.
@@ -225,12 +290,19 @@ fn translate_with_k_prints_the_same_as_for_the_output_of_kubectl() {
     let repository = Repository::with(&[
         ("base/kustomization.yaml", "resources: [all.yaml]\n"),
         ("base/all.yaml", &joined(&[CLASS, GATEWAY, ROUTE, SERVICE])),
-        ("prod/host.yaml", "- {op: replace, path: /spec/hostnames/0, value: prod.example.com}\n"),
+        (
+            "prod/host.yaml",
+            "- {op: replace, path: /spec/hostnames/0, value: prod.example.com}\n",
+        ),
     ]);
     let target = "{group: gateway.networking.k8s.io, version: v1, kind: HTTPRoute, name: shop}";
     let overlay = format!("resources: [../base]\npatchesJson6902: [{{path: host.yaml, target: {target}}}]\n");
     repository.write("prod/kustomization.yaml", &overlay);
-    let built = std::process::Command::new("kubectl").arg("kustomize").arg(repository.path("prod")).output().unwrap();
+    let built = std::process::Command::new("kubectl")
+        .arg("kustomize")
+        .arg(repository.path("prod"))
+        .output()
+        .unwrap();
     repository.write("built.yaml", &String::from_utf8(built.stdout).unwrap());
     let expected = repository.run("translate -f TREE/built.yaml --to ir");
     expected.is(Exit::Success, &["prod.example.com"]);
@@ -244,10 +316,14 @@ fn plain_commands_with_k_fetch_a_remote_resource_only_with_download() {
     let server = Server::with(outsider());
     let repository = shop(&format!("- {}\n", server.url));
     for command in PLAIN_COMMANDS {
-        repository.run(&format!("{command} -k TREE")).is(Exit::BadInput, &[&server.url, "pass --download"]);
+        repository
+            .run(&format!("{command} -k TREE"))
+            .is(Exit::BadInput, &[&server.url, "pass --download"]);
     }
     assert_eq!(server.connections(), 0);
-    repository.run("translate -k TREE --download").is(Exit::Success, &["outsider"]);
+    repository
+        .run("translate -k TREE --download")
+        .is(Exit::Success, &["outsider"]);
 }
 
 #[cfg(target_os = "linux")]
@@ -255,37 +331,59 @@ fn plain_commands_with_k_fetch_a_remote_resource_only_with_download() {
 fn translate_with_k_cannot_connect_without_download() {
     let server = Server::with(wrong_port());
     let repository = shop(&format!("patches: [{{path: '{}'}}]\n", server.url));
-    repository.run("translate -k TREE").is(Exit::BadInput, &["socket: permission denied", "--download"]);
+    repository
+        .run("translate -k TREE")
+        .is(Exit::BadInput, &["socket: permission denied", "--download"]);
     assert_eq!(server.connections(), 0);
 }
 
 #[test]
 fn translate_with_k_refuses_what_a_tree_leaves_out() {
-    let outside = Repository::with(&[("kustomization.yaml", "resources: [route.yaml]\n"), ("route.yaml", &outsider())]);
+    let outside = Repository::with(&[
+        ("kustomization.yaml", "resources: [route.yaml]\n"),
+        ("route.yaml", &outsider()),
+    ]);
     let base = format!("- ../{}\n", outside.0.path().file_name().unwrap().display());
     for (more, why) in [
         (base.as_str(), "outside the tree"),
-        ("secretGenerator: [{name: git, files: [.git/HEAD]}]\n", "outside the tree"),
+        (
+            "secretGenerator: [{name: git, files: [.git/HEAD]}]\n",
+            "outside the tree",
+        ),
         ("Bases: []\n", "the field is unknown"),
         ("images: [{name: a, file: b}]\n", "`images[0].file`"),
         ("validators: [validator.yaml]\n", "validators aren't run"),
     ] {
-        shop(more).run("translate -k TREE").is(Exit::BadInput, &[why, "build them yourself"]);
+        shop(more)
+            .run("translate -k TREE")
+            .is(Exit::BadInput, &[why, "build them yourself"]);
     }
 }
 
 #[test]
 fn base_that_only_kustomize_would_see_is_not_read_with_k() {
-    let outside = Repository::with(&[("kustomization.yaml", "resources: [route.yaml]\n"), ("route.yaml", &outsider())]);
+    let outside = Repository::with(&[
+        ("kustomization.yaml", "resources: [route.yaml]\n"),
+        ("route.yaml", &outsider()),
+    ]);
     let base = format!("../{}", outside.0.path().file_name().unwrap().display());
     for (more, why) in [
         (format!("- !!binary {}\n", STANDARD.encode(&base)), "a YAML tag"),
         (format!("- missing.yaml\n<<: {{resources: [{base}]}}\n"), "a merge key"),
-        (format!("commonLabels: {{}}\n<<: {{resources: [{base}]}}\n"), "a merge key"),
-        (format!("#\u{85}- !!binary {}\n", STANDARD.encode(&base)), "a Unicode line break"),
+        (
+            format!("commonLabels: {{}}\n<<: {{resources: [{base}]}}\n"),
+            "a merge key",
+        ),
+        (
+            format!("#\u{85}- !!binary {}\n", STANDARD.encode(&base)),
+            "a Unicode line break",
+        ),
     ] {
         let repository = shop(&more);
-        repository.run("translate -k TREE").is(Exit::BadInput, &[why]).lacks("outsider");
+        repository
+            .run("translate -k TREE")
+            .is(Exit::BadInput, &[why])
+            .lacks("outsider");
         repository.run("analyze -k TREE").lacks("outsider");
     }
 }
@@ -293,24 +391,45 @@ fn base_that_only_kustomize_would_see_is_not_read_with_k() {
 #[test]
 fn translate_with_k_runs_built_in_plugins_that_name_files_of_the_tree() {
     let repository = shop("transformers: [patch.yaml]\ngenerators: [generator.yaml]\n");
-    repository.write("patch.yaml", &transformer("PatchTransformer", "path: ops.json\ntarget: {kind: HTTPRoute}"));
-    repository.write("ops.json", r#"[{"op": "replace", "path": "/spec/hostnames/0", "value": "new.example.com"}]"#);
-    repository.write("generator.yaml", &transformer("ConfigMapGenerator", "files: [key=ops.json]"));
-    repository.run("translate -k TREE").is(Exit::Success, &["new.example.com"]);
+    repository.write(
+        "patch.yaml",
+        &transformer("PatchTransformer", "path: ops.json\ntarget: {kind: HTTPRoute}"),
+    );
+    repository.write(
+        "ops.json",
+        r#"[{"op": "replace", "path": "/spec/hostnames/0", "value": "new.example.com"}]"#,
+    );
+    repository.write(
+        "generator.yaml",
+        &transformer("ConfigMapGenerator", "files: [key=ops.json]"),
+    );
+    repository
+        .run("translate -k TREE")
+        .is(Exit::Success, &["new.example.com"]);
 
-    repository.write("generator.yaml", &transformer("ConfigMapGenerator", "files: [key=.git/HEAD]"));
-    repository.run("translate -k TREE").is(Exit::BadInput, &[".git/HEAD", "outside the tree"]);
+    repository.write(
+        "generator.yaml",
+        &transformer("ConfigMapGenerator", "files: [key=.git/HEAD]"),
+    );
+    repository
+        .run("translate -k TREE")
+        .is(Exit::BadInput, &[".git/HEAD", "outside the tree"]);
 }
 
 #[test]
 fn translate_with_k_checks_a_linked_base_from_its_target() {
-    let outside = Repository::with(&[("kustomization.yaml", "resources: [route.yaml]\n"), ("route.yaml", &outsider())]);
+    let outside = Repository::with(&[
+        ("kustomization.yaml", "resources: [route.yaml]\n"),
+        ("route.yaml", &outsider()),
+    ]);
     let name = outside.0.path().file_name().unwrap().display();
     let repository = shop("- apps/link\n");
     repository.write("base/kustomization.yaml", &format!("resources: [../../{name}]\n"));
     std::fs::create_dir(repository.path("apps")).unwrap();
     symlink("../base", repository.path("apps/link")).unwrap();
-    repository.run("translate -k TREE").is(Exit::BadInput, &["outside the tree"]);
+    repository
+        .run("translate -k TREE")
+        .is(Exit::BadInput, &["outside the tree"]);
 }
 
 #[test]
@@ -318,6 +437,12 @@ fn kustomization_that_links_outside_the_tree_is_named() {
     let outside = Repository::with(&[("kustomization.yaml", "resources: []\n")]);
     let repository = Repository::with_gateway(&[("shop.yaml", &joined(&[ROUTE, SERVICE]))]);
     std::fs::create_dir(repository.path("other")).unwrap();
-    symlink(outside.path("kustomization.yaml"), repository.path("other/kustomization.yaml")).unwrap();
-    repository.analyze().is_clean(&["not checked: other/kustomization.yaml", "outside the tree"]);
+    symlink(
+        outside.path("kustomization.yaml"),
+        repository.path("other/kustomization.yaml"),
+    )
+    .unwrap();
+    repository
+        .analyze()
+        .is_clean(&["not checked: other/kustomization.yaml", "outside the tree"]);
 }

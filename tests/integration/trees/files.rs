@@ -8,15 +8,22 @@ use super::{ROUTE, Repository, SERVICE, joined, wrong_port};
 fn files_that_are_no_manifests_are_counted_in_one_line_unless_named() {
     let repository = Repository::with_gateway(&[
         ("shop.yaml", &joined(&[ROUTE, SERVICE])),
-        ("ansible/site.yml", "- hosts: all\n  tasks: [{debug: {msg: \"{{ a }}\"}}]\n"),
+        (
+            "ansible/site.yml",
+            "- hosts: all\n  tasks: [{debug: {msg: \"{{ a }}\"}}]\n",
+        ),
         ("package.json", r#"{"name": "shop"}"#),
         ("talos.yaml", "machine: {type: worker}\n"),
         ("locked.yaml", "\0GITCRYPT\0text"),
     ]);
     repository.analyze().is_clean(&["skipped: 4 files"]);
-    repository.run("analyze -f TREE/talos.yaml").is(Exit::BadInput, &["talos.yaml"]);
+    repository
+        .run("analyze -f TREE/talos.yaml")
+        .is(Exit::BadInput, &["talos.yaml"]);
     repository.write("shop.yaml", &joined(&[&wrong_port(), SERVICE]));
-    repository.analyze().is(Exit::Problem, &["EGX-2201", "shop.yaml:12", "skipped: 4 files"]);
+    repository
+        .analyze()
+        .is(Exit::Problem, &["EGX-2201", "shop.yaml:12", "skipped: 4 files"]);
 }
 
 #[test]
@@ -24,38 +31,57 @@ fn broken_manifest_of_a_gateway_kind_is_an_error_unless_suppressed() {
     let broken = ROUTE.replace("port: 80", "port: [");
     let repository = Repository::with_gateway(&[("shop.yaml", &broken)]);
     repository.analyze().is(Exit::BadInput, &["EGX-9102", "shop.yaml:"]);
-    repository.run("analyze TREE --suppress EGX-9102").is(Exit::Success, &["suppressed"]);
+    repository
+        .run("analyze TREE --suppress EGX-9102")
+        .is(Exit::Success, &["suppressed"]);
 }
 
 #[test]
 fn ignored_and_excluded_files_are_not_read() {
-    let other = |name| wrong_port().replace("name: shop,", name).replace("shop.example", "old.example");
+    let other = |name| {
+        wrong_port()
+            .replace("name: shop,", name)
+            .replace("shop.example", "old.example")
+    };
     let repository = Repository::with_gateway(&[
         ("shop.yaml", &joined(&[ROUTE, SERVICE])),
         (".gitignore", "build/\n"),
         ("build/route.yaml", &other("name: built,")),
         ("archive/route.yaml", &other("name: archived,")),
     ]);
-    repository.analyze().is(Exit::Problem, &["shop/archived"]).lacks("shop/built");
+    repository
+        .analyze()
+        .is(Exit::Problem, &["shop/archived"])
+        .lacks("shop/built");
     repository.run("analyze TREE --exclude archive").is_clean(&[]);
 }
 
 #[test]
 fn result_says_so_if_no_route_was_checked() {
-    Repository::with(&[("cart.yaml", SERVICE)]).analyze().is(Exit::Success, &["checked: no Gateway and no Route"]);
+    Repository::with(&[("cart.yaml", SERVICE)])
+        .analyze()
+        .is(Exit::Success, &["checked: no Gateway and no Route"]);
 }
 
 #[test]
 fn findings_with_one_cause_are_one() {
-    let second = wrong_port().replace("name: shop,", "name: second,").replace("shop.example", "second.example");
+    let second = wrong_port()
+        .replace("name: shop,", "name: second,")
+        .replace("shop.example", "second.example");
     let repository = Repository::with_gateway(&[("a.yaml", &wrong_port()), ("b.yaml", &second), ("c.yaml", SERVICE)]);
-    repository.analyze().is(Exit::Problem, &["1 finding:", "a.yaml:12", "b.yaml:12"]);
+    repository
+        .analyze()
+        .is(Exit::Problem, &["1 finding:", "a.yaml:12", "b.yaml:12"]);
 }
 
 #[test]
 fn objects_of_another_controller_are_no_findings() {
-    let class = super::CLASS.replace("name: eg", "name: other").replace("gateway.envoyproxy.io", "example.net");
-    let gateway = super::GATEWAY.replace("name: edge", "name: guest").replace("Name: eg", "Name: other");
+    let class = super::CLASS
+        .replace("name: eg", "name: other")
+        .replace("gateway.envoyproxy.io", "example.net");
+    let gateway = super::GATEWAY
+        .replace("name: edge", "name: guest")
+        .replace("Name: eg", "Name: other");
     let repository = Repository::with_gateway(&[("all.yaml", &joined(&[ROUTE, SERVICE, &class, &gateway]))]);
     repository.analyze().is_clean(&["1 Gateway of another controller"]);
 }
@@ -72,6 +98,9 @@ fn every_offline_command_reads_the_tree_through_kustomize() {
         ("trace http://shop.example.com/", "shop/cart"),
         ("graph -A", "cart"),
     ] {
-        repository.run(&format!("{command} -f TREE")).is(Exit::Success, &[part]).lacks("default/");
+        repository
+            .run(&format!("{command} -f TREE"))
+            .is(Exit::Success, &[part])
+            .lacks("default/");
     }
 }

@@ -9,7 +9,10 @@ const FIX: &str = "explain httproute/shop -n shop -f TREE --fix=apply";
 #[test]
 fn fix_is_written_to_the_source_of_a_kustomization() {
     let repository = Repository::with_gateway(&[
-        ("shop/kustomization.yaml", "namespace: shop\nresources: [route.yaml, service.yaml]\n"),
+        (
+            "shop/kustomization.yaml",
+            "namespace: shop\nresources: [route.yaml, service.yaml]\n",
+        ),
         ("shop/route.yaml", &without_namespace(&wrong_port())),
         ("shop/service.yaml", SERVICE),
     ]);
@@ -20,9 +23,13 @@ fn fix_is_written_to_the_source_of_a_kustomization() {
 #[test]
 fn namespace_that_is_only_assumed_is_not_written() {
     let shop = joined(&[&ROUTE.replace("      namespace: infra\n", ""), SERVICE]);
-    let repository =
-        Repository::with(&[("gateway.yaml", &without_namespace(&joined(&[CLASS, GATEWAY]))), ("shop.yaml", &shop)]);
-    repository.run("explain httproute/shop -f TREE --fix=apply").is(Exit::Problem, &["`default` is only assumed"]);
+    let repository = Repository::with(&[
+        ("gateway.yaml", &without_namespace(&joined(&[CLASS, GATEWAY]))),
+        ("shop.yaml", &shop),
+    ]);
+    repository
+        .run("explain httproute/shop -f TREE --fix=apply")
+        .is(Exit::Problem, &["`default` is only assumed"]);
     assert_eq!(repository.read("shop.yaml"), shop);
 }
 
@@ -63,7 +70,11 @@ fn object(kind: &str, key: &str, spec: &str) -> String {
 }
 
 fn gateway(name: &str, listeners: &[&str]) -> String {
-    object("Gateway", &format!("infra/{name}"), &format!("gatewayClassName: eg, listeners: [{}]", listeners.join(", ")))
+    object(
+        "Gateway",
+        &format!("infra/{name}"),
+        &format!("gatewayClassName: eg, listeners: [{}]", listeners.join(", ")),
+    )
 }
 
 fn https(namespaces: &str) -> String {
@@ -72,7 +83,11 @@ fn https(namespaces: &str) -> String {
 }
 
 fn certificate(secret: &str, hostname: &str) -> String {
-    object("Certificate", &format!("infra/{secret}"), &format!("secretName: {secret}, dnsNames: ['{hostname}']"))
+    object(
+        "Certificate",
+        &format!("infra/{secret}"),
+        &format!("secretName: {secret}, dnsNames: ['{hostname}']"),
+    )
 }
 
 fn service(key: &str) -> String {
@@ -88,7 +103,11 @@ fn route(key: &str, parents: &str) -> String {
 }
 
 fn policy(key: &str, target: &str, settings: &str) -> String {
-    object("SecurityPolicy", key, &format!("targetRefs: [{{group: gateway.networking.k8s.io, {target}}}], {settings}"))
+    object(
+        "SecurityPolicy",
+        key,
+        &format!("targetRefs: [{{group: gateway.networking.k8s.io, {target}}}], {settings}"),
+    )
 }
 
 fn repository(documents: &[&str]) -> Repository {
@@ -115,15 +134,27 @@ fn missing_gateway_with_two_candidates_names_the_nearest_first_and_applies_none(
     let (external, internal) = (gateway("envoy-external", &[HTTP]), gateway("envoy-internal", &[HTTP]));
     let admin = route("admin/admin", "{name: internal, namespace: kube-system}");
     let output = not_fixed("httproute/admin -n admin", &[&external, &internal, &admin]);
-    assert_in_order(output.is(Exit::Problem, &[]), "Gateway infra/envoy-internal", "Gateway infra/envoy-external");
+    assert_in_order(
+        output.is(Exit::Problem, &[]),
+        "Gateway infra/envoy-internal",
+        "Gateway infra/envoy-external",
+    );
     let analysis = repository(&[&external, &internal, &admin]).analyze();
-    assert_in_order(&analysis, "Gateway infra/envoy-internal", "Gateway infra/envoy-external");
+    assert_in_order(
+        &analysis,
+        "Gateway infra/envoy-internal",
+        "Gateway infra/envoy-external",
+    );
 }
 
 #[test]
 fn only_gateway_with_another_name_is_a_guess_and_is_not_applied() {
-    for (wanted, existing) in [("internal", "external"), ("edge-1", "edge-2"), ("edge-a", "edge-b"), ("vpn", "public")]
-    {
+    for (wanted, existing) in [
+        ("internal", "external"),
+        ("edge-1", "edge-2"),
+        ("edge-a", "edge-b"),
+        ("vpn", "public"),
+    ] {
         let admin = route("admin/admin", &format!("{{name: {wanted}, namespace: infra}}"));
         not_fixed("httproute/admin -n admin", &[&gateway(existing, &[HTTP]), &admin])
             .is(Exit::Problem, &[&format!("if you meant Gateway infra/{existing}")]);
@@ -139,14 +170,22 @@ fn several_candidates_of_any_kind_are_all_named_and_none_is_applied() {
     not_fixed(explain, &[&edge, &misspelled, &service("shop/shoes")])
         .is(Exit::Problem, &["Service shop?", "Service shoes?"]);
 
-    let two_ports = shop.replace("ports: [{port: 80}]", "ports: [{name: a, port: 9000}, {name: b, port: 81}]");
+    let two_ports = shop.replace(
+        "ports: [{port: 80}]",
+        "ports: [{name: a, port: 9000}, {name: b, port: 81}]",
+    );
     assert_in_order(&not_fixed(explain, &[&edge, &two_ports]), "port: 81", "port: 9000");
 
     let two_listeners = gateway("edge", &[HTTP, &HTTP.replace("http,", "inner,").replace("80", "81")]);
     for parent in ["sectionName: web", "port: 82"] {
         let shop = route("shop/shop", &format!("{{name: edge, namespace: infra, {parent}}}"));
         let output = not_fixed(explain, &[&two_listeners, &shop]);
-        assert_eq!(output.is(Exit::Problem, &[]).1.matches("by hand: set").count(), 2, "{}", output.1);
+        assert_eq!(
+            output.is(Exit::Problem, &[]).1.matches("by hand: set").count(),
+            2,
+            "{}",
+            output.1
+        );
     }
 
     let namesake = edge.replace("namespace: infra", "namespace: vpn");
@@ -154,12 +193,19 @@ fn several_candidates_of_any_kind_are_all_named_and_none_is_applied() {
         .is(Exit::Problem, &["infra/edge", "vpn/edge"]);
     not_fixed(explain, &[&edge, &namesake, &route("shop/shop", "")]).is(Exit::Problem, &["infra/edge", "vpn/edge"]);
 
-    let classes = [&CLASS.replace("name: eg", "name: inner"), &edge.replace("ClassName: eg", "ClassName: old"), &shop];
+    let classes = [
+        &CLASS.replace("name: eg", "name: inner"),
+        &edge.replace("ClassName: eg", "ClassName: old"),
+        &shop,
+    ];
     not_fixed(explain, &classes.map(String::as_str)).is(Exit::Problem, &["ClassName: eg", "ClassName: inner"]);
 
     let guard = policy("shop/guard", "kind: HTTPRoute, name: shops", OFFICE_ONLY);
-    not_fixed("securitypolicy/guard -n shop", &[&edge, &shop, &route("shop/shoes", EDGE), &guard])
-        .is(Exit::Success, &["HTTPRoute shop?", "HTTPRoute shoes?"]);
+    not_fixed(
+        "securitypolicy/guard -n shop",
+        &[&edge, &shop, &route("shop/shoes", EDGE), &guard],
+    )
+    .is(Exit::Success, &["HTTPRoute shop?", "HTTPRoute shoes?"]);
 }
 
 #[test]
@@ -168,9 +214,16 @@ fn route_is_not_moved_to_a_listener_with_less_protection() {
     not_fixed("httproute/shop -n shop", &[&gateway("edge", &[HTTP]), &shop]).is(Exit::Problem, &["by hand"]);
 
     let inner = format!("{{name: https, protocol: HTTP, port: 81, allowedRoutes: {{namespaces: {ONLY_ADMIN}}}}}");
-    let guard = policy("infra/guard", "kind: Gateway, name: edge, sectionName: https", OFFICE_ONLY);
+    let guard = policy(
+        "infra/guard",
+        "kind: Gateway, name: edge, sectionName: https",
+        OFFICE_ONLY,
+    );
     let repository = repository(&[&gateway("edge", &[HTTP, &inner]), &guard, &shop]);
-    repository.run(FIX).is(Exit::Success, &["values: [admin, shop]", "with authorization"]).lacks("sectionName: http`");
+    repository
+        .run(FIX)
+        .is(Exit::Success, &["values: [admin, shop]", "with authorization"])
+        .lacks("sectionName: http`");
 }
 
 /// A Gateway with a protected HTTPS listener for namespace admin and a TCP listener, and a Route in namespace blog.
@@ -178,7 +231,11 @@ fn blog_outside_the_selector() -> String {
     joined(&[
         &gateway("edge", &[&https(ONLY_ADMIN), "{name: sftp, port: 2222, protocol: TCP}"]),
         &certificate("edge-tls", "*.example.com"),
-        &policy("infra/office", "kind: Gateway, name: edge, sectionName: https", OFFICE_ONLY),
+        &policy(
+            "infra/office",
+            "kind: Gateway, name: edge, sectionName: https",
+            OFFICE_ONLY,
+        ),
         &route("admin/admin", EDGE),
         &route("blog/blog", EDGE),
     ])
@@ -188,13 +245,24 @@ fn blog_outside_the_selector() -> String {
 fn namespace_outside_the_selector_gives_one_finding_whose_fix_adds_it() {
     let repository = repository(&[&blog_outside_the_selector()]);
     let analysis = repository.analyze();
-    assert_eq!(analysis.is(Exit::Problem, &["EGX-1204"]).1.matches("EGX-").count(), 1, "{}", analysis.1);
+    assert_eq!(
+        analysis.is(Exit::Problem, &["EGX-1204"]).1.matches("EGX-").count(),
+        1,
+        "{}",
+        analysis.1
+    );
     let reachable =
         "https://blog.example.com:443/ (HTTPRoute blog/blog at Gateway infra/edge), with TLS and authorization";
-    repository.run("explain httproute/blog -n blog -f TREE --fix").is(Exit::Problem, &["kubectl patch", reachable]);
-    repository.run("explain httproute/blog -n blog -f TREE --fix=apply").is(Exit::Success, &[reachable]);
+    repository
+        .run("explain httproute/blog -n blog -f TREE --fix")
+        .is(Exit::Problem, &["kubectl patch", reachable]);
+    repository
+        .run("explain httproute/blog -n blog -f TREE --fix=apply")
+        .is(Exit::Success, &[reachable]);
     repository.analyze().is(Exit::Success, &["no findings"]);
-    repository.run("trace http://admin.example.com/ -f TREE").is(Exit::Problem, &["no connection"]);
+    repository
+        .run("trace http://admin.example.com/ -f TREE")
+        .is(Exit::Problem, &["no connection"]);
 }
 
 #[test]
@@ -202,16 +270,31 @@ fn fix_that_makes_another_route_reachable_needs_that_route_named() {
     let documents = [&*blog_outside_the_selector(), &route("blog/drafts", EDGE)];
     not_fixed("httproute/blog -n blog", &documents).is(Exit::Problem, &["also makes HTTPRoute blog/drafts reachable"]);
     let repository = repository(&documents);
-    repository.run("explain httproute/blog -n blog -f TREE --fix").lacks("kubectl patch");
+    repository
+        .run("explain httproute/blog -n blog -f TREE --fix")
+        .lacks("kubectl patch");
     repository
         .run("explain httproute/blog httproute/drafts -n blog -f TREE --fix=apply")
-        .is(Exit::Success, &["https://blog.example.com", "https://drafts.example.com"]);
+        .is(
+            Exit::Success,
+            &["https://blog.example.com", "https://drafts.example.com"],
+        );
 }
 
 #[test]
 fn unknown_field_like_one_that_is_set_is_removed_and_overwrites_nothing() {
-    let (edge, shop, admin) = (gateway("edge", &[HTTP]), route("shop/shop", EDGE), route("shop/admin", EDGE));
-    let guard = |more: &str| policy("shop/office", &format!("kind: HTTPRoute, name: admin{more}"), OFFICE_ONLY);
+    let (edge, shop, admin) = (
+        gateway("edge", &[HTTP]),
+        route("shop/shop", EDGE),
+        route("shop/admin", EDGE),
+    );
+    let guard = |more: &str| {
+        policy(
+            "shop/office",
+            &format!("kind: HTTPRoute, name: admin{more}"),
+            OFFICE_ONLY,
+        )
+    };
     let repository = repository(&[&edge, &shop, &admin, &guard(", namespace: shop")]);
     repository
         .run("explain securitypolicy/office -n shop -f TREE --fix=apply")
@@ -225,45 +308,78 @@ fn fix_that_overrides_the_authorization_of_the_gateway_is_refused() {
     let office = policy("infra/office", "kind: Gateway, name: edge", OFFICE_ONLY);
     let by_expression = "rules: [{matches: [{path: {type: RegularExpression, value: '/a.*'}}], ";
     let shop = route("shop/shop", EDGE).replace("rules: [{", by_expression);
-    for settings in ["cors: {allowOrigins: ['https://a.example.com']}", "authorization: {defaultAction: Allow}"] {
+    for settings in [
+        "cors: {allowOrigins: ['https://a.example.com']}",
+        "authorization: {defaultAction: Allow}",
+    ] {
         let own = policy("shop/own", "kind: HTTPRoute, name: shpo", settings);
-        not_fixed("securitypolicy/own -n shop", &[&gateway("edge", &[HTTP]), &office, &shop, &own])
-            .is(Exit::Problem, &["would lose authorization"]);
+        not_fixed(
+            "securitypolicy/own -n shop",
+            &[&gateway("edge", &[HTTP]), &office, &shop, &own],
+        )
+        .is(Exit::Problem, &["would lose authorization"]);
     }
 }
 
 #[test]
 fn fix_that_overrides_the_authorization_of_a_tcp_listener_is_refused() {
     let edge = gateway("edge", &["{name: db, port: 5432, protocol: TCP}"]);
-    let db =
-        object("TCPRoute", "infra/data", "parentRefs: [{name: edge}], rules: [{backendRefs: [{name: db, port: 80}]}]");
+    let db = object(
+        "TCPRoute",
+        "infra/data",
+        "parentRefs: [{name: edge}], rules: [{backendRefs: [{name: db, port: 80}]}]",
+    );
     let office = policy("infra/office", "kind: Gateway, name: edge", OFFICE_ONLY);
-    let own = policy("infra/own", "kind: TCPRoute, name: dtaa", "authorization: {defaultAction: Allow}");
-    not_fixed("securitypolicy/own -n infra", &[&edge, &db, &service("infra/db"), &office, &own])
-        .is(Exit::Problem, &["tcp://*:5432 (TCPRoute infra/data) would lose authorization"]);
+    let own = policy(
+        "infra/own",
+        "kind: TCPRoute, name: dtaa",
+        "authorization: {defaultAction: Allow}",
+    );
+    not_fixed(
+        "securitypolicy/own -n infra",
+        &[&edge, &db, &service("infra/db"), &office, &own],
+    )
+    .is(
+        Exit::Problem,
+        &["tcp://*:5432 (TCPRoute infra/data) would lose authorization"],
+    );
 }
 
 #[test]
 fn fix_that_adds_a_plain_way_to_a_route_with_tls_is_refused() {
     let parents = "{name: edge, namespace: infra, sectionName: https}, {name: plian, namespace: infra}";
-    let (edge, tls) = (gateway("edge", &[&https("{from: All}")]), certificate("edge-tls", "*.example.com"));
-    not_fixed("httproute/shop -n shop", &[&edge, &tls, &gateway("plain", &[HTTP]), &route("shop/shop", parents)])
-        .is(Exit::Problem, &["would lose TLS"]);
+    let (edge, tls) = (
+        gateway("edge", &[&https("{from: All}")]),
+        certificate("edge-tls", "*.example.com"),
+    );
+    not_fixed(
+        "httproute/shop -n shop",
+        &[&edge, &tls, &gateway("plain", &[HTTP]), &route("shop/shop", parents)],
+    )
+    .is(Exit::Problem, &["would lose TLS"]);
 }
 
 #[test]
 fn fix_that_takes_requests_from_another_route_is_refused_unless_that_one_keeps_precedence() {
     let with_path = |route: String, path: &str| {
         let matches = format!("rules: [{{matches: [{{path: {{value: {path}}}}}], ");
-        route.replace("rules: [{", &matches).replace("site.example", "shop.example")
+        route
+            .replace("rules: [{", &matches)
+            .replace("site.example", "shop.example")
     };
     let (edge, misspelled) = (gateway("edge", &[HTTP]), "{name: egde, namespace: infra}");
-    let documents =
-        |own, other| [with_path(route("shop/shop", misspelled), own), with_path(route("shop/site", EDGE), other)];
+    let documents = |own, other| {
+        [
+            with_path(route("shop/shop", misspelled), own),
+            with_path(route("shop/site", EDGE), other),
+        ]
+    };
     let [own, other] = documents("/cart", "/");
     not_fixed("httproute/shop -n shop", &[&edge, &own, &other]).is(Exit::Problem, &["from HTTPRoute shop/site"]);
     let [own, other] = documents("/", "/cart");
-    repository(&[&edge, &own, &other]).run(FIX).is(Exit::Success, &["without TLS or authentication"]);
+    repository(&[&edge, &own, &other])
+        .run(FIX)
+        .is(Exit::Success, &["without TLS or authentication"]);
 }
 
 #[test]
@@ -283,9 +399,12 @@ fn fix_that_makes_an_allow_list_trust_a_header_is_refused() {
 fn certificate_for_other_hostnames_is_not_offered() {
     let (edge, shop) = (gateway("edge", &[&https("{from: All}")]), route("shop/shop", EDGE));
     let user = gateway("other", &[&https("{from: Same}").replace("edge-tls", "edge-tlz")]);
-    not_fixed("httproute/shop -n shop", &[&edge, &user, &shop, &certificate("edge-tlz", "www.example.org")])
-        .is(Exit::Problem, &["kubectl create secret tls"])
-        .lacks("did you mean");
+    not_fixed(
+        "httproute/shop -n shop",
+        &[&edge, &user, &shop, &certificate("edge-tlz", "www.example.org")],
+    )
+    .is(Exit::Problem, &["kubectl create secret tls"])
+    .lacks("did you mean");
     repository(&[&edge, &user, &shop, &certificate("edge-tlz", "*.example.com")])
         .run("explain httproute/shop -n shop -f TREE")
         .is(Exit::Problem, &["fix did you mean Secret edge-tlz?"]);
@@ -296,7 +415,11 @@ fn source_range_without_a_length_is_completed_and_not_removed() {
     let service = "provider: {type: Kubernetes, kubernetes: {envoyService: {loadBalancerSourceRanges: [10.0.0.1]}}}";
     let parameters = "infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: proxy}}, ";
     let edge = gateway("edge", &[HTTP]).replace("listeners:", &format!("{parameters}listeners:"));
-    let repository = repository(&[&edge, &object("EnvoyProxy", "infra/proxy", service), &route("shop/shop", EDGE)]);
+    let repository = repository(&[
+        &edge,
+        &object("EnvoyProxy", "infra/proxy", service),
+        &route("shop/shop", EDGE),
+    ]);
     repository.run(FIX).is(Exit::Success, &[]);
     assert!(repository.read("all.yaml").contains("10.0.0.1/32"));
 }
@@ -324,30 +447,49 @@ fn unknown_field_with_a_value_of_its_own_is_not_removed() {
     let ranges = "{clientCIDRs: [10.0.0.0/8], clientCIDR: 203.0.113.0/24}";
     let two_ranges = format!("authorization: {{defaultAction: Allow, rules: [{{action: Deny, principal: {ranges}}}]}}");
     for guard in [
-        policy("shop/office", target, "authorization: {defaultAction: Allow, defaultActon: Deny}"),
+        policy(
+            "shop/office",
+            target,
+            "authorization: {defaultAction: Allow, defaultActon: Deny}",
+        ),
         policy("shop/office", target, &two_ranges),
         policy("shop/office", &format!("{target}, namespace: ops"), OFFICE_ONLY),
     ] {
         not_fixed("securitypolicy/office -n shop", &[&edge, &shop, &guard]).is(Exit::Problem, &["no automatic fix"]);
     }
-    let guard = policy("shop/office", target, "authorization: {defaultAction: Deny, defaultActon: Deny}");
+    let guard = policy(
+        "shop/office",
+        target,
+        "authorization: {defaultAction: Deny, defaultActon: Deny}",
+    );
     let repository = repository(&[&edge, &shop, &guard]);
-    repository.run("explain securitypolicy/office -n shop -f TREE --fix=apply").is(Exit::Success, &["remove"]);
-    assert_eq!(repository.read("all.yaml"), joined(&[&edge, &shop, &guard.replace(", defaultActon: Deny", "")]));
+    repository
+        .run("explain securitypolicy/office -n shop -f TREE --fix=apply")
+        .is(Exit::Success, &["remove"]);
+    assert_eq!(
+        repository.read("all.yaml"),
+        joined(&[&edge, &shop, &guard.replace(", defaultActon: Deny", "")])
+    );
 }
 
 #[test]
 fn misspelled_https_without_tls_does_not_become_http() {
     let (edge, shop) = (gateway("edge", &[HTTP]), route("shop/shop", EDGE));
     for word in ["https", "HTTS"] {
-        only_described("protocol: HTTPS`", &[&edge.replace("protocol: HTTP", &format!("protocol: {word}")), &shop]);
+        only_described(
+            "protocol: HTTPS`",
+            &[&edge.replace("protocol: HTTP", &format!("protocol: {word}")), &shop],
+        );
     }
     corrected(&[&edge, &shop], "protocol: HTTP", "protocol: http");
 }
 
 #[test]
 fn hostname_of_another_domain_is_replaced_only_if_it_is_a_typo() {
-    let edge = gateway("edge", &[&HTTP.replace("port: 80", "port: 80, hostname: '*.example.com'")]);
+    let edge = gateway(
+        "edge",
+        &[&HTTP.replace("port: 80", "port: 80, hostname: '*.example.com'")],
+    );
     let shop = route("shop/shop", EDGE);
     for private in ["shop.corp.internal", "shop.example.internal", "example.com"] {
         only_described("spec.hostnames", &[&edge, &shop.replace("shop.example.com", private)]);
@@ -361,9 +503,14 @@ fn route_is_not_moved_to_the_only_other_listener() {
     let shop = |more: &str| route("shop/shop", &format!("{{name: edge, namespace: infra, {more}}}"));
     only_described("sectionName: http`", &[&edge, &shop("sectionName: internal")]);
     only_described("port: 80`", &[&edge, &shop("port: 9443")]);
-    let for_grpc =
-        HTTP.replace("http,", "internal,").replace("80", "81").replace("All}", "All}, kinds: [{kind: GRPCRoute}]");
-    only_described("sectionName: http`", &[&gateway("edge", &[HTTP, &for_grpc]), &shop("sectionName: internal")]);
+    let for_grpc = HTTP
+        .replace("http,", "internal,")
+        .replace("80", "81")
+        .replace("All}", "All}, kinds: [{kind: GRPCRoute}]");
+    only_described(
+        "sectionName: http`",
+        &[&gateway("edge", &[HTTP, &for_grpc]), &shop("sectionName: internal")],
+    );
 }
 
 #[test]
@@ -372,32 +519,57 @@ fn route_is_not_attached_to_a_gateway_that_it_does_not_name() {
     for parents in ["{name: edge, namespace: internal}", ""] {
         only_described("Gateway infra/edge", &[&edge, &route("shop/shop", parents)]);
     }
-    corrected(&[&edge, &route("shop/shop", EDGE)], &format!("[{EDGE}]"), "[{name: edge, namespace: infar}]");
+    corrected(
+        &[&edge, &route("shop/shop", EDGE)],
+        &format!("[{EDGE}]"),
+        "[{name: edge, namespace: infar}]",
+    );
 }
 
 #[test]
 fn gateway_does_not_get_the_only_class_or_leave_its_controller() {
-    let (edge, shop) = (gateway("edge", &[HTTP]).replace("ClassName: eg", "ClassName: vpn"), route("shop/shop", EDGE));
+    let (edge, shop) = (
+        gateway("edge", &[HTTP]).replace("ClassName: eg", "ClassName: vpn"),
+        route("shop/shop", EDGE),
+    );
     only_described("gatewayClassName: eg", &[&edge, &shop]);
     let class = |controller: &str| {
-        CLASS.replace("name: eg", "name: vpn").replace("gateway.envoyproxy.io/gatewayclass-controller", controller)
+        CLASS
+            .replace("name: eg", "name: vpn")
+            .replace("gateway.envoyproxy.io/gatewayclass-controller", controller)
     };
     only_described("gatewayClassName: eg", &[&class("example.net/vpn"), &edge, &shop]);
-    only_described("spec.controllerName", &[&class("gateway.envoyproxy.io/internal-controller"), &edge, &shop]);
+    only_described(
+        "spec.controllerName",
+        &[&class("gateway.envoyproxy.io/internal-controller"), &edge, &shop],
+    );
 }
 
 #[test]
 fn namespace_label_with_another_value_is_not_overwritten() {
-    let listener = HTTP.replace("{from: All}", "{from: Selector, selector: {matchLabels: {expose: public}}}");
+    let listener = HTTP.replace(
+        "{from: All}",
+        "{from: Selector, selector: {matchLabels: {expose: public}}}",
+    );
     let namespace = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop, labels: {expose: internal}}\n";
-    only_described("expose: public", &[&gateway("edge", &[&listener]), namespace, &route("shop/shop", EDGE)]);
+    only_described(
+        "expose: public",
+        &[&gateway("edge", &[&listener]), namespace, &route("shop/shop", EDGE)],
+    );
 }
 
 #[test]
 fn listener_in_conflict_is_not_moved_to_a_new_port() {
     let edge = gateway("edge", &[&https("{from: All}"), &HTTP.replace("80", "443")]);
-    not_fixed("gateway/edge -n infra", &[&edge, &certificate("edge-tls", "*.example.com"), &route("shop/shop", EDGE)])
-        .is(Exit::Problem, &["by hand", "port: 8443"]);
+    not_fixed(
+        "gateway/edge -n infra",
+        &[
+            &edge,
+            &certificate("edge-tls", "*.example.com"),
+            &route("shop/shop", EDGE),
+        ],
+    )
+    .is(Exit::Problem, &["by hand", "port: 8443"]);
 }
 
 #[test]
@@ -406,7 +578,11 @@ fn backend_port_is_replaced_only_if_the_service_shows_what_was_meant() {
     let shop = |port: &str| route("shop/shop", EDGE).replace("ports: [{port: 80}]", &format!("ports: [{port}]"));
     only_described("port: 9090", &[&edge, &shop("{name: metrics, port: 9090}")]);
     only_described("port: 81", &[&edge, &shop("{name: metrics, port: 81}")]);
-    corrected(&[&edge, &shop("{name: web, port: 80, targetPort: 3000}")], "shop, port: 80", "shop, port: 3000");
+    corrected(
+        &[&edge, &shop("{name: web, port: 80, targetPort: 3000}")],
+        "shop, port: 80",
+        "shop, port: 3000",
+    );
 }
 
 #[test]
@@ -420,14 +596,21 @@ fn service_that_is_misspelled_in_several_rules_is_corrected_in_all() {
     let rule =
         |path: &str| format!("{{matches: [{{path: {{value: {path}}}}}], backendRefs: [{{name: shop, port: 80}}]}}");
     let shop = route("shop/shop", EDGE).replace("rules: [", &format!("rules: [{}, {}, ", rule("/a"), rule("/b")));
-    corrected(&[&gateway("edge", &[HTTP]), &shop], "name: shop, port", "name: shpo, port");
+    corrected(
+        &[&gateway("edge", &[HTTP]), &shop],
+        "name: shop, port",
+        "name: shpo, port",
+    );
 }
 
 /// Two HTTPS listeners that serve one Route, with these modes of client certificate validation.
 fn with_client_validation(first: &str, second: &str) -> Repository {
     let listener = https("{from: All}");
     let other = listener.replace("name: https,", "name: other,").replace("443", "8443");
-    let mut documents = vec![gateway("edge", &[&listener, &other]), certificate("edge-tls", "*.example.com")];
+    let mut documents = vec![
+        gateway("edge", &[&listener, &other]),
+        certificate("edge-tls", "*.example.com"),
+    ];
     for (section, mode) in [("https", first), ("other", second)] {
         let target = format!("{{group: gateway.networking.k8s.io, kind: Gateway, name: edge, sectionName: {section}}}");
         let validation = format!("{{mode: {mode}, caCertificateRefs: [{{kind: ConfigMap, name: ca}}]}}");
@@ -436,15 +619,24 @@ fn with_client_validation(first: &str, second: &str) -> Repository {
     }
     let ca = rcgen::generate_simple_self_signed(["ca.example.com".to_owned()]).map(|made| made.cert.pem());
     let data = serde_json::json!({"ca.crt": ca.unwrap_or_default()});
-    documents
-        .push(format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: ca, namespace: infra}}\ndata: {data}\n"));
-    Repository::with(&[("edge.yaml", &documents.join("---\n")), ("shop.yaml", &joined(&[CLASS, ROUTE, SERVICE]))])
+    documents.push(format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: ca, namespace: infra}}\ndata: {data}\n"
+    ));
+    Repository::with(&[
+        ("edge.yaml", &documents.join("---\n")),
+        ("shop.yaml", &joined(&[CLASS, ROUTE, SERVICE])),
+    ])
 }
 
 #[test]
 fn port_that_accepts_any_certificate_is_a_way_around_one_that_verifies_it() {
-    with_client_validation("RequireAndVerify", "RequireAny").analyze().is(Exit::Success, &["EGX-2225", "port 8443"]);
+    with_client_validation("RequireAndVerify", "RequireAny")
+        .analyze()
+        .is(Exit::Success, &["EGX-2225", "port 8443"]);
     for mode in ["RequireAndVerify", "RequireAny"] {
-        with_client_validation(mode, mode).analyze().is(Exit::Success, &["1 Route"]).lacks("EGX-2225");
+        with_client_validation(mode, mode)
+            .analyze()
+            .is(Exit::Success, &["1 Route"])
+            .lacks("EGX-2225");
     }
 }

@@ -7,7 +7,10 @@ use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined, without_namespac
 fn shop(kustomization: &str, route: &str) -> Repository {
     Repository::with(&[
         ("kustomization.yaml", "resources: [infra, shop]\n"),
-        ("infra/kustomization.yaml", "namespace: infra\nresources: [gateway.yaml]\n"),
+        (
+            "infra/kustomization.yaml",
+            "namespace: infra\nresources: [gateway.yaml]\n",
+        ),
         ("infra/gateway.yaml", &without_namespace(&joined(&[CLASS, GATEWAY]))),
         (
             "shop/kustomization.yaml",
@@ -28,8 +31,12 @@ fn namespaces_come_from_the_kustomizations() {
 #[test]
 fn finding_points_to_the_source_line_also_in_sarif() {
     let repository = shop("", &wrong_port());
-    repository.analyze().is(Exit::Problem, &["EGX-2201", "shop/route.yaml:12"]);
-    repository.run("analyze -k TREE -o sarif").is(Exit::Problem, &["shop/route.yaml\"", "\"startLine\": 12"]);
+    repository
+        .analyze()
+        .is(Exit::Problem, &["EGX-2201", "shop/route.yaml:12"]);
+    repository
+        .run("analyze -k TREE -o sarif")
+        .is(Exit::Problem, &["shop/route.yaml\"", "\"startLine\": 12"]);
 }
 
 #[test]
@@ -38,23 +45,32 @@ fn finding_about_a_patched_field_points_to_the_patch_in_its_component() {
     let component = "apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\n\
         patches: [{path: patch.yaml, target: {kind: HTTPRoute}}]\n";
     repository.write("shop/port/kustomization.yaml", component);
+    repository.write(
+        "shop/port/patch.yaml",
+        "- op: replace\n  path: /spec/rules/0/backendRefs/0/port\n  value: 8181\n",
+    );
     repository
-        .write("shop/port/patch.yaml", "- op: replace\n  path: /spec/rules/0/backendRefs/0/port\n  value: 8181\n");
-    repository.analyze().is(Exit::Problem, &["EGX-2201", "shop/port/patch.yaml:"]);
+        .analyze()
+        .is(Exit::Problem, &["EGX-2201", "shop/port/patch.yaml:"]);
 }
 
 #[test]
 fn missing_resource_is_reported_and_the_rest_is_checked() {
     let repository = shop("", ROUTE);
     repository.write("kustomization.yaml", "resources:\n  - infra\n  - shop\n  - gone.yaml\n");
-    repository.analyze().is(Exit::Success, &["EGX-9105", "kustomization.yaml:4", "checked: 1 Gateway and 1 Route"]);
+    repository.analyze().is(
+        Exit::Success,
+        &["EGX-9105", "kustomization.yaml:4", "checked: 1 Gateway and 1 Route"],
+    );
 }
 
 #[test]
 fn kustomization_that_does_not_build_is_an_error() {
     let patch = "patches:\n  - target: {kind: HTTPRoute}\n    patch: '- {op: remove, path: /spec/nothing}'\n";
     let repository = shop(patch, ROUTE);
-    repository.analyze().is(Exit::Problem, &["EGX-9105", "kustomize fails", "nothing"]);
+    repository
+        .analyze()
+        .is(Exit::Problem, &["EGX-9105", "kustomize fails", "nothing"]);
     repository.run("status -A -f TREE").is(Exit::Problem, &["EGX-9105"]);
 }
 
@@ -65,9 +81,14 @@ fn exec_plugins_are_not_run() {
     let plugin = "apiVersion: example.com/v1\nkind: Run\nmetadata:\n  name: run\n  annotations:\n    \
         config.kubernetes.io/function: 'exec: {path: ./run.sh}'\n";
     repository.write("shop/plugin.yaml", plugin);
-    repository.write("shop/run.sh", &format!("#!/bin/sh\ntouch {}\ncat\n", repository.path("ran").display()));
+    repository.write(
+        "shop/run.sh",
+        &format!("#!/bin/sh\ntouch {}\ncat\n", repository.path("ran").display()),
+    );
     std::fs::set_permissions(repository.path("shop/run.sh"), std::fs::Permissions::from_mode(0o755)).unwrap();
-    repository.analyze().is_clean(&["not checked: plugin.yaml of shop/kustomization.yaml"]);
+    repository
+        .analyze()
+        .is_clean(&["not checked: plugin.yaml of shop/kustomization.yaml"]);
     assert!(!repository.path("ran").exists());
 }
 
@@ -81,12 +102,20 @@ fn files_outside_the_tree_are_not_read_by_path_or_link() {
         std::os::unix::fs::symlink(&target, repository.path("shop/link.yaml")).unwrap();
         let kustomization = format!("namespace: shop\nresources: [route.yaml, service.yaml, {reference}]\n");
         repository.write("shop/kustomization.yaml", &kustomization);
-        repository.analyze().is_clean(&["outside the tree"]).lacks("shop/outside");
+        repository
+            .analyze()
+            .is_clean(&["outside the tree"])
+            .lacks("shop/outside");
     }
 }
 
 #[test]
 fn remote_base_is_listed_and_not_fetched() {
-    let repository = shop("components: ['https://git.example.invalid/team/bases//logging']\n", ROUTE);
-    repository.analyze().is_clean(&["not checked: https://git.example.invalid/team/bases//logging"]);
+    let repository = shop(
+        "components: ['https://git.example.invalid/team/bases//logging']\n",
+        ROUTE,
+    );
+    repository
+        .analyze()
+        .is_clean(&["not checked: https://git.example.invalid/team/bases//logging"]);
 }

@@ -65,7 +65,9 @@ fn wrong_port() -> String {
 
 /// `document` for a tool to choose its namespace.
 fn without_namespace(document: &str) -> String {
-    document.replace(", namespace: shop}", "}").replace("edge, namespace: infra}", "edge}")
+    document
+        .replace(", namespace: shop}", "}")
+        .replace("edge, namespace: infra}", "edge}")
 }
 
 /// A temporary directory with files.
@@ -120,14 +122,17 @@ impl Output {
     #[track_caller]
     fn is(&self, exit: Exit, parts: &[&str]) -> &Self {
         assert_eq!(self.0, exit, "{}", self.1);
-        parts.iter().for_each(|part| assert!(self.1.contains(part), "no {part:?} in: {}", self.1));
+        parts
+            .iter()
+            .for_each(|part| assert!(self.1.contains(part), "no {part:?} in: {}", self.1));
         self
     }
 
     /// Requires that one Gateway and one Route were checked, without a finding.
     #[track_caller]
     fn is_clean(&self, parts: &[&str]) -> &Self {
-        self.is(Exit::Success, &["no findings", "checked: 1 Gateway and 1 Route"]).is(Exit::Success, parts)
+        self.is(Exit::Success, &["no findings", "checked: 1 Gateway and 1 Route"])
+            .is(Exit::Success, parts)
     }
 
     #[track_caller]

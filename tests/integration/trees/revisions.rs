@@ -20,8 +20,10 @@ fn committed(route: &str) -> Repository {
         "add .",
         "-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm first",
     ] {
-        let status =
-            std::process::Command::new("git").current_dir(repository.path("")).args(command.split(' ')).status();
+        let status = std::process::Command::new("git")
+            .current_dir(repository.path(""))
+            .args(command.split(' '))
+            .status();
         assert!(status.unwrap().success(), "git {command}");
     }
     repository
@@ -30,16 +32,23 @@ fn committed(route: &str) -> Repository {
 #[test]
 fn diff_against_a_git_revision_names_the_requests_that_break() {
     let repository = committed(ROUTE);
-    repository.run("diff TREE --against HEAD").is(Exit::Success, &[]).lacks("shop.example.com");
+    repository
+        .run("diff TREE --against HEAD")
+        .is(Exit::Success, &[])
+        .lacks("shop.example.com");
     repository.write("shop/route.yaml", &wrong_port());
-    repository.run("diff TREE --against HEAD").is(Exit::Problem, &["shop.example.com", "500", "shop/route.yaml:12"]);
+    repository
+        .run("diff TREE --against HEAD")
+        .is(Exit::Problem, &["shop.example.com", "500", "shop/route.yaml:12"]);
 }
 
 #[test]
 fn removed_route_changes_its_requests_to_404() {
     let repository = committed(ROUTE);
     repository.write("shop/kustomization.yaml", "resources: [service.yaml]\n");
-    repository.run("diff TREE --against HEAD").is(Exit::Problem, &["shop.example.com", "404"]);
+    repository
+        .run("diff TREE --against HEAD")
+        .is(Exit::Problem, &["shop.example.com", "404"]);
 }
 
 #[test]
@@ -53,7 +62,8 @@ fn error_that_the_other_directory_has_too_is_not_new() {
 
 #[test]
 fn unknown_revision_is_refused() {
-    committed(ROUTE)
-        .run("diff TREE --against no-such-branch")
-        .is(Exit::BadInput, &["no-such-branch is no file, directory or Git revision"]);
+    committed(ROUTE).run("diff TREE --against no-such-branch").is(
+        Exit::BadInput,
+        &["no-such-branch is no file, directory or Git revision"],
+    );
 }

@@ -2,7 +2,11 @@
 //!
 //! The tests that need upstream's CRDs are ignored; `make score` runs them.
 
-#![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test that can't go on has failed")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::indexing_slicing,
+    reason = "a test that can't go on has failed"
+)]
 
 use std::path::Path;
 use std::str::FromStr;
@@ -61,7 +65,10 @@ const fn policy<T: Object + Serialize + DeserializeOwned>() -> PolicyKind {
 impl PolicyKind {
     /// The schema of the kind in Envoy Gateway's CRDs.
     fn schema(&self, crds: &Path) -> Value {
-        let file = crds.join(format!("envoy-gateway-v1.9.0/gateway.envoyproxy.io_{}.yaml", self.plural));
+        let file = crds.join(format!(
+            "envoy-gateway-v1.9.0/gateway.envoyproxy.io_{}.yaml",
+            self.plural
+        ));
         let crd: Value = serde_yaml::from_str(&std::fs::read_to_string(file).unwrap()).unwrap();
         crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone()
     }
@@ -90,11 +97,20 @@ fn every_field_of_the_crds_survives_decoding() {
         let text = std::fs::read_to_string(crds.join(name)).unwrap();
         let crd: Value = serde_yaml::from_str(&text).unwrap();
         let spec = &crd["spec"];
-        for version in spec["versions"].as_array().unwrap().iter().filter(|version| version["served"] == true) {
+        for version in spec["versions"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|version| version["served"] == true)
+        {
             for round in 0..ROUNDS {
                 let mut sample = sample(&version["schema"]["openAPIV3Schema"], "", round);
-                sample["apiVersion"] =
-                    format!("{}/{}", spec["group"].as_str().unwrap(), version["name"].as_str().unwrap()).into();
+                sample["apiVersion"] = format!(
+                    "{}/{}",
+                    spec["group"].as_str().unwrap(),
+                    version["name"].as_str().unwrap()
+                )
+                .into();
                 sample["kind"] = spec["names"]["kind"].clone();
                 sample["metadata"] = json!({"name": "sample", "namespace": "here"});
                 let decoded = decode::manifests(name, &sample.to_string());
@@ -140,7 +156,9 @@ fn every_policy_field_survives_a_round_trip() {
 
 /// A value for every field of a schema. Each round uses the next value of an enum.
 fn sample(schema: &Value, name: &str, round: usize) -> Value {
-    let members = schema["allOf"].as_array().and_then(|all| all.iter().find_map(|part| part["enum"].as_array()));
+    let members = schema["allOf"]
+        .as_array()
+        .and_then(|all| all.iter().find_map(|part| part["enum"].as_array()));
     if let Some(members) = schema["enum"].as_array().or(members) {
         return members[round % members.len()].clone();
     }
@@ -165,7 +183,11 @@ fn sample(schema: &Value, name: &str, round: usize) -> Value {
         Some("number") => json!(1.5),
         Some("string") if schema["format"] == "date-time" => "2026-01-31T12:00:00Z".into(),
         Some("string") if schema["format"] == "byte" => "dmFsdWU=".into(),
-        Some("string") if schema["pattern"].as_str().is_some_and(|pattern| pattern.contains("(h|m|s|ms)")) => {
+        Some("string")
+            if schema["pattern"]
+                .as_str()
+                .is_some_and(|pattern| pattern.contains("(h|m|s|ms)")) =>
+        {
             "3s".into()
         }
         // The CRDs allow any string here, but only these values are valid.
@@ -220,7 +242,13 @@ fn is_respelled(one: &str, other: &str) -> bool {
 fn comparison_reports_changed_values_but_not_equal_durations() {
     let mut faults = Vec::new();
     let found = json!({"same": "1m30s", "time": "1s", "text": "b", "number": 2});
-    compare("p", "", &json!({"same": "90s", "time": "2s", "text": "a", "number": 1}), &found, &mut faults);
+    compare(
+        "p",
+        "",
+        &json!({"same": "90s", "time": "2s", "text": "a", "number": 1}),
+        &found,
+        &mut faults,
+    );
     assert_eq!(faults.len(), 3, "{faults:?}");
 }
 
@@ -228,7 +256,10 @@ fn comparison_reports_changed_values_but_not_equal_durations() {
 #[ignore = "needs the golden cases: make score"]
 fn golden_inputs_decode_without_errors() {
     let corpus = reference::folder("translate");
-    let mut cases: Vec<_> = std::fs::read_dir(corpus).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let mut cases: Vec<_> = std::fs::read_dir(corpus)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect();
     cases.sort();
     let mut errors = Vec::new();
     for case in cases {
@@ -287,14 +318,19 @@ fn normalize_field_case(value: &mut Value, schema: &Value) {
             *fields = std::mem::take(fields)
                 .into_iter()
                 .map(|(name, mut value)| {
-                    let right = known.into_iter().flatten().find(|(known, _)| known.eq_ignore_ascii_case(&name));
+                    let right = known
+                        .into_iter()
+                        .flatten()
+                        .find(|(known, _)| known.eq_ignore_ascii_case(&name));
                     let inner = right.map_or(&schema["additionalProperties"], |(_, schema)| schema);
                     normalize_field_case(&mut value, inner);
                     (right.map_or(name, |(known, _)| known.clone()), value)
                 })
                 .collect();
         }
-        Value::Array(items) => items.iter_mut().for_each(|item| normalize_field_case(item, &schema["items"])),
+        Value::Array(items) => items
+            .iter_mut()
+            .for_each(|item| normalize_field_case(item, &schema["items"])),
         _ => {}
     }
 }

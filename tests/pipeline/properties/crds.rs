@@ -3,7 +3,11 @@
 //!
 //! The tests that need upstream's CRDs are ignored; `make score` runs them.
 
-#![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test that can't go on has failed")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::indexing_slicing,
+    reason = "a test that can't go on has failed"
+)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
@@ -24,13 +28,28 @@ const MAX_CRD_BYTES: usize = 1 << 20;
 
 /// Changes that were reviewed by hand: a part of the changed rule, and why objects of v1.9.0 are unaffected.
 const REVIEWED: &[(&str, &str)] = &[
-    ("|| has(self.requestHeaders)", "a response override has one more way to match"),
-    ("'Service', 'ServiceImport', 'Backend']", "a BackendTrafficPolicy has more kinds of targets"),
-    ("kind == 'Service' ? '' :", "only the new kinds of targets have other groups"),
+    (
+        "|| has(self.requestHeaders)",
+        "a response override has one more way to match",
+    ),
+    (
+        "'Service', 'ServiceImport', 'Backend']",
+        "a BackendTrafficPolicy has more kinds of targets",
+    ),
+    (
+        "kind == 'Service' ? '' :",
+        "only the new kinds of targets have other groups",
+    ),
     ("!has(self.http3) ||", "it applies only with the new field"),
-    ("self.requestBuffer.mode == 'LimitOnly'", "the new mode is an exception to the old rule"),
+    (
+        "self.requestBuffer.mode == 'LimitOnly'",
+        "the new mode is an exception to the old rule",
+    ),
     ("has(self.code) || has(self.name)", "`code` was required"),
-    ("'GRPCRoute', 'TCPRoute', 'UDPRoute']", "a SecurityPolicy has one more kind of target"),
+    (
+        "'GRPCRoute', 'TCPRoute', 'UDPRoute']",
+        "a SecurityPolicy has one more kind of target",
+    ),
 ];
 
 #[test]
@@ -61,19 +80,33 @@ fn crds_accept_every_object_that_envoy_gateway_crds_accept() {
             .for_each(|(ours, theirs)| find_stricter_constraints(&name, ours, theirs, &mut changes));
         ours.insert(name);
     }
-    differences.extend(theirs.keys().filter(|name| !ours.contains(*name)).map(|name| format!("{name}: missing")));
-    let unused = REVIEWED.iter().filter(|(part, _)| !changes.iter().any(|(_, change)| change.contains(part)));
+    differences.extend(
+        theirs
+            .keys()
+            .filter(|name| !ours.contains(*name))
+            .map(|name| format!("{name}: missing")),
+    );
+    let unused = REVIEWED
+        .iter()
+        .filter(|(part, _)| !changes.iter().any(|(_, change)| change.contains(part)));
     differences.extend(unused.map(|(part, _)| format!("{part} is in REVIEWED, but has not changed")));
     changes.retain(|(_, change)| !REVIEWED.iter().any(|(part, _)| change.contains(part)));
     differences.extend(changes.iter().map(|(path, change)| format!("{path} {change}")));
-    assert!(differences.is_empty(), "{} differences:\n{}", differences.len(), differences.join("\n"));
+    assert!(
+        differences.is_empty(),
+        "{} differences:\n{}",
+        differences.len(),
+        differences.join("\n")
+    );
 }
 
 /// A CRD's spec without its schemas, and the schemas.
 fn split(crd: &Value) -> (Value, Vec<Value>) {
     let mut spec = normalized(&crd["spec"]);
     let versions = spec["versions"].as_array_mut().unwrap().iter_mut();
-    let schemas = versions.map(|version| version["schema"]["openAPIV3Schema"].take()).collect();
+    let schemas = versions
+        .map(|version| version["schema"]["openAPIV3Schema"].take())
+        .collect();
     (spec, schemas)
 }
 
@@ -81,8 +114,11 @@ fn split(crd: &Value) -> (Value, Vec<Value>) {
 fn find_stricter_constraints(path: &str, ours: &Value, theirs: &Value, found: &mut Vec<(String, String)>) {
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let is_within = |some: &Value, all: &Value| list(some).iter().all(|item| list(all).contains(item));
-    let keywords: BTreeSet<&String> =
-        [ours, theirs].into_iter().filter_map(Value::as_object).flat_map(Map::keys).collect();
+    let keywords: BTreeSet<&String> = [ours, theirs]
+        .into_iter()
+        .filter_map(Value::as_object)
+        .flat_map(Map::keys)
+        .collect();
     for keyword in keywords {
         let (our, their) = (&ours[keyword], &theirs[keyword]);
         let bounds = our.as_f64().zip(their.as_f64());
@@ -94,7 +130,11 @@ fn find_stricter_constraints(path: &str, ours: &Value, theirs: &Value, found: &m
                         None => found.push((format!("{path}.{field}"), "is missing".to_owned())),
                     }
                 }
-                let added = our.as_object().into_iter().flatten().filter(|(field, _)| their.get(*field).is_none());
+                let added = our
+                    .as_object()
+                    .into_iter()
+                    .flatten()
+                    .filter(|(field, _)| their.get(*field).is_none());
                 let defaulted = added.filter(|(_, schema)| schema.get("default").is_some());
                 found.extend(
                     defaulted.map(|(field, _)| (format!("{path}.{field}"), "is new and has a default".to_owned())),
@@ -112,7 +152,9 @@ fn find_stricter_constraints(path: &str, ours: &Value, theirs: &Value, found: &m
                     let mut words = rule.as_str().unwrap().split(|sign: char| !sign.is_alphanumeric());
                     only_adds && words.any(|word| news.contains(word))
                 };
-                let changed = list(our).into_iter().filter(|rule| !list(their).contains(rule) && !is_about_news(rule));
+                let changed = list(our)
+                    .into_iter()
+                    .filter(|rule| !list(their).contains(rule) && !is_about_news(rule));
                 found.extend(changed.map(|rule| (path.to_owned(), format!("has the rule {rule}"))));
                 true
             }
@@ -228,10 +270,18 @@ fn sort(list: Option<&mut Value>) {
 /// Upstream declares some enums on the type and again on the field: `allOf: [{enum: …}, {enum: …}]`. This replaces them
 /// with their intersection.
 fn intersect_all_of_enums(fields: &mut Map<String, Value>) {
-    let Some(Value::Array(parts)) = fields.get("allOf") else { return };
+    let Some(Value::Array(parts)) = fields.get("allOf") else {
+        return;
+    };
     let lists: Option<Vec<_>> = parts.iter().map(|part| part["enum"].as_array()).collect();
-    let Some([first, more @ ..]) = lists.as_deref() else { return };
-    let allowed = first.iter().filter(|value| more.iter().all(|list| list.contains(value))).cloned().collect();
+    let Some([first, more @ ..]) = lists.as_deref() else {
+        return;
+    };
+    let allowed = first
+        .iter()
+        .filter(|value| more.iter().all(|list| list.contains(value)))
+        .cloned()
+        .collect();
     fields.remove("allOf");
     fields.insert("enum".to_owned(), allowed);
 }
@@ -241,7 +291,11 @@ fn crd_schemas_are_structural_and_every_cel_rule_has_a_message() {
     for crd in crds::all() {
         let name = crd["metadata"]["name"].as_str().unwrap();
         let mut faults = Vec::new();
-        check_structural(name, &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"], &mut faults);
+        check_structural(
+            name,
+            &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"],
+            &mut faults,
+        );
         assert!(faults.is_empty(), "{}", faults.join("\n"));
     }
 }
@@ -276,7 +330,12 @@ fn check_structural(path: &str, schema: &Value, faults: &mut Vec<String>) {
 fn crd_schemas_declare_metadata_as_a_plain_object() {
     for definition in crds::all() {
         let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
-        assert_eq!(schema["properties"]["metadata"], json!({"type": "object"}), "{}", definition["metadata"]["name"]);
+        assert_eq!(
+            schema["properties"]["metadata"],
+            json!({"type": "object"}),
+            "{}",
+            definition["metadata"]["name"]
+        );
     }
 }
 
@@ -296,8 +355,10 @@ fn packed(text: &str) -> Vec<u8> {
 }
 
 /// The compressed Gateway API schemas of `shared/resources/src/schema`.
-const PACKED: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/resources/src/schema/gateway_api/schemas.json.gz");
+const PACKED: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../shared/resources/src/schema/gateway_api/schemas.json.gz"
+);
 
 /// `BLESS=1 GATEWAY_API=experimental-install.yaml cargo test --workspace --test properties -- --ignored of_gateway_api`
 /// writes the file from a release. It holds v1.6.1, which `schema/gateway_api_changes.rs` builds on.
@@ -309,8 +370,9 @@ fn embedded_schemas_of_gateway_api_match_its_release() {
         Some(file) => std::fs::read_to_string(file).unwrap(),
         None => {
             let folder = reference::folder("../reference/crds/gateway-api-v1.6.1/experimental");
-            let files =
-                std::fs::read_dir(folder).unwrap().map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap());
+            let files = std::fs::read_dir(folder)
+                .unwrap()
+                .map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap());
             files.collect::<Vec<_>>().join("\n---\n")
         }
     };
@@ -333,8 +395,14 @@ fn schemas(text: &str) -> Map<String, Value> {
         }
         for version in spec["versions"].as_array().unwrap() {
             let mut schema = without_descriptions(&version["schema"]["openAPIV3Schema"]);
-            schema["properties"].as_object_mut().unwrap().retain(|field, _| field == "spec");
-            found.insert(format!("{}/{}", kind.as_str().unwrap(), version["name"].as_str().unwrap()), schema);
+            schema["properties"]
+                .as_object_mut()
+                .unwrap()
+                .retain(|field, _| field == "spec");
+            found.insert(
+                format!("{}/{}", kind.as_str().unwrap(), version["name"].as_str().unwrap()),
+                schema,
+            );
         }
     }
     assert!(found.len() > 10, "{:?}", found.keys());

@@ -1,7 +1,12 @@
 //! Every field of Backend, HTTPRouteFilter and EnvoyProxy has an effect: changing it in an example changes the xDS
 //! resources or the rendered objects. A field without effect is reported to the user.
 
-#![expect(clippy::expect_used, clippy::indexing_slicing, clippy::panic, reason = "a test may fail")]
+#![expect(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::panic,
+    reason = "a test may fail"
+)]
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,7 +30,14 @@ use serde_json::{Value, json};
 /// Fields that can't be varied alone: other values are rejected, other fields would have to change too, or they are the
 /// implied group or kind of a reference.
 const FIXED_VALUE_FIELDS: &[(&str, &[&str])] = &[
-    ("Backend", &["endpoints.unix.path", "tls.clientCertificateRef.group", "tls.clientCertificateRef.kind"]),
+    (
+        "Backend",
+        &[
+            "endpoints.unix.path",
+            "tls.clientCertificateRef.group",
+            "tls.clientCertificateRef.kind",
+        ],
+    ),
     (
         "HTTPRouteFilter",
         &[
@@ -212,7 +224,10 @@ const ENVOY_PROXIES: &[&str] = &[
 ];
 
 fn envoy_proxies() -> Vec<String> {
-    ENVOY_PROXIES.iter().map(|example| example.replace("$POD", POD)).collect()
+    ENVOY_PROXIES
+        .iter()
+        .map(|example| example.replace("$POD", POD))
+        .collect()
 }
 
 /// The fields of an EnvoyProxy that are reported as having no effect.
@@ -226,7 +241,9 @@ pub(super) fn reported_envoy_proxy_fields() -> BTreeSet<&'static str> {
 
 /// The same of a Backend.
 pub(super) fn reported_backend_fields() -> BTreeSet<&'static str> {
-    let specs = BACKENDS.iter().map(|text| serde_yaml::from_str(text).expect("a Backend"));
+    let specs = BACKENDS
+        .iter()
+        .map(|text| serde_yaml::from_str(text).expect("a Backend"));
     specs.filter_map(|spec| backend::without_effect(&spec)).collect()
 }
 
@@ -245,7 +262,10 @@ fn every_envoy_proxy_field_has_an_effect_or_is_reported() {
     let idle = without_effect("EnvoyProxy", "envoyproxies", &examples, &http_route("checkout", route));
     let is_reported = |field: &&String| reported.iter().any(|reported| field.starts_with(reported));
     let unreported: Vec<&String> = idle.iter().filter(|field| !is_reported(field)).collect();
-    assert!(unreported.is_empty(), "these fields have no effect and are not reported: {unreported:#?}");
+    assert!(
+        unreported.is_empty(),
+        "these fields have no effect and are not reported: {unreported:#?}"
+    );
     let is_without_effect = |reported: &&&str| idle.iter().any(|field| field.starts_with(**reported));
     assert_eq!(
         reported.iter().filter(is_without_effect).count(),
@@ -261,7 +281,10 @@ fn every_backend_field_has_an_effect_or_is_reported() {
         "  rules: [{backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: example}]}]",
     );
     let idle = without_effect("Backend", "backends", BACKENDS, &route);
-    assert_eq!(idle.iter().map(String::as_str).collect::<BTreeSet<_>>(), reported_backend_fields());
+    assert_eq!(
+        idle.iter().map(String::as_str).collect::<BTreeSet<_>>(),
+        reported_backend_fields()
+    );
 }
 
 #[test]
@@ -275,24 +298,42 @@ fn every_http_route_filter_field_has_an_effect() {
     backendRefs: [{{name: cart, port: 80}}]
   - {{matches: [{{path: {{value: /backend}}}}], backendRefs: [{{name: cart, port: 80, filters: [{filter}]}}]}}"
     );
-    let descriptors = config_map("descriptors", "binaryData", "api.pb", &authorization(&[(GET, "/a")], &[]));
+    let descriptors = config_map(
+        "descriptors",
+        "binaryData",
+        "api.pb",
+        &authorization(&[(GET, "/a")], &[]),
+    );
     let route = file(&[&http_route("checkout", &rules), &descriptors]);
-    assert_eq!(without_effect("HTTPRouteFilter", "httproutefilters", FILTERS, &route), BTreeSet::new());
+    assert_eq!(
+        without_effect("HTTPRouteFilter", "httproutefilters", FILTERS, &route),
+        BTreeSet::new()
+    );
 }
 
 /// The fields of `kind` whose change in `examples` changes nothing for a proxy that serves `route`.
 fn without_effect(kind: &str, plural: &str, examples: &[&str], route: &str) -> BTreeSet<String> {
     let name = format!("{plural}.gateway.envoyproxy.io");
     let definitions = crds::all();
-    let definition = definitions.iter().find(|it| it["metadata"]["name"] == name.as_str()).expect("it is defined");
+    let definition = definitions
+        .iter()
+        .find(|it| it["metadata"]["name"] == name.as_str())
+        .expect("it is defined");
     let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let mut fields = Vec::new();
     leaves(schema, "", &mut fields);
     let fixture = Fixture::new(kind, route);
-    let examples: Vec<Value> = examples.iter().map(|text| serde_yaml::from_str(text).expect("YAML")).collect();
+    let examples: Vec<Value> = examples
+        .iter()
+        .map(|text| serde_yaml::from_str(text).expect("YAML"))
+        .collect();
     let sent: Vec<Output> = examples
         .iter()
-        .map(|spec| fixture.proxy_config(kind, spec).unwrap_or_else(|why| panic!("{spec}: {why}")))
+        .map(|spec| {
+            fixture
+                .proxy_config(kind, spec)
+                .unwrap_or_else(|why| panic!("{spec}: {why}"))
+        })
         .collect();
     let has_effect = |path: &str, schema: &Value| {
         let steps: Vec<&str> = path.split('.').collect();
@@ -302,30 +343,55 @@ fn without_effect(kind: &str, plural: &str, examples: &[&str], route: &str) -> B
                 .any(|varied| varied != spec && fixture.proxy_config(kind, varied).is_ok_and(|other| other != *sent))
         })
     };
-    let fixed_value = FIXED_VALUE_FIELDS.iter().filter(|(it, _)| *it == kind).flat_map(|(_, fields)| *fields);
+    let fixed_value = FIXED_VALUE_FIELDS
+        .iter()
+        .filter(|(it, _)| *it == kind)
+        .flat_map(|(_, fields)| *fields);
     let fixed_value: BTreeSet<&str> = fixed_value.copied().collect();
-    let idle = fields.into_iter().filter(|(path, schema)| !has_effect(path, schema)).map(|(path, _)| path);
+    let idle = fields
+        .into_iter()
+        .filter(|(path, schema)| !has_effect(path, schema))
+        .map(|(path, _)| path);
     let idle: BTreeSet<String> = idle.collect();
     for field in &fixed_value {
-        assert!(idle.contains(*field), "{kind}: {field} has an effect: take it out of FIXED_VALUE_FIELDS");
+        assert!(
+            idle.contains(*field),
+            "{kind}: {field} has an effect: take it out of FIXED_VALUE_FIELDS"
+        );
     }
-    idle.into_iter().filter(|field| !fixed_value.contains(&**field)).collect()
+    idle.into_iter()
+        .filter(|field| !fixed_value.contains(&**field))
+        .collect()
 }
 
 /// Whether the field at `path` counts as one, with all that is in it.
 pub(super) fn is_opaque(path: &str) -> bool {
-    OPAQUE_FIELDS.iter().any(|whole| path.strip_suffix(whole).is_some_and(|rest| rest.ends_with('.')))
+    OPAQUE_FIELDS
+        .iter()
+        .any(|whole| path.strip_suffix(whole).is_some_and(|rest| rest.ends_with('.')))
 }
 
 /// The fields without fields of their own, by their path below `spec`, with what they may hold.
 fn leaves(schema: &Value, within: &str, found: &mut Vec<(String, Value)>) {
     let inside = schema.get("items").unwrap_or(schema);
-    let Some(fields) = inside.get("properties").and_then(Value::as_object).filter(|_| !is_opaque(within)) else {
+    let Some(fields) = inside
+        .get("properties")
+        .and_then(Value::as_object)
+        .filter(|_| !is_opaque(within))
+    else {
         found.push((within.to_owned(), inside.clone()));
         return;
     };
     for (name, field) in fields {
-        leaves(field, &if within.is_empty() { name.clone() } else { format!("{within}.{name}") }, found);
+        leaves(
+            field,
+            &if within.is_empty() {
+                name.clone()
+            } else {
+                format!("{within}.{name}")
+            },
+            found,
+        );
     }
 }
 
@@ -333,11 +399,19 @@ fn leaves(schema: &Value, within: &str, found: &mut Vec<(String, Value)>) {
 fn variations(value: &Value, path: &[&str], schema: &Value) -> Vec<Value> {
     match (value, path) {
         (Value::Array(items), _) => {
-            let first = items.first().map(|first| variations(first, path, schema)).unwrap_or_default();
-            first.into_iter().map(|first| [&[first], &items[1..]].concat().into()).collect()
+            let first = items
+                .first()
+                .map(|first| variations(first, path, schema))
+                .unwrap_or_default();
+            first
+                .into_iter()
+                .map(|first| [&[first], &items[1..]].concat().into())
+                .collect()
         }
         (Value::Object(fields), [name, rest @ ..]) => {
-            let Some(inside) = fields.get(*name) else { return Vec::new() };
+            let Some(inside) = fields.get(*name) else {
+                return Vec::new();
+            };
             let with = |other: Option<Value>| {
                 let mut fields = fields.clone();
                 fields.remove(*name);
@@ -345,7 +419,11 @@ fn variations(value: &Value, path: &[&str], schema: &Value) -> Vec<Value> {
                 Value::Object(fields)
             };
             let without = rest.is_empty().then(|| with(None));
-            variations(inside, rest, schema).into_iter().map(|other| with(Some(other))).chain(without).collect()
+            variations(inside, rest, schema)
+                .into_iter()
+                .map(|other| with(Some(other)))
+                .chain(without)
+                .collect()
         }
         (Value::Object(fields), []) => {
             let inside = fields.keys().flat_map(|name| variations(value, &[name], &Value::Null));
@@ -356,9 +434,14 @@ fn variations(value: &Value, path: &[&str], schema: &Value) -> Vec<Value> {
         (Value::String(text), _) => match schema.get("enum").and_then(Value::as_array) {
             Some(values) => values.clone(),
             // Addresses and checksums must stay valid.
-            None => [format!("x{text}"), format!("{text}x"), text.replace(".1", ".2"), text.replace("7d", "8d")]
-                .map(Value::from)
-                .into(),
+            None => [
+                format!("x{text}"),
+                format!("{text}x"),
+                text.replace(".1", ".2"),
+                text.replace("7d", "8d"),
+            ]
+            .map(Value::from)
+            .into(),
         },
         _ => Vec::new(),
     }
@@ -466,10 +549,29 @@ impl Fixture {
         // Ports below 1024 are remapped in containers.
         let gateway = GATEWAY.replace("port: 8080", "port: 80");
         let controller = "gatewayclass-controller}";
-        let gateway = if kind == "EnvoyProxy" { gateway.replace(controller, CLASS) } else { gateway };
-        let guarded = if kind == "EnvoyProxy" { ROUTES_WITH_EXTENSIONS } else { "" };
+        let gateway = if kind == "EnvoyProxy" {
+            gateway.replace(controller, CLASS)
+        } else {
+            gateway
+        };
+        let guarded = if kind == "EnvoyProxy" {
+            ROUTES_WITH_EXTENSIONS
+        } else {
+            ""
+        };
         let (map, key) = (map.to_string(), key.to_string());
-        let objects = [&gateway, &cart, &collector, &client, &of_fleet, &map, &key, SUPPORTING_OBJECTS, guarded, route];
+        let objects = [
+            &gateway,
+            &cart,
+            &collector,
+            &client,
+            &of_fleet,
+            &map,
+            &key,
+            SUPPORTING_OBJECTS,
+            guarded,
+            route,
+        ];
         let configuration = "{extensionApis: {enableBackend: true, enableLua: true}, envoyProxy: {telemetry: {requestID: {tracing: Pack}}}}";
         let configuration: EnvoyGateway = serde_yaml::from_str(configuration).expect("a configuration");
         let settings = InfraSettings {
@@ -482,8 +584,16 @@ impl Fixture {
         };
         let decoded = decode::applied("objects", &file(&objects));
         assert_eq!(decoded.errors, []);
-        let resources = decoded.objects.into_iter().map(|DecodedObject { object, .. }| object).collect();
-        Self { config: Config::new(&configuration), settings, resources }
+        let resources = decoded
+            .objects
+            .into_iter()
+            .map(|DecodedObject { object, .. }| object)
+            .collect();
+        Self {
+            config: Config::new(&configuration),
+            settings,
+            resources,
+        }
     }
 
     /// The xDS resources and rendered objects for an object with this spec, or why it is rejected.
@@ -500,12 +610,19 @@ impl Fixture {
             resources.insert(object);
         }
         let outcome = pipeline::run(&resources, &self.config, &mut Cache::default());
-        let tables: Vec<_> = outcome.snapshots.values().map(|snapshot| Arc::clone(&snapshot.table)).collect();
+        let tables: Vec<_> = outcome
+            .snapshots
+            .values()
+            .map(|snapshot| Arc::clone(&snapshot.table))
+            .collect();
         if kind != "EnvoyProxy" {
             return Ok((tables, String::new()));
         }
-        let objects: Result<Vec<_>, _> =
-            outcome.translation.infra().map(|(_, ir)| render(ir, &self.settings)).collect();
+        let objects: Result<Vec<_>, _> = outcome
+            .translation
+            .infra()
+            .map(|(_, ir)| render(ir, &self.settings))
+            .collect();
         match objects {
             Ok(objects) if !objects.is_empty() => Ok((tables, format!("{objects:?}"))),
             refused => Err(format!("{refused:?}")),

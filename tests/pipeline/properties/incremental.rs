@@ -1,6 +1,10 @@
 //! Properties of the whole pipeline: an incremental result equals one from an empty cache, the order of the inputs
 //! changes nothing, and one broken object leaves the others alone.
-#![expect(clippy::expect_used, clippy::indexing_slicing, reason = "a test that can't go on has failed")]
+#![expect(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    reason = "a test that can't go on has failed"
+)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -27,7 +31,10 @@ struct Change {
 }
 
 /// The delivery state of a translation that no proxy receives.
-static NOTHING_SERVED: XdsBuildReport = XdsBuildReport { patched: Vec::new(), refused: Vec::new() };
+static NOTHING_SERVED: XdsBuildReport = XdsBuildReport {
+    patched: Vec::new(),
+    refused: Vec::new(),
+};
 
 fn change() -> impl Strategy<Value = Change> {
     (0..OBJECTS, any::<u8>(), prop::bool::weighted(0.25)).prop_map(|(object, variant, remove)| Change {
@@ -45,7 +52,11 @@ static PAIRS: LazyLock<[CertAndKey; 2]> =
 
 /// A configuration that enables every kind in the universe.
 fn config() -> Config {
-    Config { backend_enabled: true, envoy_patch_policy_enabled: true, ..Config::default() }
+    Config {
+        backend_enabled: true,
+        envoy_patch_policy_enabled: true,
+        ..Config::default()
+    }
 }
 
 /// The object `number` of the universe in one of its variants.
@@ -88,7 +99,14 @@ fn object(number: u8, variant: u8) -> AnyObject {
             pick(&["HTTP", "HTTP", "TCP", "BOGUS"], 5),
             pick(&["TCP", "UDP"], 6),
             pick(&["*", "shop.example.com"], 7),
-            pick(&[r#"{"name":"one"}"#, r#"{"name":"one"},{"name":"two"}"#, r#"{"name":"two","namespace":"apps"}"#], 1),
+            pick(
+                &[
+                    r#"{"name":"one"}"#,
+                    r#"{"name":"one"},{"name":"two"}"#,
+                    r#"{"name":"two","namespace":"apps"}"#
+                ],
+                1
+            ),
             pick(
                 &[
                     r#"{"from":"All"}"#,
@@ -111,7 +129,15 @@ fn object(number: u8, variant: u8) -> AnyObject {
             pick(&["apps", "infra"], 0),
             pick(&["", r#","creationTimestamp":"2026-01-01T00:00:00Z""#], 1),
             1 + v % 2,
-            pick(&["", r#","sectionName":"a""#, r#","sectionName":"zzz""#, r#","port":8080"#], 2),
+            pick(
+                &[
+                    "",
+                    r#","sectionName":"a""#,
+                    r#","sectionName":"zzz""#,
+                    r#","port":8080"#
+                ],
+                2
+            ),
             pick(
                 &[
                     "",
@@ -163,9 +189,16 @@ fn object(number: u8, variant: u8) -> AnyObject {
             let pair = match v % 4 {
                 0 | 1 => first.clone(),
                 2 => second.clone(),
-                _ => CertAndKey { certificate: second.certificate.clone(), key: first.key.clone() },
+                _ => CertAndKey {
+                    certificate: second.certificate.clone(),
+                    key: first.key.clone(),
+                },
             };
-            secret(pick(&["infra", "apps"], 2), if number == 30 { "one" } else { "two" }, &pair)
+            secret(
+                pick(&["infra", "apps"], 2),
+                if number == 30 { "one" } else { "two" },
+                &pair,
+            )
         }
         32 => format!(
             "{{apiVersion: gateway.envoyproxy.io/v1alpha1, kind: EnvoyProxy, metadata: {{name: settings, namespace: infra}}, spec: {{routingType: {}, mergeGateways: {}{}}}}}",
@@ -229,7 +262,11 @@ fn object(number: u8, variant: u8) -> AnyObject {
                 ("EnvoyPatchPolicy", "jsonPatches: [{}]"),
                 ("BackendTLSPolicy", "validation: {}"),
             ][usize::from(number) - 39];
-            let group = if number == 45 { "networking.k8s.io/v1" } else { "envoyproxy.io/v1alpha1" };
+            let group = if number == 45 {
+                "networking.k8s.io/v1"
+            } else {
+                "envoyproxy.io/v1alpha1"
+            };
             let attached = match number {
                 45 => pick(
                     &[
@@ -240,7 +277,11 @@ fn object(number: u8, variant: u8) -> AnyObject {
                     0,
                 ),
                 42 => pick(
-                    &["{kind: HTTPRoute, name: r3}", "{kind: HTTPRoute, name: r4}", "{kind: TCPRoute, name: l25}"],
+                    &[
+                        "{kind: HTTPRoute, name: r3}",
+                        "{kind: HTTPRoute, name: r4}",
+                        "{kind: TCPRoute, name: l25}",
+                    ],
                     0,
                 ),
                 _ => pick(
@@ -252,7 +293,14 @@ fn object(number: u8, variant: u8) -> AnyObject {
                     0,
                 ),
             };
-            let selector = pick(&["", "", ", targetSelectors: [{kind: HTTPRoute, namespaces: {from: All}}]"], 3);
+            let selector = pick(
+                &[
+                    "",
+                    "",
+                    ", targetSelectors: [{kind: HTTPRoute, namespaces: {from: All}}]",
+                ],
+                3,
+            );
             let namespace = pick(&["infra", "apps"], 2);
             format!(
                 "{{apiVersion: gateway.{group}, kind: {kind}, metadata: {{name: p{number}, namespace: {namespace}}}, spec: {{targetRefs: [{attached}]{selector}, {spec}}}}}"
@@ -279,12 +327,24 @@ fn object(number: u8, variant: u8) -> AnyObject {
         ),
         50..=55 => {
             let (kind, spec) = [
-                ("ClientTrafficPolicy", ["path: {disableMergeSlashes: true}", "timeout: {http: {idleTimeout: soon}}"]),
+                (
+                    "ClientTrafficPolicy",
+                    [
+                        "path: {disableMergeSlashes: true}",
+                        "timeout: {http: {idleTimeout: soon}}",
+                    ],
+                ),
                 ("ClientTrafficPolicy", ["connection: {bufferLimit: 32Ki}", "http3: {}"]),
-                ("BackendTrafficPolicy", ["timeout: {http: {requestTimeout: 3s}}", "requestBuffer: {limit: 1Ki}"]),
                 (
                     "BackendTrafficPolicy",
-                    ["retry: {numRetries: 2}", "mergeType: StrategicMerge, retry: {numRetries: 3}"],
+                    ["timeout: {http: {requestTimeout: 3s}}", "requestBuffer: {limit: 1Ki}"],
+                ),
+                (
+                    "BackendTrafficPolicy",
+                    [
+                        "retry: {numRetries: 2}",
+                        "mergeType: StrategicMerge, retry: {numRetries: 3}",
+                    ],
                 ),
                 ("SecurityPolicy", ["cors: {allowOrigins: ['*']}", "jwt: {}"]),
                 ("EnvoyExtensionPolicy", ["lua: []", "lua: [{}]"]),
@@ -312,7 +372,11 @@ fn object(number: u8, variant: u8) -> AnyObject {
             pick(&["", r#","creationTimestamp":"2026-01-01T00:00:00Z""#], 1),
             1 + v % 2,
             pick(&["", "", r#","sectionName":"c""#, r#","port":5353"#], 2),
-            if number.is_multiple_of(3) { r#""hostnames":["shop.example.com","other.org"],"# } else { "" },
+            if number.is_multiple_of(3) {
+                r#""hostnames":["shop.example.com","other.org"],"#
+            } else {
+                ""
+            },
             v % 3,
             pick(&["", r#","namespace":"infra""#, r#","weight":0"#], 3),
             pick(&["", "", "", r#",{"backendRefs":[{"name":"s0","port":80}]}"#], 5),
@@ -325,7 +389,12 @@ fn object(number: u8, variant: u8) -> AnyObject {
 fn decoded(text: &str) -> AnyObject {
     let decoded = decode::manifests("universe", text);
     assert!(decoded.errors.is_empty(), "{:?}", decoded.errors);
-    decoded.objects.into_iter().next().map(|decoded| decoded.object).expect("one object")
+    decoded
+        .objects
+        .into_iter()
+        .next()
+        .map(|decoded| decoded.object)
+        .expect("one object")
 }
 
 /// The name of a policy that is attached to nothing.
@@ -334,12 +403,21 @@ const UNRELATED: &str = "unrelated";
 /// Everything a consumer can see of an outcome, statuses included.
 fn visible(outcome: &PipelineOutput) -> String {
     let mut text = format!("{:?}\n", outcome.translation);
-    let mut statuses = object_statuses(&outcome.resources, &config(), &outcome.translation, None, &NOTHING_SERVED);
+    let mut statuses = object_statuses(
+        &outcome.resources,
+        &config(),
+        &outcome.translation,
+        None,
+        &NOTHING_SERVED,
+    );
     // The status of the unrelated policy itself is expected to appear.
     statuses.retain(|status| status.metadata.get("name").is_none_or(|name| &**name != UNRELATED));
     text.push_str(&format!("{statuses:?}\n"));
     for (key, snapshot) in &outcome.snapshots {
-        text.push_str(&format!("{key}: {:?}\n{:?}\n{:?}\n", snapshot.table, snapshot.problems, snapshot.held_back));
+        text.push_str(&format!(
+            "{key}: {:?}\n{:?}\n{:?}\n",
+            snapshot.table, snapshot.problems, snapshot.held_back
+        ));
     }
     text
 }
@@ -379,11 +457,18 @@ fn check_each_change(changes: &[Change]) -> Result<(), TestCaseError> {
         let incremental = pipeline::run(&resources, &config, &mut cache);
         prop_assert_eq!(visible(&incremental), visible(&fresh(&resources)));
         let held = HeldFleets::new();
-        let (old, new) = (statuses(&before, &config, &held), statuses(&incremental, &config, &held));
+        let (old, new) = (
+            statuses(&before, &config, &held),
+            statuses(&incremental, &config, &held),
+        );
         let changed = new.changed_since(&old);
         let subjects: BTreeSet<_> = old.subjects().into_iter().chain(new.subjects()).collect();
         for subject in subjects.difference(&changed) {
-            prop_assert!(old.of(subject) == new.of(subject), "the changed status of {} is not reported", subject);
+            prop_assert!(
+                old.of(subject) == new.of(subject),
+                "the changed status of {} is not reported",
+                subject
+            );
         }
         before = incremental;
     }
@@ -545,7 +630,9 @@ fn new_service_of_one_fleet_retranslates_only_that_fleet() {
     for (owner, expected) in [("a", &["infra/a"][..]), ("b", &["infra/a", "infra/b"])] {
         resources.insert(service(owner));
         let after = pipeline::run(&resources, &config(), &mut cache).translation.fleets;
-        let changed = after.iter().filter(|(key, fleet)| !std::sync::Arc::ptr_eq(&before[*key], fleet));
+        let changed = after
+            .iter()
+            .filter(|(key, fleet)| !std::sync::Arc::ptr_eq(&before[*key], fleet));
         assert_eq!(changed.map(|(key, _)| &**key).collect::<Vec<_>>(), expected);
         before = after;
     }

@@ -49,9 +49,12 @@ fn canonical(value: &Value) -> Option<Value> {
         Value::Number(number) => number.as_f64().map(|number| Value::String(number.to_string())),
         Value::Sequence(items) if items.is_empty() => None,
         Value::Sequence(items) if let Some(bytes) = bytes(items) => Some(Value::String(STANDARD.encode(bytes))),
-        Value::Sequence(items) => {
-            Some(Value::Sequence(items.iter().map(|item| canonical(item).unwrap_or(Value::Null)).collect()))
-        }
+        Value::Sequence(items) => Some(Value::Sequence(
+            items
+                .iter()
+                .map(|item| canonical(item).unwrap_or(Value::Null))
+                .collect(),
+        )),
         Value::Mapping(fields) => {
             let fields: serde_yaml::Mapping = fields
                 .iter()
@@ -149,7 +152,10 @@ fn round_trip_error<T: Serialize + DeserializeOwned>(document: &Value) -> Option
 /// Documents with a value that Envoy rejects, or with a misspelled field, each with its error.
 const REFUSED: &[(&str, &str)] = &[
     ("xds/backend-tls-settings", "duplicate field `caCertificate`"),
-    ("xds/client-ip-detection", "unknown fields: http.3.clientIPDetection.?.xForwardedFor.?.trustedCidrs"),
+    (
+        "xds/client-ip-detection",
+        "unknown fields: http.3.clientIPDetection.?.xForwardedFor.?.trustedCidrs",
+    ),
     ("xds/cors", "there is nothing to repeat before a repetition"),
     ("xds/tcproute-mtls", "duplicate field `caCertificate`"),
 ];
@@ -168,7 +174,13 @@ fn assert_round_trips<T: Serialize + DeserializeOwned>(documents: &[(String, Val
             }
         })
         .collect();
-    assert!(faults.is_empty(), "{} of {} documents:\n{}", faults.len(), documents.len(), faults.join("\n"));
+    assert!(
+        faults.is_empty(),
+        "{} of {} documents:\n{}",
+        faults.len(),
+        documents.len(),
+        faults.join("\n")
+    );
 }
 
 /// The members of the map `field` of the documents.

@@ -1,6 +1,10 @@
 //! The order of a Gateway's listeners and of the objects changes names, and no behavior.
 
-#![expect(clippy::indexing_slicing, clippy::unwrap_used, reason = "a missing field fails the test")]
+#![expect(
+    clippy::indexing_slicing,
+    clippy::unwrap_used,
+    reason = "a missing field fails the test"
+)]
 
 use std::collections::BTreeMap;
 
@@ -36,8 +40,11 @@ const CLIENT_POLICY_SPECS: &[&str] = &[
     "connection: {maxAcceptPerSocketEvent: 4}, timeout: {tcp: {connectionInspectionTimeout: 3s}}",
 ];
 /// For the whole Gateway, and so for the listeners without TLS.
-const GATEWAY_POLICY_SPECS: &[&str] =
-    &["path: {}", "http1: {http10: {useDefaultHost: true}}", "grpc: {enableWeb: false}"];
+const GATEWAY_POLICY_SPECS: &[&str] = &[
+    "path: {}",
+    "http1: {http10: {useDefaultHost: true}}",
+    "grpc: {enableWeb: false}",
+];
 const BACKEND_POLICY_SPECS: &[&str] = &[
     "retry: {}",
     "circuitBreaker: {maxConnections: 5}",
@@ -47,7 +54,10 @@ const BACKEND_POLICY_SPECS: &[&str] = &[
 
 fn without(value: &Value, fields: &[&str]) -> Value {
     let mut value = value.clone();
-    value.as_object_mut().unwrap().retain(|field, _| !fields.contains(&field.as_str()));
+    value
+        .as_object_mut()
+        .unwrap()
+        .retain(|field, _| !fields.contains(&field.as_str()));
     value
 }
 
@@ -62,23 +72,36 @@ fn behavior(proxy: &ProxyConfig) -> BTreeMap<String, Value> {
     for listener in proxy.listeners().into_iter().map(|name| proxy.listener(name)) {
         let socket = without(listener, &["name", "filterChains", "defaultFilterChain"]);
         let address = &listener["address"];
-        if listener.get("filterChains").or_else(|| listener.get("defaultFilterChain")).is_none() {
+        if listener
+            .get("filterChains")
+            .or_else(|| listener.get("defaultFilterChain"))
+            .is_none()
+        {
             found.insert(address.to_string(), socket.clone());
         }
         for chain in items(&listener["filterChains"]).chain(listener.get("defaultFilterChain")) {
             let manager = &items(&chain["filters"]).last().unwrap()["typedConfig"];
             if let Some(name) = manager.get("cluster") {
-                found.insert(format!("{address} {}", chain["filterChainMatch"]), json!([socket, chain, cluster(name)]));
+                found.insert(
+                    format!("{address} {}", chain["filterChainMatch"]),
+                    json!([socket, chain, cluster(name)]),
+                );
             }
-            let Some(routes) = manager["rds"]["routeConfigName"].as_str() else { continue };
+            let Some(routes) = manager["rds"]["routeConfigName"].as_str() else {
+                continue;
+            };
             for host in items(&proxy.resource(ResourceType::Route, routes)["virtualHosts"]) {
                 let route = &host["routes"][0];
                 let runs = |filter: &&Value| {
                     filter["disabled"] != true
-                        || route["typedPerFilterConfig"].get(filter["name"].as_str().unwrap()).is_some()
+                        || route["typedPerFilterConfig"]
+                            .get(filter["name"].as_str().unwrap())
+                            .is_some()
                 };
-                let filters: Vec<_> =
-                    items(&manager["httpFilters"]).filter(runs).map(|it| &it["typedConfig"]).collect();
+                let filters: Vec<_> = items(&manager["httpFilters"])
+                    .filter(runs)
+                    .map(|it| &it["typedConfig"])
+                    .collect();
                 let all = json!([
                     socket,
                     chain["transportSocket"],
@@ -112,8 +135,10 @@ fn behavior_in_order(
         )
     };
     let route = |kind: &str, name: &str, sections: &[&str]| {
-        let parents: Vec<Value> =
-            sections.iter().map(|it| json!({"name": "edge", "namespace": "infra", "sectionName": it})).collect();
+        let parents: Vec<Value> = sections
+            .iter()
+            .map(|it| json!({"name": "edge", "namespace": "infra", "sectionName": it}))
+            .collect();
         let backend = if kind == "UDPRoute" { "dns" } else { "cart" };
         let mut spec = json!({"parentRefs": parents, "rules": [{"backendRefs": [{"name": backend, "port": 80}]}]});
         if kind == "TLSRoute" {
@@ -135,7 +160,10 @@ fn behavior_in_order(
         let mut rest = "allowedRoutes: {namespaces: {from: All}}".to_owned();
         if protocol.starts_with("HTTP") {
             documents.push(policy("BackendTrafficPolicy", name, &section, of_backends));
-            by_kind.entry(if is_grpc { "GRPCRoute" } else { "HTTPRoute" }).or_default().push(name);
+            by_kind
+                .entry(if is_grpc { "GRPCRoute" } else { "HTTPRoute" })
+                .or_default()
+                .push(name);
         } else {
             documents.push(route(&format!("{protocol}Route"), name, &[name]));
         }
@@ -146,7 +174,11 @@ fn behavior_in_order(
                 format!("mode: Terminate, certificateRefs: [{{name: {name}}}]")
             };
             rest = format!("tls: {{{tls}}}, {rest}");
-            documents.push(secret("infra", name, &authority.certificate(&format!("{name}.example.com"))));
+            documents.push(secret(
+                "infra",
+                name,
+                &authority.certificate(&format!("{name}.example.com")),
+            ));
             documents.push(policy("ClientTrafficPolicy", name, &section, of_clients));
         }
         if !matches!(protocol, "TCP" | "UDP") {
@@ -159,7 +191,9 @@ fn behavior_in_order(
     documents.push(GATEWAY.replace(usual, &listeners));
     let mut ranked: Vec<(&u8, &str)> = ranks.iter().cycle().zip(documents.iter().map(String::as_str)).collect();
     ranked.sort_by_key(|(rank, _)| *rank);
-    behavior(&proxy_config_for(&ranked.into_iter().map(|(_, document)| document).collect::<Vec<_>>()))
+    behavior(&proxy_config_for(
+        &ranked.into_iter().map(|(_, document)| document).collect::<Vec<_>>(),
+    ))
 }
 
 proptest! {

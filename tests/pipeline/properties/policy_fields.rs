@@ -1,6 +1,10 @@
 //! Every policy field affects the IR or the policy's status: removing any field from a full policy changes one of them.
 //! Together, the full policies have every field.
-#![expect(clippy::expect_used, clippy::indexing_slicing, reason = "a test that can't go on has failed")]
+#![expect(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    reason = "a test that can't go on has failed"
+)]
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -42,9 +46,15 @@ const BACKEND_TRAFFIC: FullPolicies = FullPolicies {
     specs: include_str!("../fixtures/full-policies/backend-traffic-policy.yaml"),
     without_effect: &["connection.socketBufferLimit", "loadBalancer.dynamicModule.config"],
     untestable: &[
-        ("rateLimit.global", "whatever it says, what it covers is closed; policies/enforcement.rs says until when"),
+        (
+            "rateLimit.global",
+            "whatever it says, what it covers is closed; policies/enforcement.rs says until when",
+        ),
         ("mergeType", "only with a policy above it"),
-        ("responseOverride[].response.header.remove", "it is refused, whatever it says"),
+        (
+            "responseOverride[].response.header.remove",
+            "it is refused, whatever it says",
+        ),
     ],
 };
 
@@ -55,7 +65,10 @@ const SECURITY: FullPolicies = FullPolicies {
     without_effect: &[],
     untestable: &[
         ("mergeType", "only with a policy above it"),
-        ("jwt.providers[].remoteJWKS.backendRef.", "it is refused, whatever it says"),
+        (
+            "jwt.providers[].remoteJWKS.backendRef.",
+            "it is refused, whatever it says",
+        ),
         ("oidc.provider.backendRef.", "it is refused, whatever it says"),
     ],
 };
@@ -206,7 +219,11 @@ spec:
 ---
 {referred}"
         );
-        let of_routes = if full.target.starts_with("Gateway ") { "" } else { ROUTE_OBJECTS };
+        let of_routes = if full.target.starts_with("Gateway ") {
+            ""
+        } else {
+            ROUTE_OBJECTS
+        };
         let decoded = decode::manifests("objects", &format!("{objects}\n---\n{of_routes}"));
         let mut resources: Resources = decoded.objects.into_iter().map(|decoded| decoded.object).collect();
         resources.set_externals(Arc::new(Externals::read(EXTERNALS).expect("they can be read")));
@@ -229,12 +246,25 @@ spec:
         for decoded in decode::manifests("full", &policy.to_string()).objects {
             resources.insert(decoded.object);
         }
-        let config =
-            Config { backend_enabled: true, lua_enabled: true, extension_backends_enabled: true, ..Config::default() };
+        let config = Config {
+            backend_enabled: true,
+            lua_enabled: true,
+            extension_backends_enabled: true,
+            ..Config::default()
+        };
         let outcome = pipeline::run(&resources, &config, &mut Cache::default());
-        let statuses =
-            object_statuses(&outcome.resources, &config, &outcome.translation, None, &XdsBuildReport::default());
-        let of_policy: Vec<&Value> = statuses.iter().filter(|it| it.kind == *kind).map(|it| &it.status).collect();
+        let statuses = object_statuses(
+            &outcome.resources,
+            &config,
+            &outcome.translation,
+            None,
+            &XdsBuildReport::default(),
+        );
+        let of_policy: Vec<&Value> = statuses
+            .iter()
+            .filter(|it| it.kind == *kind)
+            .map(|it| &it.status)
+            .collect();
         format!("{:?}\n{of_policy:?}", outcome.translation.xds)
     }
 }
@@ -244,7 +274,11 @@ fn leaf_fields(value: &Value, pointer: &str, path: &str, found: &mut Vec<(String
     match value {
         Value::Object(fields) if !fields.is_empty() => {
             for (name, value) in fields {
-                let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+                let path = if path.is_empty() {
+                    name.clone()
+                } else {
+                    format!("{path}.{name}")
+                };
                 leaf_fields(value, &format!("{pointer}/{name}"), &path, found);
             }
         }
@@ -262,10 +296,22 @@ fn schema_fields(schema: &Value, path: &str, found: &mut BTreeSet<String>) {
     if let Some(items) = schema.get("items") {
         return schema_fields(items, &format!("{path}[]"), found);
     }
-    match schema.get("properties").and_then(Value::as_object).filter(|properties| !properties.is_empty()) {
+    match schema
+        .get("properties")
+        .and_then(Value::as_object)
+        .filter(|properties| !properties.is_empty())
+    {
         Some(properties) => {
             for (name, schema) in properties {
-                schema_fields(schema, &if path.is_empty() { name.clone() } else { format!("{path}.{name}") }, found);
+                schema_fields(
+                    schema,
+                    &if path.is_empty() {
+                        name.clone()
+                    } else {
+                        format!("{path}.{name}")
+                    },
+                    found,
+                );
             }
         }
         None => drop(found.insert(path.to_owned())),
@@ -286,7 +332,10 @@ fn without(spec: &Value, pointer: &str) -> Value {
 /// Whether removing a field is expected to change nothing: the default group or kind of a reference, a `type` that its
 /// sibling field implies, or an empty object.
 fn is_redundant(spec: &Value, pointer: &str) -> bool {
-    let is_empty = spec.pointer(pointer).and_then(Value::as_object).is_some_and(serde_json::Map::is_empty);
+    let is_empty = spec
+        .pointer(pointer)
+        .and_then(Value::as_object)
+        .is_some_and(serde_json::Map::is_empty);
     is_empty || ["/group", "/kind", "/type"].iter().any(|name| pointer.ends_with(name))
 }
 
@@ -296,11 +345,18 @@ const SETTINGS: &str = ".backendSettings";
 /// The fields of a kind that have no effect, or that no full policy sets.
 fn field_errors(full: &FullPolicies) -> Vec<String> {
     let fixture = Fixture::new(full);
-    let FullPolicies { kind, target: _, specs, without_effect, untestable } = full;
+    let FullPolicies {
+        kind,
+        target: _,
+        specs,
+        without_effect,
+        untestable,
+    } = full;
     let (mut covered, mut idle, mut wrong) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
     for spec in specs.split("\n---\n") {
-        let spec: Value =
-            serde_yaml::from_str::<serde_yaml::Value>(spec).and_then(serde_yaml::from_value).expect("a spec is YAML");
+        let spec: Value = serde_yaml::from_str::<serde_yaml::Value>(spec)
+            .and_then(serde_yaml::from_value)
+            .expect("a spec is YAML");
         let whole = fixture.ir_and_status(full, &spec);
         if !whole.contains("Accepted") || whole.contains("String(\"False\")") {
             let status = whole.rsplit("\n[").next().unwrap_or_default();
@@ -321,25 +377,44 @@ fn field_errors(full: &FullPolicies) -> Vec<String> {
         }
     }
     let expected: BTreeSet<String> = without_effect.iter().map(|path| (*path).to_owned()).collect();
-    wrong.extend(idle.difference(&expected).map(|path| format!("{kind}: {path} has no effect and is not reported")));
-    wrong.extend(expected.difference(&idle).map(|path| format!("{kind}: {path} has an effect now")));
+    wrong.extend(
+        idle.difference(&expected)
+            .map(|path| format!("{kind}: {path} has no effect and is not reported")),
+    );
+    wrong.extend(
+        expected
+            .difference(&idle)
+            .map(|path| format!("{kind}: {path} has an effect now")),
+    );
 
     let definitions = crds::all();
-    let definition = definitions.iter().find(|it| it["spec"]["names"]["kind"] == *kind).expect("a definition");
+    let definition = definitions
+        .iter()
+        .find(|it| it["spec"]["names"]["kind"] == *kind)
+        .expect("a definition");
     let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let mut all = BTreeSet::new();
     schema_fields(schema, "", &mut all);
     let all: BTreeSet<&str> = all
         .iter()
-        .map(|path| path.find(SETTINGS).map_or(path.as_str(), |at| path.split_at(at + SETTINGS.len()).0))
+        .map(|path| {
+            path.find(SETTINGS)
+                .map_or(path.as_str(), |at| path.split_at(at + SETTINGS.len()).0)
+        })
         .filter(|path| !path.starts_with("target") && !untestable.iter().any(|(other, _)| path.starts_with(other)))
         .collect();
     // A field may hold arbitrary subfields.
     let is_covered = |path: &&&str| {
         let inside = format!("{path}.");
-        covered.iter().any(|covered| covered == **path || covered.starts_with(&inside))
+        covered
+            .iter()
+            .any(|covered| covered == **path || covered.starts_with(&inside))
     };
-    wrong.extend(all.iter().filter(|path| !is_covered(path)).map(|path| format!("{kind}: no full policy has {path}")));
+    wrong.extend(
+        all.iter()
+            .filter(|path| !is_covered(path))
+            .map(|path| format!("{kind}: no full policy has {path}")),
+    );
     wrong
 }
 

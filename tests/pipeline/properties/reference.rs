@@ -6,6 +6,10 @@ use std::path::{Path, PathBuf};
 pub(crate) fn folder(relative: &str) -> PathBuf {
     let corpus = std::env::var_os("CORPUS").unwrap_or_default();
     let path = Path::new(&corpus).join(relative);
-    assert!(!corpus.is_empty() && path.is_dir(), "there is no {}; run `make score CORPUS=DIR`", path.display());
+    assert!(
+        !corpus.is_empty() && path.is_dir(),
+        "there is no {}; run `make score CORPUS=DIR`",
+        path.display()
+    );
     path
 }

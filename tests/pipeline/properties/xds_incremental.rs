@@ -32,20 +32,63 @@ use prost::Message as _;
 /// One change of the IR. Numbers choose among what is there, modulo how much there is.
 #[derive(Clone, Debug)]
 enum Step {
-    AddRoute { listener: usize, at: usize, route: Route },
-    RemoveRoute { listener: usize, at: usize },
-    ReplaceRoute { listener: usize, at: usize, route: Route },
-    ChangeEndpoint { listener: usize, at: usize, host: u8 },
-    SwapRoutes { listener: usize, one: usize, other: usize },
-    AddListener { name: u8, port: u8, tls: bool, routes: Vec<Route> },
-    RemoveListener { listener: usize },
-    SwapListeners { one: usize, other: usize },
-    ShareRoute { from: usize, at: usize, to: usize },
-    ToggleHttp1 { listener: usize },
-    ToggleHttp3 { listener: usize },
+    AddRoute {
+        listener: usize,
+        at: usize,
+        route: Route,
+    },
+    RemoveRoute {
+        listener: usize,
+        at: usize,
+    },
+    ReplaceRoute {
+        listener: usize,
+        at: usize,
+        route: Route,
+    },
+    ChangeEndpoint {
+        listener: usize,
+        at: usize,
+        host: u8,
+    },
+    SwapRoutes {
+        listener: usize,
+        one: usize,
+        other: usize,
+    },
+    AddListener {
+        name: u8,
+        port: u8,
+        tls: bool,
+        routes: Vec<Route>,
+    },
+    RemoveListener {
+        listener: usize,
+    },
+    SwapListeners {
+        one: usize,
+        other: usize,
+    },
+    ShareRoute {
+        from: usize,
+        at: usize,
+        to: usize,
+    },
+    ToggleHttp1 {
+        listener: usize,
+    },
+    ToggleHttp3 {
+        listener: usize,
+    },
     ToggleMetrics,
-    SharedCluster { name: u8, host: Option<u8> },
-    TcpListener { port: u8, routes: u8 },
+    SharedCluster {
+        name: u8,
+        host: Option<u8>,
+    },
+    TcpListener {
+        port: u8,
+        routes: u8,
+    },
     Nothing,
 }
 
@@ -95,7 +138,11 @@ fn steps() -> impl Strategy<Value = Step> {
 
 fn setting(name: &str, host: u8) -> DestinationSetting {
     // Host 3 is broken: Envoy takes no empty address.
-    let host = if host == 3 { String::new() } else { format!("10.0.0.{host}") };
+    let host = if host == 3 {
+        String::new()
+    } else {
+        format!("10.0.0.{host}")
+    };
     DestinationSetting {
         name: format!("{name}/backend/0").into(),
         weight: Some(1),
@@ -107,12 +154,22 @@ fn setting(name: &str, host: u8) -> DestinationSetting {
 }
 
 fn route(source: &Route) -> Arc<HttpRoute> {
-    let Route { name, host, path, destination, endpoint, kind } = source;
+    let Route {
+        name,
+        host,
+        path,
+        destination,
+        endpoint,
+        kind,
+    } = source;
     let destination = format!("destination-{destination}");
     let mut made = HttpRoute {
         name: format!("route-{name}").into(),
         hostname: format!("host-{host}.example.com").into(),
-        path_match: Some(StringMatch { prefix: Some(format!("/{path}")), ..StringMatch::default() }),
+        path_match: Some(StringMatch {
+            prefix: Some(format!("/{path}")),
+            ..StringMatch::default()
+        }),
         metadata: Some(Arc::new(ResourceMetadata {
             kind: "HTTPRoute".to_owned(),
             name: format!("route-{name}"),
@@ -129,7 +186,11 @@ fn route(source: &Route) -> Arc<HttpRoute> {
         0 => made.cors = Some(Box::new(Cors::default())),
         1 => {
             made.session_persistence = Some(Box::new(SessionPersistence {
-                cookie: Some(CookieBasedSessionPersistence { name: format!("cookie-{path}"), path: None, ttl: None }),
+                cookie: Some(CookieBasedSessionPersistence {
+                    name: format!("cookie-{path}"),
+                    path: None,
+                    ttl: None,
+                }),
                 header: None,
             }));
         }
@@ -142,7 +203,11 @@ fn route(source: &Route) -> Arc<HttpRoute> {
         }
         3 => {
             made.destination = None;
-            let length = if *endpoint == 0 { 1_100_000 } else { usize::from(*endpoint) * 5_000 };
+            let length = if *endpoint == 0 {
+                1_100_000
+            } else {
+                usize::from(*endpoint) * 5_000
+            };
             made.direct_response = Some(Box::new(CustomResponse {
                 body: vec![b'x'; length].into(),
                 status_code: Some(200),
@@ -176,7 +241,11 @@ fn listener(name: u8, port: u8, tls: bool, sources: &[Route]) -> HttpListener {
             external_port: 80 + u32::from(port),
             ..CoreListenerDetails::default()
         },
-        hostnames: vec![if tls { format!("host-{name}.example.com") } else { "*".to_owned() }],
+        hostnames: vec![if tls {
+            format!("host-{name}.example.com")
+        } else {
+            "*".to_owned()
+        }],
         tls: tls.then(TlsConfig::default),
         routes: sources.iter().map(route).collect(),
         ..HttpListener::default()
@@ -199,15 +268,25 @@ fn change_routes(ir: &mut Xds, listener: usize, change: impl FnOnce(&mut Vec<Arc
 
 fn apply(ir: &mut Xds, step: &Step) {
     match step {
-        Step::AddRoute { listener, at, route: source } => {
-            change_routes(ir, *listener, |routes| routes.insert(at % (routes.len() + 1), route(source)));
+        Step::AddRoute {
+            listener,
+            at,
+            route: source,
+        } => {
+            change_routes(ir, *listener, |routes| {
+                routes.insert(at % (routes.len() + 1), route(source))
+            });
         }
         Step::RemoveRoute { listener, at } => change_routes(ir, *listener, |routes| {
             if !routes.is_empty() {
                 routes.remove(at % routes.len());
             }
         }),
-        Step::ReplaceRoute { listener, at, route: source } => change_routes(ir, *listener, |routes| {
+        Step::ReplaceRoute {
+            listener,
+            at,
+            route: source,
+        } => change_routes(ir, *listener, |routes| {
             if let Some(old) = pick(routes, *at) {
                 *old = route(source);
             }
@@ -229,7 +308,12 @@ fn apply(ir: &mut Xds, step: &Step) {
                 routes.swap(one % length, other % length);
             }
         }),
-        Step::AddListener { name, port, tls, routes } => {
+        Step::AddListener {
+            name,
+            port,
+            tls,
+            routes,
+        } => {
             let new = listener(*name, *port, *tls, routes);
             ir.http.retain(|known| known.core.name != new.core.name);
             ir.http.push(new);
@@ -245,13 +329,18 @@ fn apply(ir: &mut Xds, step: &Step) {
         }
         Step::ShareRoute { from, at, to } => {
             let mut shared = None;
-            change_routes(ir, *from, |routes| shared = pick(routes, *at).map(|route| Arc::clone(route)));
+            change_routes(ir, *from, |routes| {
+                shared = pick(routes, *at).map(|route| Arc::clone(route))
+            });
             change_routes(ir, *to, |routes| routes.extend(shared));
         }
         Step::ToggleHttp1 { listener } => {
             if let Some(listener) = pick(&mut ir.http, *listener) {
                 listener.http1 = match listener.http1 {
-                    None => Some(Http1Settings { enable_trailers: true, ..Http1Settings::default() }),
+                    None => Some(Http1Settings {
+                        enable_trailers: true,
+                        ..Http1Settings::default()
+                    }),
                     Some(_) => None,
                 };
             }
@@ -266,7 +355,10 @@ fn apply(ir: &mut Xds, step: &Step) {
         }
         Step::ToggleMetrics => {
             ir.metrics = match ir.metrics {
-                None => Some(Metrics { enable_virtual_host_stats: true, ..Metrics::default() }),
+                None => Some(Metrics {
+                    enable_virtual_host_stats: true,
+                    ..Metrics::default()
+                }),
                 Some(_) => None,
             };
         }
@@ -300,7 +392,11 @@ fn apply(ir: &mut Xds, step: &Step) {
                     ..TcpRoute::default()
                 })
                 .collect();
-            ir.tcp.push(TcpListener { core, routes, ..TcpListener::default() });
+            ir.tcp.push(TcpListener {
+                core,
+                routes,
+                ..TcpListener::default()
+            });
         }
         Step::Nothing => {}
     }
@@ -326,11 +422,17 @@ fn summary(translated: &TranslatedXds) -> Vec<String> {
 
 #[test]
 fn an_incremental_translation_equals_one_from_an_empty_cache() {
-    let mut runner = TestRunner::new(Config { cases: 60, ..Config::default() });
+    let mut runner = TestRunner::new(Config {
+        cases: 60,
+        ..Config::default()
+    });
     let sequences = proptest::collection::vec(steps(), 1..40);
     let result = runner.run(&sequences, |sequence| {
         let options = XdsBuildOptions::default();
-        let mut ir = Xds { http: vec![listener(0, 0, false, &[])], ..Xds::default() };
+        let mut ir = Xds {
+            http: vec![listener(0, 0, false, &[])],
+            ..Xds::default()
+        };
         let mut cache = XdsBuildCache::default();
         for step in &sequence {
             apply(&mut ir, step);
@@ -359,15 +461,25 @@ fn spliced_route_configuration_equals_prost_encoding() {
             kind: index % 9,
         })
         .collect();
-    let metrics = Some(Metrics { enable_virtual_host_stats: true, ..Metrics::default() });
+    let metrics = Some(Metrics {
+        enable_virtual_host_stats: true,
+        ..Metrics::default()
+    });
     for metrics in [None, metrics] {
         let ir = Xds {
-            http: vec![listener(0, 0, false, &sources[..20]), listener(1, 0, false, &sources[20..])],
+            http: vec![
+                listener(0, 0, false, &sources[..20]),
+                listener(1, 0, false, &sources[20..]),
+            ],
             metrics,
             ..Xds::default()
         };
         let made = translate(&ir, &XdsBuildOptions::default(), &mut XdsBuildCache::default()).expect("the IR is right");
-        let route = made.table.of(ResourceType::Route).iter().find(|it| plain_name(&it.name) == "listener-0");
+        let route = made
+            .table
+            .of(ResourceType::Route)
+            .iter()
+            .find(|it| plain_name(&it.name) == "listener-0");
         let route = route.expect("both listeners share it");
         let decoded = envoy_types::pb::envoy::config::route::v3::RouteConfiguration::decode(route.body.as_ref())
             .expect("it decodes");
@@ -379,18 +491,46 @@ fn spliced_route_configuration_equals_prost_encoding() {
 #[test]
 fn an_endpoint_changes_no_resource_but_its_assignment() {
     let sources: Vec<Route> = (0..6u8)
-        .map(|index| Route { name: index, host: 0, path: 0, destination: index, endpoint: 1, kind: 8 })
+        .map(|index| Route {
+            name: index,
+            host: 0,
+            path: 0,
+            destination: index,
+            endpoint: 1,
+            kind: 8,
+        })
         .collect();
-    let mut ir = Xds { http: vec![listener(0, 0, false, &sources)], ..Xds::default() };
+    let mut ir = Xds {
+        http: vec![listener(0, 0, false, &sources)],
+        ..Xds::default()
+    };
     let mut cache = XdsBuildCache::default();
     let before = translate(&ir, &XdsBuildOptions::default(), &mut cache).expect("the IR is right");
-    apply(&mut ir, &Step::ChangeEndpoint { listener: 0, at: 3, host: 2 });
+    apply(
+        &mut ir,
+        &Step::ChangeEndpoint {
+            listener: 0,
+            at: 3,
+            host: 2,
+        },
+    );
     let after = translate(&ir, &XdsBuildOptions::default(), &mut cache).expect("the IR is right");
     for kind in ResourceType::ALL {
         let changes = before.table.of(kind).changes(after.table.of(kind)).count();
-        assert_eq!(changes, usize::from(kind == ResourceType::Endpoints), "{}", kind.label());
+        assert_eq!(
+            changes,
+            usize::from(kind == ResourceType::Endpoints),
+            "{}",
+            kind.label()
+        );
     }
-    let (old, new) = (before.table.of(ResourceType::Route), after.table.of(ResourceType::Route));
-    let same = old.iter().zip(new.iter()).all(|(old, new)| old.body.as_ptr() == new.body.as_ptr());
+    let (old, new) = (
+        before.table.of(ResourceType::Route),
+        after.table.of(ResourceType::Route),
+    );
+    let same = old
+        .iter()
+        .zip(new.iter())
+        .all(|(old, new)| old.body.as_ptr() == new.body.as_ptr());
     assert!(same, "the route configuration wasn't encoded again");
 }

@@ -46,17 +46,28 @@ fn with_envoy(documents: &[&str], size: usize) -> anyhow::Result<()> {
     let envoy = envoy::find()?;
     let program = std::env::current_exe()?;
     let agent = program.with_file_name("gateway-agent");
-    let manifests = documents.join("\n---\n").replacen(r#""port":80"#, &format!(r#""port":{}"#, ports::HTTP), 1);
+    let manifests = documents
+        .join("\n---\n")
+        .replacen(r#""port":80"#, &format!(r#""port":{}"#, ports::HTTP), 1);
     let runtime = tokio::runtime::Runtime::new()?;
     let _within = runtime.enter();
     let host = StandaloneAgent::start(&agent.to_string_lossy(), &envoy, &[&manifests]);
     let timed = |words: &str| {
         let (mut plugin, started) = (Command::new(program.with_file_name("kubectl-gateway")), Instant::now());
-        let output = plugin.args(words.split(' ')).args(["-n", "bench", "--agent", &host.api()]).output()?;
-        ensure!(output.status.success(), "{words}: {}", String::from_utf8_lossy(&output.stderr));
+        let output = plugin
+            .args(words.split(' '))
+            .args(["-n", "bench", "--agent", &host.api()])
+            .output()?;
+        ensure!(
+            output.status.success(),
+            "{words}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         Ok(started.elapsed())
     };
-    wait::blocking(Duration::from_mins(2), "a route that serves", || timed("explain httproute/r1"))?;
+    wait::blocking(Duration::from_mins(2), "a route that serves", || {
+        timed("explain httproute/r1")
+    })?;
     println!("\n{size} routes in a real Envoy, from exec to exit");
     for words in [
         "explain httproute/r1",
@@ -73,7 +84,12 @@ fn with_envoy(documents: &[&str], size: usize) -> anyhow::Result<()> {
         "ir",
         "stats --for 1s",
     ] {
-        print(words, &mut (0..ROUNDS_FROM_FILES).map(|_| timed(words)).collect::<anyhow::Result<Vec<_>>>()?)?;
+        print(
+            words,
+            &mut (0..ROUNDS_FROM_FILES)
+                .map(|_| timed(words))
+                .collect::<anyhow::Result<Vec<_>>>()?,
+        )?;
     }
     Ok(())
 }
@@ -81,9 +97,16 @@ fn with_envoy(documents: &[&str], size: usize) -> anyhow::Result<()> {
 /// Starts the plugin for its shortest answer, beside a program that does nothing at all.
 fn from_exec_to_exit() -> anyhow::Result<()> {
     let plugin = std::env::current_exe()?.with_file_name("kubectl-gateway");
-    ensure!(plugin.is_file(), "{} is missing: `make bench` builds it", plugin.display());
+    ensure!(
+        plugin.is_file(),
+        "{} is missing: `make bench` builds it",
+        plugin.display()
+    );
     println!("\nfrom exec to exit");
-    for (question, program) in [("version --client", plugin.as_path()), ("/bin/true", Path::new("/bin/true"))] {
+    for (question, program) in [
+        ("version --client", plugin.as_path()),
+        ("/bin/true", Path::new("/bin/true")),
+    ] {
         let mut times: Vec<Duration> = Vec::new();
         for _ in 0..ROUNDS {
             let started = Instant::now();
@@ -100,17 +123,38 @@ fn from_exec_to_exit() -> anyhow::Result<()> {
 fn from_files(documents: &[&str], size: usize) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     agent::write(folder.path(), "objects.yaml", documents);
-    let (files, url) = (folder.path().display().to_string(), format!("http://r{}.example.com/", size / 2));
+    let (files, url) = (
+        folder.path().display().to_string(),
+        format!("http://r{}.example.com/", size / 2),
+    );
     println!("\n{size} routes, read from a file");
-    for (question, words) in [("translate", ["translate", "--to=infra"]), ("trace URL", ["trace", &url])] {
+    for (question, words) in [
+        ("translate", ["translate", "--to=infra"]),
+        ("trace URL", ["trace", &url]),
+    ] {
         let mut times: Vec<Duration> = Vec::new();
         for _ in 0..ROUNDS_FROM_FILES {
-            let words =
-                ["kubectl-gateway"].into_iter().chain(words).chain(["-f", &files]).map(OsString::from).collect();
+            let words = ["kubectl-gateway"]
+                .into_iter()
+                .chain(words)
+                .chain(["-f", &files])
+                .map(OsString::from)
+                .collect();
             let (mut out, mut err, started) = (Vec::new(), Vec::new(), Instant::now());
-            let exit = kubectl_gateway::run(words, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
+            let exit = kubectl_gateway::run(
+                words,
+                &Environment::default(),
+                &mut std::io::empty(),
+                &mut out,
+                &mut err,
+            );
             times.push(started.elapsed());
-            ensure!(exit == Exit::Success, "{question} ends with {}: {}", exit.code(), String::from_utf8_lossy(&err));
+            ensure!(
+                exit == Exit::Success,
+                "{question} ends with {}: {}",
+                exit.code(),
+                String::from_utf8_lossy(&err)
+            );
         }
         print(question, &mut times)?;
     }
@@ -119,7 +163,11 @@ fn from_files(documents: &[&str], size: usize) -> anyhow::Result<()> {
 
 fn print(question: &str, times: &mut [Duration]) -> anyhow::Result<()> {
     let slowest = times.iter().max().copied().context("it was asked")?;
-    println!("{question:>20}  {:>7.1} ms  slowest {:>7.1} ms", millis(median(times)), millis(slowest));
+    println!(
+        "{question:>20}  {:>7.1} ms  slowest {:>7.1} ms",
+        millis(median(times)),
+        millis(slowest)
+    );
     Ok(())
 }
 
@@ -129,18 +177,29 @@ async fn measure_queries(documents: &[&str], size: usize) -> anyhow::Result<()> 
     let mut proxy = agent.client("bench/edge");
     proxy
         .until("everything", |received| {
-            agent.snapshots().get("bench/edge").is_some_and(|it| received.equals(&it.table))
+            agent
+                .snapshots()
+                .get("bench/edge")
+                .is_some_and(|it| received.equals(&it.table))
         })
         .await;
     let client = AgentClient::new(agent::channel(&agent.api()).await?).max_decoding_message_size(256 << 20);
     let name = format!("r{}", size / 2);
-    let target = || Target { kind: "HTTPRoute".to_owned(), namespace: "bench".to_owned(), name: Some(name.clone()) };
+    let target = || Target {
+        kind: "HTTPRoute".to_owned(),
+        namespace: "bench".to_owned(),
+        name: Some(name.clone()),
+    };
     let url = format!("http://{name}.example.com/");
     let request = Request::parse("GET", &url, &[], None).map_err(|why| anyhow!("{why}"))?;
     let request = serde_json::to_vec(&request)?;
     println!("\n{size} routes, asked of a warm agent");
     let mut inspect = InspectClient::new(agent::channel(&agent.api()).await?).max_decoding_message_size(256 << 20);
-    let backend = || Target { kind: "Service".to_owned(), name: Some(format!("s{}", size / 2)), ..target() };
+    let backend = || Target {
+        kind: "Service".to_owned(),
+        name: Some(format!("s{}", size / 2)),
+        ..target()
+    };
     let changed = vec![route(size / 2, "w").into_bytes()];
     let questions = [
         "explain, wait",
@@ -159,20 +218,54 @@ async fn measure_queries(documents: &[&str], size: usize) -> anyhow::Result<()> 
             let (mut client, started) = (client.clone(), Instant::now());
             match question {
                 "explain, wait" => {
-                    drop(client.explain(ExplainRequest { targets: vec![target()], ..Default::default() }).await?);
+                    drop(
+                        client
+                            .explain(ExplainRequest {
+                                targets: vec![target()],
+                                ..Default::default()
+                            })
+                            .await?,
+                    );
                 }
                 "status" => drop(client.status(StatusRequest::default()).await?),
                 "trace URL" => {
-                    drop(client.trace(TraceRequest { request: request.clone(), gateway: String::new() }).await?);
+                    drop(
+                        client
+                            .trace(TraceRequest {
+                                request: request.clone(),
+                                gateway: String::new(),
+                            })
+                            .await?,
+                    );
                 }
                 "explain service" => {
-                    drop(client.explain(ExplainRequest { targets: vec![backend()], ..Default::default() }).await?);
+                    drop(
+                        client
+                            .explain(ExplainRequest {
+                                targets: vec![backend()],
+                                ..Default::default()
+                            })
+                            .await?,
+                    );
                 }
                 "proxies" => drop(client.proxies(ProxiesRequest::default()).await?),
                 // As many as are drawn one by one.
-                "graph" => drop(client.graph(GraphRequest { limit: 30, ..GraphRequest::default() }).await?),
+                "graph" => drop(
+                    client
+                        .graph(GraphRequest {
+                            limit: 30,
+                            ..GraphRequest::default()
+                        })
+                        .await?,
+                ),
                 "snapshot" => drop(inspect.resources(ResourcesRequest::default()).await?),
-                "diff, analyze" => drop(client.preview(PreviewRequest { objects: changed.clone() }).await?),
+                "diff, analyze" => drop(
+                    client
+                        .preview(PreviewRequest {
+                            objects: changed.clone(),
+                        })
+                        .await?,
+                ),
                 _ => drop(client.journey(JourneyRequest { target: Some(target()) }).await?),
             }
             times.push(started.elapsed());

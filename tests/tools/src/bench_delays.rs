@@ -46,21 +46,53 @@ pub(crate) async fn run() -> anyhow::Result<()> {
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", ports::HTTP));
     let base = format!("{gateway}---{}", service("shop", "cart", &[("127.0.0.1", cart.port)]));
     println!("\n{:<64} {:>10} {:>8}", "delay", "measured", "limit");
-    print("a file change until Envoy serves it, median of 5", file_change(&base).await?, 1);
-    print("a change of 200 routes beside a quarantined patch", change_in_quarantine(&base).await?, 2);
+    print(
+        "a file change until Envoy serves it, median of 5",
+        file_change(&base).await?,
+        1,
+    );
+    print(
+        "a change of 200 routes beside a quarantined patch",
+        change_in_quarantine(&base).await?,
+        2,
+    );
     let (time, queries) = verdict(&base).await?;
-    print(&format!("6 failed requests until `explain` exits with 1, in query {queries}"), time, 4);
-    print("the agent's shutdown while its collector doesn't respond", shutdown(&base).await?, 15);
+    print(
+        &format!("6 failed requests until `explain` exits with 1, in query {queries}"),
+        time,
+        4,
+    );
+    print(
+        "the agent's shutdown while its collector doesn't respond",
+        shutdown(&base).await?,
+        15,
+    );
     let [clusters, listener] = warming_after_reconnect(&base).await?;
     print("a reconnect until changed clusters serve", clusters, 5);
-    print("a reconnect until a listener with another SDS timeout serves", listener, 12);
-    print("the longest pause between 14 attempts to reach the xDS server", longest_backoff().await?, 8);
-    print("translate of 5,000 valid and 5,000 broken documents", hostile_input(&base)?, 120);
+    print(
+        "a reconnect until a listener with another SDS timeout serves",
+        listener,
+        12,
+    );
+    print(
+        "the longest pause between 14 attempts to reach the xDS server",
+        longest_backoff().await?,
+        8,
+    );
+    print(
+        "translate of 5,000 valid and 5,000 broken documents",
+        hostile_input(&base)?,
+        120,
+    );
     Ok(())
 }
 
 fn print(what: &str, time: Duration, limit_seconds: u64) {
-    let remark = if time > Duration::from_secs(limit_seconds) { "  above the limit" } else { "" };
+    let remark = if time > Duration::from_secs(limit_seconds) {
+        "  above the limit"
+    } else {
+        ""
+    };
     println!("{what:<64} {:>7.0} ms {limit_seconds:>6} s{remark}", millis(time));
 }
 
@@ -74,11 +106,19 @@ fn route(name: &str, backend: &str, version: &str) -> String {
 
 /// Writes `count` routes in this version, and returns the time until Envoy serves the first one.
 async fn change_routes(agent: &Agent, envoy: &Envoy, count: usize, version: &str) -> Duration {
-    let routes: Vec<String> = (0..count).map(|index| route(&format!("r{index}"), "cart", version)).collect();
+    let routes: Vec<String> = (0..count)
+        .map(|index| route(&format!("r{index}"), "cart", version))
+        .collect();
     let started = Instant::now();
     agent.write("routes.yaml", &[&routes.join("---")]);
     let request = get("r0.example.com/");
-    request.send_until(ports::HTTP, |response| response.header("x-version") == Some(version), || envoy.log()).await;
+    request
+        .send_until(
+            ports::HTTP,
+            |response| response.header("x-version") == Some(version),
+            || envoy.log(),
+        )
+        .await;
     started.elapsed()
 }
 
@@ -99,7 +139,9 @@ async fn change_in_quarantine(base: &str) -> anyhow::Result<Duration> {
     change_routes(&agent, &envoy, 200, "a").await;
     agent.write("patch.yaml", &[REJECTED_PATCH]);
     let quarantined = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
-    agent.expect_status("EnvoyPatchPolicy", "infra/twice", quarantined).await;
+    agent
+        .expect_status("EnvoyPatchPolicy", "infra/twice", quarantined)
+        .await;
     Ok(change_routes(&agent, &envoy, 200, "b").await)
 }
 
@@ -109,7 +151,9 @@ async fn start_standalone(base: &str, more: &str) -> anyhow::Result<StandaloneAg
     let documents = [base, &dead, &route("ready", "cart", "a"), &route("dead", "dead", "a")];
     let program = binary("gateway-agent")?;
     let host = StandaloneAgent::start_with_config(&program.to_string_lossy(), &envoy::find()?, more, &documents);
-    get("ready.example.com/").send_until(ports::HTTP, |response| response.status == 200, || host.log()).await;
+    get("ready.example.com/")
+        .send_until(ports::HTTP, |response| response.status == 200, || host.log())
+        .await;
     Ok(host)
 }
 
@@ -133,7 +177,9 @@ async fn verdict(base: &str) -> anyhow::Result<(Duration, usize)> {
     };
     // The plugin has its own runtime, which can't start inside this one.
     let waiting = || wait::blocking(wait::WAIT_TIMEOUT, "the verdict", is_reported);
-    std::thread::scope(|scope| scope.spawn(waiting).join()).ok().context("the plugin panics")??;
+    std::thread::scope(|scope| scope.spawn(waiting).join())
+        .ok()
+        .context("the plugin panics")??;
     Ok((started.elapsed(), queries))
 }
 
@@ -154,25 +200,44 @@ async fn warming_after_reconnect(base: &str) -> anyhow::Result<[Duration; 2]> {
     let authority = TestCa::new();
     let https = "protocol: HTTPS, hostname: shop.example.com, tls: {certificateRefs: [{name: shop}]},";
     let certificate = secret("infra", "shop", &authority.certificate("shop.example.com"));
-    let agent =
-        Agent::start(&[&base.replace("protocol: HTTP,", https), &certificate, &route("shop", "cart", "a")]).await;
+    let agent = Agent::start(&[
+        &base.replace("protocol: HTTP,", https),
+        &certificate,
+        &route("shop", "cart", "a"),
+    ])
+    .await;
     let snapshot = wait::until("a snapshot", async || agent.snapshots().get(FLEET).ok_or("none")).await;
     let envoy = Envoy::start(&envoy::find()?, FLEET, loopback(ports::XDS));
     let serve = async |name: &str, connect_timeout: &str, sds_timeout: &str| {
         let table = edited(&snapshot.table, name, connect_timeout, sds_timeout)?;
         let server = TestXdsServer::start(loopback(ports::XDS), table, XdsOptions::default()).await;
         wait::until(name, async || {
-            let response = get("shop.example.com/").over_tls(ports::HTTP, authority.client_config()).await?;
-            ensure!(response.status == 200 && response.header("server") == Some(name), "{response:?}\n{}", envoy.log());
+            let response = get("shop.example.com/")
+                .over_tls(ports::HTTP, authority.client_config())
+                .await?;
+            ensure!(
+                response.status == 200 && response.header("server") == Some(name),
+                "{response:?}\n{}",
+                envoy.log()
+            );
             Ok(())
         })
         .await;
-        let time = server.ledger.read().first().context("no proxy is connected")?.connected_since.elapsed()?;
+        let time = server
+            .ledger
+            .read()
+            .first()
+            .context("no proxy is connected")?
+            .connected_since
+            .elapsed()?;
         server.stop().await;
         anyhow::Ok(time)
     };
     serve("first", "10s", "15s").await?;
-    Ok([serve("clusters", "11s", "15s").await?, serve("listener", "11s", "0s").await?])
+    Ok([
+        serve("clusters", "11s", "15s").await?,
+        serve("listener", "11s", "0s").await?,
+    ])
 }
 
 /// `table` with these timeouts. Its HTTPS listener responds with `server: NAME`.
@@ -184,21 +249,30 @@ fn edited(table: &XdsResources, name: &str, connect_timeout: &str, sds_timeout: 
     for resource in table.of(ResourceType::Cluster).iter() {
         let mut cluster = to_json(ResourceType::Cluster, resource)?;
         set(&mut cluster, "", "connectTimeout", connect_timeout)?;
-        edited.of_mut(ResourceType::Cluster).insert(Arc::new(from_json(ResourceType::Cluster, &cluster)?));
+        edited
+            .of_mut(ResourceType::Cluster)
+            .insert(Arc::new(from_json(ResourceType::Cluster, &cluster)?));
     }
-    let resource = table.of(ResourceType::Listener).get("infra/edge/http").context("no HTTPS listener")?;
+    let resource = table
+        .of(ResourceType::Listener)
+        .get("infra/edge/http")
+        .context("no HTTPS listener")?;
     let mut listener = to_json(ResourceType::Listener, resource)?;
     set(&mut listener, MANAGER, "serverName", name)?;
     set(&mut listener, MANAGER, "serverHeaderTransformation", "OVERWRITE")?;
     set(&mut listener, SDS, "initialFetchTimeout", sds_timeout)?;
-    edited.of_mut(ResourceType::Listener).insert(Arc::new(from_json(ResourceType::Listener, &listener)?));
+    edited
+        .of_mut(ResourceType::Listener)
+        .insert(Arc::new(from_json(ResourceType::Listener, &listener)?));
     Ok(edited)
 }
 
 /// Sets `field` of the object at `pointer`.
 fn set(document: &mut Value, pointer: &str, field: &str, value: &str) -> anyhow::Result<()> {
     let object = document.pointer_mut(pointer).and_then(Value::as_object_mut);
-    object.with_context(|| format!("no object at {pointer}"))?.insert(field.to_owned(), json!(value));
+    object
+        .with_context(|| format!("no object at {pointer}"))?
+        .insert(field.to_owned(), json!(value));
     Ok(())
 }
 
@@ -206,12 +280,17 @@ fn set(document: &mut Value, pointer: &str, field: &str, value: &str) -> anyhow:
 async fn longest_backoff() -> anyhow::Result<Duration> {
     let failing = TcpListener::bind(loopback(ports::XDS)).await?;
     let reconnect_seconds = BootstrapOptions::in_container("", "").reconnect_seconds;
-    let options = BootstrapOptions { reconnect_seconds, ..BootstrapOptions::standalone("127.0.0.1", ports::XDS) };
+    let options = BootstrapOptions {
+        reconnect_seconds,
+        ..BootstrapOptions::standalone("127.0.0.1", ports::XDS)
+    };
     let envoy = Envoy::start_with(&envoy::find()?, FLEET, &options);
     let mut pauses = Vec::new();
     for _ in 0..14 {
         let started = Instant::now();
-        tokio::time::timeout(Duration::from_mins(1), failing.accept()).await.with_context(|| envoy.log())??;
+        tokio::time::timeout(Duration::from_mins(1), failing.accept())
+            .await
+            .with_context(|| envoy.log())??;
         pauses.push(started.elapsed());
     }
     // The first one is Envoy's start.
@@ -221,7 +300,10 @@ async fn longest_backoff() -> anyhow::Result<Duration> {
 fn hostile_input(base: &str) -> anyhow::Result<Duration> {
     let mut text = base.to_owned();
     for number in 0..5_000 {
-        let route = http_route(&format!("route-{number}"), "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+        let route = http_route(
+            &format!("route-{number}"),
+            "  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+        );
         text += &format!("\n---{route}\n---\nkind: [\n");
     }
     let started = Instant::now();

@@ -18,14 +18,21 @@ pub(crate) fn run() -> anyhow::Result<()> {
     let (small, large) = (tempfile::tempdir()?, tempfile::tempdir()?);
     write_routes(small.path(), SMALL);
     write_routes(large.path(), LARGE);
-    println!("\n{:<20} {:>7} {:>10} {:>10} {:>12}", "plugin command", "routes", "wall time", "CPU time", "peak memory");
+    println!(
+        "\n{:<20} {:>7} {:>10} {:>10} {:>12}",
+        "plugin command", "routes", "wall time", "CPU time", "peak memory"
+    );
     for words in ["translate --to=xds", "status -A"] {
         let (few, many) = (measure(words, small.path())?, measure(words, large.path())?);
         for (routes, [wall, cpu, peak]) in [(SMALL, few), (LARGE, many)] {
             println!("{words:<20} {routes:>7} {wall:>8.2} s {cpu:>8.2} s {peak:>8.0} MiB");
         }
         let [wall, cpu, peak] = [many[0] / few[0], many[1] / few[1], many[2] / few[2]];
-        println!("{:<20} {:>6}x {wall:>9.1}x {cpu:>9.1}x {peak:>11.1}x", "  growth", LARGE / SMALL);
+        println!(
+            "{:<20} {:>6}x {wall:>9.1}x {cpu:>9.1}x {peak:>11.1}x",
+            "  growth",
+            LARGE / SMALL
+        );
     }
     Ok(())
 }
@@ -37,8 +44,9 @@ pub(crate) fn write_routes(folder: &Path, routes: usize) {
     write(folder, "slice.yaml", &[&endpoint_slice(0, 0)]);
     for first in (1..routes).step_by(ROUTES_PER_FILE) {
         let indexes = first..routes.min(first + ROUTES_PER_FILE);
-        let documents: Vec<String> =
-            indexes.flat_map(|it| [route(it, "v"), service(it), endpoint_slice(it, 0)]).collect();
+        let documents: Vec<String> = indexes
+            .flat_map(|it| [route(it, "v"), service(it), endpoint_slice(it, 0)])
+            .collect();
         write(folder, &format!("routes-{first}.yaml"), &[&documents.join("\n---\n")]);
     }
 }
@@ -47,7 +55,12 @@ pub(crate) fn write_routes(folder: &Path, routes: usize) {
 fn measure(words: &str, folder: &Path) -> anyhow::Result<[f64; 3]> {
     let (this, errors) = (Process::of(std::process::id()), tempfile::NamedTempFile::new()?);
     let mut command = Command::new(binary("kubectl-gateway")?);
-    command.args(words.split(' ')).arg("-f").arg(folder).stdout(Stdio::null()).stderr(errors.reopen()?);
+    command
+        .args(words.split(' '))
+        .arg("-f")
+        .arg(folder)
+        .stdout(Stdio::null())
+        .stderr(errors.reopen()?);
     let (before, started) = (this.cpu_of_children()?, Instant::now());
     let mut child = command.spawn()?;
     let (plugin, mut peak) = (Process::of(child.id()), 0.0);
@@ -59,6 +72,14 @@ fn measure(words: &str, folder: &Path) -> anyhow::Result<[f64; 3]> {
         }
         std::thread::sleep(Duration::from_millis(2));
     };
-    ensure!(status.success(), "`{words}` failed ({status}): {}", std::fs::read_to_string(errors.path())?);
-    Ok([started.elapsed().as_secs_f64(), (this.cpu_of_children()? - before) / 1e3, peak])
+    ensure!(
+        status.success(),
+        "`{words}` failed ({status}): {}",
+        std::fs::read_to_string(errors.path())?
+    );
+    Ok([
+        started.elapsed().as_secs_f64(),
+        (this.cpu_of_children()? - before) / 1e3,
+        peak,
+    ])
 }

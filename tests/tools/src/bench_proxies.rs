@@ -34,7 +34,10 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: &Args) -> anyhow::Result<()> {
-    ensure!(args.routes > 0 && args.streams > 1, "--routes must be at least 1, and --streams at least 2");
+    ensure!(
+        args.routes > 0 && args.streams > 1,
+        "--routes must be at least 1, and --streams at least 2"
+    );
     raise_file_limit()?;
     println!("\n{} routes, simulated proxies", args.routes);
     // Each measurement has a new agent, so that it can't reuse the memory of an earlier one.
@@ -43,7 +46,9 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<()> {
     drop(agent);
     for is_resumed in [true, false] {
         let agent = Agent::start(args.routes)?;
-        burst(&agent, args.routes, is_resumed).await.with_context(|| agent.log())?;
+        burst(&agent, args.routes, is_resumed)
+            .await
+            .with_context(|| agent.log())?;
     }
     Ok(())
 }
@@ -71,7 +76,11 @@ async fn change(agent: &Agent, proxies: &mut [Proxy], first_round: usize) -> any
     sleep(Duration::from_secs(1)).await;
     let before = agent.process.cpu()?;
     for round in first_round..first_round + CHANGES {
-        write(&agent.directory.path().join("objects"), "slice.yaml", &[&endpoint_slice(0, round)]);
+        write(
+            &agent.directory.path().join("objects"),
+            "slice.yaml",
+            &[&endpoint_slice(0, round)],
+        );
         for proxy in proxies.iter_mut() {
             proxy.receive(ResourceType::Endpoints, 1).await?;
         }
@@ -87,9 +96,15 @@ async fn burst(agent: &Agent, routes: usize, is_resumed: bool) -> anyhow::Result
     agent.process.reset_peak()?;
     let (ids, started) = (1..=BURST, Instant::now());
     let (what, _proxies) = if is_resumed {
-        ("reconnect", try_join_all(ids.map(|id| Proxy::resume(&agent.url, id, &subscriptions))).await?)
+        (
+            "reconnect",
+            try_join_all(ids.map(|id| Proxy::resume(&agent.url, id, &subscriptions))).await?,
+        )
     } else {
-        ("start", try_join_all(ids.map(|id| Proxy::start(&agent.url, id, &subscriptions))).await?)
+        (
+            "start",
+            try_join_all(ids.map(|id| Proxy::start(&agent.url, id, &subscriptions))).await?,
+        )
     };
     let seconds = started.elapsed().as_secs_f64();
     let (after, peak) = (agent.process.settled().await?, agent.process.peak()?);
@@ -119,10 +134,25 @@ impl Agent {
         std::fs::write(&config, configuration(&objects, ""))?;
         let (log, address) = (std::fs::File::create(log)?, format!("127.0.0.1:{}", ports::XDS));
         let mut command = Command::new(binary("gateway-agent")?);
-        command.arg("--config").arg(config).arg("--state-dir").arg(state).arg("--xds-address").arg(&address);
+        command
+            .arg("--config")
+            .arg(config)
+            .arg("--state-dir")
+            .arg(state)
+            .arg("--xds-address")
+            .arg(&address);
         command.args(["api", "admin", "metrics", "wasm"].map(|server| format!("--{server}-address=127.0.0.1:0")));
-        let child = command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
-        Ok(Self { process: Process::of(child.id()), child, url: format!("http://{address}"), directory })
+        let child = command
+            .stdin(Stdio::null())
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .spawn()?;
+        Ok(Self {
+            process: Process::of(child.id()),
+            child,
+            url: format!("http://{address}"),
+            directory,
+        })
     }
 
     /// Waits until the agent listens, and connects a proxy.

@@ -68,10 +68,30 @@ struct Traffic {
 }
 
 const TRAFFIC: [Traffic; 4] = [
-    Traffic { name: "successes", host: "r0", status: "200", reconnects: false },
-    Traffic { name: "500 from the backend", host: "r0", status: "500", reconnects: false },
-    Traffic { name: "404, no route", host: "none", status: "404", reconnects: false },
-    Traffic { name: "new connections", host: "r0", status: "200", reconnects: true },
+    Traffic {
+        name: "successes",
+        host: "r0",
+        status: "200",
+        reconnects: false,
+    },
+    Traffic {
+        name: "500 from the backend",
+        host: "r0",
+        status: "500",
+        reconnects: false,
+    },
+    Traffic {
+        name: "404, no route",
+        host: "none",
+        status: "404",
+        reconnects: false,
+    },
+    Traffic {
+        name: "new connections",
+        host: "r0",
+        status: "200",
+        reconnects: true,
+    },
 ];
 
 pub(crate) async fn run(args: &Args) -> anyhow::Result<()> {
@@ -82,7 +102,14 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<()> {
         cpu(args, backend).await?;
     }
     if wanted(Part::Routes) {
-        footprint(args, &format!("{ROUTES} routes, after a request to each"), backend, ROUTES, 0).await?;
+        footprint(
+            args,
+            &format!("{ROUTES} routes, after a request to each"),
+            backend,
+            ROUTES,
+            0,
+        )
+        .await?;
     }
     if wanted(Part::Listeners) {
         footprint(args, &format!("{LISTENERS} HTTPS listeners"), backend, 1, LISTENERS).await?;
@@ -102,7 +129,11 @@ struct Sample {
 
 async fn cpu(args: &Args, backend: u16) -> anyhow::Result<()> {
     // By kind of traffic, pair and round: the samples with and without the log.
-    let kinds = if args.only == Some(Part::Successes) { 1 } else { TRAFFIC.len() };
+    let kinds = if args.only == Some(Part::Successes) {
+        1
+    } else {
+        TRAFFIC.len()
+    };
     let mut samples: Vec<Vec<Vec<[Sample; 2]>>> = vec![Vec::new(); kinds];
     for pair in 0..args.pairs {
         let start = |side: u16, is_on: bool| Proxy::start(side, is_on && !args.control, backend, 1, 0);
@@ -147,7 +178,10 @@ async fn cpu(args: &Args, backend: u16) -> anyhow::Result<()> {
 fn spread(values: impl Iterator<Item = f64>) -> [f64; 3] {
     let mut values: Vec<f64> = values.collect();
     values.sort_by(f64::total_cmp);
-    let (at, last) = (|index: usize| values.get(index).copied().unwrap_or(f64::NAN), values.len().saturating_sub(1));
+    let (at, last) = (
+        |index: usize| values.get(index).copied().unwrap_or(f64::NAN),
+        values.len().saturating_sub(1),
+    );
     [at(0), at(last / 2).midpoint(at(last.div_ceil(2))), at(last)]
 }
 
@@ -157,8 +191,12 @@ async fn footprint(args: &Args, title: &str, backend: u16, routes: usize, listen
     let off = Proxy::start(1, false, backend, routes, listeners).await?;
     let (with, without) = tokio::try_join!(on.footprint(routes), off.footprint(routes))?;
     println!("\n{title:<40} {:>8} {:>8}  ratio", "log on", "off");
-    let rows =
-        ["Envoy's heap, MiB", "Envoy's resident memory, MiB", "Envoy's idle CPU, % of a core", "agent's memory, MiB"];
+    let rows = [
+        "Envoy's heap, MiB",
+        "Envoy's resident memory, MiB",
+        "Envoy's idle CPU, % of a core",
+        "agent's memory, MiB",
+    ];
     for ((row, with), without) in rows.iter().zip(with).zip(without) {
         println!("{row:<40} {with:>8.2} {without:>8.2} {:>6.3}", with / without);
     }
@@ -179,7 +217,11 @@ impl Proxy {
     async fn start(side: u16, has_log: bool, backend: u16, routes: usize, listeners: u16) -> anyhow::Result<Self> {
         let first_listener = side * (LISTENERS + 1);
         let port = ports::listener(first_listener);
-        let flags = if has_log { "" } else { "runtimeFlags: {disabled: [RequestLog]}\n" };
+        let flags = if has_log {
+            ""
+        } else {
+            "runtimeFlags: {disabled: [RequestLog]}\n"
+        };
         let (program, settings) = (binary("gateway-agent")?, format!("{ENVOY_PROXY}{flags}"));
         let objects = objects(first_listener, backend, routes, listeners).join("\n---\n");
         let host =
@@ -188,19 +230,32 @@ impl Proxy {
             Ok(response) if response.status == 200 => Ok(()),
             other => Err(other),
         };
-        wait::within(Duration::from_mins(2), "a response", serves).await.with_context(|| last_lines(&host.log()))?;
+        wait::within(Duration::from_mins(2), "a response", serves)
+            .await
+            .with_context(|| last_lines(&host.log()))?;
         let envoy_id = host_admin::process_id(&host.state()).await?;
         let agent = Process::of(host.agent_id().context("the agent has exited")?);
-        Ok(Self { host, port, agent, envoy: Process::of(envoy_id.cast_unsigned()), envoy_id })
+        Ok(Self {
+            host,
+            port,
+            agent,
+            envoy: Process::of(envoy_id.cast_unsigned()),
+            envoy_id,
+        })
     }
 
     /// Moves all of Envoy's threads to the first core that this process may use.
     fn pin(&self) -> anyhow::Result<()> {
         let status = std::fs::read_to_string("/proc/self/status")?;
-        let cores = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:")).context("no cores")?;
+        let cores = status
+            .lines()
+            .find_map(|line| line.strip_prefix("Cpus_allowed_list:"))
+            .context("no cores")?;
         let core = cores.trim().split([',', '-']).next().unwrap_or("0");
         let mut taskset = Command::new("taskset");
-        taskset.args(["--all-tasks", "--cpu-list", "--pid", core, &self.envoy_id.to_string()]).stdout(Stdio::null());
+        taskset
+            .args(["--all-tasks", "--cpu-list", "--pid", core, &self.envoy_id.to_string()])
+            .stdout(Stdio::null());
         ensure!(taskset.status().context("run taskset")?.success(), "taskset failed");
         Ok(())
     }
@@ -297,10 +352,16 @@ async fn read_head(stream: &mut TcpStream, head: &mut Vec<u8>) -> std::io::Resul
 
 /// Sends one request. The client and the backend parse almost nothing, so that Envoy is the bottleneck.
 async fn exchange(stream: &mut TcpStream, host: &str, status: &str) -> anyhow::Result<()> {
-    stream.write_all(format!("GET /{status} HTTP/1.1\r\nhost: {host}.example.com\r\n\r\n").as_bytes()).await?;
+    stream
+        .write_all(format!("GET /{status} HTTP/1.1\r\nhost: {host}.example.com\r\n\r\n").as_bytes())
+        .await?;
     let mut head = Vec::with_capacity(512);
     read_head(stream, &mut head).await?;
-    ensure!(head.get(9..12) == Some(status.as_bytes()), "expected {status}: {}", String::from_utf8_lossy(&head));
+    ensure!(
+        head.get(9..12) == Some(status.as_bytes()),
+        "expected {status}: {}",
+        String::from_utf8_lossy(&head)
+    );
     Ok(())
 }
 
@@ -311,8 +372,14 @@ async fn backend() -> anyhow::Result<u16> {
     let serve = async |mut stream: TcpStream| {
         let mut head = Vec::with_capacity(512);
         while read_head(&mut stream, &mut head).await? {
-            let status = if head.starts_with(b"GET /500") { "500 Internal Server Error" } else { "200 OK" };
-            stream.write_all(format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n").as_bytes()).await?;
+            let status = if head.starts_with(b"GET /500") {
+                "500 Internal Server Error"
+            } else {
+                "200 OK"
+            };
+            stream
+                .write_all(format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n").as_bytes())
+                .await?;
         }
         std::io::Result::Ok(())
     };

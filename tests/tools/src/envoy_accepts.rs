@@ -46,7 +46,13 @@ pub(crate) struct Args {
 
 /// Validates the selected cases and mutants. Returns the number of problems.
 pub(crate) async fn run(args: &Args) -> anyhow::Result<usize> {
-    let Args { folders, only, mutants, seed, keep } = args;
+    let Args {
+        folders,
+        only,
+        mutants,
+        seed,
+        keep,
+    } = args;
     let program = envoy::find()?;
     let version = envoy_binary::find(Some(&program), None)?.version;
     println!("Envoy {version}");
@@ -65,14 +71,20 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<usize> {
         refused += print_violations(&case.name, &outcome);
         refused += print_rejections(&case.name, &envoy_rejections(&mut judge, &outcome).await);
     }
-    println!("{} cases, {served} snapshots, {refused} resources refused, {:.0?}", cases.len(), began.elapsed());
+    println!(
+        "{} cases, {served} snapshots, {refused} resources refused, {:.0?}",
+        cases.len(),
+        began.elapsed()
+    );
     if *mutants == 0 {
         return Ok(refused);
     }
     let (began, mut rng, mut of_mutants) = (Instant::now(), SeededRng::new(*seed), 0);
     for number in 0..*mutants {
         let Some(case) = rng.pick(&cases) else { break };
-        let Some(mutant) = mutants::mutant(&case.manifests, &mut rng) else { continue };
+        let Some(mutant) = mutants::mutant(&case.manifests, &mut rng) else {
+            continue;
+        };
         let outcome = case.applied(&mutant.manifests);
         let refusals = envoy_rejections(&mut judge, &outcome).await;
         let what = format!("mutant {number} of {}, {}", case.name, mutant.change);
@@ -106,7 +118,10 @@ async fn envoy_rejections(judge: &mut EnvoyValidator, outcome: &PipelineOutput) 
 
 /// Prints the violations of invariants, and returns their number.
 fn print_violations(what: &str, outcome: &PipelineOutput) -> usize {
-    let broken = outcome.snapshots.values().flat_map(|snapshot| invariants::violations(&snapshot.table));
+    let broken = outcome
+        .snapshots
+        .values()
+        .flat_map(|snapshot| invariants::violations(&snapshot.table));
     broken.inspect(|broken| println!("{what}\n  {broken}")).count()
 }
 

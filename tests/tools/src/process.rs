@@ -21,7 +21,13 @@ impl Process {
             std::fs::read_dir("/proc")?.filter_map(|entry| Some(entry.ok()?.path().display().to_string()));
         let flag = format!("--state-dir\0{}", state.display());
         let is_inside = |it: &str| std::fs::read_link(format!("{it}/cwd")).is_ok_and(|cwd| cwd.starts_with(state));
-        let is_ours = |it: &str| if name == "envoy" { is_inside(it) } else { read(it, "cmdline").contains(&flag) };
+        let is_ours = |it: &str| {
+            if name == "envoy" {
+                is_inside(it)
+            } else {
+                read(it, "cmdline").contains(&flag)
+            }
+        };
         let found = folders.find(|it| read(it, "comm").starts_with(name) && is_ours(it));
         found.map(Self).with_context(|| format!("no process {name}"))
     }
@@ -40,7 +46,9 @@ impl Process {
     pub(crate) fn exact_cpu(&self) -> anyhow::Result<f64> {
         let threads = std::fs::read_dir(format!("{}/task", self.0))?.flatten();
         let stats = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("schedstat")).ok());
-        let nanoseconds: f64 = stats.filter_map(|stat| stat.split(' ').next()?.parse::<f64>().ok()).sum();
+        let nanoseconds: f64 = stats
+            .filter_map(|stat| stat.split(' ').next()?.parse::<f64>().ok())
+            .sum();
         ensure!(nanoseconds > 0.0, "the kernel has no scheduler statistics");
         Ok(nanoseconds / 1e9)
     }
@@ -73,12 +81,21 @@ impl Process {
     /// The sum of the user time in field `first` of `stat` and the system time after it.
     fn times(&self, first: usize) -> anyhow::Result<f64> {
         let stat = std::fs::read_to_string(format!("{}/stat", self.0))?;
-        Ok(stat.split(' ').skip(first).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>()? * 10.0)
+        Ok(stat
+            .split(' ')
+            .skip(first)
+            .take(2)
+            .map(str::parse::<f64>)
+            .sum::<Result<f64, _>>()?
+            * 10.0)
     }
 
     fn memory(&self, field: &str) -> anyhow::Result<f64> {
         let status = std::fs::read_to_string(format!("{}/status", self.0))?;
-        let line = status.lines().find_map(|line| line.strip_prefix(field)).context("the process has exited")?;
+        let line = status
+            .lines()
+            .find_map(|line| line.strip_prefix(field))
+            .context("the process has exited")?;
         Ok(line.trim().trim_end_matches(" kB").parse::<f64>()? / 1024.0)
     }
 }
@@ -86,14 +103,25 @@ impl Process {
 /// The binary `name` in the folder of this one.
 pub(crate) fn binary(name: &str) -> anyhow::Result<PathBuf> {
     let path = std::env::current_exe()?.with_file_name(name);
-    ensure!(path.is_file(), "{} is missing: run `cargo build --release --bin {name}`", path.display());
+    ensure!(
+        path.is_file(),
+        "{} is missing: run `cargo build --release --bin {name}`",
+        path.display()
+    );
     Ok(path)
 }
 
 /// Raises the limit on open files to its maximum, for this process and those that it starts.
 pub(crate) fn raise_file_limit() -> anyhow::Result<()> {
     let maximum = getrlimit(Resource::Nofile).maximum;
-    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).context("raise the limit on open files")
+    setrlimit(
+        Resource::Nofile,
+        Rlimit {
+            current: maximum,
+            maximum,
+        },
+    )
+    .context("raise the limit on open files")
 }
 
 /// The end of the agent's log, for an error message.

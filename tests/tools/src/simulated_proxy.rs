@@ -30,8 +30,12 @@ const ROUTE_CONFIGURATION: &str = "bench/edge/http~";
 const RESPONSE_LIMIT: Duration = Duration::from_mins(1);
 
 /// The order in which a starting Envoy subscribes.
-const ORDER: [ResourceType; 4] =
-    [ResourceType::Cluster, ResourceType::Endpoints, ResourceType::Listener, ResourceType::Route];
+const ORDER: [ResourceType; 4] = [
+    ResourceType::Cluster,
+    ResourceType::Endpoints,
+    ResourceType::Listener,
+    ResourceType::Route,
+];
 
 /// A `DeltaDiscoveryResponse` whose resources stay encoded.
 #[derive(prost::Message)]
@@ -72,11 +76,27 @@ impl Proxy {
         let channel = channel(url).await?;
         let (requests, receiver) = unbounded_channel::<Result<Frame<Bytes>, Infallible>>();
         let body = Body::new(StreamBody::new(UnboundedReceiverStream::new(receiver)));
-        let request = hyper::Request::post(METHOD).header("content-type", "application/grpc").header("te", "trailers");
+        let request = hyper::Request::post(METHOD)
+            .header("content-type", "application/grpc")
+            .header("te", "trailers");
         let responses = channel.clone().oneshot(request.body(body)?).await?.into_body();
-        let node = Some(Node { id: format!("proxy-{id}"), cluster: FLEET.to_owned(), ..Node::default() });
-        let node = DeltaDiscoveryRequest { node, ..DeltaDiscoveryRequest::default() }.encode_to_vec();
-        Ok(Self { _channel: channel, requests, responses, rest: Bytes::new(), node })
+        let node = Some(Node {
+            id: format!("proxy-{id}"),
+            cluster: FLEET.to_owned(),
+            ..Node::default()
+        });
+        let node = DeltaDiscoveryRequest {
+            node,
+            ..DeltaDiscoveryRequest::default()
+        }
+        .encode_to_vec();
+        Ok(Self {
+            _channel: channel,
+            requests,
+            responses,
+            rest: Bytes::new(),
+            node,
+        })
     }
 
     /// Subscribes to everything, and returns the subscriptions for other proxies to use.
@@ -89,11 +109,19 @@ impl Proxy {
                 ResourceType::Route => (std::mem::take(&mut configurations), 1),
                 _ => (Vec::new(), 1),
             };
-            let mut request = DeltaDiscoveryRequest { resource_names_subscribe, ..request_for(kind.type_url()) };
+            let mut request = DeltaDiscoveryRequest {
+                resource_names_subscribe,
+                ..request_for(kind.type_url())
+            };
             let (new, mut versions) = (request.encode_to_vec(), HashMap::new());
             self.send(&new)?;
             for encoded in self.receive(kind, least).await? {
-                let Resource { name, version, resource, .. } = Resource::decode(encoded)?;
+                let Resource {
+                    name,
+                    version,
+                    resource,
+                    ..
+                } = Resource::decode(encoded)?;
                 let body = resource.unwrap_or_default().value;
                 if kind == ResourceType::Cluster {
                     services.extend(Cluster::decode(&*body)?.eds_cluster_config.map(|it| it.service_name));
@@ -108,7 +136,12 @@ impl Proxy {
             }
             let count = versions.len();
             request.initial_resource_versions = versions;
-            subscriptions.push(Subscription { kind, count, new, resumed: request.encode_to_vec() });
+            subscriptions.push(Subscription {
+                kind,
+                count,
+                new,
+                resumed: request.encode_to_vec(),
+            });
         }
         Ok(subscriptions)
     }
@@ -140,7 +173,10 @@ impl Proxy {
         loop {
             let response = tokio::time::timeout(RESPONSE_LIMIT, self.response()).await;
             let response = response.with_context(|| format!("no {} response", kind.label()))??;
-            let ack = DeltaDiscoveryRequest { response_nonce: response.nonce, ..request_for(&response.type_url) };
+            let ack = DeltaDiscoveryRequest {
+                response_nonce: response.nonce,
+                ..request_for(&response.type_url)
+            };
             self.send(&ack.encode_to_vec())?;
             if response.type_url == kind.type_url() {
                 resources.extend(response.resources);
@@ -156,7 +192,10 @@ impl Proxy {
         let node = std::mem::take(&mut self.node);
         let length = u32::try_from(node.len() + request.len())?.to_be_bytes();
         let parts: [&[u8]; 4] = [&[0], &length, &node, request];
-        ensure!(self.requests.send(Ok(Frame::data(Bytes::from(parts.concat())))).is_ok(), "the stream is closed");
+        ensure!(
+            self.requests.send(Ok(Frame::data(Bytes::from(parts.concat())))).is_ok(),
+            "the stream is closed"
+        );
         Ok(())
     }
 
@@ -172,7 +211,11 @@ impl Proxy {
         while bytes.len() < length {
             if self.rest.is_empty() {
                 let frame = self.responses.frame().await.context("the agent ended the stream")??;
-                ensure!(frame.is_data(), "the agent ended the stream: {:?}", frame.trailers_ref());
+                ensure!(
+                    frame.is_data(),
+                    "the agent ended the stream: {:?}",
+                    frame.trailers_ref()
+                );
                 self.rest = frame.into_data().unwrap_or_default();
             }
             let count = self.rest.len().min(length - bytes.len());
@@ -183,5 +226,8 @@ impl Proxy {
 }
 
 fn request_for(type_url: &str) -> DeltaDiscoveryRequest {
-    DeltaDiscoveryRequest { type_url: type_url.to_owned(), ..DeltaDiscoveryRequest::default() }
+    DeltaDiscoveryRequest {
+        type_url: type_url.to_owned(),
+        ..DeltaDiscoveryRequest::default()
+    }
 }

@@ -95,9 +95,15 @@ const KINDS: &[ValueKind] = &[
 type TlsList = (&'static str, fn(&[String]) -> bool);
 
 const TLS_LISTS: &[TlsList] = &[
-    ("cipherSuites", |names| tls_parameters::first_unknown(names, &[], &[]).is_none()),
-    ("ecdhCurves", |names| tls_parameters::first_unknown(&[], names, &[]).is_none()),
-    ("signatureAlgorithms", |names| tls_parameters::first_unknown(&[], &[], names).is_none()),
+    ("cipherSuites", |names| {
+        tls_parameters::first_unknown(names, &[], &[]).is_none()
+    }),
+    ("ecdhCurves", |names| {
+        tls_parameters::first_unknown(&[], names, &[]).is_none()
+    }),
+    ("signatureAlgorithms", |names| {
+        tls_parameters::first_unknown(&[], &[], names).is_none()
+    }),
 ];
 
 /// Names that any TLS library accepts in such lists, and some invalid ones.
@@ -202,7 +208,13 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<bool> {
     let program = envoy::find()?;
     let mut judge = EnvoyValidator::start(&program);
     let mut agree = true;
-    for ValueKind { name, pieces, passes, used } in KINDS.iter().filter(|kind| kind.name.contains(only)) {
+    for ValueKind {
+        name,
+        pieces,
+        passes,
+        used,
+    } in KINDS.iter().filter(|kind| kind.name.contains(only))
+    {
         let mut rng = SeededRng::new(*seed);
         // Each piece alone, too.
         let mut texts: BTreeSet<String> = pieces.iter().map(|&piece| piece.to_owned()).collect();
@@ -214,7 +226,11 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<bool> {
         }
         let values: Vec<ValueCase> = texts
             .into_iter()
-            .map(|text| ValueCase { passes: passes(&text), listener: (used(&text), None), text })
+            .map(|text| ValueCase {
+                passes: passes(&text),
+                listener: (used(&text), None),
+                text,
+            })
             .collect();
         agree &= compare(name, &values, &mut judge).await?;
     }
@@ -227,7 +243,11 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<bool> {
             let transport = json!({"name": "tls", "typedConfig": {"@type": of_type, "commonTlsContext": common}});
             let manager = route(json!({"match": {"prefix": "/"}, "directResponse": {"status": 200}}));
             let text = (*name).to_owned();
-            ValueCase { passes: passes(std::slice::from_ref(&text)), listener: (manager, Some(transport)), text }
+            ValueCase {
+                passes: passes(std::slice::from_ref(&text)),
+                listener: (manager, Some(transport)),
+                text,
+            }
         };
         agree &= compare(list, &TLS_NAMES.iter().map(judged).collect::<Vec<_>>(), &mut judge).await?;
     }
@@ -246,9 +266,18 @@ async fn compare(kind: &str, values: &[ValueCase], judge: &mut EnvoyValidator) -
     let (began, mut let_through, mut held_back) = (Instant::now(), 0, 0);
     for batch in values.chunks(BATCH_SIZE) {
         let mut table = XdsResources::default();
-        for (at, ValueCase { listener: (manager, transport), .. }) in batch.iter().enumerate() {
+        for (
+            at,
+            ValueCase {
+                listener: (manager, transport),
+                ..
+            },
+        ) in batch.iter().enumerate()
+        {
             let listener = listener(&format!("value-{at}"), 10_000 + at, manager.clone(), transport.clone());
-            table.of_mut(ResourceType::Listener).insert(from_json(ResourceType::Listener, &listener)?.into());
+            table
+                .of_mut(ResourceType::Listener)
+                .insert(from_json(ResourceType::Listener, &listener)?.into());
         }
         let refusals = judge.rejections(&table).await;
         for (at, ValueCase { text, passes, .. }) in batch.iter().enumerate() {

@@ -14,8 +14,14 @@ use super::fixture::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setu
 use crate::block_on;
 use crate::manifests::{ERROR_PAGE, endpoint, policy};
 
-const APPLICATION_500: ExpectedFinding<'static> =
-    ExpectedFinding { state: Warning, code: 5108, object: BACKEND, field: "", cause: &["500"], fix: &["log"] };
+const APPLICATION_500: ExpectedFinding<'static> = ExpectedFinding {
+    state: Warning,
+    code: 5108,
+    object: BACKEND,
+    field: "",
+    cause: &["500"],
+    fix: &["log"],
+};
 
 pub(super) fn dns_old_address() -> Result<()> {
     let dns = block_on(DnsServer::start(Ipv4Addr::new(127, 0, 0, 7)));
@@ -27,7 +33,10 @@ pub(super) fn dns_old_address() -> Result<()> {
     );
     let patch = format!("{{op: add, path: /typed_dns_resolver_config, value: {resolver}}}");
     let proxy = vec![format!("bootstrap: {{type: JSONPatch, jsonPatches: [{patch}]}}")];
-    let fixture = CaseFixture::start(Setup { proxy, ..Setup::with_endpoint(Behavior::always(Success)) })?;
+    let fixture = CaseFixture::start(Setup {
+        proxy,
+        ..Setup::with_endpoint(Behavior::always(Success))
+    })?;
     let client = fixture.client(Http1);
     fixture.edit("ip: {address: 127.0.0.1,", "fqdn: {hostname: cart.corp.test,")?;
     fixture.commands.wait_for("serving", &fixture.objects)?;
@@ -35,7 +44,14 @@ pub(super) fn dns_old_address() -> Result<()> {
     let (field, cause) = ("spec.endpoints", &["cart.corp.test", "127.0.0.7"]);
     fixture.expect_diagnosis(
         ROUTE,
-        &ExpectedFinding { state: Broken, code: 5105, object: BACKEND, field, cause, fix: &["DNS"] },
+        &ExpectedFinding {
+            state: Broken,
+            code: 5105,
+            object: BACKEND,
+            field,
+            cause,
+            fix: &["DNS"],
+        },
     )?;
     dns.resolve_to(Ipv4Addr::LOCALHOST);
     fixture.expect_recovery(&client)
@@ -49,7 +65,11 @@ pub(super) fn error_page_hides_500() -> Result<()> {
     fixture.all_fail(&client, "200 sorry")?;
     fixture.expect_diagnosis(
         ROUTE,
-        &ExpectedFinding { state: Broken, cause: &["5xx", "responseOverride"], ..APPLICATION_500 },
+        &ExpectedFinding {
+            state: Broken,
+            cause: &["5xx", "responseOverride"],
+            ..APPLICATION_500
+        },
     )?;
     fixture.restart(Behavior::always(Success));
     fixture.expect_recovery(&client)
@@ -61,13 +81,24 @@ pub(super) fn keepalive_race() -> Result<()> {
     })))?;
     let client = fixture.client(Http1);
     fixture.some_fail(&client, 120, 5..20)?;
-    let expected =
-        ExpectedFinding { state: Warning, code: 5111, object: BACKEND, field: "", cause: &["closes"], fix: &["retry"] };
+    let expected = ExpectedFinding {
+        state: Warning,
+        code: 5111,
+        object: BACKEND,
+        field: "",
+        cause: &["closes"],
+        fix: &["retry"],
+    };
     let report = fixture.expect_diagnosis(ROUTE, &expected)?;
     fixture.fix(
         &report,
         "",
-        &policy("BackendTrafficPolicy", "retry", ROUTE, &["retry: {retryOn: {triggers: [reset]}}"]),
+        &policy(
+            "BackendTrafficPolicy",
+            "retry",
+            ROUTE,
+            &["retry: {retryOn: {triggers: [reset]}}"],
+        ),
     )?;
     fixture.expect_recovery(&client)
 }
@@ -78,14 +109,24 @@ pub(super) fn application_500_on_one_path() -> Result<()> {
     })))?;
     let client = fixture.client(Http1);
     fixture.some_fail(&client, 400, 0..1)?;
-    fixture.some_fail(&Client { path: "/report", ..client.clone() }, 6, 6..7)?;
+    fixture.some_fail(
+        &Client {
+            path: "/report",
+            ..client.clone()
+        },
+        6,
+        6..7,
+    )?;
     fixture.expect_diagnosis(ROUTE, &APPLICATION_500)?;
     fixture.expect_recovery(&client)
 }
 
 pub(super) fn one_endpoint_of_three() -> Result<()> {
     let endpoints = [Success, Status(500), Success].map(Behavior::always).into();
-    let fixture = CaseFixture::start(Setup { endpoints, ..Setup::with_endpoint(Behavior::Closed) })?;
+    let fixture = CaseFixture::start(Setup {
+        endpoints,
+        ..Setup::with_endpoint(Behavior::Closed)
+    })?;
     let client = fixture.client(Http1);
     fixture.some_fail(&client, 90, 10..50)?;
     endpoint_is_named_and_removed(&fixture, &client, "1 of 3")
@@ -96,7 +137,11 @@ pub(super) fn retries_hide_dead_endpoint() -> Result<()> {
     let retry = "retry: {numRetries: 5, retryOn: {triggers: [retriable-status-codes], httpStatusCodes: [503]}, \
                  perRetry: {backOff: {baseInterval: 1ms}}}";
     let fixture = CaseFixture::start(
-        Setup { endpoints, ..Setup::with_endpoint(Behavior::Closed) }.policy("BackendTrafficPolicy", &[retry]),
+        Setup {
+            endpoints,
+            ..Setup::with_endpoint(Behavior::Closed)
+        }
+        .policy("BackendTrafficPolicy", &[retry]),
     )?;
     let client = fixture.client(Http1);
     fixture.some_fail(&client, 60, 0..2)?;
@@ -107,7 +152,14 @@ pub(super) fn retries_hide_dead_endpoint() -> Result<()> {
 fn endpoint_is_named_and_removed(fixture: &CaseFixture, client: &Client, word: &str) -> Result<()> {
     let address = format!("127.0.0.1:{}", fixture.endpoint(1));
     let cause = &[address.as_str(), word];
-    let expected = ExpectedFinding { state: Warning, code: 5124, object: BACKEND, field: "", cause, fix: &["remove"] };
+    let expected = ExpectedFinding {
+        state: Warning,
+        code: 5124,
+        object: BACKEND,
+        field: "",
+        cause,
+        fix: &["remove"],
+    };
     let report = fixture.expect_diagnosis(ROUTE, &expected)?;
     fixture.apply_fix(&report)?;
     fixture.clients_recover(client).context("with outlier detection")?;
@@ -121,12 +173,25 @@ pub(super) fn outage_then_change() -> Result<()> {
     let mut fixture = CaseFixture::start(Setup::with_endpoint(Behavior::always(Status(500))))?;
     let client = fixture.client(Http1);
     fixture.all_fail(&client, "500")?;
-    fixture.expect_finding(ROUTE, &ExpectedFinding { state: Broken, ..APPLICATION_500 })?;
+    fixture.expect_finding(
+        ROUTE,
+        &ExpectedFinding {
+            state: Broken,
+            ..APPLICATION_500
+        },
+    )?;
     fixture.edit("- backendRefs:", "- timeouts: {request: 20s}\n    backendRefs:")?;
     fixture.wait_until_applied()?;
     fixture.expect_diagnosis(
         ROUTE,
-        &ExpectedFinding { state: Warning, code: 5125, object: ROUTE, field: "", cause: &["500"], fix: &[] },
+        &ExpectedFinding {
+            state: Warning,
+            code: 5125,
+            object: ROUTE,
+            field: "",
+            cause: &["500"],
+            fix: &[],
+        },
     )?;
     fixture.restart(Behavior::always(Success));
     // One success ends the warning.
@@ -136,9 +201,20 @@ pub(super) fn outage_then_change() -> Result<()> {
 
 pub(super) fn redirect_loop_by_application() -> Result<()> {
     let fixture = CaseFixture::start(Setup::with_endpoint(Behavior::script(|it| {
-        if it.headers.get("x-forwarded-proto").is_some_and(|proto| proto == "https") { Success } else { Status(301) }
+        if it
+            .headers
+            .get("x-forwarded-proto")
+            .is_some_and(|proto| proto == "https")
+        {
+            Success
+        } else {
+            Status(301)
+        }
     })))?;
-    let client = fixture.client(Http1).header("x-forwarded-proto", "https").header("x-forwarded-for", "203.0.113.9");
+    let client = fixture
+        .client(Http1)
+        .header("x-forwarded-proto", "https")
+        .header("x-forwarded-for", "203.0.113.9");
     fixture.all_fail(&client, "301")?;
     let expected = ExpectedFinding {
         state: Warning,
@@ -150,23 +226,46 @@ pub(super) fn redirect_loop_by_application() -> Result<()> {
     };
     let report = fixture.expect_diagnosis(ROUTE, &expected)?;
     let trusted = "clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}";
-    fixture.fix(&report, "", &policy("ClientTrafficPolicy", "clients", GATEWAY, &[trusted]))?;
+    fixture.fix(
+        &report,
+        "",
+        &policy("ClientTrafficPolicy", "clients", GATEWAY, &[trusted]),
+    )?;
     fixture.expect_recovery(&client)
 }
 
 pub(super) fn rewrite_makes_404() -> Result<()> {
-    let backend = Behavior::script(|it| if it.path.starts_with("/api/") { Success } else { Status(404) });
+    let backend = Behavior::script(|it| {
+        if it.path.starts_with("/api/") {
+            Success
+        } else {
+            Status(404)
+        }
+    });
     let rule = &[
         "matches: [{path: {value: /api}}]",
         "filters: [{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /}}}]",
     ];
-    let fixture = CaseFixture::start(Setup { rule, ..Setup::with_endpoint(backend) })?;
-    let client = Client { path: "/api/cart", ..fixture.client(Http1) };
+    let fixture = CaseFixture::start(Setup {
+        rule,
+        ..Setup::with_endpoint(backend)
+    })?;
+    let client = Client {
+        path: "/api/cart",
+        ..fixture.client(Http1)
+    };
     fixture.all_fail(&client, "404")?;
     let (field, cause) = ("spec.rules[0]", &["404", "rewrite"]);
     let report = fixture.expect_diagnosis(
         ROUTE,
-        &ExpectedFinding { state: Warning, code: 5123, object: ROUTE, field, cause, fix: &[] },
+        &ExpectedFinding {
+            state: Warning,
+            code: 5123,
+            object: ROUTE,
+            field,
+            cause,
+            fix: &[],
+        },
     )?;
     fixture.fix(&report, "replacePrefixMatch: /}", "replacePrefixMatch: /api}")?;
     fixture.expect_recovery(&client)
@@ -179,7 +278,10 @@ pub(super) fn three_quarters_fail() -> Result<()> {
     let client = fixture.client(Http1);
     fixture.some_fail(&client, 80, 60..61)?;
     let report = fixture.expect_diagnosis(ROUTE, &APPLICATION_500)?;
-    ensure!(serde_json::to_string(&report)?.contains("75 %"), "the report lacks the failure rate: {report:#?}");
+    ensure!(
+        serde_json::to_string(&report)?.contains("75 %"),
+        "the report lacks the failure rate: {report:#?}"
+    );
     fixture.restart(Behavior::always(Success));
     fixture.expect_recovery(&client)
 }

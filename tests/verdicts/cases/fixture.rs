@@ -51,7 +51,15 @@ impl Setup {
     /// An HTTP listener, an HTTPRoute, and a Backend with one endpoint.
     pub(super) fn with_endpoint(endpoint: Behavior) -> Self {
         let (listener, kind, endpoints) = ("protocol: HTTP", "HTTPRoute", vec![endpoint]);
-        Self { proxy: Vec::new(), listener, kind, rule: &[], endpoints, backend: "", more: Vec::new() }
+        Self {
+            proxy: Vec::new(),
+            listener,
+            kind,
+            rule: &[],
+            endpoints,
+            backend: "",
+            more: Vec::new(),
+        }
     }
 
     /// The same with one more object.
@@ -62,7 +70,11 @@ impl Setup {
 
     /// The same with a policy called `rules`. A ClientTrafficPolicy targets the Gateway, and others the Route.
     pub(super) fn policy(self, kind: &str, spec: &[&str]) -> Self {
-        let target = if kind == "ClientTrafficPolicy" { GATEWAY.to_owned() } else { format!("{}/shop", self.kind) };
+        let target = if kind == "ClientTrafficPolicy" {
+            GATEWAY.to_owned()
+        } else {
+            format!("{}/shop", self.kind)
+        };
         self.with(manifests::policy(kind, "rules", &target, spec))
     }
 }
@@ -86,21 +98,43 @@ pub(super) struct ExpectedFinding<'a> {
 
 impl ExpectedFinding<'_> {
     fn check(&self, report: &Report) -> anyhow::Result<()> {
-        let Self { state: expected, code, object, field, cause, fix } = self;
-        ensure!(state(report) == *expected, "{} is {:?}, not {expected:?}", name(&report.object), state(report));
+        let Self {
+            state: expected,
+            code,
+            object,
+            field,
+            cause,
+            fix,
+        } = self;
+        ensure!(
+            state(report) == *expected,
+            "{} is {:?}, not {expected:?}",
+            name(&report.object),
+            state(report)
+        );
         let finding = findings(report).find(|finding| finding.code == format!("EGX-{code}"));
         let finding = finding.with_context(|| format!("{} has no finding EGX-{code}", name(&report.object)))?;
         let path = finding.path.as_deref().unwrap_or_default();
         let fixes: Vec<&str> = finding.fix.iter().map(|fix| fix.text.as_str()).collect();
         let mut wrong = Vec::new();
         if name(&finding.object) != *object || !path.starts_with(field) {
-            wrong.push(format!("is about {} `{path}`, not {object} `{field}`", name(&finding.object)));
+            wrong.push(format!(
+                "is about {} `{path}`, not {object} `{field}`",
+                name(&finding.object)
+            ));
         }
         for (part, text, words) in [("cause", &finding.cause, cause), ("fix", &fixes.join("; "), fix)] {
-            let lacking = words.iter().filter(|word| !text.to_lowercase().contains(&word.to_lowercase()));
+            let lacking = words
+                .iter()
+                .filter(|word| !text.to_lowercase().contains(&word.to_lowercase()));
             wrong.extend(lacking.map(|word| format!("lacks {word:?} in its {part}")));
         }
-        ensure!(wrong.is_empty(), "EGX-{code} of {} {}", name(&report.object), wrong.join(", and "));
+        ensure!(
+            wrong.is_empty(),
+            "EGX-{code} of {} {}",
+            name(&report.object),
+            wrong.join(", and ")
+        );
         Ok(())
     }
 }
@@ -140,7 +174,15 @@ pub(super) struct CaseFixture {
 impl CaseFixture {
     /// Starts everything, and waits until the Route serves.
     pub(super) fn start(setup: Setup) -> anyhow::Result<Self> {
-        let Setup { proxy, listener, kind, rule, endpoints, backend, more } = setup;
+        let Setup {
+            proxy,
+            listener,
+            kind,
+            rule,
+            endpoints,
+            backend,
+            more,
+        } = setup;
         let mut servers = Vec::new();
         for (index, behavior) in (0..).zip(endpoints) {
             servers.push(block_on(Server::start_on(ports::server(index), behavior)));
@@ -149,14 +191,30 @@ impl CaseFixture {
         let base = [
             manifests::class(&proxy.iter().map(String::as_str).collect::<Vec<_>>()),
             manifests::gateway("edge", port, listener),
-            manifests::route(kind, "shop", "edge", &[rule, &[&manifests::backend_refs("app")]].concat()),
-            manifests::backend("app", &servers.iter().map(|server| server.port).collect::<Vec<_>>(), backend),
+            manifests::route(
+                kind,
+                "shop",
+                "edge",
+                &[rule, &[&manifests::backend_refs("app")]].concat(),
+            ),
+            manifests::backend(
+                "app",
+                &servers.iter().map(|server| server.port).collect::<Vec<_>>(),
+                backend,
+            ),
         ];
         let commands = Commands::start(&[base.as_slice(), &more].concat());
         let objects = vec![GATEWAY.to_owned(), format!("{kind}/shop")];
         commands.wait_for("serving", &objects)?;
         let traffic_end = Cell::new(Instant::now());
-        Ok(Self { commands, port, servers, objects, traffic: RefCell::default(), traffic_end })
+        Ok(Self {
+            commands,
+            port,
+            servers,
+            objects,
+            traffic: RefCell::default(),
+            traffic_end,
+        })
     }
 
     /// A client of the listener.
@@ -172,7 +230,12 @@ impl CaseFixture {
     /// Restarts the first endpoint.
     pub(super) fn restart(&mut self, behavior: Behavior) {
         self.traffic.take();
-        block_on(self.servers.first_mut().expect("a case has an endpoint").restart(behavior));
+        block_on(
+            self.servers
+                .first_mut()
+                .expect("a case has an endpoint")
+                .restart(behavior),
+        );
     }
 
     /// Sends `series`. If its outcomes are as `expected`, it becomes a part of the case's traffic.
@@ -196,9 +259,15 @@ impl CaseFixture {
 
     /// Makes 20 attempts. Each has to fail, with `seen` in what the client saw.
     pub(super) fn all_fail(&self, client: &Client, seen: &str) -> anyhow::Result<()> {
-        let series = Series { client: client.clone(), count: 20, overlaps: true };
+        let series = Series {
+            client: client.clone(),
+            count: 20,
+            overlaps: true,
+        };
         self.send(series, &format!("every client should fail with {seen:?}"), |outcomes| {
-            outcomes.iter().all(|outcome| outcome.as_ref().is_err_and(|error| error.contains(seen)))
+            outcomes
+                .iter()
+                .all(|outcome| outcome.as_ref().is_err_and(|error| error.contains(seen)))
         })
     }
 
@@ -212,8 +281,14 @@ impl CaseFixture {
 
     /// Makes `count` attempts. Each has to succeed.
     pub(super) fn all_succeed(&self, client: &Client, count: usize) -> anyhow::Result<()> {
-        let series = Series { client: client.clone(), count, overlaps: true };
-        self.send(series, "every client should succeed", |outcomes| outcomes.iter().all(Result::is_ok))
+        let series = Series {
+            client: client.clone(),
+            count,
+            overlaps: true,
+        };
+        self.send(series, "every client should succeed", |outcomes| {
+            outcomes.iter().all(Result::is_ok)
+        })
     }
 
     /// Makes `count` attempts, one after the other. The number of failures has to be in `failures`.
@@ -223,7 +298,11 @@ impl CaseFixture {
         count: usize,
         failures: std::ops::Range<usize>,
     ) -> anyhow::Result<()> {
-        let series = Series { client: client.clone(), count, overlaps: false };
+        let series = Series {
+            client: client.clone(),
+            count,
+            overlaps: false,
+        };
         self.send(series, &format!("{failures:?} clients should fail"), |outcomes| {
             failures.contains(&outcomes.iter().filter(|outcome| outcome.is_err()).count())
         })
@@ -238,7 +317,11 @@ impl CaseFixture {
         self.keep_traffic_recent();
         let objects = [object.to_owned()];
         let report = wait::blocking(VERDICT_LIMIT, "the verdict", || {
-            let report = self.commands.explain(&objects)?.remove(object).context("`explain` has no report")?;
+            let report = self
+                .commands
+                .explain(&objects)?
+                .remove(object)
+                .context("`explain` has no report")?;
             check(&report).map(|()| report)
         });
         report.with_context(|| self.commands.explanation(&objects))
@@ -247,7 +330,11 @@ impl CaseFixture {
     /// Checks the state of `object`.
     pub(super) fn expect_state(&self, object: &str, expected: ObjectState) -> anyhow::Result<Report> {
         self.wait_for_report(object, |report| {
-            ensure!(state(report) == expected, "{object} should be {expected:?} now, but is {:?}", state(report));
+            ensure!(
+                state(report) == expected,
+                "{object} should be {expected:?} now, but is {:?}",
+                state(report)
+            );
             Ok(())
         })
     }
@@ -306,14 +393,20 @@ impl CaseFixture {
 
     /// The manifests, as they are now.
     pub(super) fn manifests(&self) -> anyhow::Result<String> {
-        Ok(std::fs::read_to_string(self.commands.host.objects().join("objects.yaml"))?)
+        Ok(std::fs::read_to_string(
+            self.commands.host.objects().join("objects.yaml"),
+        )?)
     }
 
     /// Replaces `old` in the manifests with `new`. If `old` is empty, `new` is another object.
     pub(super) fn edit(&self, old: &str, new: &str) -> anyhow::Result<()> {
         let text = self.manifests()?;
         ensure!(text.contains(old), "the manifests lack {old:?}:\n{text}");
-        let text = if old.is_empty() { format!("{text}\n---\n{new}") } else { text.replace(old, new) };
+        let text = if old.is_empty() {
+            format!("{text}\n---\n{new}")
+        } else {
+            text.replace(old, new)
+        };
         self.commands.host.write("objects.yaml", &[&text]);
         self.traffic.take();
         Ok(())
@@ -336,7 +429,8 @@ impl CaseFixture {
 
     /// Checks that `client` succeeds after the fix, and that every command then shows all objects as serving.
     pub(super) fn expect_recovery(&self, client: &Client) -> anyhow::Result<()> {
-        self.clients_recover(client).or_else(|error| bail!("after the fix, {error:#}\n{}", self.manifests()?))?;
+        self.clients_recover(client)
+            .or_else(|error| bail!("after the fix, {error:#}\n{}", self.manifests()?))?;
         self.all_serve().context("after the fix")
     }
 

@@ -23,11 +23,18 @@ fn http() -> Setup {
 }
 
 fn https(pair: &CertAndKey) -> Setup {
-    Setup { listener: HTTPS, ..http() }.with(secret("shop", "tls", pair))
+    Setup {
+        listener: HTTPS,
+        ..http()
+    }
+    .with(secret("shop", "tls", pair))
 }
 
 fn trusting(fixture: &CaseFixture, authority: &TestCa) -> Client {
-    Client { tls: Some(authority.client_config()), ..fixture.client(Http1) }
+    Client {
+        tls: Some(authority.client_config()),
+        ..fixture.client(Http1)
+    }
 }
 
 fn replace_certificate(fixture: &CaseFixture, old: &CertAndKey, new: &CertAndKey) -> Result<()> {
@@ -36,7 +43,14 @@ fn replace_certificate(fixture: &CaseFixture, old: &CertAndKey, new: &CertAndKey
 
 /// Checks that the Gateway warns of failed connections, and so does the Route, which nothing reaches.
 fn connections_fail(fixture: &CaseFixture, object: &str, field: &str, cause: &[&str]) -> Result<Report> {
-    let expected = ExpectedFinding { state: Warning, code: 5121, object, field, cause, fix: &[] };
+    let expected = ExpectedFinding {
+        state: Warning,
+        code: 5121,
+        object,
+        field,
+        cause,
+        fix: &[],
+    };
     fixture.expect_finding(ROUTE, &expected)?;
     fixture.expect_diagnosis(GATEWAY, &expected)
 }
@@ -48,7 +62,11 @@ pub(super) fn mtls_no_client_certificate() -> Result<()> {
     let client = trusting(&fixture, &authority);
     fixture.all_fail(&client, "")?;
     let report = connections_fail(&fixture, CLIENTS, "spec.tls.clientValidation", &["client certificate"])?;
-    ensure!(report.fix().is_none(), "a client without a certificate must not lead to a patch: {:?}", report.fix());
+    ensure!(
+        report.fix().is_none(),
+        "a client without a certificate must not lead to a patch: {:?}",
+        report.fix()
+    );
     fixture.expect_recovery(&Client {
         tls: Some(authority.client_with_certificate(&authority.certificate("ann.example.com"))),
         ..client
@@ -67,7 +85,10 @@ pub(super) fn proxy_header_missing() -> Result<()> {
 pub(super) fn tls_no_sni() -> Result<()> {
     let authority = TestCa::new();
     let fixture = CaseFixture::start(https(&authority.certificate(HOST)))?;
-    let client = Client { sni: false, ..trusting(&fixture, &authority) };
+    let client = Client {
+        sni: false,
+        ..trusting(&fixture, &authority)
+    };
     fixture.all_fail(&client, "TLS handshake")?;
     let report = connections_fail(&fixture, GATEWAY, "spec.listeners[0].hostname", &["server name"])?;
     fixture.fix(&report, "hostname: shop.example.com, ", "")?;
@@ -81,8 +102,16 @@ pub(super) fn tls_missing_intermediate() -> Result<()> {
     let fixture = CaseFixture::start(https(&leaf))?;
     let client = trusting(&fixture, &root);
     fixture.all_fail(&client, "UnknownIssuer")?;
-    connections_fail(&fixture, GATEWAY, "spec.listeners[0].tls.certificateRefs", &["handshake", "tls.crt"])?;
-    let chain = CertAndKey { certificate: format!("{}{}", leaf.certificate, intermediate.ca_pem()), ..leaf.clone() };
+    connections_fail(
+        &fixture,
+        GATEWAY,
+        "spec.listeners[0].tls.certificateRefs",
+        &["handshake", "tls.crt"],
+    )?;
+    let chain = CertAndKey {
+        certificate: format!("{}{}", leaf.certificate, intermediate.ca_pem()),
+        ..leaf.clone()
+    };
     replace_certificate(&fixture, &leaf, &chain)?;
     fixture.expect_recovery(&client)
 }
@@ -96,8 +125,14 @@ pub(super) fn tls_expires_while_serving() -> Result<()> {
     replace_certificate(&fixture, &lasting, &expiring)?;
     fixture.all_succeed(&client, 5)?;
     fixture.wait_until_all_fail(&client, "")?;
-    let expected =
-        ExpectedFinding { state: Broken, code: 2102, object: "Secret/tls", field: "", cause: &["expired"], fix: &[] };
+    let expected = ExpectedFinding {
+        state: Broken,
+        code: 2102,
+        object: "Secret/tls",
+        field: "",
+        cause: &["expired"],
+        fix: &[],
+    };
     fixture.expect_finding(ROUTE, &expected)?;
     fixture.expect_diagnosis(GATEWAY, &expected)?;
     replace_certificate(&fixture, &expiring, &lasting)?;
@@ -106,7 +141,10 @@ pub(super) fn tls_expires_while_serving() -> Result<()> {
 
 pub(super) fn no_route_for_host() -> Result<()> {
     let fixture = CaseFixture::start(http())?;
-    let client = Client { host: "www.shop.example.com", ..fixture.client(Http1) };
+    let client = Client {
+        host: "www.shop.example.com",
+        ..fixture.client(Http1)
+    };
     fixture.all_fail(&client, "404")?;
     let expected = ExpectedFinding {
         state: Warning,
@@ -128,21 +166,41 @@ pub(super) fn redirect_loop_on_https() -> Result<()> {
     // The redirect is meant for an HTTP listener. It has no `sectionName`, so it also attaches to the HTTPS listener.
     fixture.edit(
         "  listeners:\n",
-        &format!("  listeners:\n  - {{name: web, port: {}, protocol: HTTP}}\n", ports::listener(1)),
+        &format!(
+            "  listeners:\n  - {{name: web, port: {}, protocol: HTTP}}\n",
+            ports::listener(1)
+        ),
     )?;
-    fixture.edit("parentRefs: [{name: edge}]", "parentRefs: [{name: edge, sectionName: main}]")?;
+    fixture.edit(
+        "parentRefs: [{name: edge}]",
+        "parentRefs: [{name: edge, sectionName: main}]",
+    )?;
     let redirect = format!("{{scheme: https, port: {}, statusCode: 301}}", fixture.port);
     let rules = format!("rules: [{{filters: [{{type: RequestRedirect, requestRedirect: {redirect}}}]}}]");
     fixture.edit(
         "",
-        &object("HTTPRoute", "all-to-https", &["parentRefs: [{name: edge}]", "hostnames: [shop.example.com]", &rules]),
+        &object(
+            "HTTPRoute",
+            "all-to-https",
+            &["parentRefs: [{name: edge}]", "hostnames: [shop.example.com]", &rules],
+        ),
     )?;
     fixture.wait_until_all_fail(&client, "301")?;
     let looping = "HTTPRoute/all-to-https";
-    let expected =
-        ExpectedFinding { state: Warning, code: 2214, object: looping, field: "spec.", cause: &["redirect"], fix: &[] };
+    let expected = ExpectedFinding {
+        state: Warning,
+        code: 2214,
+        object: looping,
+        field: "spec.",
+        cause: &["redirect"],
+        fix: &[],
+    };
     let report = fixture.expect_diagnosis(looping, &expected)?;
-    fixture.fix(&report, "parentRefs: [{name: edge}]", "parentRefs: [{name: edge, sectionName: web}]")?;
+    fixture.fix(
+        &report,
+        "parentRefs: [{name: edge}]",
+        "parentRefs: [{name: edge, sectionName: web}]",
+    )?;
     fixture.expect_recovery(&client)?;
     fixture.expect_state(looping, Serving).map(drop)
 }
@@ -150,7 +208,10 @@ pub(super) fn redirect_loop_on_https() -> Result<()> {
 /// An error unless `report` counts at least `sent` of `unit`.
 fn ensure_counted(report: &Report, unit: &str, sent: u64) -> Result<()> {
     let all = report.layers.iter().flat_map(|layer| &layer.stages);
-    let counted: u64 = all.filter(|counts| counts.unit == unit).map(|counts| counts.total).sum();
+    let counted: u64 = all
+        .filter(|counts| counts.unit == unit)
+        .map(|counts| counts.total)
+        .sum();
     ensure!(counted >= sent, "only {counted} of {sent} {unit}s are counted");
     Ok(())
 }
@@ -159,17 +220,27 @@ pub(super) fn scanners() -> Result<()> {
     let authority = TestCa::new();
     let fixture = CaseFixture::start(https(&authority.certificate(HOST)).policy("SecurityPolicy", &[&jwt("")]))?;
     let anonymous = trusting(&fixture, &authority);
-    let valid = anonymous.clone().header("authorization", &format!("Bearer {ANN_TOKEN}"));
+    let valid = anonymous
+        .clone()
+        .header("authorization", &format!("Bearer {ANN_TOKEN}"));
     let scanners = [
-        Client { host: "admin.example.com", ..anonymous.clone() },
-        Client { protocol: Junk, ..anonymous.clone() },
+        Client {
+            host: "admin.example.com",
+            ..anonymous.clone()
+        },
+        Client {
+            protocol: Junk,
+            ..anonymous.clone()
+        },
         fixture.client(Junk),
         trusting(&fixture, &TestCa::new()),
         anonymous.clone().header("authorization", "Bearer not.a.token"),
         anonymous.header("cookie", &"a".repeat(100_000)),
     ];
     for _ in 0..10 {
-        scanners.iter().try_for_each(|scanner| fixture.some_fail(scanner, 1, 1..2))?;
+        scanners
+            .iter()
+            .try_for_each(|scanner| fixture.some_fail(scanner, 1, 1..2))?;
         fixture.all_succeed(&valid, 3)?;
     }
     // A verdict that ignores the scanners would also be right before the proxy has reported them.
@@ -180,9 +251,18 @@ pub(super) fn scanners() -> Result<()> {
     })?;
     fixture.wait_for_report(GATEWAY, |report| {
         ensure_counted(report, "connection", 90)?;
-        ensure!(matches!(state(report), Serving | Warning), "scanners make the Gateway {:?}", state(report));
-        let patch = findings(report).filter_map(|finding| finding.fix.first()).find(|fix| fix.action.is_some());
-        ensure!(patch.is_none(), "scanners make a change of the configuration the first advice: {patch:?}");
+        ensure!(
+            matches!(state(report), Serving | Warning),
+            "scanners make the Gateway {:?}",
+            state(report)
+        );
+        let patch = findings(report)
+            .filter_map(|finding| finding.fix.first())
+            .find(|fix| fix.action.is_some());
+        ensure!(
+            patch.is_none(),
+            "scanners make a change of the configuration the first advice: {patch:?}"
+        );
         Ok(())
     })?;
     fixture.commands_agree()?;

@@ -36,7 +36,9 @@ fn start(kind: &str, spec: &[&str]) -> Result<CaseFixture> {
 }
 
 fn with_token(fixture: &CaseFixture) -> Client {
-    fixture.client(Http1).header("authorization", &format!("Bearer {ANN_TOKEN}"))
+    fixture
+        .client(Http1)
+        .header("authorization", &format!("Bearer {ANN_TOKEN}"))
 }
 
 fn preflight(fixture: &CaseFixture) -> Client {
@@ -49,19 +51,39 @@ pub(super) fn allow_list_behind_balancer() -> Result<()> {
     let fixture = start("SecurityPolicy", &[rules])?;
     let client = fixture.client(Http1).header("x-forwarded-for", "203.0.113.9");
     fixture.all_fail(&client, "403")?;
-    let report = fixture.expect_diagnosis(ROUTE, &ExpectedFinding { fix: &["clientIPDetection"], ..DENIED })?;
+    let report = fixture.expect_diagnosis(
+        ROUTE,
+        &ExpectedFinding {
+            fix: &["clientIPDetection"],
+            ..DENIED
+        },
+    )?;
     let trusted = "clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}";
-    fixture.fix(&report, "", &policy("ClientTrafficPolicy", "clients", GATEWAY, &[trusted]))?;
+    fixture.fix(
+        &report,
+        "",
+        &policy("ClientTrafficPolicy", "clients", GATEWAY, &[trusted]),
+    )?;
     fixture.expect_recovery(&client)
 }
 
 pub(super) fn cors_origin_other_scheme() -> Result<()> {
-    let fixture =
-        start("SecurityPolicy", &["cors: {allowOrigins: ['http://app.example.com'], allowMethods: [GET, PUT]}"])?;
+    let fixture = start(
+        "SecurityPolicy",
+        &["cors: {allowOrigins: ['http://app.example.com'], allowMethods: [GET, PUT]}"],
+    )?;
     let client = preflight(&fixture);
     fixture.all_fail(&client, "200")?;
     let (field, cause) = ("spec.cors.allowOrigins", &["preflight", "origin"]);
-    let report = fixture.expect_diagnosis(ROUTE, &ExpectedFinding { code: 5128, field, cause, ..DENIED })?;
+    let report = fixture.expect_diagnosis(
+        ROUTE,
+        &ExpectedFinding {
+            code: 5128,
+            field,
+            cause,
+            ..DENIED
+        },
+    )?;
     fixture.fix(&report, "http://app", "https://app")?;
     fixture.expect_recovery(&client)
 }
@@ -70,7 +92,13 @@ pub(super) fn cors_preflight_meets_jwt() -> Result<()> {
     let fixture = start("SecurityPolicy", &[&jwt("")])?;
     let client = preflight(&fixture);
     fixture.all_fail(&client, "401")?;
-    let expected = ExpectedFinding { code: 5128, field: "spec.", cause: &["preflight"], fix: &["cors"], ..DENIED };
+    let expected = ExpectedFinding {
+        code: 5128,
+        field: "spec.",
+        cause: &["preflight"],
+        fix: &["cors"],
+        ..DENIED
+    };
     let report = fixture.expect_diagnosis(ROUTE, &expected)?;
     fixture.fix(
         &report,
@@ -85,8 +113,14 @@ pub(super) fn jwt_read_from_wrong_place() -> Result<()> {
     let fixture = start("SecurityPolicy", &[&jwt(from_cookie)])?;
     let client = with_token(&fixture);
     fixture.all_fail(&client, "401")?;
-    let report =
-        fixture.expect_diagnosis(ROUTE, &ExpectedFinding { field: "spec.jwt", cause: &["cookie"], ..DENIED })?;
+    let report = fixture.expect_diagnosis(
+        ROUTE,
+        &ExpectedFinding {
+            field: "spec.jwt",
+            cause: &["cookie"],
+            ..DENIED
+        },
+    )?;
     fixture.fix(&report, from_cookie, "")?;
     fixture.expect_recovery(&client)
 }
@@ -106,17 +140,38 @@ pub(super) fn one_abuser_rate_limited() -> Result<()> {
                  limit: {requests: 20, unit: Hour}}]}}";
     let fixture = start("BackendTrafficPolicy", &[limit])?;
     let abuser = fixture.client(Http1);
-    let other = |last| fixture.all_succeed(&Client { from: Ipv4Addr::new(127, 0, 1, last), ..abuser.clone() }, 1);
+    let other = |last| {
+        fixture.all_succeed(
+            &Client {
+                from: Ipv4Addr::new(127, 0, 1, last),
+                ..abuser.clone()
+            },
+            1,
+        )
+    };
     fixture.some_fail(&abuser, 20, 0..1)?;
     for last in 1..=10 {
         other(last)?;
         fixture.some_fail(&abuser, 20, 19..21)?;
     }
     fixture.wait_for_report(ROUTE, |report| {
-        ensure!(state(report) == Serving, "one client makes the Route {:?}", state(report));
-        let stages: Vec<String> =
-            report.layers.iter().flat_map(|layer| &layer.stages).map(|counts| counts.text()).collect();
-        ensure!(stages.concat().contains("429 (rate limit, all from one client address)"), "{stages:?}");
+        ensure!(
+            state(report) == Serving,
+            "one client makes the Route {:?}",
+            state(report)
+        );
+        let stages: Vec<String> = report
+            .layers
+            .iter()
+            .flat_map(|layer| &layer.stages)
+            .map(|counts| counts.text())
+            .collect();
+        ensure!(
+            stages
+                .concat()
+                .contains("429 (rate limit, all from one client address)"),
+            "{stages:?}"
+        );
         Ok(())
     })?;
     fixture.all_serve()
@@ -126,15 +181,24 @@ pub(super) fn extproc_slow() -> Result<()> {
     let responding_after = |delay| Behavior::always(Reply::Stream(1, delay));
     // A proxy that stalls could find a response that is only a little late before it notices the timeout.
     let mut processor = block_on(Server::start(responding_after(WAIT_TIMEOUT)));
-    let ext_proc = format!("extProc: [{{{}, processingMode: {{request: {{}}}}}}]", backend_refs("processor"));
+    let ext_proc = format!(
+        "extProc: [{{{}, processingMode: {{request: {{}}}}}}]",
+        backend_refs("processor")
+    );
     let setup =
         Setup::with_endpoint(Behavior::always(Reply::Success)).with(backend("processor", &[processor.port], ""));
     let fixture = CaseFixture::start(setup.policy("EnvoyExtensionPolicy", &[&ext_proc]))?;
     let client = fixture.client(Http1);
     fixture.all_fail(&client, "504")?;
     let (field, cause) = ("spec.extProc[0].messageTimeout", &["200"]);
-    let expected =
-        ExpectedFinding { state: Broken, code: 5114, object: EXTENSION, field, cause, fix: &["messageTimeout"] };
+    let expected = ExpectedFinding {
+        state: Broken,
+        code: 5114,
+        object: EXTENSION,
+        field,
+        cause,
+        fix: &["messageTimeout"],
+    };
     fixture.apply_fix(&fixture.expect_diagnosis(ROUTE, &expected)?)?;
     // That is still too slow without the fix.
     block_on(processor.restart(responding_after(Duration::from_millis(400))));
@@ -156,7 +220,11 @@ pub(super) fn lua_error_skips_check() -> Result<()> {
     };
     fixture.expect_finding(EXTENSION, &expected)?;
     let report = fixture.expect_diagnosis(ROUTE, &expected)?;
-    fixture.fix(&report, r#"h:headers():get("x-role"):"#, r#"(h:headers():get("x-role") or ""):"#)?;
+    fixture.fix(
+        &report,
+        r#"h:headers():get("x-role"):"#,
+        r#"(h:headers():get("x-role") or ""):"#,
+    )?;
     fixture.wait_until_applied()?;
     wait::blocking(WAIT_TIMEOUT, "a denial", || fixture.some_fail(&client, 1, 1..2))?;
     fixture.expect_recovery(&client.header("x-role", "Admin"))

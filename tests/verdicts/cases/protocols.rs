@@ -19,14 +19,24 @@ fn http() -> Setup {
 }
 
 const fn no_success<'a>(object: &'a str, field: &'a str, cause: &'a [&'a str]) -> ExpectedFinding<'a> {
-    ExpectedFinding { state: Warning, code: 5123, object, field, cause, fix: &[] }
+    ExpectedFinding {
+        state: Warning,
+        code: 5123,
+        object,
+        field,
+        cause,
+        fix: &[],
+    }
 }
 
 pub(super) fn websocket_gets_200() -> Result<()> {
     let mut fixture = CaseFixture::start(Setup::with_endpoint(Behavior::always(Reply::Status(200))))?;
     let client = fixture.client(WebSocket);
     fixture.all_fail(&client, "200")?;
-    fixture.expect_diagnosis(ROUTE, &no_success(ROUTE, "spec.rules[0].backendRefs", &["WebSocket", "101"]))?;
+    fixture.expect_diagnosis(
+        ROUTE,
+        &no_success(ROUTE, "spec.rules[0].backendRefs", &["WebSocket", "101"]),
+    )?;
     fixture.restart(Behavior::always(Reply::Success));
     fixture.expect_recovery(&client)
 }
@@ -35,13 +45,19 @@ pub(super) fn websocket_gets_200() -> Result<()> {
 pub(super) fn websocket_meets_request_buffer() -> Result<()> {
     let fixture = CaseFixture::start(http())?;
     let (client, buffers) = (fixture.client(WebSocket), "BackendTrafficPolicy/rules");
-    fixture.edit("", &policy("BackendTrafficPolicy", "rules", ROUTE, &["requestBuffer: {limit: 1Mi}"]))?;
+    fixture.edit(
+        "",
+        &policy("BackendTrafficPolicy", "rules", ROUTE, &["requestBuffer: {limit: 1Mi}"]),
+    )?;
     fixture.commands.wait_for("serving", &[buffers.to_owned()])?;
     fixture.all_fail(&client, "403")?;
     let report = fixture.expect_diagnosis(ROUTE, &no_success(buffers, "spec.requestBuffer", &["WebSocket"]))?;
     let text = fixture.commands.explanation(&[ROUTE.to_owned()]);
     let names_policy = |line: &str| line.contains("BackendTrafficPolicy") && line.contains("before this began");
-    ensure!(text.lines().any(names_policy), "the policy isn't the last change:\n{text}");
+    ensure!(
+        text.lines().any(names_policy),
+        "the policy isn't the last change:\n{text}"
+    );
     fixture.apply_fix(&report)?;
     fixture.expect_recovery(&client)
 }
@@ -51,20 +67,36 @@ pub(super) fn http2_headers_too_large() -> Result<()> {
     let fixture = CaseFixture::start(http())?;
     let client = fixture.client(Http2).header("x-large", &"a".repeat(62_000));
     fixture.all_fail(&client, "")?;
-    let expected = ExpectedFinding { code: 5117, ..no_success(GATEWAY, "", &["60Ki"]) };
+    let expected = ExpectedFinding {
+        code: 5117,
+        ..no_success(GATEWAY, "", &["60Ki"])
+    };
     fixture.expect_finding(ROUTE, &expected)?;
     fixture.expect_diagnosis(GATEWAY, &expected)?;
-    fixture.edit("", &policy("ClientTrafficPolicy", "rules", GATEWAY, &["headers: {maxRequestHeaderLimit: 120Ki}"]))?;
+    fixture.edit(
+        "",
+        &policy(
+            "ClientTrafficPolicy",
+            "rules",
+            GATEWAY,
+            &["headers: {maxRequestHeaderLimit: 120Ki}"],
+        ),
+    )?;
     fixture.expect_recovery(&client)
 }
 
 pub(super) fn escaped_slash_rejected() -> Result<()> {
     let fixture =
         CaseFixture::start(http().policy("ClientTrafficPolicy", &["path: {escapedSlashesAction: RejectRequest}"]))?;
-    let client = Client { path: "/projects/a%2Fb", ..fixture.client(Http1) };
+    let client = Client {
+        path: "/projects/a%2Fb",
+        ..fixture.client(Http1)
+    };
     fixture.all_fail(&client, "400")?;
-    fixture
-        .expect_diagnosis(GATEWAY, &no_success("ClientTrafficPolicy/rules", "spec.path.escapedSlashesAction", &[]))?;
+    fixture.expect_diagnosis(
+        GATEWAY,
+        &no_success("ClientTrafficPolicy/rules", "spec.path.escapedSlashesAction", &[]),
+    )?;
     fixture.edit("RejectRequest", "KeepUnchanged")?;
     fixture.expect_recovery(&client)
 }
@@ -73,14 +105,21 @@ pub(super) fn h2c_backend_gets_http1() -> Result<()> {
     let fixture = CaseFixture::start(Setup::with_endpoint(Behavior::H2c(Arc::new(|_| Reply::Success))))?;
     let client = fixture.client(Http1);
     fixture.all_fail(&client, "50")?;
-    let expected =
-        ExpectedFinding { state: Broken, code: 5110, ..no_success(BACKEND, "spec.appProtocols", &["HTTP/2"]) };
+    let expected = ExpectedFinding {
+        state: Broken,
+        code: 5110,
+        ..no_success(BACKEND, "spec.appProtocols", &["HTTP/2"])
+    };
     fixture.apply_fix(&fixture.expect_diagnosis(ROUTE, &expected)?)?;
     fixture.expect_recovery(&client)
 }
 
 pub(super) fn tcp_idle_timeout() -> Result<()> {
-    let setup = Setup { listener: "protocol: TCP", kind: "TCPRoute", ..Setup::with_endpoint(Behavior::Echo) };
+    let setup = Setup {
+        listener: "protocol: TCP",
+        kind: "TCPRoute",
+        ..Setup::with_endpoint(Behavior::Echo)
+    };
     let fixture = CaseFixture::start(setup.policy("ClientTrafficPolicy", &["timeout: {tcp: {idleTimeout: 5s}}"]))?;
     let open = |_| {
         let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, fixture.port))?;
@@ -88,7 +127,10 @@ pub(super) fn tcp_idle_timeout() -> Result<()> {
         stream.write_all(b"hello").map(|()| stream)
     };
     for mut stream in (0..10).map(open).collect::<Result<Vec<_>, _>>()? {
-        ensure!(stream.read_to_end(&mut Vec::new())? == 5, "the connection should end after the echo");
+        ensure!(
+            stream.read_to_end(&mut Vec::new())? == 5,
+            "the connection should end after the echo"
+        );
     }
     fixture.expect_diagnosis("TCPRoute/shop", &no_success("TCPRoute/shop", "", &["idle timeout"]))?;
     fixture.edit("idleTimeout: 5s", "idleTimeout: 1h")?;

@@ -16,14 +16,29 @@ use crate::manifests::{HOST, endpoint, policy};
 const GRPC_ROUTE: &str = "GRPCRoute/shop";
 
 const fn backend_fails<'a>(code: u16, cause: &'a [&'a str]) -> ExpectedFinding<'a> {
-    ExpectedFinding { state: Broken, code, object: BACKEND, field: "", cause, fix: &[] }
+    ExpectedFinding {
+        state: Broken,
+        code,
+        object: BACKEND,
+        field: "",
+        cause,
+        fix: &[],
+    }
 }
 
 pub(super) fn grpc_all_unavailable() -> Result<()> {
     // Servers send the status in the headers, or in the trailers after a message.
-    let backend =
-        Behavior::script(|it| if it.earlier % 2 == 0 { Reply::GrpcInHeaders(14) } else { Reply::GrpcInTrailers(14) });
-    let mut fixture = CaseFixture::start(Setup { kind: "GRPCRoute", ..Setup::with_endpoint(backend) })?;
+    let backend = Behavior::script(|it| {
+        if it.earlier % 2 == 0 {
+            Reply::GrpcInHeaders(14)
+        } else {
+            Reply::GrpcInTrailers(14)
+        }
+    });
+    let mut fixture = CaseFixture::start(Setup {
+        kind: "GRPCRoute",
+        ..Setup::with_endpoint(backend)
+    })?;
     let client = fixture.client(Grpc);
     fixture.all_fail(&client, "200 grpc-status 14")?;
     fixture.expect_diagnosis(GRPC_ROUTE, &backend_fails(5127, &["UNAVAILABLE"]))?;
@@ -54,24 +69,55 @@ fn streams_of(messages: usize) -> Behavior {
 /// A timeout of 1 s cuts streams of 18 s, and the fix is applied.
 fn cut_streams_with_fix() -> Result<(CaseFixture, Client)> {
     let backend = streams_of(90);
-    let timeout = policy("BackendTrafficPolicy", "rules", GATEWAY, &["timeout: {http: {requestTimeout: 1s}}"]);
-    let fixture = CaseFixture::start(Setup { kind: "GRPCRoute", ..Setup::with_endpoint(backend) }.with(timeout))?;
-    let client = Client { path: "/shop.v1.Cart/Watch", timeout: Duration::from_secs(90), ..fixture.client(Grpc) };
+    let timeout = policy(
+        "BackendTrafficPolicy",
+        "rules",
+        GATEWAY,
+        &["timeout: {http: {requestTimeout: 1s}}"],
+    );
+    let fixture = CaseFixture::start(
+        Setup {
+            kind: "GRPCRoute",
+            ..Setup::with_endpoint(backend)
+        }
+        .with(timeout),
+    )?;
+    let client = Client {
+        path: "/shop.v1.Cart/Watch",
+        timeout: Duration::from_secs(90),
+        ..fixture.client(Grpc)
+    };
     fixture.all_fail(&client, "")?;
     let (object, field) = ("BackendTrafficPolicy/rules", "spec.timeout.http.requestTimeout");
-    let expected = ExpectedFinding { state: Broken, code: 5109, object, field, cause: &["stream"], fix: &["0s"] };
+    let expected = ExpectedFinding {
+        state: Broken,
+        code: 5109,
+        object,
+        field,
+        cause: &["stream"],
+        fix: &["0s"],
+    };
     fixture.apply_fix(&fixture.expect_diagnosis(GRPC_ROUTE, &expected)?)?;
     let fixed = fixture.manifests()?.replace(['"', '\''], "");
-    ensure!(fixed.contains("requestTimeout: 0s"), "the fix doesn't disable the timeout:\n{fixed}");
+    ensure!(
+        fixed.contains("requestTimeout: 0s"),
+        "the fix doesn't disable the timeout:\n{fixed}"
+    );
     Ok((fixture, client))
 }
 
 pub(super) fn websocket_to_h2c_backend() -> Result<()> {
     let backend = "appProtocols: [gateway.envoyproxy.io/h2c]";
-    let fixture = CaseFixture::start(Setup { backend, ..Setup::with_endpoint(Behavior::always(Reply::Success)) })?;
+    let fixture = CaseFixture::start(Setup {
+        backend,
+        ..Setup::with_endpoint(Behavior::always(Reply::Success))
+    })?;
     let client = fixture.client(WebSocket);
     fixture.all_fail(&client, "502")?;
-    let expected = ExpectedFinding { field: "spec.appProtocols", ..backend_fails(5110, &["WebSocket", "HTTP/2"]) };
+    let expected = ExpectedFinding {
+        field: "spec.appProtocols",
+        ..backend_fails(5110, &["WebSocket", "HTTP/2"])
+    };
     fixture.fix(&fixture.expect_diagnosis(ROUTE, &expected)?, backend, "")?;
     fixture.expect_recovery(&client)
 }
@@ -85,7 +131,10 @@ pub(super) fn passthrough_to_plain_port() -> Result<()> {
         kind: "TLSRoute",
         ..Setup::with_endpoint(Behavior::always(Reply::Success))
     })?;
-    let client = Client { tls: Some(authority.client_config()), ..fixture.client(Http1) };
+    let client = Client {
+        tls: Some(authority.client_config()),
+        ..fixture.client(Http1)
+    };
     fixture.all_fail(&client, "TLS handshake")?;
     let report = fixture.expect_diagnosis("TLSRoute/shop", &backend_fails(5110, &["TLS"]))?;
     fixture.fix(&report, &endpoint(fixture.endpoint(0)), &endpoint(tls_port.port))?;

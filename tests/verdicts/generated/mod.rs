@@ -36,9 +36,10 @@ pub(crate) fn seeds() -> anyhow::Result<Range<u64>> {
 /// The number in an environment variable, or `default` if that is unset or empty.
 fn number(variable: &str, default: u64) -> anyhow::Result<u64> {
     match std::env::var_os(variable) {
-        Some(value) if !value.is_empty() => {
-            value.to_string_lossy().parse().with_context(|| format!("{variable} is not a number"))
-        }
+        Some(value) if !value.is_empty() => value
+            .to_string_lossy()
+            .parse()
+            .with_context(|| format!("{variable} is not a number")),
         _ => Ok(default),
     }
 }
@@ -81,14 +82,22 @@ fn compare_with_clients(
     before: &Reports,
     after: &Reports,
 ) -> anyhow::Result<()> {
-    let states =
-        |reports: &Reports| scenario.objects.each_ref().map(|it| reports.get(it).map_or(ObjectState::Unknown, state));
+    let states = |reports: &Reports| {
+        scenario
+            .objects
+            .each_ref()
+            .map(|it| reports.get(it).map_or(ObjectState::Unknown, state))
+    };
     let (both, plan) = (states(after), &scenario.plan);
     let [gateway, route] = both;
     let (none, all) = (outcomes.iter().all(Result::is_err), outcomes.iter().all(Result::is_ok));
     let [own_gateway, _] = &scenario.objects;
     // A warning that only points to Routes doesn't account for attempts that reach none.
-    let is_warned = after.get(own_gateway).into_iter().flat_map(findings).any(|it| it.code != ROUTES_FAIL.code());
+    let is_warned = after
+        .get(own_gateway)
+        .into_iter()
+        .flat_map(findings)
+        .any(|it| it.code != ROUTES_FAIL.code());
     let gateway_shows_it = plan.client_behavior.may_miss_route() && !plan.also_right_clients && is_warned;
     let kind = if both.contains(&ObjectState::Unknown) {
         "the verdict is unknown although the proxy reports"

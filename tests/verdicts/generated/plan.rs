@@ -102,7 +102,10 @@ pub(super) enum ClientBehavior {
 impl ClientBehavior {
     /// Whether the attempts may end before the proxy has chosen a Route.
     pub(super) const fn may_miss_route(self) -> bool {
-        !matches!(self, Self::Right | Self::NoCredentials | Self::WrongCredentials | Self::LargeBody | Self::Cancels)
+        !matches!(
+            self,
+            Self::Right | Self::NoCredentials | Self::WrongCredentials | Self::LargeBody | Self::Cancels
+        )
     }
 }
 
@@ -142,7 +145,22 @@ impl Plan {
         use Listener::{Http, Https, MutualTls, Passthrough, Tcp, Terminate, Udp};
         // Without the factor, neighboring seeds would start with similar numbers.
         let dice = &mut SeededRng::new(seed.wrapping_mul(0xd134_2543_de82_ef95));
-        let listener = pick(dice, &[Http, Http, Http, Http, Https, Https, MutualTls, Passthrough, Terminate, Tcp, Udp]);
+        let listener = pick(
+            dice,
+            &[
+                Http,
+                Http,
+                Http,
+                Http,
+                Https,
+                Https,
+                MutualTls,
+                Passthrough,
+                Terminate,
+                Tcp,
+                Udp,
+            ],
+        );
         let mut plan = Self {
             listener,
             proxy_protocol: listener != Udp && dice.below(6) == 0,
@@ -152,7 +170,13 @@ impl Plan {
                 Udp => Protocol::Udp,
                 _ => pick(
                     dice,
-                    &[Protocol::Http1, Protocol::Http1, Protocol::Http2, Protocol::Grpc, Protocol::WebSocket],
+                    &[
+                        Protocol::Http1,
+                        Protocol::Http1,
+                        Protocol::Http2,
+                        Protocol::Grpc,
+                        Protocol::WebSocket,
+                    ],
                 ),
             },
             filter: None,
@@ -189,13 +213,37 @@ impl Plan {
             AbortAll, AbortHalf, BodyLimit, Delay, ErrorPage, NoParallelRequests, RateLimit, Retries, Timeout,
         };
         let is_plain = matches!(self.protocol, Protocol::Http1 | Protocol::Http2);
-        let filters: &[Filter] =
-            if is_plain { &[SetHeader, Rewrite, Redirect, DirectResponse, MirrorToClosedPort] } else { &[SetHeader] };
+        let filters: &[Filter] = if is_plain {
+            &[SetHeader, Rewrite, Redirect, DirectResponse, MirrorToClosedPort]
+        } else {
+            &[SetHeader]
+        };
         self.filter = sometimes(dice, 3, filters);
-        self.security =
-            sometimes(dice, 2, &[Jwt, ApiKey, BasicAuth, AddressList, Cors, ExtAuth, ExtAuthDown, ExtAuthFailsOpen]);
-        let mut traffic =
-            vec![Retries, Retries, Timeout, RateLimit, ErrorPage, AbortAll, AbortHalf, Delay, NoParallelRequests];
+        self.security = sometimes(
+            dice,
+            2,
+            &[
+                Jwt,
+                ApiKey,
+                BasicAuth,
+                AddressList,
+                Cors,
+                ExtAuth,
+                ExtAuthDown,
+                ExtAuthFailsOpen,
+            ],
+        );
+        let mut traffic = vec![
+            Retries,
+            Retries,
+            Timeout,
+            RateLimit,
+            ErrorPage,
+            AbortAll,
+            AbortHalf,
+            Delay,
+            NoParallelRequests,
+        ];
         traffic.extend(is_plain.then_some(BodyLimit));
         self.traffic = sometimes(dice, 2, &traffic);
         self.lua = sometimes(dice, 6, &[Lua::SetsHeader, Lua::Raises, Lua::Denies]);
@@ -221,7 +269,11 @@ impl Plan {
             faults.extend([302, 401, 404, 429, 500, 503].map(Status));
         }
         if self.protocol == Protocol::Grpc {
-            faults.extend([5, 12, 13, 14, 16].into_iter().flat_map(|code| [GrpcInHeaders(code), GrpcInTrailers(code)]));
+            faults.extend(
+                [5, 12, 13, 14, 16]
+                    .into_iter()
+                    .flat_map(|code| [GrpcInHeaders(code), GrpcInTrailers(code)]),
+            );
         }
         faults
     }
@@ -242,12 +294,22 @@ impl Plan {
             (has_tls, &[NoSni]),
             // The proxy doesn't see how a handshake that it passes through ends.
             (has_tls && self.listener != Listener::Passthrough, &[Distrusts]),
-            (self.listener == Listener::MutualTls, &[NoCertificate, NoCertificate, ForeignCertificate]),
+            (
+                self.listener == Listener::MutualTls,
+                &[NoCertificate, NoCertificate, ForeignCertificate],
+            ),
             (self.proxy_protocol, &[NoProxyHeader, NoProxyHeader, NoProxyHeader]),
-            (self.security.is_some(), &[NoCredentials, WrongCredentials, WrongCredentials]),
+            (
+                self.security.is_some(),
+                &[NoCredentials, WrongCredentials, WrongCredentials],
+            ),
         ];
-        let mut faults: Vec<ClientBehavior> =
-            faults.iter().filter(|(applies, _)| *applies).flat_map(|it| it.1).copied().collect();
+        let mut faults: Vec<ClientBehavior> = faults
+            .iter()
+            .filter(|(applies, _)| *applies)
+            .flat_map(|it| it.1)
+            .copied()
+            .collect();
         if self.traffic == Some(Traffic::BodyLimit) {
             faults.extend([LargeBody; 4]);
         }

@@ -48,7 +48,11 @@ impl SharedObjects {
             manifests::backend("closed", &[ports::CLOSED], ""),
             manifests::object("HTTPRouteFilter", "direct", &[&direct]),
         ];
-        Self { authority, _authorizer: authorizer, manifests }
+        Self {
+            authority,
+            _authorizer: authorizer,
+            manifests,
+        }
     }
 }
 
@@ -87,9 +91,17 @@ impl Scenario {
         manifests.extend(policies(&plan, &name, &objects));
         let client_behaviors =
             std::iter::once(plan.client_behavior).chain(plan.also_right_clients.then_some(ClientBehavior::Right));
-        let clients =
-            client_behaviors.map(|client_behavior| client(&plan, client_behavior, port, &shared.authority)).collect();
-        Self { plan, objects, manifests, clients, shared, _servers: servers }
+        let clients = client_behaviors
+            .map(|client_behavior| client(&plan, client_behavior, port, &shared.authority))
+            .collect();
+        Self {
+            plan,
+            objects,
+            manifests,
+            clients,
+            shared,
+            _servers: servers,
+        }
     }
 
     /// Everything that the agent reads.
@@ -99,19 +111,29 @@ impl Scenario {
 }
 
 fn listener_and_route_kind(plan: &Plan) -> (&'static str, &'static str) {
-    let http = if plan.protocol == Protocol::Grpc { "GRPCRoute" } else { "HTTPRoute" };
+    let http = if plan.protocol == Protocol::Grpc {
+        "GRPCRoute"
+    } else {
+        "HTTPRoute"
+    };
     match plan.listener {
         Listener::Http => ("protocol: HTTP", http),
         Listener::Https | Listener::MutualTls => (HTTPS, http),
         Listener::Passthrough => ("protocol: TLS, tls: {mode: Passthrough}", "TLSRoute"),
-        Listener::Terminate => ("protocol: TLS, tls: {mode: Terminate, certificateRefs: [{name: tls}]}", "TLSRoute"),
+        Listener::Terminate => (
+            "protocol: TLS, tls: {mode: Terminate, certificateRefs: [{name: tls}]}",
+            "TLSRoute",
+        ),
         Listener::Tcp => ("protocol: TCP", "TCPRoute"),
         Listener::Udp => ("protocol: UDP", "UDPRoute"),
     }
 }
 
 fn filter(filter: Filter) -> String {
-    let mirror = format!("RequestMirror, requestMirror: {{backendRef: {}}}", backend_ref("closed"));
+    let mirror = format!(
+        "RequestMirror, requestMirror: {{backendRef: {}}}",
+        backend_ref("closed")
+    );
     let filter = match filter {
         Filter::SetHeader => "RequestHeaderModifier, requestHeaderModifier: {set: [{name: x-shop, value: cart}]}",
         Filter::Rewrite => "URLRewrite, urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: /basket}}",
@@ -133,16 +155,22 @@ fn policies(plan: &Plan, name: &str, [gateway, route]: &[String; 2]) -> Vec<Stri
     let of_clients: Vec<&str> = of_clients.into_iter().flatten().collect();
     let policies = [
         (!of_clients.is_empty()).then(|| manifests::policy("ClientTrafficPolicy", name, gateway, &of_clients)),
-        plan.security.map(|it| manifests::policy("SecurityPolicy", name, target, &[&security(it)])),
-        plan.traffic.map(|it| manifests::policy("BackendTrafficPolicy", name, target, &[traffic(it)])),
-        plan.lua.map(|it| manifests::policy("EnvoyExtensionPolicy", name, target, &[&lua(it)])),
+        plan.security
+            .map(|it| manifests::policy("SecurityPolicy", name, target, &[&security(it)])),
+        plan.traffic
+            .map(|it| manifests::policy("BackendTrafficPolicy", name, target, &[traffic(it)])),
+        plan.lua
+            .map(|it| manifests::policy("EnvoyExtensionPolicy", name, target, &[&lua(it)])),
     ];
     policies.into_iter().flatten().collect()
 }
 
 fn security(security: Security) -> String {
     let ext_auth = |backend, open: bool| {
-        format!("extAuth: {{failOpen: {open}, timeout: 4s, http: {{{}}}}}", backend_refs(backend))
+        format!(
+            "extAuth: {{failOpen: {open}, timeout: 4s, http: {{{}}}}}",
+            backend_refs(backend)
+        )
     };
     match security {
         Security::Jwt => manifests::jwt(""),
@@ -214,7 +242,11 @@ fn client(plan: &Plan, client_behavior: ClientBehavior, port: u16, authority: &T
     } else {
         plan.has_tls().then(|| authority.client_config())
     };
-    let mut client = Client { tls, proxy_header: plan.proxy_protocol, ..Client::new(plan.protocol, port) };
+    let mut client = Client {
+        tls,
+        proxy_header: plan.proxy_protocol,
+        ..Client::new(plan.protocol, port)
+    };
     let gets_reply =
         client_behavior == ClientBehavior::Right && matches!(plan.backend, Backend::Healthy | Backend::Slow);
     if !gets_reply {
@@ -235,17 +267,41 @@ fn client(plan: &Plan, client_behavior: ClientBehavior, port: u16, authority: &T
     }
     match client_behavior {
         ClientBehavior::Right | ClientBehavior::NoCredentials | ClientBehavior::WrongCredentials => client,
-        ClientBehavior::WrongHost => Client { host: "other.example.com", ..client },
+        ClientBehavior::WrongHost => Client {
+            host: "other.example.com",
+            ..client
+        },
         ClientBehavior::NoSni => Client { sni: false, ..client },
-        ClientBehavior::NoCertificate => Client { tls: Some(authority.client_config()), ..client },
-        ClientBehavior::ForeignCertificate => Client { tls: showing(&TestCa::new()), ..client },
-        ClientBehavior::Distrusts => Client { tls: Some(TestCa::new().client_config()), ..client },
-        ClientBehavior::WrongTls => Client { tls: (!plan.has_tls()).then(|| authority.client_config()), ..client },
-        ClientBehavior::NoProxyHeader => Client { proxy_header: false, ..client },
-        ClientBehavior::Junk => Client { protocol: Protocol::Junk, ..client },
+        ClientBehavior::NoCertificate => Client {
+            tls: Some(authority.client_config()),
+            ..client
+        },
+        ClientBehavior::ForeignCertificate => Client {
+            tls: showing(&TestCa::new()),
+            ..client
+        },
+        ClientBehavior::Distrusts => Client {
+            tls: Some(TestCa::new().client_config()),
+            ..client
+        },
+        ClientBehavior::WrongTls => Client {
+            tls: (!plan.has_tls()).then(|| authority.client_config()),
+            ..client
+        },
+        ClientBehavior::NoProxyHeader => Client {
+            proxy_header: false,
+            ..client
+        },
+        ClientBehavior::Junk => Client {
+            protocol: Protocol::Junk,
+            ..client
+        },
         ClientBehavior::LargeHeaders => client.header("x-large", &"a".repeat(100_000)),
         ClientBehavior::LargeBody => Client { body: 4096, ..client },
-        ClientBehavior::Cancels => Client { timeout: Duration::from_millis(700), ..client },
+        ClientBehavior::Cancels => Client {
+            timeout: Duration::from_millis(700),
+            ..client
+        },
     }
 }
 
@@ -260,5 +316,13 @@ fn credentials(plan: &Plan, client_behavior: ClientBehavior) -> Option<(&'static
         Security::ExtAuth | Security::ExtAuthDown | Security::ExtAuthFailsOpen => ("authorization", "right", "wrong"),
         Security::AddressList => return None,
     };
-    Some((name, if client_behavior == ClientBehavior::WrongCredentials { wrong } else { right }.to_owned()))
+    Some((
+        name,
+        if client_behavior == ClientBehavior::WrongCredentials {
+            wrong
+        } else {
+            right
+        }
+        .to_owned(),
+    ))
 }

@@ -55,14 +55,24 @@ impl ChainVerifier {
                 .or_else(|| wrong_time(leaf, "it"))
                 .or_else(|| self.issuer(leaf, intermediates))?,
         };
-        let names = if shown.names.is_empty() { "no name".to_owned() } else { shown.names.join(", ") };
+        let names = if shown.names.is_empty() {
+            "no name".to_owned()
+        } else {
+            shown.names.join(", ")
+        };
         let certificate = format!("for {names}, issued by {}, expires {}", shown.issuer, shown.not_after);
-        Some(ServedChain { certificate, verdict, reason })
+        Some(ServedChain {
+            certificate,
+            verdict,
+            reason,
+        })
     }
 
     fn wrong_name(&self, leaf: &CertificateDer<'_>, names: &[String], request: &Request) -> Option<(Verdict, String)> {
         let wanted = request.certified_name();
-        let parsed = ParsedCertificate::try_from(leaf).ok().zip(ServerName::try_from(wanted).ok());
+        let parsed = ParsedCertificate::try_from(leaf)
+            .ok()
+            .zip(ServerName::try_from(wanted).ok());
         // `names` has the common name of a certificate without alternative names, which curl accepts.
         if parsed.is_some_and(|(leaf, name)| verify_server_name(&leaf, &name).is_ok())
             || names.iter().any(|name| name.eq_ignore_ascii_case(wanted))
@@ -71,7 +81,10 @@ impl ChainVerifier {
         }
         // A load balancer that connects to an address rarely verifies it.
         let is_excused = wanted.parse::<IpAddr>().is_ok() && matches!(self, Self::Public);
-        Some((if is_excused { Verdict::Unknown } else { Verdict::No }, format!("it isn't valid for {wanted}")))
+        Some((
+            if is_excused { Verdict::Unknown } else { Verdict::No },
+            format!("it isn't valid for {wanted}"),
+        ))
     }
 
     fn issuer(&self, leaf: &CertificateDer<'_>, intermediates: &[CertificateDer<'_>]) -> Option<(Verdict, String)> {
@@ -86,8 +99,13 @@ impl ChainVerifier {
         let verified = ParsedCertificate::try_from(leaf).and_then(|leaf| {
             verify_server_cert_signed_by_trust_anchor(&leaf, trusted, intermediates, UnixTime::now(), algorithms)
         });
-        let Err(error) = verified else { return Some((Verdict::Yes, format!("its chain leads to {whose}"))) };
-        if let Some(expired) = intermediates.iter().find_map(|it| wrong_time(it, "an intermediate certificate")) {
+        let Err(error) = verified else {
+            return Some((Verdict::Yes, format!("its chain leads to {whose}")));
+        };
+        if let Some(expired) = intermediates
+            .iter()
+            .find_map(|it| wrong_time(it, "an intermediate certificate"))
+        {
             return Some(expired);
         }
         let (_, last) = X509Certificate::from_der(intermediates.last().unwrap_or(leaf)).ok()?;

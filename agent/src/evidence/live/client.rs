@@ -37,19 +37,31 @@ impl<'r> ProbeClient<'r> {
     /// # Errors
     /// Why the certificate, the key or the CAs can't be used.
     pub fn new(request: &'r Request, tls: &ClientTls, timeout: Duration) -> Result<Self, String> {
-        let ClientTls { certificate, key, ca, insecure } = tls;
+        let ClientTls {
+            certificate,
+            key,
+            ca,
+            insecure,
+        } = tls;
         let identity = (!certificate.is_empty()).then_some(ClientIdentity { certificate, key });
         // The chain is verified after the handshake, so that the trace can show it whatever the result.
         let tls =
             client(Trust::AnyCertificate, identity, &[]).map_err(|why| format!("can't use --cert and --key: {why}"))?;
         let verifier = ChainVerifier::new(ca, *insecure).map_err(|why| format!("can't use --cacert: {why}"))?;
-        Ok(Self { request, timeout, tls, verifier })
+        Ok(Self {
+            request,
+            timeout,
+            tls,
+            verifier,
+        })
     }
 
     /// Sends a header of version 1 of the PROXY protocol, and returns the source address in it.
     pub(super) async fn send_proxy_header(&self, stream: &mut Box<dyn ByteStream>) -> Result<String, Reply> {
         // The port identifies the request in the access log.
-        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        let now = SystemTime::now()
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .unwrap_or_default();
         let port = u16::try_from(0x8000 + now.subsec_micros() % 0x8000).unwrap_or(u16::MAX);
         let source = self.request.from.unwrap_or(Ipv4Addr::LOCALHOST.into());
         let (family, destination): (_, IpAddr) = match source {
@@ -57,7 +69,10 @@ impl<'r> ProbeClient<'r> {
             IpAddr::V6(_) => ("TCP6", Ipv6Addr::LOCALHOST.into()),
         };
         let header = format!("PROXY {family} {source} {destination} {port} {}\r\n", self.request.port);
-        stream.write_all(header.as_bytes()).await.map_err(|error| failure("can't send the PROXY header", &error))?;
+        stream
+            .write_all(header.as_bytes())
+            .await
+            .map_err(|error| failure("can't send the PROXY header", &error))?;
         Ok(SocketAddr::new(source, port).to_string())
     }
 
@@ -90,9 +105,13 @@ impl<'r> ProbeClient<'r> {
         let tls = tls.map_err(|error| failure("TLS handshake failed", &error))?;
         let (_, session) = tls.get_ref();
         if is_call && session.alpn_protocol() != Some(HTTP2) {
-            return Err(Reply::Alert("the listener doesn't offer HTTP/2 (ALPN h2), which gRPC needs".to_owned()));
+            return Err(Reply::Alert(
+                "the listener doesn't offer HTTP/2 (ALPN h2), which gRPC needs".to_owned(),
+            ));
         }
-        let chain = session.peer_certificates().and_then(|chain| self.verifier.verify(chain, request));
+        let chain = session
+            .peer_certificates()
+            .and_then(|chain| self.verifier.verify(chain, request));
         Ok((Box::new(tls), chain))
     }
 }
@@ -100,7 +119,11 @@ impl<'r> ProbeClient<'r> {
 /// Converts `error` to a reply. `what` describes the step that failed.
 pub(super) fn failure(what: &str, error: &(dyn Error + 'static)) -> Reply {
     let causes = std::iter::successors(Some(error), |&error| error.source());
-    let mut of_tls = causes.filter_map(|it| it.downcast_ref::<io::Error>()?.get_ref()?.downcast_ref::<rustls::Error>());
+    let mut of_tls = causes.filter_map(|it| {
+        it.downcast_ref::<io::Error>()?
+            .get_ref()?
+            .downcast_ref::<rustls::Error>()
+    });
     match of_tls.next() {
         Some(rustls::Error::InvalidMessage(_)) => Reply::NotTls,
         Some(rustls::Error::AlertReceived(alert)) => {
@@ -108,7 +131,10 @@ pub(super) fn failure(what: &str, error: &(dyn Error + 'static)) -> Reply {
         }
         Some(other) => Reply::Failed(format!("{what}: {other}")),
         // The message of this error links to the manual of the TLS library.
-        None if error.downcast_ref::<io::Error>().is_some_and(|it| it.kind() == io::ErrorKind::UnexpectedEof) => {
+        None if error
+            .downcast_ref::<io::Error>()
+            .is_some_and(|it| it.kind() == io::ErrorKind::UnexpectedEof) =>
+        {
             Reply::Closed(format!("{what}: unexpected end of stream"))
         }
         None => Reply::Closed(format!("{what}: {}", root_cause(error))),

@@ -39,7 +39,11 @@ impl<'p> Counter<'p> {
     }
 
     async fn new(proxy: &'p ReachableProxy<'p>, name: String) -> Option<Self> {
-        Some(Self { before: Self::read(proxy, &name).await?, proxy, name })
+        Some(Self {
+            before: Self::read(proxy, &name).await?,
+            proxy,
+            name,
+        })
     }
 
     /// Its value; 0 if Envoy hasn't created it yet.
@@ -47,15 +51,22 @@ impl<'p> Counter<'p> {
         let mut value = 0;
         let each = |line: &str| {
             let found = line.rsplit_once(": ").filter(|(other, _)| *other == name);
-            value = found.and_then(|(_, number)| number.trim().parse().ok()).unwrap_or(value);
+            value = found
+                .and_then(|(_, number)| number.trim().parse().ok())
+                .unwrap_or(value);
         };
         let query = by_name("/stats?usedonly&filter=", std::iter::once(name));
-        timeout(ADMIN_TIMEOUT, async { proxy.admin().await?.lines(&query, each).await }).await.ok()?.ok()?;
+        timeout(ADMIN_TIMEOUT, async { proxy.admin().await?.lines(&query, each).await })
+            .await
+            .ok()?
+            .ok()?;
         Some(value)
     }
 
     async fn has_risen(&self) -> bool {
-        Self::read(self.proxy, &self.name).await.is_some_and(|now| now > self.before)
+        Self::read(self.proxy, &self.name)
+            .await
+            .is_some_and(|now| now > self.before)
     }
 }
 

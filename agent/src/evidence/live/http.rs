@@ -41,7 +41,9 @@ pub(super) async fn exchange(
     let io = TokioIo::new(stream);
     let started = Instant::now();
     let (answer, connection) = if uses_http2 {
-        let (mut sender, connection) = http2::handshake(TokioExecutor::new(), io).await.map_err(connection_failure)?;
+        let (mut sender, connection) = http2::handshake(TokioExecutor::new(), io)
+            .await
+            .map_err(connection_failure)?;
         let connection = AbortOnDropHandle::new(tokio::spawn(connection));
         (timeout_at(deadline, sender.send_request(request)).await, connection)
     } else {
@@ -54,14 +56,21 @@ pub(super) async fn exchange(
         Ok(Ok(answer)) => answer,
         // The request only learns that it was canceled. The connection has the reason.
         Ok(Err(error)) => {
-            let reason = timeout(BODY_TIMEOUT, connection).await.ok().and_then(Result::ok).and_then(Result::err);
+            let reason = timeout(BODY_TIMEOUT, connection)
+                .await
+                .ok()
+                .and_then(Result::ok)
+                .and_then(Result::err);
             return Err(connection_failure(reason.unwrap_or(error)));
         }
     };
     let mut response = Response {
         status: answer.status().as_u16().into(),
         milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
-        location: answer.headers().get(LOCATION).map(|it| String::from_utf8_lossy(it.as_bytes()).into_owned()),
+        location: answer
+            .headers()
+            .get(LOCATION)
+            .map(|it| String::from_utf8_lossy(it.as_bytes()).into_owned()),
         grpc_status: grpc_status(answer.headers()),
         ..Response::default()
     };
@@ -96,7 +105,9 @@ fn request(traced: &Asked, uses_http2: bool, mark: &str) -> Result<Request<Full<
     if !traced.headers.iter().any(|(name, _)| name == USER_AGENT.as_str()) {
         request = request.header(USER_AGENT, mark);
     }
-    request.body(Full::from(body)).map_err(|error| Reply::Failed(format!("can't send the request: {error}")))
+    request
+        .body(Full::from(body))
+        .map_err(|error| Reply::Failed(format!("can't send the request: {error}")))
 }
 
 fn grpc_status(headers: &HeaderMap) -> Option<u32> {

@@ -74,8 +74,14 @@ async fn probe_proxy(
 ) -> ProbeResult {
     let mut progress = Progress::default();
     let before = proxy.log_length().await;
-    let answer = probe(&proxy, target, client, &mut progress).await.unwrap_or_else(|failure| failure);
-    let Progress { marks, chain, has_sent_request } = progress;
+    let answer = probe(&proxy, target, client, &mut progress)
+        .await
+        .unwrap_or_else(|failure| failure);
+    let Progress {
+        marks,
+        chain,
+        has_sent_request,
+    } = progress;
     let has_request = has_sent_request && !matches!(answer, Reply::Alert(_));
     let log = match &target.log {
         _ if !has_request => None,
@@ -85,7 +91,12 @@ async fn probe_proxy(
         Ok(log) => Some(Err(format!("the proxy writes its access log to the file {}", log.path))),
         Err(why) => Some(Err(why.clone())),
     };
-    ProbeResult { proxy: name, answer, chain, log }
+    ProbeResult {
+        proxy: name,
+        answer,
+        chain,
+        log,
+    }
 }
 
 /// Connects and sends the probe.
@@ -93,7 +104,11 @@ async fn probe(
     proxy: &ReachableProxy<'_>,
     target: &LiveTarget,
     client: &ProbeClient<'_>,
-    Progress { marks, chain, has_sent_request }: &mut Progress,
+    Progress {
+        marks,
+        chain,
+        has_sent_request,
+    }: &mut Progress,
 ) -> Result<Reply, Reply> {
     let deadline = Instant::now() + client.timeout;
     let late = |what: &str| Reply::Failed(format!("{what} within {} s", client.timeout.as_secs()));
@@ -102,8 +117,14 @@ async fn probe(
         LiveProbe::Connection(cluster) => forwarded::Counter::of_connections(proxy, cluster).await,
         LiveProbe::Request | LiveProbe::Handshake => None,
     };
-    let open = timeout_at(deadline, proxy.open(target.port)).await.map_err(|_| late("no connection to the proxy"))?;
-    let ProxyConnection { mut stream, address, forwarding: _forwarding } = open.map_err(Reply::Failed)?;
+    let open = timeout_at(deadline, proxy.open(target.port))
+        .await
+        .map_err(|_| late("no connection to the proxy"))?;
+    let ProxyConnection {
+        mut stream,
+        address,
+        forwarding: _forwarding,
+    } = open.map_err(Reply::Failed)?;
     marks.extend(address);
     if client.request.proxy_header {
         marks.push(client.send_proxy_header(&mut stream).await?);
@@ -121,7 +142,10 @@ async fn probe(
                 .await?
                 .ok_or_else(|| late("no response"))?;
             let certificate = chain.as_ref().map(|chain| chain.certificate.clone());
-            Ok(Reply::Response(Response { certificate, ..response }))
+            Ok(Reply::Response(Response {
+                certificate,
+                ..response
+            }))
         }
         LiveProbe::Handshake => Ok(forwarded::after_handshake(stream).await),
         LiveProbe::Connection(_) | LiveProbe::Datagram(_) => {
@@ -133,7 +157,10 @@ async fn probe(
 /// A unique user agent, which identifies the request in the access log.
 fn unique_user_agent() -> String {
     static SENT: AtomicU64 = AtomicU64::new(0);
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_nanos();
+    let now = SystemTime::now()
+        .duration_since(SystemTime::UNIX_EPOCH)
+        .unwrap_or_default()
+        .as_nanos();
     format!("gateway-trace/{now:x}-{}", SENT.fetch_add(1, Ordering::Relaxed))
 }
 
@@ -178,13 +205,18 @@ impl ReachableProxy<'_> {
                 let read = async {
                     let mut file = tokio::fs::File::open(log).await?;
                     // A file that has shrunk was rotated, so read from the start.
-                    let from = if file.metadata().await?.len() < before { 0 } else { before };
+                    let from = if file.metadata().await?.len() < before {
+                        0
+                    } else {
+                        before
+                    };
                     file.seek(std::io::SeekFrom::Start(from)).await?;
                     let mut bytes = Vec::new();
                     file.take(LOG_BYTES).read_to_end(&mut bytes).await?;
                     Ok(String::from_utf8_lossy(&bytes).into_owned())
                 };
-                read.await.map_err(|error: std::io::Error| format!("{}: {error}", log.display()))
+                read.await
+                    .map_err(|error: std::io::Error| format!("{}: {error}", log.display()))
             }
             Self::Pod { pods, pod } => pods.last_lines(pod).await,
         }

@@ -76,7 +76,9 @@ pub(super) type PodName = (String, String);
 
 impl fmt::Debug for ProxyPods {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pods").field("namespace", &self.namespace).finish_non_exhaustive()
+        f.debug_struct("Pods")
+            .field("namespace", &self.namespace)
+            .finish_non_exhaustive()
     }
 }
 
@@ -109,7 +111,13 @@ impl ProxyPods {
     /// Like `infra`, and adds a remedy if the fleet is scaled to 0.
     pub fn infra_with_remedy(&self, outcome: &PipelineOutput, key: &str) -> MaybeKnown<InfraFacts> {
         let mut infra = self.infra(key);
-        if let MaybeKnown::Is(InfraFacts { wanted: 0, trouble: trouble @ None, remedy, .. }) = &mut infra {
+        if let MaybeKnown::Is(InfraFacts {
+            wanted: 0,
+            trouble: trouble @ None,
+            remedy,
+            ..
+        }) = &mut infra
+        {
             let name = outcome.translation.infra().find(|(of, _)| ***of == *key);
             let proxy = name.and_then(|(_, infra)| infra.proxy.as_ref());
             *trouble = Some("its Deployment is scaled to 0".to_owned());
@@ -131,7 +139,11 @@ impl ProxyPods {
         outcome: &PipelineOutput,
         keys: impl Iterator<Item = &'k Arc<str>>,
     ) -> ReadyPods {
-        ready::list(&self.client, keys.filter_map(|key| self.namespace_of(outcome, key)).collect()).await
+        ready::list(
+            &self.client,
+            keys.filter_map(|key| self.namespace_of(outcome, key)).collect(),
+        )
+        .await
     }
 
     /// Queries the first of `proxies`, and any other that has a warming listener. Returns the results by node id.
@@ -146,16 +158,26 @@ impl ProxyPods {
         if *clusters == ClusterSelection::Unasked {
             return BTreeMap::new();
         }
-        let Some(namespace) = self.namespace_of(outcome, key) else { return BTreeMap::new() };
+        let Some(namespace) = self.namespace_of(outcome, key) else {
+            return BTreeMap::new();
+        };
         let mut tasks = tokio::task::JoinSet::new();
         let mut answers = BTreeMap::new();
         let few = matches!(clusters, ClusterSelection::Named(names) if names.len() <= MAX_NAMES_PER_QUERY);
-        let sampled = if few { MAX_PROXIES_PER_FLEET } else { MAX_PROXIES_FOR_ALL_CLUSTERS };
+        let sampled = if few {
+            MAX_PROXIES_PER_FLEET
+        } else {
+            MAX_PROXIES_FOR_ALL_CLUSTERS
+        };
         for (index, proxy) in proxies.iter().enumerate() {
             let (pods, pod, question) = (self.clone(), (namespace.clone(), proxy.node.clone()), question.clone());
             let (changed, listeners_changed) = (proxy.last_acknowledged(), listeners_acknowledged(proxy));
             tasks.spawn(async move {
-                let is_alike = if index < sampled { Ok(false) } else { pods.is_warm(&pod, listeners_changed).await };
+                let is_alike = if index < sampled {
+                    Ok(false)
+                } else {
+                    pods.is_warm(&pod, listeners_changed).await
+                };
                 match is_alike {
                     Ok(true) => None,
                     Ok(false) => Some((pod.1.clone(), pods.query_pod(pod, question, changed).await)),
@@ -178,7 +200,10 @@ impl ProxyPods {
         let query = async {
             let _room = self.permits.acquire().await;
             let (stream, forwarding) = self.open(pod, ADMIN_PORT).await?;
-            AdminConnection::open(stream, Some(forwarding)).await?.json::<ConfigDump>(LISTENERS).await
+            AdminConnection::open(stream, Some(forwarding))
+                .await?
+                .json::<ConfigDump>(LISTENERS)
+                .await
         };
         let listeners = with_timeout(query).await?;
         let is_warm = config_dump::admin_facts(listeners, ConfigDump::default(), &ClusterStatuses::default())
@@ -205,9 +230,12 @@ impl ProxyPods {
         if let Some(facts) = self.cached(&pod, &question.clusters, changed) {
             return facts;
         }
-        let Ok(_room) = self.permits.acquire().await else { return MaybeKnown::unknown("the agent is stopping") };
-        let facts =
-            with_timeout(self.forwarded(&pod, &question)).await.map_or_else(MaybeKnown::Unknown, MaybeKnown::Is);
+        let Ok(_room) = self.permits.acquire().await else {
+            return MaybeKnown::unknown("the agent is stopping");
+        };
+        let facts = with_timeout(self.forwarded(&pod, &question))
+            .await
+            .map_or_else(MaybeKnown::Unknown, MaybeKnown::Is);
         let mut remembered = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         remembered.retain(|_, (at, ..)| at.elapsed() < CACHE_TTL);
         remembered.insert(pod, (Instant::now(), changed, question.clusters, facts.clone()));
@@ -234,8 +262,13 @@ impl ProxyPods {
         port: u16,
     ) -> Result<(impl AsyncRead + AsyncWrite + Send + Unpin + use<>, PortForward), String> {
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), namespace);
-        let mut forwarded = pods.portforward(name, &[port]).await.map_err(|error| error.to_string())?;
-        let stream = forwarded.take_stream(port).ok_or_else(|| "port forwarding failed".to_owned())?;
+        let mut forwarded = pods
+            .portforward(name, &[port])
+            .await
+            .map_err(|error| error.to_string())?;
+        let stream = forwarded
+            .take_stream(port)
+            .ok_or_else(|| "port forwarding failed".to_owned())?;
         Ok((stream, PortForward::new(forwarded)))
     }
 
@@ -263,19 +296,33 @@ async fn with_timeout<T>(query: impl Future<Output = Result<T, String>>) -> Resu
 /// When `proxy` last ACKed listeners, in milliseconds since 1970.
 fn listeners_acknowledged(proxy: &ProxyFacts) -> u64 {
     let rows = proxy.deliveries.iter().filter(|row| row.kind == ResourceType::Listener);
-    rows.flat_map(|row| &row.passages).filter_map(|passage| passage.acked).max().unwrap_or_default()
+    rows.flat_map(|row| &row.passages)
+        .filter_map(|passage| passage.acked)
+        .max()
+        .unwrap_or_default()
 }
 
 /// The state of a fleet, from its live Kubernetes objects.
 fn infra(fleet: &LiveFleet) -> MaybeKnown<InfraFacts> {
-    let LiveFleet { service, workload, problem, rollout } = fleet;
+    let LiveFleet {
+        service,
+        workload,
+        problem,
+        rollout,
+    } = fleet;
     let address = |address: &LiveAddress| match address {
         LiveAddress::Ip(text) | LiveAddress::Hostname(text) => text.clone(),
     };
-    let addresses =
-        service.iter().flat_map(|LiveService { addresses, fixed: _ }| addresses.iter().map(address)).collect();
+    let addresses = service
+        .iter()
+        .flat_map(|LiveService { addresses, fixed: _ }| addresses.iter().map(address))
+        .collect();
     let count = |number: i32| usize::try_from(number).unwrap_or_default();
-    let LiveWorkload { desired, existing: _, available } = workload.unwrap_or_default();
+    let LiveWorkload {
+        desired,
+        existing: _,
+        available,
+    } = workload.unwrap_or_default();
     let missing = match (workload, service) {
         (None, _) => Some("its Deployment or DaemonSet does not exist yet".to_owned()),
         (_, None) => Some("its Service does not exist yet".to_owned()),
@@ -286,7 +333,10 @@ fn infra(fleet: &LiveFleet) -> MaybeKnown<InfraFacts> {
         ready: count(available),
         behind_service: true,
         addresses,
-        trouble: problem.clone().or(missing).or_else(|| Some(rollout.as_ref()?.cause.clone())),
+        trouble: problem
+            .clone()
+            .or(missing)
+            .or_else(|| Some(rollout.as_ref()?.cause.clone())),
         remedy: None,
         rollout: rollout.clone(),
     })
@@ -300,16 +350,35 @@ mod tests {
     fn fleet_state_reports_missing_workload_or_reconcile_problem() {
         let describe = |fleet: &LiveFleet| match infra(fleet) {
             MaybeKnown::Is(facts) => {
-                format!("{}/{} {:?} {:?}", facts.ready, facts.wanted, facts.addresses, facts.trouble)
+                format!(
+                    "{}/{} {:?} {:?}",
+                    facts.ready, facts.wanted, facts.addresses, facts.trouble
+                )
             }
             MaybeKnown::Unknown(why) => why,
         };
-        let service = LiveService { addresses: vec![LiveAddress::Ip("10.0.0.1".into())], fixed: Vec::new() };
-        let workload = LiveWorkload { desired: 3, existing: 3, available: 2 };
-        let mut fleet = LiveFleet { service: Some(service), workload: Some(workload), problem: None, rollout: None };
+        let service = LiveService {
+            addresses: vec![LiveAddress::Ip("10.0.0.1".into())],
+            fixed: Vec::new(),
+        };
+        let workload = LiveWorkload {
+            desired: 3,
+            existing: 3,
+            available: 2,
+        };
+        let mut fleet = LiveFleet {
+            service: Some(service),
+            workload: Some(workload),
+            problem: None,
+            rollout: None,
+        };
         assert_eq!(describe(&fleet), "2/3 [\"10.0.0.1\"] None");
         fleet.workload = None;
-        assert!(describe(&fleet).contains("Deployment or DaemonSet does not exist"), "{}", describe(&fleet));
+        assert!(
+            describe(&fleet).contains("Deployment or DaemonSet does not exist"),
+            "{}",
+            describe(&fleet)
+        );
         fleet.problem = Some("the Service is somebody else's".into());
         assert!(describe(&fleet).contains("somebody else's"));
     }

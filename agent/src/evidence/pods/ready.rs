@@ -32,12 +32,19 @@ fn by_fleet(slices: impl Iterator<Item = EndpointSlice>) -> ReadyPods {
     let mut ready = ReadyPods::new();
     for slice in slices {
         let labels = slice.metadata.labels.unwrap_or_default();
-        let gateway = labels.get(OWNING_GATEWAY_NAMESPACE).zip(labels.get(OWNING_GATEWAY_NAME));
+        let gateway = labels
+            .get(OWNING_GATEWAY_NAMESPACE)
+            .zip(labels.get(OWNING_GATEWAY_NAME));
         let gateway = gateway.map(|(namespace, name)| format!("{namespace}/{name}"));
-        let Some(key) = gateway.or_else(|| labels.get(OWNING_GATEWAY_CLASS).cloned()) else { continue };
+        let Some(key) = gateway.or_else(|| labels.get(OWNING_GATEWAY_CLASS).cloned()) else {
+            continue;
+        };
         let endpoints = slice.endpoints.into_iter();
         let endpoints = endpoints.filter(|it| it.conditions.as_ref().and_then(|it| it.ready) != Some(false));
-        ready.entry(key).or_default().extend(endpoints.filter_map(|endpoint| endpoint.target_ref?.name));
+        ready
+            .entry(key)
+            .or_default()
+            .extend(endpoints.filter_map(|endpoint| endpoint.target_ref?.name));
     }
     ready
 }
@@ -50,8 +57,15 @@ pub(in crate::evidence) fn not_connected(
 ) -> Vec<ProxyFacts> {
     match (ready, infra) {
         (Some(ready), _) => {
-            let absent = ready.iter().filter(|pod| connected.iter().all(|proxy| proxy.node != **pod));
-            absent.map(|pod| ProxyFacts { node: pod.clone(), ..ProxyFacts::default() }).collect()
+            let absent = ready
+                .iter()
+                .filter(|pod| connected.iter().all(|proxy| proxy.node != **pod));
+            absent
+                .map(|pod| ProxyFacts {
+                    node: pod.clone(),
+                    ..ProxyFacts::default()
+                })
+                .collect()
         }
         (None, MaybeKnown::Is(infra)) => vec![ProxyFacts::default(); infra.ready.saturating_sub(connected.len())],
         (None, MaybeKnown::Unknown(_)) => Vec::new(),
@@ -84,10 +98,21 @@ mod tests {
 
     #[test]
     fn the_stream_of_a_deleted_pod_does_not_replace_that_of_a_ready_one() {
-        let connected = ["a", "deleted"].map(|pod| ProxyFacts { node: pod.to_owned(), ..ProxyFacts::default() });
-        let infra = |ready| MaybeKnown::Is(InfraFacts { ready, ..InfraFacts::default() });
+        let connected = ["a", "deleted"].map(|pod| ProxyFacts {
+            node: pod.to_owned(),
+            ..ProxyFacts::default()
+        });
+        let infra = |ready| {
+            MaybeKnown::Is(InfraFacts {
+                ready,
+                ..InfraFacts::default()
+            })
+        };
         let absent = not_connected(Some(&["a".to_owned(), "b".to_owned()].into()), &infra(2), &connected);
-        assert_eq!(absent.iter().map(|proxy| proxy.node.as_str()).collect::<Vec<_>>(), ["b"]);
+        assert_eq!(
+            absent.iter().map(|proxy| proxy.node.as_str()).collect::<Vec<_>>(),
+            ["b"]
+        );
         assert_eq!(not_connected(None, &infra(3), &connected).len(), 1);
     }
 }

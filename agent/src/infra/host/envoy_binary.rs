@@ -36,11 +36,18 @@ pub fn find(named: Option<&Path>, search_path: Option<&std::ffi::OsStr>) -> anyh
     };
     let path = std::path::absolute(&path)?;
     let output = Command::new(&path).arg("--version").output().map_err(|error| {
-        anyhow::anyhow!("can't run the Envoy binary {}: {error}; pass another with --envoy-binary", path.display())
+        anyhow::anyhow!(
+            "can't run the Envoy binary {}: {error}; pass another with --envoy-binary",
+            path.display()
+        )
     })?;
     let stdout = String::from_utf8_lossy(&output.stdout);
     let version = version_in(&stdout).ok_or_else(|| {
-        anyhow::anyhow!("{} --version did not print an Envoy version: {}", path.display(), stdout.trim())
+        anyhow::anyhow!(
+            "{} --version did not print an Envoy version: {}",
+            path.display(),
+            stdout.trim()
+        )
     })?;
     Ok(EnvoyBinary { path, version })
 }
@@ -48,7 +55,9 @@ pub fn find(named: Option<&Path>, search_path: Option<&std::ffi::OsStr>) -> anyh
 /// The version in the output of `envoy --version`: `envoy  version: COMMIT/1.39.0/Clean/RELEASE/BoringSSL`.
 fn version_in(output: &str) -> Option<String> {
     let version = output.split("version:").nth(1)?.split('/').nth(1)?.trim();
-    version.starts_with(|c: char| c.is_ascii_digit()).then(|| version.to_owned())
+    version
+        .starts_with(|c: char| c.is_ascii_digit())
+        .then(|| version.to_owned())
 }
 
 #[cfg(test)]
@@ -64,7 +73,9 @@ mod tests {
 
     #[test]
     fn missing_envoy_binary_error_names_the_flag() {
-        let error = find(None, Some(std::ffi::OsStr::new("/nowhere"))).err().map(|error| error.to_string());
+        let error = find(None, Some(std::ffi::OsStr::new("/nowhere")))
+            .err()
+            .map(|error| error.to_string());
         assert!(error.is_some_and(|text| text.contains("--envoy-binary")));
     }
 }

@@ -78,7 +78,11 @@ mod tests {
         for (is_stderr, line, level) in [
             (true, "'x-key', 'from a message that began earlier'", Level::DEBUG),
             (true, "PARSE ERROR: Argument: --nope", Level::WARN),
-            (true, "[12:00][7][debug][http] [a.cc:1] request headers complete:", Level::DEBUG),
+            (
+                true,
+                "[12:00][7][debug][http] [a.cc:1] request headers complete:",
+                Level::DEBUG,
+            ),
             (true, "'x-key', 'hush'", Level::DEBUG),
             (false, r#"{"response_code":200}"#, Level::INFO),
             (true, "", Level::DEBUG),
@@ -89,7 +93,11 @@ mod tests {
             (true, "the reason", Level::WARN),
             (true, &skipped, Level::WARN),
             (true, "value: \"hush\"", Level::DEBUG),
-            (true, "[12:00][7][critical][backtrace] [a.cc:1] Caught Segmentation fault", Level::ERROR),
+            (
+                true,
+                "[12:00][7][critical][backtrace] [a.cc:1] Caught Segmentation fault",
+                Level::ERROR,
+            ),
             (true, "  request_headers_:", Level::ERROR),
             (true, "    'x-key', 'hush'", Level::DEBUG),
         ] {
@@ -100,7 +108,10 @@ mod tests {
     #[test]
     fn a_continuation_line_after_skipped_lines_is_logged_at_debug() {
         let mut log = EnvoyLog::default();
-        assert_eq!(log.level_of(true, "[12:00][7][warning][config] [a.cc:1] rejected:"), Level::WARN);
+        assert_eq!(
+            log.level_of(true, "[12:00][7][warning][config] [a.cc:1] rejected:"),
+            Level::WARN
+        );
         log.relay_skip_notice("infra/edge", "any wording");
         assert_eq!(log.level_of(true, "the rest of a skipped message"), Level::DEBUG);
     }

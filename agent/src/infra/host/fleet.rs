@@ -31,7 +31,11 @@ pub(super) async fn run(
     let mut open = true;
     let mut first = Some(first);
     loop {
-        let wanted = if open { desired.borrow_and_update().clone() } else { None };
+        let wanted = if open {
+            desired.borrow_and_update().clone()
+        } else {
+            None
+        };
         let wanted_digest = wanted.as_ref().map(Launch::digest);
         for launch in first.take().into_iter().chain(wanted) {
             let digest = launch.digest();
@@ -63,8 +67,10 @@ pub(super) async fn run(
                 }
             }
         }
-        let now: FleetStatus =
-            running.iter().map(|(digest, (_, status))| (digest.clone(), status.borrow().clone())).collect();
+        let now: FleetStatus = running
+            .iter()
+            .map(|(digest, (_, status))| (digest.clone(), status.borrow().clone()))
+            .collect();
         send_if_changed(&status, now);
         if wanted_digest.is_none() && running.is_empty() {
             return;

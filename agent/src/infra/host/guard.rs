@@ -46,7 +46,11 @@ pub fn run(directory: &Path) -> anyhow::Result<()> {
     std::env::set_current_dir(directory)
         .with_context(|| format!("can't change to the directory {}", directory.display()))?;
     let dir = InstanceDir::at(std::path::PathBuf::from("."));
-    let mut lock = File::options().create(true).truncate(false).write(true).open(dir.lock())?;
+    let mut lock = File::options()
+        .create(true)
+        .truncate(false)
+        .write(true)
+        .open(dir.lock())?;
     lock.try_lock()
         .map_err(|error| anyhow::anyhow!("another guard process already uses {}: {error}", directory.display()))?;
     lock.set_len(0)?;
@@ -98,7 +102,13 @@ impl Guard {
         let listener = UnixListener::bind(self.dir.socket()).context("can't listen on the guard's socket")?;
         let (leases, lease_count) = watch::channel(0_usize);
         let (commands, mut stop_commands) = mpsc::channel(1);
-        let serving = spawn(serve(listener, Arc::new(leases), commands, self.state.subscribe(), self.lines.clone()));
+        let serving = spawn(serve(
+            listener,
+            Arc::new(leases),
+            commands,
+            self.state.subscribe(),
+            self.lines.clone(),
+        ));
         let mut stop = StopReasons {
             terminate: signal(SignalKind::terminate())?,
             lease_count,
@@ -132,7 +142,8 @@ impl Guard {
                 () = tokio::time::sleep(backoff.next_delay()) => {}
                 reason = stop.next(&mut stop_commands) => break reason,
             }
-            self.state.send_modify(|state| state.restarts = state.restarts.saturating_add(1));
+            self.state
+                .send_modify(|state| state.restarts = state.restarts.saturating_add(1));
         };
         self.log.line(&format!("guard: stopped ({reason:?})"));
         self.state.send_modify(|state| {
@@ -178,12 +189,25 @@ impl Guard {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         let mut child = tokio::process::Command::from(command).kill_on_drop(true).spawn()?;
-        self.log.line(&format!("guard: Envoy started, process {}", child.id().unwrap_or_default()));
+        self.log.line(&format!(
+            "guard: Envoy started, process {}",
+            child.id().unwrap_or_default()
+        ));
         if let Some(out) = child.stdout.take() {
-            spawn(relay::<ChildStdout>(out, false, Arc::clone(&self.log), self.lines.clone()));
+            spawn(relay::<ChildStdout>(
+                out,
+                false,
+                Arc::clone(&self.log),
+                self.lines.clone(),
+            ));
         }
         if let Some(err) = child.stderr.take() {
-            spawn(relay::<ChildStderr>(err, true, Arc::clone(&self.log), self.lines.clone()));
+            spawn(relay::<ChildStderr>(
+                err,
+                true,
+                Arc::clone(&self.log),
+                self.lines.clone(),
+            ));
         }
         let pid = child.id();
         self.state.send_modify(|state| {
@@ -206,7 +230,10 @@ impl Guard {
                 () = drain(AdminClient::new(address, Duration::from_secs(2)), limit) => {}
             }
         }
-        if let Some(pid) = child.id().and_then(|pid| rustix::process::Pid::from_raw(i32::try_from(pid).ok()?)) {
+        if let Some(pid) = child
+            .id()
+            .and_then(|pid| rustix::process::Pid::from_raw(i32::try_from(pid).ok()?))
+        {
             let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM);
         }
         if tokio::time::timeout(TERM_TIMEOUT, child.wait()).await.is_err() {

@@ -84,7 +84,10 @@ impl GuardConnection {
     /// When no guard listens there.
     pub async fn connect(socket: &Path) -> std::io::Result<Self> {
         let (read, commands) = private_files::connect(socket).await?.into_split();
-        Ok(Self { events: BufReader::new(read).lines(), commands })
+        Ok(Self {
+            events: BufReader::new(read).lines(),
+            commands,
+        })
     }
 
     /// The next event; `None` when the guard has gone.
@@ -128,6 +131,13 @@ mod tests {
     #[test]
     fn log_event_of_an_older_guard_is_read_without_the_skipped_field() {
         let event: GuardEvent = serde_json::from_str(r#"{"event":"log","error":true,"line":"x"}"#).unwrap();
-        assert_eq!(event, GuardEvent::Log { error: true, line: "x".to_owned(), skipped: false });
+        assert_eq!(
+            event,
+            GuardEvent::Log {
+                error: true,
+                line: "x".to_owned(),
+                skipped: false
+            }
+        );
     }
 }

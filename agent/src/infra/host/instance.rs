@@ -111,7 +111,10 @@ async fn start(program: &std::path::Path, dir: &InstanceDir, launch: &Launch) ->
         }
         if tokio::time::Instant::now() > deadline {
             drop(child.kill().await);
-            anyhow::bail!("the guard process did not respond within {} s", GUARD_START_TIMEOUT.as_secs());
+            anyhow::bail!(
+                "the guard process did not respond within {} s",
+                GUARD_START_TIMEOUT.as_secs()
+            );
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
@@ -180,7 +183,9 @@ async fn hold(
 
 /// Kills the guard of this instance, and with it its Envoy.
 fn kill(dir: &InstanceDir) {
-    let pid = std::fs::read_to_string(dir.lock()).ok().and_then(|text| text.trim().parse().ok());
+    let pid = std::fs::read_to_string(dir.lock())
+        .ok()
+        .and_then(|text| text.trim().parse().ok());
     if let Some(pid) = pid.and_then(rustix::process::Pid::from_raw) {
         let _ = rustix::process::kill_process(pid, rustix::process::Signal::KILL);
     }

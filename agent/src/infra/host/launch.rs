@@ -25,7 +25,14 @@ pub struct Launch {
 impl Launch {
     /// The instance's identity: equal launches are one instance, so that a restarted agent finds the Envoy it left.
     pub fn digest(&self) -> String {
-        let Self { ir_key, envoy, arguments, bootstrap, drain_timeout_ms, grace_ms } = self;
+        let Self {
+            ir_key,
+            envoy,
+            arguments,
+            bootstrap,
+            drain_timeout_ms,
+            grace_ms,
+        } = self;
         let text = format!(
             "{ir_key}\0{}\0{}\0{bootstrap}\0{drain_timeout_ms}\0{grace_ms}",
             envoy.display(),
@@ -42,8 +49,16 @@ pub struct InstanceDir(PathBuf);
 impl InstanceDir {
     /// The directory of the instance `digest` of the fleet `ir_key`.
     pub fn of(state: &Path, ir_key: &str, digest: &str) -> Self {
-        let fleet: String =
-            ir_key.chars().map(|c| if c.is_ascii_alphanumeric() || c == '-' || c == '.' { c } else { '_' }).collect();
+        let fleet: String = ir_key
+            .chars()
+            .map(|c| {
+                if c.is_ascii_alphanumeric() || c == '-' || c == '.' {
+                    c
+                } else {
+                    '_'
+                }
+            })
+            .collect();
         Self(state.join("fleets").join(fleet).join(digest))
     }
 
@@ -105,7 +120,12 @@ impl InstanceDir {
 }
 
 fn directories(of: &Path) -> impl Iterator<Item = PathBuf> {
-    std::fs::read_dir(of).into_iter().flatten().flatten().map(|entry| entry.path()).filter(|path| path.is_dir())
+    std::fs::read_dir(of)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path())
+        .filter(|path| path.is_dir())
 }
 
 #[cfg(test)]
@@ -122,7 +142,10 @@ mod tests {
             drain_timeout_ms: 1,
             grace_ms: 2,
         };
-        let other = Launch { arguments: vec!["--log-level warn".to_owned()], ..launch.clone() };
+        let other = Launch {
+            arguments: vec!["--log-level warn".to_owned()],
+            ..launch.clone()
+        };
         assert_ne!(launch.digest(), other.digest());
     }
 }

@@ -20,7 +20,10 @@ impl LogFile {
     pub(super) fn open(path: PathBuf) -> std::io::Result<Self> {
         let file = File::options().create(true).append(true).open(&path)?;
         let size = file.metadata()?.len();
-        Ok(Self { path, open: Mutex::new((file, size)) })
+        Ok(Self {
+            path,
+            open: Mutex::new((file, size)),
+        })
     }
 
     /// Appends a line.

@@ -94,7 +94,11 @@ impl Host {
             .with_context(|| format!("can't create the state directory {}", path.display()))?;
         // An EnvoyProxy's bootstrap may hold credentials, and Envoy's admin interface exposes everything.
         private_folder(&path.join("fleets"))?;
-        let lock = File::options().create(true).truncate(false).write(true).open(path.join("agent.lock"))?;
+        let lock = File::options()
+            .create(true)
+            .truncate(false)
+            .write(true)
+            .open(path.join("agent.lock"))?;
         lock.try_lock().map_err(|error| {
             anyhow::anyhow!(
                 "another gateway-agent uses the state directory {} ({error}): stop it, or pass another directory \
@@ -107,10 +111,18 @@ impl Host {
         let (stop, stopped) = mpsc::channel(1);
         let envoy_version = EnvoyVersion::parse(&config.envoy.version);
         let task = spawn(async move {
-            HostReconciler::new(config, status_sender).run(desired_seen, stopped).await;
+            HostReconciler::new(config, status_sender)
+                .run(desired_seen, stopped)
+                .await;
             drop(lock);
         });
-        Ok(Self { envoy_version, desired, status, stop, task })
+        Ok(Self {
+            envoy_version,
+            desired,
+            status,
+            stop,
+            task,
+        })
     }
 
     /// The version of the Envoy binary.
@@ -130,7 +142,13 @@ impl Host {
 
     /// Leaves every Envoy running under its guard for the next agent; returns when the state directory is unlocked.
     pub async fn detach(self) {
-        let Self { envoy_version: _, desired, status: _, stop, task } = self;
+        let Self {
+            envoy_version: _,
+            desired,
+            status: _,
+            stop,
+            task,
+        } = self;
         drop((desired, stop));
         drop(task.await);
     }
@@ -230,7 +248,11 @@ impl HostReconciler {
     }
 
     fn reconcile(&mut self, desired: &DesiredFleets) {
-        let DesiredFleets { proxies, unknown, complete } = desired;
+        let DesiredFleets {
+            proxies,
+            unknown,
+            complete,
+        } = desired;
         self.adopt_running(desired);
         let mut wanted = BTreeSet::new();
         for proxy in proxies {
@@ -258,10 +280,16 @@ impl HostReconciler {
         if !std::mem::take(&mut self.is_first_reconcile) {
             return;
         }
-        let DesiredFleets { proxies, unknown, complete } = desired;
+        let DesiredFleets {
+            proxies,
+            unknown,
+            complete,
+        } = desired;
         let stays = |key: &String| !complete || unknown.contains(key) || proxies.iter().any(|it| it.ir_key == *key);
         for dir in InstanceDir::all(&self.config.state_dir).into_iter().filter(has_guard) {
-            let launch = std::fs::read(dir.launch()).ok().and_then(|text| serde_json::from_slice::<Launch>(&text).ok());
+            let launch = std::fs::read(dir.launch())
+                .ok()
+                .and_then(|text| serde_json::from_slice::<Launch>(&text).ok());
             if let Some(launch) = launch.filter(|launch| stays(&launch.ir_key)) {
                 self.set_desired(&launch.ir_key.clone(), launch);
             }
@@ -295,7 +323,11 @@ impl HostReconciler {
 
     fn publish(&self) {
         let now = HostStatus {
-            fleets: self.fleets.iter().map(|(key, fleet)| (key.clone(), fleet.status.borrow().clone())).collect(),
+            fleets: self
+                .fleets
+                .iter()
+                .map(|(key, fleet)| (key.clone(), fleet.status.borrow().clone()))
+                .collect(),
         };
         send_if_changed(&self.status, now);
     }
@@ -315,7 +347,10 @@ async fn stop_strays(state_dir: &std::path::Path, keep: &BTreeSet<String>) {
         }
         match GuardConnection::connect(&dir.socket()).await {
             Ok(mut lease) => {
-                info!(ir_key = key, "stopping an Envoy process left by a previous agent: no Gateway needs it");
+                info!(
+                    ir_key = key,
+                    "stopping an Envoy process left by a previous agent: no Gateway needs it"
+                );
                 drop(lease.send(GuardCommand::Stop).await);
                 while lease.next().await.is_some() {}
             }

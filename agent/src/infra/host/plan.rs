@@ -22,9 +22,15 @@ pub fn plan(
     let nothing = EnvoyProxySpec::default();
     let spec = fleet.config.as_ref().map_or(&nothing, |config| &config.spec);
     let options = BootstrapOptions::for_standalone_agent(xds);
-    let options = BootstrapOptions { claim_headers_guard: conventions.claim_headers_guard, ..options };
+    let options = BootstrapOptions {
+        claim_headers_guard: conventions.claim_headers_guard,
+        ..options
+    };
     let options = telemetry::with_standalone_settings(options, fleet, spec);
-    let customized = spec.bootstrap.as_ref().map(|change| customize::customized(bootstrap(&options), Some(change)));
+    let customized = spec
+        .bootstrap
+        .as_ref()
+        .map(|change| customize::customized(bootstrap(&options), Some(change)));
     let (bootstrap_override, left_out) = match customized.transpose() {
         Ok(document) => (document, Vec::new()),
         Err(faults) => {
@@ -68,7 +74,12 @@ mod tests {
         });
         let fleet: ProxyInfra = serde_json::from_value(fleet).unwrap();
         let conventions = Conventions::new(Behavior::DEFAULT, EnvoyVersion::DEFAULT);
-        plan(&fleet, conventions, Some(SocketAddr::from(([0, 0, 0, 0], 18000))), Duration::from_secs(60))
+        plan(
+            &fleet,
+            conventions,
+            Some(SocketAddr::from(([0, 0, 0, 0], 18000))),
+            Duration::from_secs(60),
+        )
     }
 
     #[test]
@@ -87,7 +98,11 @@ mod tests {
     fn invalid_bootstrap_override_is_reported_and_default_is_used() {
         let (proxy, left_out) = planned(json!({ "bootstrap": { "type": "Merge", "value": "admin: 1" } }));
         assert_eq!(proxy.bootstrap_override, None);
-        assert!(left_out.iter().all(|message| message.starts_with("spec.bootstrap.value: invalid bootstrap: ")));
+        assert!(
+            left_out
+                .iter()
+                .all(|message| message.starts_with("spec.bootstrap.value: invalid bootstrap: "))
+        );
         assert_eq!(left_out.len(), 1);
     }
 }

@@ -33,15 +33,20 @@ impl PortOwners {
     /// Loads the owners that an earlier agent saved in this state directory.
     pub fn read(state_dir: PathBuf) -> Self {
         let text = std::fs::read(state_dir.join(FILE)).unwrap_or_default();
-        Self { owners: serde_json::from_slice(&text).unwrap_or_default(), state_dir }
+        Self {
+            owners: serde_json::from_slice(&text).unwrap_or_default(),
+            state_dir,
+        }
     }
 
     /// Removes from `snapshots` the listeners whose port another fleet owns. A fleet keeps a port as long as it uses
     /// it; a free port goes to the first fleet in key order. `keeps` decides whether a fleet without a snapshot keeps
     /// its ports.
     pub fn assign(&mut self, snapshots: &mut BTreeMap<Arc<str>, Snapshot>, keeps: impl Fn(&str) -> bool) {
-        let requested: BTreeMap<Arc<str>, Vec<(Arc<str>, Port)>> =
-            snapshots.iter().map(|(key, snapshot)| (Arc::clone(key), ports(&snapshot.table))).collect();
+        let requested: BTreeMap<Arc<str>, Vec<(Arc<str>, Port)>> = snapshots
+            .iter()
+            .map(|(key, snapshot)| (Arc::clone(key), ports(&snapshot.table)))
+            .collect();
         let before = self.owners.clone();
         self.owners.retain(|port, owner| match requested.get(owner) {
             Some(ports) => ports.iter().any(|(_, requested)| requested == port),
@@ -70,19 +75,27 @@ impl PortOwners {
 
 /// Removes the listener `name` from the snapshot and records the problem.
 fn withhold(snapshot: &mut Snapshot, name: &Arc<str>, port: &str, owner: &str) {
-    Arc::make_mut(&mut snapshot.table).of_mut(ResourceType::Listener).remove(name);
+    Arc::make_mut(&mut snapshot.table)
+        .of_mut(ResourceType::Listener)
+        .remove(name);
     let message = format!(
         "port {port} is already in use by {owner}: give the listener another port, or share one Envoy with \
          mergeGateways"
     );
-    let problem = XdsProblem { object: Arc::clone(name), feature: "port", message };
+    let problem = XdsProblem {
+        object: Arc::clone(name),
+        feature: "port",
+        message,
+    };
     snapshot.problems = snapshot.problems.iter().cloned().chain([problem]).collect();
 }
 
 /// The listeners of a table with their ports.
 fn ports(table: &XdsResources) -> Vec<(Arc<str>, Port)> {
     let listeners = table.of(ResourceType::Listener).iter();
-    listeners.filter_map(|resource| Some((Arc::clone(&resource.name), port(resource)?))).collect()
+    listeners
+        .filter_map(|resource| Some((Arc::clone(&resource.name), port(resource)?)))
+        .collect()
 }
 
 /// The port of a listener; `None` if the OS chooses it.
@@ -90,7 +103,11 @@ fn port(resource: &Resource) -> Option<Port> {
     let Address::SocketAddress(socket) = Listener::decode(resource.body.as_ref()).ok()?.address?.address? else {
         return None;
     };
-    let protocol = if socket.protocol() == Protocol::Udp { "udp" } else { "tcp" };
+    let protocol = if socket.protocol() == Protocol::Udp {
+        "udp"
+    } else {
+        "tcp"
+    };
     match socket.port_specifier? {
         PortSpecifier::PortValue(port) if port != 0 => Some(format!("{protocol}/{port}")),
         _ => None,
@@ -105,26 +122,55 @@ mod tests {
 
     fn snapshots(fleets: &[(&str, &[u32])]) -> BTreeMap<Arc<str>, Snapshot> {
         let listener = |port: u32| {
-            let socket =
-                SocketAddress { port_specifier: Some(PortSpecifier::PortValue(port)), ..SocketAddress::default() };
-            let address = Some(Place { address: Some(Address::SocketAddress(socket)) });
-            Arc::new(Resource::new(port.to_string(), Listener { address, ..Listener::default() }.encode_to_vec()))
+            let socket = SocketAddress {
+                port_specifier: Some(PortSpecifier::PortValue(port)),
+                ..SocketAddress::default()
+            };
+            let address = Some(Place {
+                address: Some(Address::SocketAddress(socket)),
+            });
+            Arc::new(Resource::new(
+                port.to_string(),
+                Listener {
+                    address,
+                    ..Listener::default()
+                }
+                .encode_to_vec(),
+            ))
         };
         let snapshot = |ports: &[u32]| {
             let mut table = XdsResources::default();
-            ports.iter().for_each(|port| table.of_mut(ResourceType::Listener).insert(listener(*port)));
+            ports
+                .iter()
+                .for_each(|port| table.of_mut(ResourceType::Listener).insert(listener(*port)));
             let (problems, patched) = (Arc::from([]), Arc::from([]));
             let (questions, open) = (Arc::default(), Arc::from([]));
-            Snapshot { table: Arc::new(table), problems, patched, held_back: None, without: None, questions, open }
+            Snapshot {
+                table: Arc::new(table),
+                problems,
+                patched,
+                held_back: None,
+                without: None,
+                questions,
+                open,
+            }
         };
-        fleets.iter().map(|(key, ports)| (Arc::from(*key), snapshot(ports))).collect()
+        fleets
+            .iter()
+            .map(|(key, ports)| (Arc::from(*key), snapshot(ports)))
+            .collect()
     }
 
     fn assigned(ports: &mut PortOwners, fleets: &[(&str, &[u32])]) -> String {
         let mut snapshots = snapshots(fleets);
         ports.assign(&mut snapshots, |key| key == "kept");
         let words = snapshots.iter().map(|(key, snapshot)| {
-            let names: Vec<&str> = snapshot.table.of(ResourceType::Listener).iter().map(|it| &*it.name).collect();
+            let names: Vec<&str> = snapshot
+                .table
+                .of(ResourceType::Listener)
+                .iter()
+                .map(|it| &*it.name)
+                .collect();
             format!("{key} {} -{}", names.join(" "), snapshot.problems.len())
         });
         words.collect::<Vec<_>>().join(", ")
@@ -135,11 +181,20 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let mut ports = PortOwners::read(folder.path().to_owned());
         assert_eq!(assigned(&mut ports, &[("b", &[80, 81])]), "b 80 81 -0");
-        assert_eq!(assigned(&mut ports, &[("a", &[80, 82]), ("b", &[80, 81])]), "a 82 -1, b 80 81 -0");
+        assert_eq!(
+            assigned(&mut ports, &[("a", &[80, 82]), ("b", &[80, 81])]),
+            "a 82 -1, b 80 81 -0"
+        );
         // The assignments survive a restart of the agent.
         let mut ports = PortOwners::read(folder.path().to_owned());
-        assert_eq!(assigned(&mut ports, &[("a", &[80, 82]), ("b", &[80, 81])]), "a 82 -1, b 80 81 -0");
-        assert_eq!(assigned(&mut ports, &[("a", &[80, 82]), ("b", &[81])]), "a 80 82 -0, b 81 -0");
+        assert_eq!(
+            assigned(&mut ports, &[("a", &[80, 82]), ("b", &[80, 81])]),
+            "a 82 -1, b 80 81 -0"
+        );
+        assert_eq!(
+            assigned(&mut ports, &[("a", &[80, 82]), ("b", &[81])]),
+            "a 80 82 -0, b 81 -0"
+        );
         assert_eq!(assigned(&mut ports, &[("c", &[82])]), "c 82 -0");
         // A fleet that is kept without a snapshot keeps its ports.
         assert_eq!(assigned(&mut ports, &[("kept", &[90])]), "kept 90 -0");

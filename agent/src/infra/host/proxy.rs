@@ -44,7 +44,9 @@ impl HostProxy {
             extra_arguments,
             drain_timeout,
         } = self;
-        let mut document = bootstrap_override.clone().unwrap_or_else(|| to_yaml(&bootstrap(options)));
+        let mut document = bootstrap_override
+            .clone()
+            .unwrap_or_else(|| to_yaml(&bootstrap(options)));
         // Envoy keeps its socket on `[::]` when only `ipv4_compat` changes. Another bootstrap starts a new Envoy.
         if *dual_stack {
             document.push_str("\n# ipFamily: DualStack\n");

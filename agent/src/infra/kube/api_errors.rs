@@ -13,13 +13,20 @@ pub(super) fn request_failed(id: &InfraObjectId, done: &str, error: &kube::Error
 }
 
 fn status_message(status: &Status) -> &str {
-    if status.message.is_empty() { &status.reason } else { &status.message }
+    if status.message.is_empty() {
+        &status.reason
+    } else {
+        &status.message
+    }
 }
 
 fn remedy(id: &InfraObjectId, status: &Status) -> String {
     match status.code {
         403 if status.message.contains("being terminated") => {
-            format!(". The namespace {} is being deleted, along with its Gateways", id.namespace)
+            format!(
+                ". The namespace {} is being deleted, along with its Gateways",
+                id.namespace
+            )
         }
         403 if status.message.contains("quota") => format!(". Raise the quota of the namespace {}", id.namespace),
         401 | 403 => {

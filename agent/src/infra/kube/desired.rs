@@ -81,14 +81,24 @@ pub(super) fn desired_state(
     match render(&fleet.infra, &surroundings.settings) {
         Err(faults) => DesiredState::Keep(Some(unrenderable(&faults))),
         // In a Gateway's namespace, the ServiceAccount is the fleet's identity at the xDS server.
-        Ok(objects) => finish(objects, &owner, fleet, names_account(proxy) && !surroundings.gateway_namespace_mode),
+        Ok(objects) => finish(
+            objects,
+            &owner,
+            fleet,
+            names_account(proxy) && !surroundings.gateway_namespace_mode,
+        ),
     }
 }
 
 /// Whether the fleet's EnvoyProxy names its ServiceAccount.
 fn names_account(proxy: &ProxyInfra) -> bool {
-    let provider = proxy.config.as_ref().and_then(|config| config.spec.provider.as_ref()?.kubernetes.as_ref());
-    provider.and_then(|provider| provider.envoy_service_account.as_ref()?.name.as_ref()).is_some()
+    let provider = proxy
+        .config
+        .as_ref()
+        .and_then(|config| config.spec.provider.as_ref()?.kubernetes.as_ref());
+    provider
+        .and_then(|provider| provider.envoy_service_account.as_ref()?.name.as_ref())
+        .is_some()
 }
 
 /// Adds the owner reference and the replicas annotation to rendered objects, and hashes them.
@@ -110,7 +120,12 @@ fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet, account_may_e
         }
         let hash = xxh3_64(object.content.to_string().as_bytes());
         let may_exist = account_may_exist && id.kind == InfraKind::ServiceAccount;
-        rendered.push(RenderedObject { id, content: Arc::new(object.content), hash, may_exist });
+        rendered.push(RenderedObject {
+            id,
+            content: Arc::new(object.content),
+            hash,
+            may_exist,
+        });
     }
     rendered.sort_by_key(|object| object.id.kind);
     DesiredState::Objects(rendered.into())
@@ -121,11 +136,18 @@ fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet, account_may_e
 pub(super) fn with_running_bootstrap(rendered: &Arc<Value>, live: &Value) -> Option<Arc<Value>> {
     const ARGUMENTS: &str = "/spec/template/spec/containers/0/args";
     const XDS_SERVER: &str = "/dynamic_resources/ads_config/grpc_services/0/envoy_grpc";
-    let flag = rendered.pointer(ARGUMENTS)?.as_array()?.iter().position(|argument| argument == "--config-yaml")?;
+    let flag = rendered
+        .pointer(ARGUMENTS)?
+        .as_array()?
+        .iter()
+        .position(|argument| argument == "--config-yaml")?;
     let path = format!("{ARGUMENTS}/{}", flag.saturating_add(1));
     let running = live.pointer(&path)?;
     let mut wanted: Value = yaml::embedded(rendered.pointer(&path)?.as_str()?).ok()?;
-    let backoff = wanted.pointer_mut(XDS_SERVER)?.as_object_mut()?.remove("retry_policy")?;
+    let backoff = wanted
+        .pointer_mut(XDS_SERVER)?
+        .as_object_mut()?
+        .remove("retry_policy")?;
     // A backoff from the EnvoyProxy is applied at once.
     let default = bootstrap(&BootstrapOptions::in_container("", ""));
     if default.pointer(XDS_SERVER)?.get("retry_policy") != Some(&backoff)
@@ -136,7 +158,10 @@ pub(super) fn with_running_bootstrap(rendered: &Arc<Value>, live: &Value) -> Opt
     let mut kept = Value::clone(rendered);
     *kept.pointer_mut(&path)? = running.clone();
     let mismatches = drift::mismatches(&kept, live);
-    mismatches.keys().all(|field| !field.starts_with("spec.template")).then(|| Arc::new(kept))
+    mismatches
+        .keys()
+        .all(|field| !field.starts_with("spec.template"))
+        .then(|| Arc::new(kept))
 }
 
 /// The owner reference of the fleet's objects: its Gateway if they are in the Gateway's namespace, else its
@@ -158,5 +183,8 @@ fn owner(proxy: &ProxyInfra, fleet: &Fleet, class: Option<&ClassDecision>) -> Op
 
 fn unrenderable(faults: &[gateway_shared::diagnostic::Diagnostic]) -> String {
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
-    format!("the proxy infrastructure is not updated because its settings are invalid: {}", messages.join("; "))
+    format!(
+        "the proxy infrastructure is not updated because its settings are invalid: {}",
+        messages.join("; ")
+    )
 }

@@ -141,12 +141,20 @@ pub(super) fn tear_down(fleet: &str, store: &LiveObjects) -> Vec<Action> {
         .of_fleet(fleet)
         .rev()
         .filter(|(_, existing)| !existing.deleting)
-        .map(|(id, existing)| Action::Delete { id: id.clone(), uid: existing.uid.clone() })
+        .map(|(id, existing)| Action::Delete {
+            id: id.clone(),
+            uid: existing.uid.clone(),
+        })
         .collect()
 }
 
 fn apply(input: &DiffInput<'_>, object: &RenderedObject, decision: &mut FleetActions) {
-    let RenderedObject { id, content, hash, may_exist } = object;
+    let RenderedObject {
+        id,
+        content,
+        hash,
+        may_exist,
+    } = object;
     let owner = match input.store.get(id) {
         Some(existing) => existing.fleet.as_ref(),
         None => input.claims.get(id),
@@ -155,7 +163,10 @@ fn apply(input: &DiffInput<'_>, object: &RenderedObject, decision: &mut FleetAct
         return;
     }
     if let Some(other) = input.claims.get(id).filter(|claimed| ***claimed != *input.fleet) {
-        return set_problem(decision, format!("{id} already belongs to the proxies of {other}: rename one of the two"));
+        return set_problem(
+            decision,
+            format!("{id} already belongs to the proxies of {other}: rename one of the two"),
+        );
     }
     let Some(existing) = input.store.get(id) else {
         let (content, hash, leaves_replicas_open) = (Arc::clone(content), *hash, leaves_replicas_open(object));
@@ -163,7 +174,11 @@ fn apply(input: &DiffInput<'_>, object: &RenderedObject, decision: &mut FleetAct
             id: id.clone(),
             content,
             hash,
-            why: if *may_exist { ApplyReason::MissingOrForeign } else { ApplyReason::Missing },
+            why: if *may_exist {
+                ApplyReason::MissingOrForeign
+            } else {
+                ApplyReason::Missing
+            },
             delete_first: None,
             leaves_replicas_open,
         }));
@@ -175,7 +190,9 @@ fn apply(input: &DiffInput<'_>, object: &RenderedObject, decision: &mut FleetAct
     if existing.deleting {
         return;
     }
-    let Some(why) = apply_reason(input, object, existing, decision) else { return };
+    let Some(why) = apply_reason(input, object, existing, decision) else {
+        return;
+    };
     let live = existing.document();
     let content = desired::with_running_bootstrap(content, &live).unwrap_or_else(|| Arc::clone(content));
     let (content, delete_first) = with_selector(id, &content, existing, &live);
@@ -200,7 +217,11 @@ fn apply_reason(
     existing: &LiveObject,
     decision: &mut FleetActions,
 ) -> Option<ApplyReason> {
-    let Some(applied) = input.applied.get(&object.id).filter(|applied| applied.uid == existing.uid) else {
+    let Some(applied) = input
+        .applied
+        .get(&object.id)
+        .filter(|applied| applied.uid == existing.uid)
+    else {
         return Some(ApplyReason::Changed);
     };
     if applied.hash != object.hash {
@@ -226,9 +247,9 @@ fn apply_reason(
     }
     let pause = match applied.repairs {
         0 => Duration::ZERO,
-        repairs => {
-            INITIAL_DRIFT_BACKOFF.saturating_mul(1_u32.checked_shl(repairs).unwrap_or(u32::MAX)).min(MAX_DRIFT_BACKOFF)
-        }
+        repairs => INITIAL_DRIFT_BACKOFF
+            .saturating_mul(1_u32.checked_shl(repairs).unwrap_or(u32::MAX))
+            .min(MAX_DRIFT_BACKOFF),
     };
     let due = applied.at.checked_add(pause).unwrap_or(input.now);
     if due > input.now {
@@ -269,7 +290,9 @@ fn with_selector(
     if wanted == live_selector {
         return same();
     }
-    let labels = content.pointer("/spec/template/metadata/labels").unwrap_or(&Value::Null);
+    let labels = content
+        .pointer("/spec/template/metadata/labels")
+        .unwrap_or(&Value::Null);
     if !drift::selector_matches(live_selector, labels) {
         return (Arc::clone(content), Some(existing.uid.clone()));
     }
@@ -294,7 +317,10 @@ fn delete_obsolete(input: &DiffInput<'_>, rendered: &[RenderedObject], decision:
             requeue_at(decision, until);
             continue;
         }
-        decision.actions.push(Action::Delete { id: id.clone(), uid: existing.uid.clone() });
+        decision.actions.push(Action::Delete {
+            id: id.clone(),
+            uid: existing.uid.clone(),
+        });
     }
 }
 
@@ -312,12 +338,17 @@ fn replaced_until(input: &DiffInput<'_>, rendered: &[RenderedObject]) -> Option<
     }
     // If it isn't applied yet, it is about to be.
     let since = input.applied.get(&newer.id).map_or(input.now, |applied| applied.at);
-    since.checked_add(REPLACEMENT_TIMEOUT).filter(|until| *until > input.now)
+    since
+        .checked_add(REPLACEMENT_TIMEOUT)
+        .filter(|until| *until > input.now)
 }
 
 /// Whether a workload's pods need objects of this kind to start or to be reached.
 const fn pods_need(kind: InfraKind) -> bool {
-    matches!(kind, InfraKind::ServiceAccount | InfraKind::ConfigMap | InfraKind::Service)
+    matches!(
+        kind,
+        InfraKind::ServiceAccount | InfraKind::ConfigMap | InfraKind::Service
+    )
 }
 
 const fn is_workload(kind: InfraKind) -> bool {
@@ -326,8 +357,10 @@ const fn is_workload(kind: InfraKind) -> bool {
 
 /// The message for an existing object that has the desired name but doesn't belong to the fleet.
 pub(super) fn name_conflict_message(id: &InfraObjectId, fleet: Option<&str>) -> String {
-    let whose =
-        fleet.map_or_else(|| "was not created by this controller".to_owned(), |fleet| format!("belongs to {fleet}"));
+    let whose = fleet.map_or_else(
+        || "was not created by this controller".to_owned(),
+        |fleet| format!("belongs to {fleet}"),
+    );
     format!(
         "{id} exists and {whose}, so the agent does not modify it: rename or delete it, or set another name in an \
          EnvoyProxy (spec.provider.kubernetes)"

@@ -65,7 +65,10 @@ fn compare(path: &str, rendered: &Value, live: Option<&Value>, found: &mut Misma
         }
         (rendered, Some(live)) if rendered == live => {}
         (_, live) => {
-            found.insert(path.to_owned(), live.map_or_else(|| "nothing".to_owned(), ToString::to_string));
+            found.insert(
+                path.to_owned(),
+                live.map_or_else(|| "nothing".to_owned(), ToString::to_string),
+            );
         }
     }
 }
@@ -100,7 +103,10 @@ pub(super) fn selector_matches(selector: &Value, labels: &Value) -> bool {
     let none = Map::new();
     let required = selector.get("matchLabels").and_then(Value::as_object).unwrap_or(&none);
     required.iter().all(|(name, value)| labels.get(name) == Some(value))
-        && selector.get("matchExpressions").and_then(Value::as_array).is_none_or(Vec::is_empty)
+        && selector
+            .get("matchExpressions")
+            .and_then(Value::as_array)
+            .is_none_or(Vec::is_empty)
 }
 
 #[cfg(test)]
@@ -148,7 +154,10 @@ mod tests {
             "spec": {"replicas": 3, "containers": [{"name": "a", "image": "v2", "args": ["1"]}]},
         });
         let found = mismatches(&rendered, &live);
-        let found: Vec<(&str, &str)> = found.iter().map(|(path, live)| (path.as_str(), live.as_str())).collect();
+        let found: Vec<(&str, &str)> = found
+            .iter()
+            .map(|(path, live)| (path.as_str(), live.as_str()))
+            .collect();
         assert_eq!(
             found,
             [
@@ -173,7 +182,10 @@ mod tests {
     fn extra_label_in_a_service_selector_is_drift() {
         let service = |selector: Value| json!({"kind": "Service", "spec": {"selector": selector}});
         let (rendered, live) = (service(json!({"a": "1"})), service(json!({"a": "1", "team": "edge"})));
-        assert_eq!(mismatches(&rendered, &live).into_keys().collect::<Vec<_>>(), ["spec.selector.team"]);
+        assert_eq!(
+            mismatches(&rendered, &live).into_keys().collect::<Vec<_>>(),
+            ["spec.selector.team"]
+        );
         assert_eq!(mismatches(&rendered, &rendered), Mismatches::new());
     }
 

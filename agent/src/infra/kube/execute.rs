@@ -114,8 +114,9 @@ pub(super) async fn execute_actions(
             }
         }
     }
-    let written =
-        done.iter().filter(|step| matches!(step, CompletedStep::Applied { .. } | CompletedStep::Deleted { .. }));
+    let written = done
+        .iter()
+        .filter(|step| matches!(step, CompletedStep::Applied { .. } | CompletedStep::Deleted { .. }));
     span.count("gateway.objects", written.count());
     if let Some(failure) = &failure {
         span.fail(failure);
@@ -135,12 +136,20 @@ async fn execute_action(
     fleet: &str,
     action: Action,
 ) -> Result<Option<CompletedStep>, String> {
-    let ReconcileContext { client, scope, is_leader: _, metrics } = context;
+    let ReconcileContext {
+        client,
+        scope,
+        is_leader: _,
+        metrics,
+    } = context;
     match action {
         Action::Confirm { known } => match owner::confirm_deletion(client, fleet, known, scope).await? {
             DeletionVerdict::Delete => Ok(None),
             DeletionVerdict::NotOurs => {
-                info!(ir_key = fleet, "ignoring proxy infrastructure that belongs or belonged to another controller");
+                info!(
+                    ir_key = fleet,
+                    "ignoring proxy infrastructure that belongs or belonged to another controller"
+                );
                 Ok(Some(CompletedStep::NotOurs))
             }
         },
@@ -173,7 +182,10 @@ async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<Comp
             .map_err(|error| api_errors::request_failed(&apply.id, "looked up", &error))?;
     }
     let found = live.is_some();
-    let replicas = live.as_ref().filter(|_| apply.leaves_replicas_open).and_then(replicas::to_hand_over);
+    let replicas = live
+        .as_ref()
+        .filter(|_| apply.leaves_replicas_open)
+        .and_then(replicas::to_hand_over);
     let content = match &live {
         Some(live) if apply.id.kind == InfraKind::Deployment => replicas::preserve_external_scale(&apply.content, live),
         _ => Arc::clone(&apply.content),
@@ -184,7 +196,10 @@ async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<Comp
             return Ok(CompletedStep::Borrowed(apply.id));
         }
         let whose = LiveObject::read(apply.id.kind, live).and_then(|(_, existing)| existing.fleet);
-        return Err(diff::name_conflict_message(&apply.id, whose.as_deref().filter(|owner| *owner != fleet)));
+        return Err(diff::name_conflict_message(
+            &apply.id,
+            whose.as_deref().filter(|owner| *owner != fleet),
+        ));
     }
     if let Some(uid) = &apply.delete_first {
         info!(ir_key = fleet, object = %apply.id, "recreating the object because its selector is immutable");
@@ -193,7 +208,14 @@ async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<Comp
         server_side_apply(&api, &apply.id, HAND_OVER_MANAGER, &replicas_patch(&apply.id, replicas)).await?;
     }
     let object = server_side_apply(&api, &apply.id, FIELD_MANAGER, &content).await?;
-    let Apply { id, hash, why, content: _, delete_first: _, leaves_replicas_open: _ } = apply;
+    let Apply {
+        id,
+        hash,
+        why,
+        content: _,
+        delete_first: _,
+        leaves_replicas_open: _,
+    } = apply;
     match &why {
         ApplyReason::Missing | ApplyReason::MissingOrForeign if found => {
             info!(ir_key = fleet, object = %id, "added the object's missing labels")
@@ -207,7 +229,12 @@ async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<Comp
     }
     let (_, existing) =
         LiveObject::read(id.kind, object).ok_or_else(|| format!("the API server returned {id} without a name"))?;
-    Ok(CompletedStep::Applied { id, hash, why, existing: Box::new(existing) })
+    Ok(CompletedStep::Applied {
+        id,
+        hash,
+        why,
+        existing: Box::new(existing),
+    })
 }
 
 /// A patch with only `spec.replicas`, applied under another field manager to hand that field over.
@@ -232,8 +259,14 @@ pub(super) async fn server_side_apply(
 }
 
 pub(super) async fn delete(api: &Api<DynamicObject>, id: &InfraObjectId, uid: &str) -> Result<(), String> {
-    let preconditions = Preconditions { uid: Some(uid.to_owned()), resource_version: None };
-    match api.delete(&id.name, &DeleteParams::background().preconditions(preconditions)).await {
+    let preconditions = Preconditions {
+        uid: Some(uid.to_owned()),
+        resource_version: None,
+    };
+    match api
+        .delete(&id.name, &DeleteParams::background().preconditions(preconditions))
+        .await
+    {
         Ok(_) => Ok(()),
         // Already deleted, or replaced by an object with another uid.
         Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
@@ -251,7 +284,11 @@ mod tests {
 
     #[test]
     fn handover_patch_has_only_spec_replicas() {
-        let id = InfraObjectId { kind: InfraKind::Deployment, namespace: "n".into(), name: "a".into() };
+        let id = InfraObjectId {
+            kind: InfraKind::Deployment,
+            namespace: "n".into(),
+            name: "a".into(),
+        };
         assert_eq!(replicas_patch(&id, 5).pointer("/spec"), Some(&json!({"replicas": 5})));
     }
 }

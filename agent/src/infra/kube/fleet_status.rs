@@ -69,10 +69,20 @@ pub(super) fn unfinished(
 ) -> BTreeMap<Arc<str>, Unfinished> {
     let mut found = BTreeMap::new();
     for (id, object) in store.iter().filter(|(_, object)| !object.deleting) {
-        let (Some((generation, progress)), Some(fleet)) = (object.unfinished.clone(), &object.fleet) else { continue };
+        let (Some((generation, progress)), Some(fleet)) = (object.unfinished.clone(), &object.fleet) else {
+            continue;
+        };
         if !found.contains_key(fleet) || claims.get(id) == Some(fleet) {
             let (namespace, uid) = (Arc::clone(&id.namespace), object.uid.clone());
-            found.insert(Arc::clone(fleet), Unfinished { namespace, uid, generation, progress });
+            found.insert(
+                Arc::clone(fleet),
+                Unfinished {
+                    namespace,
+                    uid,
+                    generation,
+                    progress,
+                },
+            );
         }
     }
     found
@@ -80,7 +90,14 @@ pub(super) fn unfinished(
 
 /// A Service's addresses, chosen as Envoy Gateway does.
 fn service(id: &InfraObjectId, facts: &ServiceFacts, nodes: &Nodes) -> LiveService {
-    let ServiceFacts { r#type, cluster_ips, external_ips, families, local, ingress } = facts;
+    let ServiceFacts {
+        r#type,
+        cluster_ips,
+        external_ips,
+        families,
+        local,
+        ingress,
+    } = facts;
     let ips = |ips: &[String]| ips.iter().cloned().map(LiveAddress::Ip).collect();
     let addresses = match &**r#type {
         "LoadBalancer" if ingress.is_empty() => ips(external_ips),
@@ -89,8 +106,15 @@ fn service(id: &InfraObjectId, facts: &ServiceFacts, nodes: &Nodes) -> LiveServi
         "NodePort" => node_addresses(id, families, *local, nodes),
         _ => Vec::new(),
     };
-    let fixed = if external_ips.is_empty() { cluster_ips } else { external_ips };
-    LiveService { addresses, fixed: fixed.clone() }
+    let fixed = if external_ips.is_empty() {
+        cluster_ips
+    } else {
+        external_ips
+    };
+    LiveService {
+        addresses,
+        fixed: fixed.clone(),
+    }
 }
 
 fn node_addresses(id: &InfraObjectId, families: &[String], local: bool, nodes: &Nodes) -> Vec<LiveAddress> {
@@ -100,7 +124,13 @@ fn node_addresses(id: &InfraObjectId, families: &[String], local: bool, nodes: &
         .filter(|((namespace, _), endpoints)| **namespace == *id.namespace && *endpoints.service == *id.name)
         .flat_map(|(_, endpoints)| &endpoints.nodes)
         .collect();
-    let taking = || nodes.nodes.iter().filter(|(name, _)| !local || serving.contains(name)).map(|(_, node)| node);
+    let taking = || {
+        nodes
+            .nodes
+            .iter()
+            .filter(|(name, _)| !local || serving.contains(name))
+            .map(|(_, node)| node)
+    };
     let speaks = |family: &str| families.iter().any(|spoken| spoken == family);
     let v4 = taking().flat_map(|node| &node.v4).filter(|_| speaks("IPv4"));
     let v6 = taking().flat_map(|node| &node.v6).filter(|_| speaks("IPv6"));

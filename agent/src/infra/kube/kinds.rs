@@ -31,8 +31,17 @@ pub(super) struct InfraObjectId {
 impl InfraObjectId {
     /// The identifier of a rendered object.
     pub(super) fn of(object: &InfraObject) -> Self {
-        let InfraObject { kind, namespace, name, content: _ } = object;
-        Self { kind: *kind, namespace: namespace.as_str().into(), name: name.as_str().into() }
+        let InfraObject {
+            kind,
+            namespace,
+            name,
+            content: _,
+        } = object;
+        Self {
+            kind: *kind,
+            namespace: namespace.as_str().into(),
+            name: name.as_str().into(),
+        }
     }
 }
 

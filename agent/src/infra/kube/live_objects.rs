@@ -71,7 +71,11 @@ fn fleet_of(label: impl Fn(&str) -> Option<String>, annotation: impl Fn(&str) ->
     // A name that is too long for its label is in an annotation with the same key.
     let full_name = |key: &str| {
         let value = label(key)?;
-        Some(annotation(key).filter(|name| label_value(name) == value).unwrap_or(value))
+        Some(
+            annotation(key)
+                .filter(|name| label_value(name) == value)
+                .unwrap_or(value),
+        )
     };
     match (label(OWNING_GATEWAY_NAMESPACE), full_name(OWNING_GATEWAY_NAME)) {
         (Some(namespace), Some(name)) => Some(format!("{namespace}/{name}").into()),
@@ -82,13 +86,20 @@ fn fleet_of(label: impl Fn(&str) -> Option<String>, annotation: impl Fn(&str) ->
 /// The IR key of the fleet that the labels of a rendered object name.
 pub(super) fn fleet_of_content(content: &Value) -> Option<Arc<str>> {
     let entry = |map: &str, name: &str| content.pointer(map)?.get(name)?.as_str().map(ToOwned::to_owned);
-    fleet_of(|name| entry("/metadata/labels", name), |name| entry("/metadata/annotations", name))
+    fleet_of(
+        |name| entry("/metadata/labels", name),
+        |name| entry("/metadata/annotations", name),
+    )
 }
 
 impl LiveObject {
     /// Reduces an object from the API server to the fields we need. `None` when it has no name.
     pub(super) fn read(kind: InfraKind, object: DynamicObject) -> Option<(InfraObjectId, Self)> {
-        let DynamicObject { types: _, metadata, data } = object;
+        let DynamicObject {
+            types: _,
+            metadata,
+            data,
+        } = object;
         let id = InfraObjectId {
             kind,
             namespace: metadata.namespace.unwrap_or_default().into(),
@@ -115,7 +126,10 @@ impl LiveObject {
         );
         let existing = Self {
             uid: metadata.uid.unwrap_or_default().into(),
-            version: metadata.resource_version.and_then(|version| version.parse().ok()).unwrap_or_default(),
+            version: metadata
+                .resource_version
+                .and_then(|version| version.parse().ok())
+                .unwrap_or_default(),
             fleet: fleet_of(|name| labels.get(name).cloned(), |name| annotations.get(name).cloned()),
             deleting: metadata.deletion_timestamp.is_some(),
             document: Value::Object(document).to_string().into(),
@@ -165,7 +179,11 @@ fn status_fields(kind: InfraKind, data: &Value) -> StatusFields {
     };
     match kind {
         InfraKind::Deployment => StatusFields::Workload(LiveWorkload {
-            desired: if data.pointer("/spec/replicas").is_some() { number("/spec/replicas") } else { 1 },
+            desired: if data.pointer("/spec/replicas").is_some() {
+                number("/spec/replicas")
+            } else {
+                1
+            },
             existing: number("/status/replicas"),
             available: number("/status/availableReplicas"),
         }),
@@ -188,10 +206,22 @@ fn service_facts(data: &Value) -> ServiceFacts {
         let values = data.pointer(pointer).and_then(Value::as_array).into_iter().flatten();
         values.filter_map(Value::as_str).map(ToOwned::to_owned).collect()
     };
-    let balancers = || data.pointer("/status/loadBalancer/ingress").and_then(Value::as_array).into_iter().flatten();
-    let text_of =
-        |entry: &Value, field| entry.get(field)?.as_str().filter(|text| !text.is_empty()).map(ToOwned::to_owned);
-    let ips = balancers().filter_map(|entry| text_of(entry, "ip")).map(LiveAddress::Ip);
+    let balancers = || {
+        data.pointer("/status/loadBalancer/ingress")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+    };
+    let text_of = |entry: &Value, field| {
+        entry
+            .get(field)?
+            .as_str()
+            .filter(|text| !text.is_empty())
+            .map(ToOwned::to_owned)
+    };
+    let ips = balancers()
+        .filter_map(|entry| text_of(entry, "ip"))
+        .map(LiveAddress::Ip);
     let names = balancers()
         .filter(|entry| text_of(entry, "ip").is_none())
         .filter_map(|entry| text_of(entry, "hostname"))
@@ -246,7 +276,11 @@ impl LiveObjects {
 
     /// Stores an object, unless a newer version is already cached. Returns the affected fleets.
     pub(super) fn set(&mut self, id: InfraObjectId, existing: LiveObject) -> Vec<Arc<str>> {
-        if self.objects.get(&id).is_some_and(|old| old.uid == existing.uid && old.version > existing.version) {
+        if self
+            .objects
+            .get(&id)
+            .is_some_and(|old| old.uid == existing.uid && old.version > existing.version)
+        {
             return Vec::new();
         }
         let mut concerned = self.remove(&id, None);
@@ -302,12 +336,17 @@ mod tests {
         assert_eq!(id.to_string(), "Service n/a");
         assert_eq!((existing.version, existing.fleet.as_deref()), (12, Some("n/g")));
         assert!(!existing.document.contains("managedFields") && !existing.document.contains("loadBalancer\":{"));
-        let StatusFields::Service(facts) = existing.facts else { panic!("not a Service") };
+        let StatusFields::Service(facts) = existing.facts else {
+            panic!("not a Service")
+        };
         assert_eq!(facts.cluster_ips, ["10.0.0.1"]);
         assert!(facts.local);
         assert_eq!(
             facts.ingress,
-            [LiveAddress::Ip("172.30.0.1".to_owned()), LiveAddress::Hostname("lb.example".to_owned())]
+            [
+                LiveAddress::Ip("172.30.0.1".to_owned()),
+                LiveAddress::Hostname("lb.example".to_owned())
+            ]
         );
     }
 
@@ -324,7 +363,10 @@ mod tests {
         let (_, older) = version("8", "u");
         assert!(store.set(id.clone(), older).is_empty());
         assert_eq!(store.get(&id).map(|it| it.version), Some(9));
-        assert!(store.remove(&id, Some("another")).is_empty(), "that one is gone already, this one isn't");
+        assert!(
+            store.remove(&id, Some("another")).is_empty(),
+            "that one is gone already, this one isn't"
+        );
         let (_, made_again) = version("8", "v");
         store.set(id.clone(), made_again);
         assert_eq!(store.get(&id).map(|it| it.version), Some(8));
@@ -368,6 +410,9 @@ mod tests {
         assert!(made(owned, "anybody"));
         assert!(!made(other, "envoy-gateway"), "another fleet's");
         assert!(!made(json!({}), "kubectl"), "somebody else's");
-        assert!(made(json!({}), "envoy-gateway"), "ours, and somebody took the labels off");
+        assert!(
+            made(json!({}), "envoy-gateway"),
+            "ours, and somebody took the labels off"
+        );
     }
 }

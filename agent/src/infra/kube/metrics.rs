@@ -73,7 +73,9 @@ impl InfraMetrics {
     pub(super) fn applied(&self, id: &InfraObjectId, took: Duration, succeeded: bool) {
         self.applied.get_or_create(&outcome(id, succeeded)).inc();
         if succeeded {
-            self.apply_seconds.get_or_create(&object(id)).observe(took.as_secs_f64());
+            self.apply_seconds
+                .get_or_create(&object(id))
+                .observe(took.as_secs_f64());
         }
     }
 
@@ -81,16 +83,27 @@ impl InfraMetrics {
     pub(super) fn deleted(&self, id: &InfraObjectId, took: Duration, succeeded: bool) {
         self.deleted.get_or_create(&outcome(id, succeeded)).inc();
         if succeeded {
-            self.delete_seconds.get_or_create(&object(id)).observe(took.as_secs_f64());
+            self.delete_seconds
+                .get_or_create(&object(id))
+                .observe(took.as_secs_f64());
         }
     }
 }
 
 fn object(id: &InfraObjectId) -> ObjectLabels {
-    ObjectLabels { kind: kind_name(id.kind), namespace: id.namespace.to_string(), name: id.name.to_string() }
+    ObjectLabels {
+        kind: kind_name(id.kind),
+        namespace: id.namespace.to_string(),
+        name: id.name.to_string(),
+    }
 }
 
 fn outcome(id: &InfraObjectId, succeeded: bool) -> ResultLabels {
     let ObjectLabels { kind, namespace, name } = object(id);
-    ResultLabels { kind, namespace, name, status: if succeeded { "success" } else { "failure" } }
+    ResultLabels {
+        kind,
+        namespace,
+        name,
+        status: if succeeded { "success" } else { "failure" },
+    }
 }

@@ -102,7 +102,10 @@ impl Reconciler {
         if gateway_namespace_mode {
             watches.ca_secret(&self.settings.controller_namespace);
         }
-        let surroundings = RenderContext { settings: self.settings.clone(), gateway_namespace_mode };
+        let surroundings = RenderContext {
+            settings: self.settings.clone(),
+            gateway_namespace_mode,
+        };
         let mut state = ReconcilerState::new(surroundings, sources);
         let (mut sees_nodes, mut was_leader) = (false, false);
         let context = ReconcileContext {
@@ -135,7 +138,12 @@ impl Reconciler {
             if is_leader {
                 let free = MAX_CONCURRENT_FLEETS.saturating_sub(work.len());
                 for (fleet, actions) in state.next(Instant::now(), free) {
-                    let task = work.spawn(execute_actions(context.clone(), Arc::clone(&fleet), actions, cause.clone()));
+                    let task = work.spawn(execute_actions(
+                        context.clone(),
+                        Arc::clone(&fleet),
+                        actions,
+                        cause.clone(),
+                    ));
                     in_progress.insert(task.id(), fleet);
                 }
             }
@@ -149,7 +157,9 @@ impl Reconciler {
                 rollout_metrics.record(&news);
                 publish.send_replace(Some(Arc::new(news)));
             }
-            let wake_at = state.wake_at().filter(|_| is_leader && work.len() < MAX_CONCURRENT_FLEETS);
+            let wake_at = state
+                .wake_at()
+                .filter(|_| is_leader && work.len() < MAX_CONCURRENT_FLEETS);
             tokio::select! {
                 Some(event) = events.recv() => {
                     state.on_watch_event(event);

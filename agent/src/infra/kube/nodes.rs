@@ -15,10 +15,18 @@ pub(super) struct NodeAddresses {
 impl NodeAddresses {
     /// The external addresses of a node, or its internal ones when it has none.
     pub(super) fn read(object: DynamicObject) -> Option<(String, Self)> {
-        let DynamicObject { types: _, metadata, data } = object;
+        let DynamicObject {
+            types: _,
+            metadata,
+            data,
+        } = object;
         let addresses_of = |r#type: &str| {
             let mut found = Self::default();
-            let entries = data.pointer("/status/addresses").and_then(Value::as_array).into_iter().flatten();
+            let entries = data
+                .pointer("/status/addresses")
+                .and_then(Value::as_array)
+                .into_iter()
+                .flatten();
             for entry in entries.filter(|entry| entry.get("type").and_then(Value::as_str) == Some(r#type)) {
                 match entry.get("address").and_then(Value::as_str) {
                     Some(address) if address.contains(':') => found.v6.push(address.to_owned()),
@@ -29,7 +37,11 @@ impl NodeAddresses {
             found
         };
         let external = addresses_of("ExternalIP");
-        let addresses = if external == Self::default() { addresses_of("InternalIP") } else { external };
+        let addresses = if external == Self::default() {
+            addresses_of("InternalIP")
+        } else {
+            external
+        };
         Some((metadata.name?, addresses))
     }
 }
@@ -46,12 +58,19 @@ pub(super) struct ServiceNodes {
 impl ServiceNodes {
     /// Reads an EndpointSlice, keyed by namespace and name.
     pub(super) fn read(object: DynamicObject) -> Option<((String, String), Self)> {
-        let DynamicObject { types: _, metadata, data } = object;
+        let DynamicObject {
+            types: _,
+            metadata,
+            data,
+        } = object;
         let service = metadata.labels?.remove("kubernetes.io/service-name")?;
         let endpoints = data.get("endpoints").and_then(Value::as_array).into_iter().flatten();
         let ready =
             endpoints.filter(|endpoint| endpoint.pointer("/conditions/ready").and_then(Value::as_bool) != Some(false));
-        let nodes = ready.filter_map(|endpoint| endpoint.get("nodeName")?.as_str()).map(ToOwned::to_owned).collect();
+        let nodes = ready
+            .filter_map(|endpoint| endpoint.get("nodeName")?.as_str())
+            .map(ToOwned::to_owned)
+            .collect();
         Some(((metadata.namespace?, metadata.name?), Self { service, nodes }))
     }
 }
@@ -69,7 +88,10 @@ mod tests {
             NodeAddresses::read(serde_json::from_value(object).unwrap()).unwrap().1
         };
         let internal = json!({"type": "InternalIP", "address": "10.0.0.1"});
-        assert_eq!(node(json!([internal, {"type": "Hostname", "address": "a"}])).v4, ["10.0.0.1"]);
+        assert_eq!(
+            node(json!([internal, {"type": "Hostname", "address": "a"}])).v4,
+            ["10.0.0.1"]
+        );
         let both = node(json!([internal, {"type": "ExternalIP", "address": "2001:db8::1"}]));
         assert!(both.v4.is_empty());
         assert_eq!(both.v6, ["2001:db8::1"]);
@@ -85,6 +107,9 @@ mod tests {
             ],
         });
         let (_, endpoints) = ServiceNodes::read(serde_json::from_value(slice).unwrap()).unwrap();
-        assert_eq!((endpoints.service.as_str(), endpoints.nodes), ("s", vec!["a".to_owned(), "c".to_owned()]));
+        assert_eq!(
+            (endpoints.service.as_str(), endpoints.nodes),
+            ("s", vec!["a".to_owned(), "c".to_owned()])
+        );
     }
 }

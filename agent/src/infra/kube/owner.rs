@@ -81,9 +81,9 @@ async fn get(api: &Api<DynamicObject>, name: &str) -> Result<Option<DynamicObjec
         Ok(object) => Ok(Some(object)),
         // An unknown kind also returns 404, but without an object name in the details.
         Err(kube::Error::Api(status)) if status.code == 404 && names_object(&status) => Ok(None),
-        Err(error) => {
-            Err(format!("keeping unused proxies until {name} is confirmed deleted; the lookup failed: {error}"))
-        }
+        Err(error) => Err(format!(
+            "keeping unused proxies until {name} is confirmed deleted; the lookup failed: {error}"
+        )),
     }
 }
 
@@ -105,7 +105,11 @@ mod tests {
         let verdict = |key, known, ours| verdict(key, known, ours, true);
         assert!(verdict(gateway, true, Some(true)).is_err(), "we only don't see it");
         assert_eq!(verdict(gateway, true, Some(false)), Ok(DeletionVerdict::Delete));
-        assert_eq!(verdict(gateway, true, None), Ok(DeletionVerdict::Delete), "its class is gone");
+        assert_eq!(
+            verdict(gateway, true, None),
+            Ok(DeletionVerdict::Delete),
+            "its class is gone"
+        );
         assert_eq!(verdict(gateway, false, Some(false)), Ok(DeletionVerdict::NotOurs));
         assert_eq!(verdict(gateway, false, None), Ok(DeletionVerdict::NotOurs));
         assert_eq!(verdict(class, false, None), Ok(DeletionVerdict::Delete));
@@ -115,6 +119,10 @@ mod tests {
     #[test]
     fn fleet_is_deleted_when_its_namespace_is_no_longer_selected() {
         assert_eq!(verdict("n/g", true, Some(true), false), Ok(DeletionVerdict::Delete));
-        assert_eq!(verdict("n/g", false, Some(true), false), Ok(DeletionVerdict::Delete), "an earlier agent made it");
+        assert_eq!(
+            verdict("n/g", false, Some(true), false),
+            Ok(DeletionVerdict::Delete),
+            "an earlier agent made it"
+        );
     }
 }

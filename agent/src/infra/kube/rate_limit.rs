@@ -29,7 +29,10 @@ pub(super) async fn run(client: Client, settings: InfraSettings, mut is_leader: 
         Ok(objects) => objects,
         Err(faults) => {
             let faults: Vec<String> = faults.iter().map(ToString::to_string).collect();
-            warn!("the rate limit service is not updated because its settings are invalid: {}", faults.join("; "));
+            warn!(
+                "the rate limit service is not updated because its settings are invalid: {}",
+                faults.join("; ")
+            );
             return std::future::pending().await;
         }
     };
@@ -63,7 +66,11 @@ pub(super) async fn run(client: Client, settings: InfraSettings, mut is_leader: 
 }
 
 async fn reconcile(client: &Client, namespace: &str, objects: &[InfraObject]) -> Result<(), String> {
-    let owner = if objects.is_empty() { None } else { owner(client, namespace).await? };
+    let owner = if objects.is_empty() {
+        None
+    } else {
+        owner(client, namespace).await?
+    };
     for object in objects {
         apply(client, object, owner.as_ref()).await?;
     }
@@ -73,11 +80,17 @@ async fn reconcile(client: &Client, namespace: &str, objects: &[InfraObject]) ->
         let live = all.list(&ListParams::default().labels(&labels)).await;
         let live = live.map_err(|error| format!("can't list them: {error}"))?;
         for DynamicObject { metadata, .. } in live {
-            let (Some(name), Some(uid)) = (metadata.name, metadata.uid) else { continue };
+            let (Some(name), Some(uid)) = (metadata.name, metadata.uid) else {
+                continue;
+            };
             if objects.iter().any(|object| object.kind == kind && object.name == name) {
                 continue;
             }
-            let id = InfraObjectId { kind, namespace: namespace.into(), name: name.into() };
+            let id = InfraObjectId {
+                kind,
+                namespace: namespace.into(),
+                name: name.into(),
+            };
             delete(&all, &id, &uid).await?;
             info!(object = %id, "deleted an object that the rate limit service no longer needs");
         }
@@ -97,7 +110,10 @@ async fn apply(client: &Client, object: &InfraObject, owner: Option<&Value>) -> 
     }
     let mut content = content.into();
     if id.kind == InfraKind::Deployment {
-        let live = api.get_opt(&id.name).await.map_err(|error| api_errors::request_failed(&id, "looked up", &error))?;
+        let live = api
+            .get_opt(&id.name)
+            .await
+            .map_err(|error| api_errors::request_failed(&id, "looked up", &error))?;
         if let Some(live) = live {
             content = replicas::preserve_external_scale(&content, &live);
         }
@@ -109,8 +125,10 @@ async fn apply(client: &Client, object: &InfraObject, owner: Option<&Value>) -> 
 async fn owner(client: &Client, namespace: &str) -> Result<Option<Value>, String> {
     let deployments =
         Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource(InfraKind::Deployment));
-    let found =
-        deployments.get_opt(OWNER).await.map_err(|error| format!("can't get the agent's Deployment: {error}"))?;
+    let found = deployments
+        .get_opt(OWNER)
+        .await
+        .map_err(|error| format!("can't get the agent's Deployment: {error}"))?;
     let uid = found.and_then(|found| found.metadata.uid);
     Ok(uid.map(|uid| json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": OWNER, "uid": uid})))
 }

@@ -20,14 +20,21 @@ const AUTOSCALED: &str = "autoscaled";
 
 /// The annotation's value for a rendered Deployment.
 fn annotation_value(content: &Value) -> String {
-    content.pointer(POINTER).map_or_else(|| AUTOSCALED.to_owned(), ToString::to_string)
+    content
+        .pointer(POINTER)
+        .map_or_else(|| AUTOSCALED.to_owned(), ToString::to_string)
 }
 
 /// Records the replica count of a rendered Deployment among its annotations.
 pub(super) fn annotate(content: &mut Value) {
     let asked = annotation_value(content);
-    let Some(metadata) = content.get_mut("metadata").and_then(Value::as_object_mut) else { return };
-    if let Value::Object(annotations) = metadata.entry("annotations").or_insert_with(|| Value::Object(Map::new())) {
+    let Some(metadata) = content.get_mut("metadata").and_then(Value::as_object_mut) else {
+        return;
+    };
+    if let Value::Object(annotations) = metadata
+        .entry("annotations")
+        .or_insert_with(|| Value::Object(Map::new()))
+    {
         annotations.insert(REPLICAS_ANNOTATION.to_owned(), asked.into());
     }
 }
@@ -39,7 +46,11 @@ pub(super) fn preserve_external_scale(content: &Arc<Value>, live: &DynamicObject
         return Arc::clone(content);
     };
     let is_asked = |noted: &String| noted.parse().is_ok_and(|noted: i64| asked.as_i64() == Some(noted));
-    let noted = live.metadata.annotations.as_ref().and_then(|annotations| annotations.get(REPLICAS_ANNOTATION));
+    let noted = live
+        .metadata
+        .annotations
+        .as_ref()
+        .and_then(|annotations| annotations.get(REPLICAS_ANNOTATION));
     let is_scaled_externally = match noted {
         Some(noted) => is_asked(noted),
         // Created before the annotation existed.
@@ -59,7 +70,10 @@ pub(super) fn preserve_external_scale(content: &Arc<Value>, live: &DynamicObject
 /// falls back to without an owner. A count set by an autoscaler is owned by it, and newer than ours.
 pub(super) fn to_hand_over(live: &DynamicObject) -> Option<i64> {
     owns_replicas(live).then_some(())?;
-    live.data.pointer(POINTER).and_then(Value::as_i64).filter(|replicas| *replicas != 1)
+    live.data
+        .pointer(POINTER)
+        .and_then(Value::as_i64)
+        .filter(|replicas| *replicas != 1)
 }
 
 /// Whether our field manager owns `spec.replicas`.
@@ -96,7 +110,11 @@ mod tests {
     fn replicas_are_handed_over_only_if_we_own_a_non_default_count() {
         let ours = json!([manager(FIELD_MANAGER, "Apply")]);
         assert_eq!(to_hand_over(&deployment(5, None, ours.clone())), Some(5));
-        assert_eq!(to_hand_over(&deployment(1, None, ours)), None, "it would be one all the same");
+        assert_eq!(
+            to_hand_over(&deployment(1, None, ours)),
+            None,
+            "it would be one all the same"
+        );
         let scaled = json!([manager("kube-controller-manager", "Update")]);
         assert_eq!(to_hand_over(&deployment(12, None, scaled)), None, "an autoscaler's");
     }
@@ -108,13 +126,31 @@ mod tests {
             content.pointer(POINTER).and_then(Value::as_i64)
         };
         let theirs = || json!([manager("kubectl", "Update")]);
-        assert_eq!(applied(2, &deployment(12, Some("2"), theirs())), Some(12), "in the middle of a peak");
-        assert_eq!(applied(3, &deployment(12, Some("2"), theirs())), Some(3));
-        assert_eq!(applied(2, &deployment(12, Some(AUTOSCALED), theirs())), Some(2), "our autoscaler was taken away");
-        assert_eq!(applied(2, &deployment(12, None, theirs())), Some(12), "taken over from an Envoy Gateway");
-        assert_eq!(applied(3, &deployment(2, None, json!([manager(FIELD_MANAGER, "Apply")]))), Some(3));
         assert_eq!(
-            (annotation_value(&json!({"spec": {"replicas": 2}})), annotation_value(&json!({}))),
+            applied(2, &deployment(12, Some("2"), theirs())),
+            Some(12),
+            "in the middle of a peak"
+        );
+        assert_eq!(applied(3, &deployment(12, Some("2"), theirs())), Some(3));
+        assert_eq!(
+            applied(2, &deployment(12, Some(AUTOSCALED), theirs())),
+            Some(2),
+            "our autoscaler was taken away"
+        );
+        assert_eq!(
+            applied(2, &deployment(12, None, theirs())),
+            Some(12),
+            "taken over from an Envoy Gateway"
+        );
+        assert_eq!(
+            applied(3, &deployment(2, None, json!([manager(FIELD_MANAGER, "Apply")]))),
+            Some(3)
+        );
+        assert_eq!(
+            (
+                annotation_value(&json!({"spec": {"replicas": 2}})),
+                annotation_value(&json!({}))
+            ),
             ("2".to_owned(), AUTOSCALED.to_owned())
         );
     }
@@ -123,6 +159,9 @@ mod tests {
     fn replicas_annotation_keeps_other_annotations() {
         let mut content = json!({"metadata": {"annotations": {"team": "edge"}}, "spec": {"replicas": 2}});
         annotate(&mut content);
-        assert_eq!(content["metadata"]["annotations"], json!({"team": "edge", REPLICAS_ANNOTATION: "2"}));
+        assert_eq!(
+            content["metadata"]["annotations"],
+            json!({"team": "edge", REPLICAS_ANNOTATION: "2"})
+        );
     }
 }

@@ -27,7 +27,10 @@ struct World {
 
 impl World {
     fn new(objects: Vec<RenderedObject>) -> Self {
-        let claims = objects.iter().map(|object| (object.id.clone(), Arc::from(FLEET))).collect();
+        let claims = objects
+            .iter()
+            .map(|object| (object.id.clone(), Arc::from(FLEET)))
+            .collect();
         Self {
             wanted: DesiredState::Objects(objects.into()),
             store: LiveObjects::default(),
@@ -39,9 +42,24 @@ impl World {
     }
 
     fn decide(&self) -> FleetActions {
-        let Self { wanted, store, applied, claims, complete, now } = self;
+        let Self {
+            wanted,
+            store,
+            applied,
+            claims,
+            complete,
+            now,
+        } = self;
         let (complete, now) = (*complete, *now);
-        diff::decide(&DiffInput { fleet: FLEET, wanted, store, applied, claims, complete, now })
+        diff::decide(&DiffInput {
+            fleet: FLEET,
+            wanted,
+            store,
+            applied,
+            claims,
+            complete,
+            now,
+        })
     }
 
     /// A description of each action.
@@ -57,7 +75,16 @@ impl World {
                     let (uid, hash) = (Box::from("uid"), apply.hash);
                     self.put_live(&apply.id, FLEET, Value::clone(&apply.content));
                     let rewritten = BTreeMap::new();
-                    self.applied.insert(apply.id, LastApplied { uid, hash, rewritten, repairs: 0, at: self.now });
+                    self.applied.insert(
+                        apply.id,
+                        LastApplied {
+                            uid,
+                            hash,
+                            rewritten,
+                            repairs: 0,
+                            at: self.now,
+                        },
+                    );
                 }
                 Action::Delete { id, .. } => drop(self.store.remove(&id, None)),
                 Action::Confirm { .. } => {}
@@ -99,12 +126,21 @@ fn step(action: &Action) -> String {
 }
 
 fn id(kind: InfraKind, name: &str) -> InfraObjectId {
-    InfraObjectId { kind, namespace: "n".into(), name: name.into() }
+    InfraObjectId {
+        kind,
+        namespace: "n".into(),
+        name: name.into(),
+    }
 }
 
 fn object(kind: InfraKind, name: &str, content: Value) -> RenderedObject {
     let hash = xxh3_64(content.to_string().as_bytes());
-    RenderedObject { id: id(kind, name), content: Arc::new(content), hash, may_exist: false }
+    RenderedObject {
+        id: id(kind, name),
+        content: Arc::new(content),
+        hash,
+        may_exist: false,
+    }
 }
 
 fn of_every_kind() -> Vec<RenderedObject> {
@@ -143,9 +179,17 @@ fn new_leader_applies_every_object_once() {
 
 #[test]
 fn drifted_deployment_is_reverted_unless_the_server_normalized_it() {
-    let mut world = World::new(vec![object(InfraKind::Deployment, "a", json!({"spec": {"image": "v1"}}))]);
+    let mut world = World::new(vec![object(
+        InfraKind::Deployment,
+        "a",
+        json!({"spec": {"image": "v1"}}),
+    )]);
     world.execute();
-    world.put_live(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"image": "v2", "more": true}}));
+    world.put_live(
+        &id(InfraKind::Deployment, "a"),
+        FLEET,
+        json!({"spec": {"image": "v2", "more": true}}),
+    );
     assert_eq!(world.steps(), ["restore spec.image of Deployment n/a"]);
     // A value that the API server normalized is not drift.
     let applied = world.applied.get_mut(&id(InfraKind::Deployment, "a")).unwrap();
@@ -155,18 +199,33 @@ fn drifted_deployment_is_reverted_unless_the_server_normalized_it() {
 
 #[test]
 fn externally_scaled_deployment_is_not_drift() {
-    let mut world =
-        World::new(vec![object(InfraKind::Deployment, "a", json!({"spec": {"replicas": 2, "image": "v1"}}))]);
+    let mut world = World::new(vec![object(
+        InfraKind::Deployment,
+        "a",
+        json!({"spec": {"replicas": 2, "image": "v1"}}),
+    )]);
     world.execute();
-    world.put_live(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"replicas": 12, "image": "v1"}}));
+    world.put_live(
+        &id(InfraKind::Deployment, "a"),
+        FLEET,
+        json!({"spec": {"replicas": 12, "image": "v1"}}),
+    );
     assert!(world.steps().is_empty());
-    world.put_live(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"replicas": 12, "image": "v2"}}));
+    world.put_live(
+        &id(InfraKind::Deployment, "a"),
+        FLEET,
+        json!({"spec": {"replicas": 12, "image": "v2"}}),
+    );
     assert_eq!(world.steps(), ["restore spec.image of Deployment n/a"]);
 }
 
 #[test]
 fn repeated_drift_backs_off_and_reports_a_conflict() {
-    let mut world = World::new(vec![object(InfraKind::Deployment, "a", json!({"spec": {"image": "v1"}}))]);
+    let mut world = World::new(vec![object(
+        InfraKind::Deployment,
+        "a",
+        json!({"spec": {"image": "v1"}}),
+    )]);
     world.execute();
     world.put_live(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"image": "v2"}}));
     let drifted = ApplyReason::Drifted(BTreeMap::new());
@@ -182,9 +241,19 @@ fn repeated_drift_backs_off_and_reports_a_conflict() {
         assert_eq!(world.steps().len(), 1, "later it is put right all the same");
     }
     assert_eq!(repairs, [400, 800, 1600, 3200, 6400, 12800]);
-    assert!(world.decide().problem.unwrap().contains("another client keeps changing spec.image of Deployment n/a"));
+    assert!(
+        world
+            .decide()
+            .problem
+            .unwrap()
+            .contains("another client keeps changing spec.image of Deployment n/a")
+    );
     let applied = world.applied.values().next().unwrap();
-    assert_eq!(diff::repairs(Some(applied), &drifted, world.now + Duration::from_mins(5)), 0, "long ago");
+    assert_eq!(
+        diff::repairs(Some(applied), &drifted, world.now + Duration::from_mins(5)),
+        0,
+        "long ago"
+    );
 }
 
 #[test]
@@ -197,7 +266,9 @@ fn foreign_object_blocks_a_rename_and_the_old_object_stays() {
     let FleetActions { actions, problem, .. } = world.decide();
     assert!(actions.is_empty(), "the old Service stays: {actions:?}");
     assert!(
-        problem.unwrap().starts_with("Service n/new exists and belongs to n/other, so the agent does not modify it")
+        problem
+            .unwrap()
+            .starts_with("Service n/new exists and belongs to n/other, so the agent does not modify it")
     );
 }
 
@@ -218,30 +289,57 @@ fn rename_creates_the_new_object_before_deleting_the_old() {
     world.claims = [(id(InfraKind::Service, "new"), Arc::from(FLEET))].into();
     assert_eq!(world.steps(), ["make Service n/new", "delete Service n/old"]);
     world.complete = false;
-    assert_eq!(world.steps(), ["make Service n/new"], "nothing goes before everything was read");
+    assert_eq!(
+        world.steps(),
+        ["make Service n/new"],
+        "nothing goes before everything was read"
+    );
     world.complete = true;
     world.claims.insert(id(InfraKind::Service, "old"), Arc::from("n/other"));
-    assert_eq!(world.steps(), ["make Service n/new", "delete Service n/old"], "another fleet waits for the name");
+    assert_eq!(
+        world.steps(),
+        ["make Service n/new", "delete Service n/old"],
+        "another fleet waits for the name"
+    );
 }
 
 #[test]
 fn replaced_deployment_stays_until_daemon_set_is_available_or_timeout() {
-    let kinds = [InfraKind::ConfigMap, InfraKind::Deployment, InfraKind::Service, InfraKind::HorizontalPodAutoscaler];
+    let kinds = [
+        InfraKind::ConfigMap,
+        InfraKind::Deployment,
+        InfraKind::Service,
+        InfraKind::HorizontalPodAutoscaler,
+    ];
     let mut world = World::new(kinds.map(|kind| object(kind, "old", json!({}))).into());
     world.execute();
     world.wanted = DesiredState::Objects([object(InfraKind::DaemonSet, "a", json!({}))].into());
     world.claims.clear();
-    let FleetActions { actions, requeue_at, .. } = world.decide();
+    let FleetActions {
+        actions, requeue_at, ..
+    } = world.decide();
     let steps = actions.iter().map(step).collect::<Vec<_>>();
-    assert_eq!(steps, ["make DaemonSet n/a", "delete HorizontalPodAutoscaler n/old"], "what its pods need stays, too");
+    assert_eq!(
+        steps,
+        ["make DaemonSet n/a", "delete HorizontalPodAutoscaler n/old"],
+        "what its pods need stays, too"
+    );
     assert!(requeue_at.is_some());
     world.execute();
     assert!(world.steps().is_empty(), "it has no pod yet");
-    let all = ["delete ConfigMap n/old", "delete Deployment n/old", "delete Service n/old"];
+    let all = [
+        "delete ConfigMap n/old",
+        "delete Deployment n/old",
+        "delete Service n/old",
+    ];
     world.now += REPLACEMENT_TIMEOUT;
     assert_eq!(world.steps(), all, "but it isn't waited for forever");
     world.now -= REPLACEMENT_TIMEOUT;
-    world.put_live(&id(InfraKind::DaemonSet, "a"), FLEET, json!({"status": {"numberAvailable": 1}}));
+    world.put_live(
+        &id(InfraKind::DaemonSet, "a"),
+        FLEET,
+        json!({"status": {"numberAvailable": 1}}),
+    );
     assert_eq!(world.steps(), all);
 }
 
@@ -251,7 +349,13 @@ fn unrenderable_fleet_keeps_its_objects() {
     world.execute();
     world.wanted = DesiredState::Keep(Some("why".to_owned()));
     world.claims.clear();
-    assert_eq!(world.decide(), FleetActions { problem: Some("why".to_owned()), ..FleetActions::default() });
+    assert_eq!(
+        world.decide(),
+        FleetActions {
+            problem: Some("why".to_owned()),
+            ..FleetActions::default()
+        }
+    );
 }
 
 #[test]
@@ -278,27 +382,47 @@ fn live_selector_is_kept_if_it_matches_or_else_workload_is_recreated() {
     let workload = |selector: Value, labels: Value| json!({"spec": {"selector": {"matchLabels": selector}, "template": {"metadata": {"labels": labels}}}});
     let there = workload(json!({"a": "1", "b": "2"}), json!({"a": "1", "b": "2"}));
     let labels = json!({"a": "1", "b": "2", "c": "3"});
-    let mut world = World::new(vec![object(InfraKind::Deployment, "a", workload(json!({"a": "1"}), labels))]);
+    let mut world = World::new(vec![object(
+        InfraKind::Deployment,
+        "a",
+        workload(json!({"a": "1"}), labels),
+    )]);
     world.put_live(&id(InfraKind::Deployment, "a"), FLEET, there.clone());
-    let Some(Action::Apply(apply)) = world.decide().actions.pop() else { panic!("nothing to apply") };
-    assert_eq!(apply.content.pointer("/spec/selector/matchLabels"), Some(&json!({"a": "1", "b": "2"})));
+    let Some(Action::Apply(apply)) = world.decide().actions.pop() else {
+        panic!("nothing to apply")
+    };
+    assert_eq!(
+        apply.content.pointer("/spec/selector/matchLabels"),
+        Some(&json!({"a": "1", "b": "2"}))
+    );
     assert_eq!(apply.delete_first, None);
 
-    let mut world =
-        World::new(vec![object(InfraKind::Deployment, "a", workload(json!({"a": "1"}), json!({"a": "1"})))]);
+    let mut world = World::new(vec![object(
+        InfraKind::Deployment,
+        "a",
+        workload(json!({"a": "1"}), json!({"a": "1"})),
+    )]);
     world.put_live(&id(InfraKind::Deployment, "a"), FLEET, there);
     assert_eq!(world.steps(), ["change Deployment n/a anew"]);
 }
 
 #[test]
 fn deployment_without_replicas_is_marked_for_handover() {
-    let mut world = World::new(vec![object(InfraKind::Deployment, "a", json!({"spec": {"replicas": 5}}))]);
+    let mut world = World::new(vec![object(
+        InfraKind::Deployment,
+        "a",
+        json!({"spec": {"replicas": 5}}),
+    )]);
     world.execute();
     world.wanted = DesiredState::Objects([object(InfraKind::Deployment, "a", json!({"spec": {}}))].into());
-    let Some(Action::Apply(apply)) = world.decide().actions.pop() else { panic!("nothing to apply") };
+    let Some(Action::Apply(apply)) = world.decide().actions.pop() else {
+        panic!("nothing to apply")
+    };
     assert!(apply.leaves_replicas_open, "so the owner of spec.replicas is looked up");
     world.wanted = DesiredState::Objects([object(InfraKind::Deployment, "a", json!({"spec": {"replicas": 6}}))].into());
-    let Some(Action::Apply(apply)) = world.decide().actions.pop() else { panic!("nothing to apply") };
+    let Some(Action::Apply(apply)) = world.decide().actions.pop() else {
+        panic!("nothing to apply")
+    };
     assert!(!apply.leaves_replicas_open);
 }
 

@@ -81,9 +81,15 @@ impl Watches {
     /// Starts watching fleet objects. Returns the watches it started.
     pub(super) fn fleets(&self) -> Vec<WatchId> {
         let mut sources = Vec::new();
-        for kind in KINDS.into_iter().filter(|kind| !self.remote || *kind == InfraKind::Service) {
+        for kind in KINDS
+            .into_iter()
+            .filter(|kind| !self.remote || *kind == InfraKind::Service)
+        {
             for namespace in self.scopes() {
-                let source = WatchId { kind: Some(kind), namespace };
+                let source = WatchId {
+                    kind: Some(kind),
+                    namespace,
+                };
                 sources.push(source.clone());
                 self.follow(
                     &resource(kind),
@@ -107,14 +113,31 @@ impl Watches {
             Some(((), String::from_utf8(bytes).ok()?))
         };
         let secrets = core("Secret");
-        self.follow(&secrets, Some(namespace), only, read, WatchEvent::Ca, "the Secret envoy");
+        self.follow(
+            &secrets,
+            Some(namespace),
+            only,
+            read,
+            WatchEvent::Ca,
+            "the Secret envoy",
+        );
     }
 
     /// Watches Nodes and EndpointSlices, from which NodePort Services get their addresses.
     pub(super) fn nodes(&self) {
-        self.follow(&core("Node"), None, watching::config(), NodeAddresses::read, WatchEvent::Nodes, "Nodes");
-        let slices =
-            ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("discovery.k8s.io", "v1", "EndpointSlice"));
+        self.follow(
+            &core("Node"),
+            None,
+            watching::config(),
+            NodeAddresses::read,
+            WatchEvent::Nodes,
+            "Nodes",
+        );
+        let slices = ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk(
+            "discovery.k8s.io",
+            "v1",
+            "EndpointSlice",
+        ));
         for namespace in self.scopes() {
             let source = WatchId { kind: None, namespace };
             // EndpointSlices carry the labels of their Service.
@@ -140,7 +163,11 @@ impl Watches {
     }
 
     fn scopes(&self) -> Vec<Option<String>> {
-        if self.namespaces.is_empty() { vec![None] } else { self.namespaces.iter().cloned().map(Some).collect() }
+        if self.namespaces.is_empty() {
+            vec![None]
+        } else {
+            self.namespaces.iter().cloned().map(Some).collect()
+        }
     }
 
     fn follow<K: Send + 'static, V: Send + 'static>(
@@ -232,7 +259,9 @@ mod tests {
                     queries.send(query).unwrap();
                     std::future::pending::<()>().await;
                 }
-                let away = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
+                let away = left
+                    .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
+                    .is_ok();
                 let list =
                     r#"{"apiVersion": "v1", "kind": "SecretList", "metadata": {"resourceVersion": "1"}, "items": []}"#;
                 let mut response = Response::new(Body::from(list.as_bytes().to_vec()));
@@ -269,7 +298,11 @@ mod tests {
         };
         completed("the list", time.skip_sleeps_during(listed)).await;
         // Four waits: 0.1, 0.2, 0.4 and 0.8 s, each up to half as long again.
-        assert!((1500..=2250).contains(&time.elapsed().as_millis()), "{:?}", time.elapsed());
+        assert!(
+            (1500..=2250).contains(&time.elapsed().as_millis()),
+            "{:?}",
+            time.elapsed()
+        );
         let query = completed("the watch request", queries.recv()).await.unwrap();
         assert!(query.contains("timeoutSeconds=120"), "{query}");
     }

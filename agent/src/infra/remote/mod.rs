@@ -88,7 +88,12 @@ pub async fn run(
 
 /// Makes one call, with the retries of `service.retry`.
 async fn call_provider(call: Call, connection: Result<GrpcClient, String>) -> (Call, Result<(), String>) {
-    let Call { target, method, request, trace } = &call;
+    let Call {
+        target,
+        method,
+        request,
+        trace,
+    } = &call;
     let mut span = trace.span("infrastructure.remote", Instant::now());
     span.text("rpc.method", method.name());
     span.text("gateway.fleet", target.as_deref().unwrap_or_default());
@@ -105,7 +110,12 @@ async fn call_provider(call: Call, connection: Result<GrpcClient, String>) -> (C
         },
         Err(error) => Err(error),
     };
-    let failed = |error: String| format!("{} failed at the remote infrastructure provider: {error}", method.name());
+    let failed = |error: String| {
+        format!(
+            "{} failed at the remote infrastructure provider: {error}",
+            method.name()
+        )
+    };
     let result = result.map_err(failed).inspect_err(|error| span.fail(error));
     (call, result)
 }

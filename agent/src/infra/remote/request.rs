@@ -10,9 +10,19 @@ use prost::Message as _;
 
 /// The encoded request about `fleet`. The requests to update and to delete a fleet have the same fields.
 pub(super) fn encode(fleet: &ProxyInfra) -> Bytes {
-    let ProxyInfra { metadata, name, namespace, config, listeners, addresses, resolved_metric_sinks } = fleet;
+    let ProxyInfra {
+        metadata,
+        name,
+        namespace,
+        config,
+        listeners,
+        addresses,
+        resolved_metric_sinks,
+    } = fleet;
     // Only the IR's JSON form of the EnvoyProxy has `apiVersion` and `kind`.
-    let config = config.as_ref().and_then(|_| Some(serde_json::to_value(fleet).ok()?.get("config")?.to_string()));
+    let config = config
+        .as_ref()
+        .and_then(|_| Some(serde_json::to_value(fleet).ok()?.get("config")?.to_string()));
     let proxy = wire::ProxyInfra {
         metadata: metadata.as_ref().map(infra_metadata),
         name: name.clone(),
@@ -22,10 +32,20 @@ pub(super) fn encode(fleet: &ProxyInfra) -> Bytes {
         addresses: addresses.clone(),
         resolved_metric_sinks: resolved_metric_sinks.iter().map(metric_sink).collect(),
     };
-    wire::CreateOrUpdateProxyInfraRequest { infra: Some(wire::Infra { proxy: Some(proxy) }) }.encode_to_vec().into()
+    wire::CreateOrUpdateProxyInfraRequest {
+        infra: Some(wire::Infra { proxy: Some(proxy) }),
+    }
+    .encode_to_vec()
+    .into()
 }
 
-fn infra_metadata(InfraMetadata { annotations, labels, owner_reference }: &InfraMetadata) -> wire::InfraMetadata {
+fn infra_metadata(
+    InfraMetadata {
+        annotations,
+        labels,
+        owner_reference,
+    }: &InfraMetadata,
+) -> wire::InfraMetadata {
     wire::InfraMetadata {
         annotations: annotations.clone(),
         labels: labels.clone(),
@@ -34,7 +54,14 @@ fn infra_metadata(InfraMetadata { annotations, labels, owner_reference }: &Infra
 }
 
 fn owner(owner: ResourceMetadata) -> wire::ResourceMetadata {
-    let ResourceMetadata { kind, name, namespace, annotations, section_name, policies } = owner;
+    let ResourceMetadata {
+        kind,
+        name,
+        namespace,
+        annotations,
+        section_name,
+        policies,
+    } = owner;
     let annotation = |MapEntry { key, value }| wire::MapEntry { key, value };
     let policy = |PolicyMetadata { kind, name, namespace }| wire::PolicyMetadata { kind, name, namespace };
     wire::ResourceMetadata {
@@ -48,7 +75,12 @@ fn owner(owner: ResourceMetadata) -> wire::ResourceMetadata {
 }
 
 fn listener(ProxyListener { name, ports, http3 }: &ProxyListener) -> wire::ProxyListener {
-    let port = |ListenerPort { name, protocol, service_port, container_port }| wire::ListenerPort {
+    let port = |ListenerPort {
+                    name,
+                    protocol,
+                    service_port,
+                    container_port,
+                }| wire::ListenerPort {
         name,
         protocol: protocol.as_str().to_owned(),
         service_port,
@@ -74,7 +106,9 @@ fn metric_sink(sink: &ResolvedMetricSink) -> wire::ResolvedMetricSink {
     } = sink;
     let header = |HttpHeader { name, value }| wire::HttpHeader { name, value };
     wire::ResolvedMetricSink {
-        destination: Some(wire::RouteDestination { settings: destination.settings.iter().map(setting).collect() }),
+        destination: Some(wire::RouteDestination {
+            settings: destination.settings.iter().map(setting).collect(),
+        }),
         authority: authority.clone(),
         headers: headers.iter().cloned().map(header).collect(),
         resource_attributes: resource_attributes.clone(),
@@ -85,7 +119,10 @@ fn metric_sink(sink: &ResolvedMetricSink) -> wire::ResolvedMetricSink {
 
 /// The API has only the endpoints of a destination, and how to verify its certificate. It never carries private keys.
 fn setting(setting: &DestinationSetting) -> wire::DestinationSetting {
-    let endpoint = |it: &DestinationEndpoint| wire::DestinationEndpoint { host: it.host.clone(), port: it.port };
+    let endpoint = |it: &DestinationEndpoint| wire::DestinationEndpoint {
+        host: it.host.clone(),
+        port: it.port,
+    };
     let tls = setting.tls.as_deref().map(|upstream| wire::TlsUpstreamConfig {
         sni: upstream.sni.clone(),
         use_system_trust_store: upstream.use_system_trust_store,
@@ -95,7 +132,10 @@ fn setting(setting: &DestinationSetting) -> wire::DestinationSetting {
             }),
         }),
     });
-    wire::DestinationSetting { endpoints: setting.endpoints.iter().map(endpoint).collect(), tls }
+    wire::DestinationSetting {
+        endpoints: setting.endpoints.iter().map(endpoint).collect(),
+        tls,
+    }
 }
 
 #[cfg(test)]
@@ -116,7 +156,10 @@ mod tests {
         let request = wire::DeleteProxyInfraRequest::decode(encode(&serde_json::from_value(fleet).unwrap())).unwrap();
         let proxy = request.infra.unwrap().proxy.unwrap();
         let config: Value = serde_json::from_slice(&proxy.config).unwrap();
-        assert_eq!((&config["kind"], &config["spec"]["concurrency"]), (&json!("EnvoyProxy"), &json!(3)));
+        assert_eq!(
+            (&config["kind"], &config["spec"]["concurrency"]),
+            (&json!("EnvoyProxy"), &json!(3))
+        );
         let sink = &proxy.resolved_metric_sinks[0];
         let endpoint = &sink.destination.as_ref().unwrap().settings[0].endpoints[0];
         assert_eq!(

@@ -116,9 +116,15 @@ impl ProviderState {
     /// A state without fleets. `rate_limit` is whether the provider has to run a rate limit service.
     pub(super) fn new(rate_limit: bool, now: Instant) -> Self {
         let mut entry = TargetState::new(Bytes::new(), now);
-        let method = if rate_limit { Method::UpdateRateLimit } else { Method::DeleteRateLimit };
+        let method = if rate_limit {
+            Method::UpdateRateLimit
+        } else {
+            Method::DeleteRateLimit
+        };
         entry.schedule(method, &Trace::default(), now);
-        Self { entries: [(None, entry)].into() }
+        Self {
+            entries: [(None, entry)].into(),
+        }
     }
 
     /// Applies a translation. `complete` is whether it was made from all input: otherwise nothing is deleted.
@@ -171,15 +177,35 @@ impl ProviderState {
 
     /// The call that has been due the longest. The caller must report its result to [`ProviderState::done`].
     pub(super) fn next(&self, now: Instant) -> Option<Call> {
-        let due = self.entries.iter().filter(|(_, entry)| entry.due.is_some_and(|due| due <= now));
-        let (target, TargetState { method, request, trace, .. }) = due.min_by_key(|(_, entry)| entry.due)?;
-        Some(Call { target: target.clone(), method: (*method)?, request: request.clone(), trace: trace.clone() })
+        let due = self
+            .entries
+            .iter()
+            .filter(|(_, entry)| entry.due.is_some_and(|due| due <= now));
+        let (
+            target,
+            TargetState {
+                method, request, trace, ..
+            },
+        ) = due.min_by_key(|(_, entry)| entry.due)?;
+        Some(Call {
+            target: target.clone(),
+            method: (*method)?,
+            request: request.clone(),
+            trace: trace.clone(),
+        })
     }
 
     /// Records the result of a call, and logs it unless it repeats the last failure.
     pub(super) fn done(&mut self, call: Call, result: Result<(), String>, now: Instant) {
-        let Call { target, method, request, trace: _ } = call;
-        let Some(entry) = self.entries.get_mut(&target) else { return };
+        let Call {
+            target,
+            method,
+            request,
+            trace: _,
+        } = call;
+        let Some(entry) = self.entries.get_mut(&target) else {
+            return;
+        };
         let ir_key = target.as_deref();
         match &result {
             Ok(()) => info!(ir_key, "the remote infrastructure provider confirmed {}", method.name()),
@@ -202,21 +228,29 @@ impl ProviderState {
 
     /// Whether every call has had a result, or has used up its grace period.
     pub(super) fn is_settled(&self, now: Instant) -> bool {
-        self.entries.values().all(|entry| entry.result.is_some() || entry.grace_until(now).is_none())
+        self.entries
+            .values()
+            .all(|entry| entry.result.is_some() || entry.grace_until(now).is_none())
     }
 
     /// The results for the fleets. The confirmation of an older request applies only during the grace period.
     pub(super) fn results(&self, now: Instant) -> RemoteResults {
         let result = |(target, entry): (&CallTarget, &TargetState)| {
             let is_recent = entry.due.is_none() || entry.grace_until(now).is_some();
-            Some((target.clone()?, entry.result.clone().filter(|result| result.is_err() || is_recent)?))
+            Some((
+                target.clone()?,
+                entry.result.clone().filter(|result| result.is_err() || is_recent)?,
+            ))
         };
         self.entries.iter().filter_map(result).collect()
     }
 
     /// When a grace period ends or, if no call is in flight, the next one is due.
     pub(super) fn wake_at(&self, is_idle: bool, now: Instant) -> Option<Instant> {
-        let times = self.entries.values().flat_map(|entry| [entry.due.filter(|_| is_idle), entry.grace_until(now)]);
+        let times = self
+            .entries
+            .values()
+            .flat_map(|entry| [entry.due.filter(|_| is_idle), entry.grace_until(now)]);
         times.flatten().min()
     }
 }
@@ -263,7 +297,10 @@ mod tests {
         let mut state = ProviderState::new(true, now);
         translate(&mut state, Some(80), true, now);
         assert!(!state.is_settled(now));
-        assert_eq!(confirm(&mut state, now), [Method::UpdateRateLimit, Method::UpdateProxies]);
+        assert_eq!(
+            confirm(&mut state, now),
+            [Method::UpdateRateLimit, Method::UpdateProxies]
+        );
         assert!(state.is_settled(now));
         state
     }
@@ -318,13 +355,19 @@ mod tests {
         let now = Instant::now();
         let mut state = running(now);
         state.on_leadership(now);
-        assert_eq!(confirm(&mut state, now), [Method::UpdateRateLimit, Method::UpdateProxies]);
+        assert_eq!(
+            confirm(&mut state, now),
+            [Method::UpdateRateLimit, Method::UpdateProxies]
+        );
         for (later, deletes) in [(Duration::from_secs(15), true), (DELETION_RETENTION, false)] {
             let mut state = running(now);
             translate(&mut state, None, true, now);
             state.forget_old_deletions(now + later);
             state.on_leadership(now + later);
-            assert_eq!(confirm(&mut state, now + later).contains(&Method::DeleteProxies), deletes);
+            assert_eq!(
+                confirm(&mut state, now + later).contains(&Method::DeleteProxies),
+                deletes
+            );
         }
     }
 }

@@ -27,7 +27,11 @@ pub fn with_results(mut observed: LiveFleetsWatch, mut status: RemoteStatus, tas
     tasks.spawn_endless("remote infrastructure status", async move {
         loop {
             let (fleets, results) = (observed.borrow_and_update().clone(), status.borrow_and_update().clone());
-            publish.send_replace(fleets.zip(results).map(|(fleets, results)| Arc::new(merged(&fleets, &results))));
+            publish.send_replace(
+                fleets
+                    .zip(results)
+                    .map(|(fleets, results)| Arc::new(merged(&fleets, &results))),
+            );
             tokio::select! {
                 () = changed(&mut observed) => {}
                 () = changed(&mut status) => {}

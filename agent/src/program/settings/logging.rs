@@ -26,7 +26,10 @@ const fn of_agent(level: &LogLevel) -> &'static str {
 /// The log level of the configuration, as a filter.
 pub(super) fn log_level(config: &EnvoyGateway) -> String {
     let levels = config.logging.as_ref().map(|logging| &logging.level);
-    let mut filter = levels.and_then(|levels| levels.get("default")).map_or("info", of_agent).to_owned();
+    let mut filter = levels
+        .and_then(|levels| levels.get("default"))
+        .map_or("info", of_agent)
+        .to_owned();
     for (component, modules) in COMPONENTS {
         if let Some(level) = levels.and_then(|levels| levels.get(*component)) {
             for module in *modules {

@@ -127,7 +127,9 @@ impl ProcessEnvironment {
             namespace: variable("ENVOY_GATEWAY_NAMESPACE"),
             dns_domain: variable("KUBERNETES_CLUSTER_DOMAIN"),
             image: variable("GATEWAY_AGENT_IMAGE").unwrap_or_else(|| DEFAULT_IMAGE.to_owned()),
-            pod: variable("POD_NAME").or_else(|| variable("HOSTNAME")).unwrap_or_else(|| "gateway-agent".to_owned()),
+            pod: variable("POD_NAME")
+                .or_else(|| variable("HOSTNAME"))
+                .unwrap_or_else(|| "gateway-agent".to_owned()),
             ipv6_cluster: variable("KUBERNETES_SERVICE_HOST").is_some_and(|host| host.parse::<Ipv6Addr>().is_ok()),
             certificates: Some(PathBuf::from(CERTIFICATES)).filter(|directory| directory.join("tls.crt").exists()),
         }
@@ -152,7 +154,11 @@ impl Settings {
     }
 
     fn new(args: &Args, decoded: DecodedConfig, environment: &ProcessEnvironment) -> anyhow::Result<Self> {
-        let DecodedConfig { config, extras, mut warnings } = decoded;
+        let DecodedConfig {
+            config,
+            extras,
+            mut warnings,
+        } = decoded;
         let mut translation = Config::new(&config);
         if let Some(namespace) = environment.namespace.clone().or(extras.namespace) {
             translation.controller_namespace = namespace;
@@ -160,7 +166,11 @@ impl Settings {
         if let Some(domain) = environment.dns_domain.clone().or(extras.dns_domain) {
             translation.dns_domain = domain;
         }
-        warnings.extend(checks::warnings(&args.config.display().to_string(), &config, &translation)?);
+        warnings.extend(checks::warnings(
+            &args.config.display().to_string(),
+            &config,
+            &translation,
+        )?);
         let remote = RemoteSettings::new(&config, &translation.controller_namespace)?;
         let cluster = runs_in_cluster(&config).then(|| ClusterSettings {
             file: Arc::new(config.clone()),
@@ -171,9 +181,14 @@ impl Settings {
             pod: environment.pod.clone(),
         });
         cluster.as_ref().map_or(Ok(()), ClusterSettings::check_election)?;
-        let (files, host) = if cluster.is_some() { (Vec::new(), None) } else { providers(&config)? };
-        let host =
-            host.map(|host| host_settings(args, host.unwrap_or_default(), environment.home.as_deref())).transpose()?;
+        let (files, host) = if cluster.is_some() {
+            (Vec::new(), None)
+        } else {
+            providers(&config)?
+        };
+        let host = host
+            .map(|host| host_settings(args, host.unwrap_or_default(), environment.home.as_deref()))
+            .transpose()?;
         let metrics_off = config
             .telemetry
             .as_ref()
@@ -182,7 +197,16 @@ impl Settings {
         let xds = config.xds_server.clone().unwrap_or_default();
         let in_cluster = cluster.is_some();
         // In a pod, listen on all interfaces; on a host, only on loopback.
-        let here = |port| SocketAddr::new(if in_cluster { sockets::ANY } else { Ipv4Addr::LOCALHOST.into() }, port);
+        let here = |port| {
+            SocketAddr::new(
+                if in_cluster {
+                    sockets::ANY
+                } else {
+                    Ipv4Addr::LOCALHOST.into()
+                },
+                port,
+            )
+        };
         translation.ipv6_cluster = in_cluster && environment.ipv6_cluster;
         let mounted = environment.certificates.clone().filter(|_| in_cluster);
         let certificates = args.certs_dir.clone().or(mounted);
@@ -211,17 +235,26 @@ impl Settings {
                 Some(PathBuf::from(CLUSTER_MODULES))
             } else {
                 let home = || environment.home.as_ref().map(|home| home.join(HOST_STATE));
-                let state = host.as_ref().map(|host| host.state_dir.clone()).or_else(|| args.state_dir.clone());
+                let state = host
+                    .as_ref()
+                    .map(|host| host.state_dir.clone())
+                    .or_else(|| args.state_dir.clone());
                 state.or_else(home).map(|state| state.join(HOST_MODULES))
             },
             // Without certificates, only Envoys on this machine are served by default.
-            address: args.wasm_address.or_else(|| certificates.as_ref().map(|_| here(MODULE_PORT))),
+            address: args
+                .wasm_address
+                .or_else(|| certificates.as_ref().map(|_| here(MODULE_PORT))),
             allow_private_redirects: args.allow_private_redirects,
             in_cluster,
             insecure_registries: args.insecure_registry.clone(),
         };
         if in_cluster && certificates.is_none() {
-            refuse_plain_text(externals.address, "the Wasm module server", "--wasm-address 127.0.0.1:18002")?;
+            refuse_plain_text(
+                externals.address,
+                "the Wasm module server",
+                "--wasm-address 127.0.0.1:18002",
+            )?;
         }
         Ok(Self {
             files,
@@ -289,12 +322,18 @@ impl Settings {
             (*files != newer.files, "manifest paths"),
             (*cluster != newer.cluster, "Kubernetes provider settings"),
             (*translation != newer.translation, "translation settings"),
-            (*host != newer.host || *remote != newer.remote, "infrastructure provider"),
+            (
+                *host != newer.host || *remote != newer.remote,
+                "infrastructure provider",
+            ),
             (*certificates != newer.certificates, "certificate directory"),
             (*xds_address != newer.xds_address, "xDS address"),
             (*rate_limit != newer.rate_limit, "rate limit service"),
             (*extension_servers != newer.extension_servers, "extension servers"),
-            (*externals != newer.externals, "OIDC discovery and Wasm download settings"),
+            (
+                *externals != newer.externals,
+                "OIDC discovery and Wasm download settings",
+            ),
             (
                 *xds_max_receive_bytes != newer.xds_max_receive_bytes
                     || *xds_max_connection_age != newer.xds_max_connection_age
@@ -328,16 +367,27 @@ fn check_rate_limit(
         Some(cluster) => render(&cluster.infra()).err().unwrap_or_default(),
         None => check(&settings.service, namespace),
     };
-    faults.extend(settings.service.service_settings.as_deref().and_then(|it| of_rate_limit_service(it).err()));
+    faults.extend(
+        settings
+            .service
+            .service_settings
+            .as_deref()
+            .and_then(|it| of_rate_limit_service(it).err()),
+    );
     if faults.is_empty() {
         return Ok(());
     }
-    bail!("{}", faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
+    bail!(
+        "{}",
+        faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+    )
 }
 
 /// In a cluster, rejects a plain-text listener on anything but loopback.
 fn refuse_plain_text(address: Option<SocketAddr>, what: &str, flag: &str) -> anyhow::Result<()> {
-    let Some(address) = address.filter(|address| !address.ip().is_loopback()) else { return Ok(()) };
+    let Some(address) = address.filter(|address| !address.ip().is_loopback()) else {
+        return Ok(());
+    };
     bail!(
         "{what} would listen on {address} in plain text, because there are no certificates in {CERTIFICATES}. Create \
          them with `gateway-agent certgen` and mount the Secret envoy-gateway there, pass another directory with \
@@ -346,11 +396,18 @@ fn refuse_plain_text(address: Option<SocketAddr>, what: &str, flag: &str) -> any
 }
 
 fn admin_address(address: Option<&EnvoyGatewayAdminAddress>) -> anyhow::Result<SocketAddr> {
-    let host = address.and_then(|address| address.host.as_deref()).filter(|host| !host.is_empty());
-    let port = address.and_then(|address| address.port).filter(|port| *port != 0).unwrap_or(19000);
+    let host = address
+        .and_then(|address| address.host.as_deref())
+        .filter(|host| !host.is_empty());
+    let port = address
+        .and_then(|address| address.port)
+        .filter(|port| *port != 0)
+        .unwrap_or(19000);
     let host: IpAddr = match host {
         None | Some("localhost") => IpAddr::V4(Ipv4Addr::LOCALHOST),
-        Some(host) => host.parse().with_context(|| format!("admin.address.host {host} is not an IP address"))?,
+        Some(host) => host
+            .parse()
+            .with_context(|| format!("admin.address.host {host} is not an IP address"))?,
     };
     let port = u16::try_from(port).with_context(|| format!("admin.address.port {port} is not a valid port"))?;
     Ok(SocketAddr::new(host, port))

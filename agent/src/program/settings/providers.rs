@@ -27,12 +27,18 @@ pub struct HostSettings {
 
 /// Whether objects come from a cluster, which is also the default for an empty file.
 pub(super) fn runs_in_cluster(config: &EnvoyGateway) -> bool {
-    config.provider.as_ref().is_none_or(|provider| provider.r#type == ProviderType::Kubernetes)
+    config
+        .provider
+        .as_ref()
+        .is_none_or(|provider| provider.r#type == ProviderType::Kubernetes)
         || (config.runs_on_kubernetes() && config.infra_is_remote())
 }
 
 /// Where objects come from, and whether Envoys run here.
-#[expect(clippy::option_option, reason = "whether this host runs Envoys, and whether it says anything about how")]
+#[expect(
+    clippy::option_option,
+    reason = "whether this host runs Envoys, and whether it says anything about how"
+)]
 pub(super) fn providers(
     config: &EnvoyGateway,
 ) -> anyhow::Result<(Vec<PathBuf>, Option<Option<EnvoyGatewayHostInfrastructureProvider>>)> {
@@ -76,7 +82,12 @@ pub(super) fn host_settings(
     host: EnvoyGatewayHostInfrastructureProvider,
     home: Option<&Path>,
 ) -> anyhow::Result<HostSettings> {
-    let EnvoyGatewayHostInfrastructureProvider { config_home: _, data_home: _, state_home, runtime_dir: _ } = host;
+    let EnvoyGatewayHostInfrastructureProvider {
+        config_home: _,
+        data_home: _,
+        state_home,
+        runtime_dir: _,
+    } = host;
     let state_dir = match (&args.state_dir, state_home, home) {
         (Some(directory), _, _) => directory.clone(),
         (None, Some(directory), _) => PathBuf::from(directory),

@@ -23,7 +23,14 @@ pub(super) struct FileStamp {
 
 impl FileStamp {
     /// The stamp of a path that can't be inspected: it counts as present, and is reread on every scan.
-    const UNREADABLE: Self = Self { device: 0, inode: 0, length: 0, seconds: 0, nanoseconds: 0, is_recent: true };
+    const UNREADABLE: Self = Self {
+        device: 0,
+        inode: 0,
+        length: 0,
+        seconds: 0,
+        nanoseconds: 0,
+        is_recent: true,
+    };
 
     /// The stamp of the file behind `path`, through symbolic links; `None` when there is none.
     fn of(path: &Path) -> Option<Self> {
@@ -32,7 +39,9 @@ impl FileStamp {
             Err(error) => return (!is_absence(&error)).then_some(Self::UNREADABLE),
         };
         let is_recent = metadata.modified().is_ok_and(|modified| {
-            SystemTime::now().duration_since(modified).map_or(true, |age| age < MTIME_RESOLUTION)
+            SystemTime::now()
+                .duration_since(modified)
+                .map_or(true, |age| age < MTIME_RESOLUTION)
         });
         metadata.is_file().then(|| Self {
             device: metadata.dev(),
@@ -46,7 +55,14 @@ impl FileStamp {
 
     /// Whether a file with this stamp, seen before as `earlier`, has to be read again.
     pub(super) fn differs(&self, earlier: &Self) -> bool {
-        earlier.is_recent || Self { is_recent: false, ..*self } != Self { is_recent: false, ..*earlier }
+        earlier.is_recent
+            || Self {
+                is_recent: false,
+                ..*self
+            } != Self {
+                is_recent: false,
+                ..*earlier
+            }
     }
 }
 
@@ -74,13 +90,20 @@ pub(super) fn list_files(paths: &[PathBuf]) -> FileListing {
     for path in paths {
         match std::fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
             Ok(entries) => {
-                let files = entries.into_iter().map(|entry| entry.path()).filter(|path| is_watched_file(path));
-                found.files.extend(files.filter_map(|path| FileStamp::of(&path).map(|stamp| (path, stamp))));
+                let files = entries
+                    .into_iter()
+                    .map(|entry| entry.path())
+                    .filter(|path| is_watched_file(path));
+                found
+                    .files
+                    .extend(files.filter_map(|path| FileStamp::of(&path).map(|stamp| (path, stamp))));
             }
             Err(error) if is_absence(&error) && is_manifest(path) => {
                 // A removed file counts as deleted; a missing directory may only be moved or unmounted.
                 found.absent.insert(path.clone());
-                found.unreadable.extend(path.parent().filter(|folder| is_missing(folder)).map(Path::to_owned));
+                found
+                    .unreadable
+                    .extend(path.parent().filter(|folder| is_missing(folder)).map(Path::to_owned));
             }
             Err(error) if error.kind() != ErrorKind::NotADirectory => {
                 found.absent.extend(is_absence(&error).then(|| path.clone()));
@@ -89,7 +112,9 @@ pub(super) fn list_files(paths: &[PathBuf]) -> FileListing {
                 found.files.insert(path.clone(), FileStamp::UNREADABLE);
             }
             Err(_) => {
-                found.files.extend(FileStamp::of(path).map(|stamp| (path.clone(), stamp)));
+                found
+                    .files
+                    .extend(FileStamp::of(path).map(|stamp| (path.clone(), stamp)));
             }
         }
     }
@@ -108,12 +133,18 @@ fn is_missing(folder: &Path) -> bool {
 
 /// Whether a file in a watched directory is read: it has a manifest extension and isn't hidden or an editor's backup.
 fn is_watched_file(path: &Path) -> bool {
-    let hidden = path.file_name().and_then(|name| name.to_str()).is_none_or(|name| name.starts_with('.'));
+    let hidden = path
+        .file_name()
+        .and_then(|name| name.to_str())
+        .is_none_or(|name| name.starts_with('.'));
     !hidden && is_manifest(path)
 }
 
 fn is_manifest(path: &Path) -> bool {
-    matches!(path.extension().and_then(|suffix| suffix.to_str()), Some("yaml" | "yml" | "json"))
+    matches!(
+        path.extension().and_then(|suffix| suffix.to_str()),
+        Some("yaml" | "yml" | "json")
+    )
 }
 
 /// The directories to watch for changes to `paths`, each with its current device and inode.
@@ -121,7 +152,13 @@ pub(super) fn folders(paths: &[PathBuf]) -> BTreeMap<PathBuf, (u64, u64)> {
     let mut folders = BTreeMap::new();
     for path in paths {
         // The parent directory gets the event when the path itself is replaced.
-        let above = path.parent().map(|parent| if parent.as_os_str().is_empty() { Path::new(".") } else { parent });
+        let above = path.parent().map(|parent| {
+            if parent.as_os_str().is_empty() {
+                Path::new(".")
+            } else {
+                parent
+            }
+        });
         for folder in above.into_iter().chain(path.is_dir().then_some(path.as_path())) {
             if let Ok(metadata) = std::fs::metadata(folder) {
                 folders.insert(folder.to_owned(), (metadata.dev(), metadata.ino()));

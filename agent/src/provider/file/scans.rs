@@ -30,7 +30,9 @@ impl ScanRequests {
             ours = *count;
         });
         let mut finished = self.finished.subscribe();
-        let found = finished.wait_for(|last| last.as_ref().is_some_and(|(count, _)| *count >= ours)).await;
+        let found = finished
+            .wait_for(|last| last.as_ref().is_some_and(|(count, _)| *count >= ours))
+            .await;
         let found = found.ok().and_then(|last| last.clone());
         found.map_or_else(|| Err("the agent is stopping".to_owned()), |(_, scanned)| scanned)
     }

@@ -119,12 +119,20 @@ impl FileStore {
     pub(super) fn rescan_at(&self, now: Instant) -> Option<Instant> {
         let start = self.began.checked_add(REMOVAL_DELAY);
         // An overdue file was skipped because it is being written.
-        self.files.values().filter_map(FileState::rescan_at).chain(start).filter(|at| *at > now).min()
+        self.files
+            .values()
+            .filter_map(FileState::rescan_at)
+            .chain(start)
+            .filter(|at| *at > now)
+            .min()
     }
 
     /// Whether the file at `path` is due for a reread even though it looks unchanged.
     pub(super) fn is_due(&self, path: &Path, now: Instant) -> bool {
-        self.files.get(path).and_then(FileState::rescan_at).is_some_and(|at| at <= now)
+        self.files
+            .get(path)
+            .and_then(FileState::rescan_at)
+            .is_some_and(|at| at <= now)
     }
 
     /// Whether the file at `path` was ever read.
@@ -136,7 +144,10 @@ impl FileStore {
     pub(super) fn is_valid(&self, path: &Path) -> bool {
         let is_whole = |file: &FileState| {
             file.errors.is_empty()
-                && file.objects.values().all(|it| it.presence != Presence::LastValid && it.validation_errors.is_empty())
+                && file
+                    .objects
+                    .values()
+                    .all(|it| it.presence != Presence::LastValid && it.validation_errors.is_empty())
         };
         self.files.get(path).is_some_and(is_whole)
     }
@@ -150,7 +161,15 @@ impl FileStore {
         );
         let presence = Presence::Removed(now.checked_sub(REMOVAL_DELAY).unwrap_or(now));
         objects.values_mut().for_each(|entry| entry.presence = presence);
-        self.replace(path, &BTreeMap::new(), FileState { objects, was_valid: true, ..FileState::default() });
+        self.replace(
+            path,
+            &BTreeMap::new(),
+            FileState {
+                objects,
+                was_valid: true,
+                ..FileState::default()
+            },
+        );
     }
 
     /// Records the current content of `path`, or its read error. Returns whether anything changed.
@@ -192,11 +211,17 @@ impl FileStore {
                 .filter(|it| it.validation_errors.is_empty() && !entry.validation_errors.is_empty())
             {
                 warnings.retain(|it| {
-                    !entry.validation_errors.iter().any(|why| (&why.object, &why.path) == (&it.object, &it.path))
+                    !entry
+                        .validation_errors
+                        .iter()
+                        .any(|why| (&why.object, &why.path) == (&it.object, &it.path))
                 });
                 entry.validation_errors.retain(|why| !errors.contains(why));
                 errors.append(&mut entry.validation_errors);
-                *entry = FileObject { presence: Presence::LastValid, ..before.clone() };
+                *entry = FileObject {
+                    presence: Presence::LastValid,
+                    ..before.clone()
+                };
                 continue;
             }
             // Equal content keeps the older value.
@@ -212,9 +237,19 @@ impl FileStore {
                 Presence::Removed(since) => Presence::Removed(since),
                 Presence::Present | Presence::LastValid => Presence::Removed(now),
             };
-            new.entry(identity.clone()).or_insert_with(|| FileObject { presence, ..before.clone() });
+            new.entry(identity.clone()).or_insert_with(|| FileObject {
+                presence,
+                ..before.clone()
+            });
         }
-        let file = FileState { content: hash, objects: new, errors, warnings, was_valid, gone: None };
+        let file = FileState {
+            content: hash,
+            objects: new,
+            errors,
+            warnings,
+            was_valid,
+            gone: None,
+        };
         self.replace(path, &old.objects, file);
         self.remove_expired(path, now);
         true
@@ -222,7 +257,9 @@ impl FileStore {
 
     /// Records that there is no file at `path`. Returns whether anything changed.
     pub(super) fn file_removed(&mut self, path: &Path, now: Instant) -> bool {
-        let Some(old) = self.files.remove(path) else { return false };
+        let Some(old) = self.files.remove(path) else {
+            return false;
+        };
         let since = old.gone.unwrap_or(now);
         if since.checked_add(REMOVAL_DELAY).is_none_or(|at| at <= now) {
             self.replace(path, &old.objects, FileState::default());
@@ -230,7 +267,13 @@ impl FileStore {
             return true;
         }
         let left = |(identity, entry): (&ObjectIdentity, &FileObject)| {
-            (identity.clone(), FileObject { presence: Presence::Removed(since), ..entry.clone() })
+            (
+                identity.clone(),
+                FileObject {
+                    presence: Presence::Removed(since),
+                    ..entry.clone()
+                },
+            )
         };
         let file = FileState {
             objects: old.objects.iter().map(left).collect(),
@@ -247,9 +290,12 @@ impl FileStore {
         if !self.is_due(path, now) {
             return false;
         }
-        let Some(mut file) = self.files.remove(path) else { return false };
+        let Some(mut file) = self.files.remove(path) else {
+            return false;
+        };
         let old = file.objects.clone();
-        file.objects.retain(|_, entry| entry.removal_due().is_none_or(|at| at > now));
+        file.objects
+            .retain(|_, entry| entry.removal_due().is_none_or(|at| at > now));
         self.replace(path, &old, file);
         true
     }
@@ -272,7 +318,10 @@ impl FileStore {
         for (identity, entry) in &file.objects {
             if touched.contains(identity) || !old.contains_key(identity) {
                 let definer = (entry.is_stale(), Reverse(Arc::clone(&shared_path)));
-                let definers = self.definers.entry(identity.clone()).or_insert_with(|| Vec::with_capacity(1));
+                let definers = self
+                    .definers
+                    .entry(identity.clone())
+                    .or_insert_with(|| Vec::with_capacity(1));
                 if let Err(at) = definers.binary_search(&definer) {
                     definers.insert(at, definer);
                 }
@@ -290,11 +339,30 @@ impl FileStore {
             let definer = definers.and_then(|definers| definers.first());
             match definer.and_then(|(_, Reverse(path))| Some((path, self.files.get(&**path)?.objects.get(&identity)?)))
             {
-                Some((path, FileObject { object, line, presence, validation_errors: _ })) => {
+                Some((
+                    path,
+                    FileObject {
+                        object,
+                        line,
+                        presence,
+                        validation_errors: _,
+                    },
+                )) => {
                     self.resources.insert(object.clone());
-                    let file = if *path == shared_path { Arc::clone(&name) } else { path.display().to_string().into() };
+                    let file = if *path == shared_path {
+                        Arc::clone(&name)
+                    } else {
+                        path.display().to_string().into()
+                    };
                     let is_kept = *presence == Presence::LastValid;
-                    self.origins.insert(identity, Origin { file, line: *line, is_kept });
+                    self.origins.insert(
+                        identity,
+                        Origin {
+                            file,
+                            line: *line,
+                            is_kept,
+                        },
+                    );
                 }
                 None => {
                     self.resources.remove_key(identity.0, &identity.1);
@@ -312,10 +380,15 @@ impl FileStore {
 
     /// The current objects, with their origins, errors and warnings.
     pub(super) fn loaded(&self, complete: bool) -> LoadedObjects {
-        let mut warnings: Vec<ManifestFinding> =
-            self.files.values().flat_map(|file| file.warnings.iter().cloned()).collect();
+        let mut warnings: Vec<ManifestFinding> = self
+            .files
+            .values()
+            .flat_map(|file| file.warnings.iter().cloned())
+            .collect();
         for identity in &self.contested {
-            let Some(Origin { file, line, is_kept: _ }) = self.origins.get(identity) else { continue };
+            let Some(Origin { file, line, is_kept: _ }) = self.origins.get(identity) else {
+                continue;
+            };
             let others = self.definers.get(identity).into_iter().flatten().skip(1);
             for (_, Reverse(path)) in others.filter(|(is_stale, _)| !is_stale) {
                 let entry = self.files.get(&**path).and_then(|file| file.objects.get(identity));
@@ -325,7 +398,11 @@ impl FileStore {
         LoadedObjects {
             resources: Arc::new(self.resources.clone()),
             origins: self.origins.clone(),
-            errors: self.files.values().flat_map(|file| file.errors.iter().cloned()).collect(),
+            errors: self
+                .files
+                .values()
+                .flat_map(|file| file.errors.iter().cloned())
+                .collect(),
             warnings: warnings.into(),
             earlier: None,
             complete,
@@ -337,7 +414,11 @@ impl FileState {
     /// When to reread the file in order to remove missing objects.
     fn rescan_at(&self) -> Option<Instant> {
         let gone = self.gone.and_then(|since| since.checked_add(REMOVAL_DELAY));
-        self.objects.values().filter_map(FileObject::removal_due).chain(gone).min()
+        self.objects
+            .values()
+            .filter_map(FileObject::removal_due)
+            .chain(gone)
+            .min()
     }
 }
 
@@ -345,15 +426,41 @@ impl FileState {
 fn split_decoded(
     path: &Path,
     decoded: DecodedFile,
-) -> (BTreeMap<ObjectIdentity, FileObject>, Vec<ManifestFinding>, Vec<ManifestFinding>) {
+) -> (
+    BTreeMap<ObjectIdentity, FileObject>,
+    Vec<ManifestFinding>,
+    Vec<ManifestFinding>,
+) {
     // The agent's own configuration is the one it was started with.
-    let DecodedFile { objects, configurations: _, mut warnings, errors, foreign: _ } = decoded;
+    let DecodedFile {
+        objects,
+        configurations: _,
+        mut warnings,
+        errors,
+        foreign: _,
+    } = decoded;
     let mut found = BTreeMap::new();
-    for DecodedObject { object, line, document: _, refused: validation_errors } in objects {
+    for DecodedObject {
+        object,
+        line,
+        document: _,
+        refused: validation_errors,
+    } in objects
+    {
         let identity = (object.kind(), object.key());
-        let entry = FileObject { object, line, presence: Presence::Present, validation_errors };
+        let entry = FileObject {
+            object,
+            line,
+            presence: Presence::Present,
+            validation_errors,
+        };
         if let Some(before) = found.insert(identity.clone(), entry) {
-            warnings.push(overruled(path, before.line, &identity, &format!("{}:{line}", path.display())));
+            warnings.push(overruled(
+                path,
+                before.line,
+                &identity,
+                &format!("{}:{line}", path.display()),
+            ));
         }
     }
     (found, errors, warnings)
@@ -363,7 +470,15 @@ fn split_decoded(
 fn empty_file_error(path: &Path) -> ManifestFinding {
     let message = "the file no longer contains any objects; delete the file to remove them".to_owned();
     let file = path.display().to_string();
-    ManifestFinding { file, line: 1, document: 0, object: None, path: String::new(), message, instead: None }
+    ManifestFinding {
+        file,
+        line: 1,
+        document: 0,
+        object: None,
+        path: String::new(),
+        message,
+        instead: None,
+    }
 }
 
 /// The warning for an object at `line` of `path` that is overridden by the definition at `place`.
@@ -373,7 +488,17 @@ fn overruled(path: &Path, line: usize, (kind, key): &ObjectIdentity, place: &str
 
 fn unreadable(file: String, error: String) -> DecodedFile {
     let message = format!("can't read the file: {error}");
-    let finding =
-        ManifestFinding { file, line: 1, document: 0, object: None, path: String::new(), message, instead: None };
-    DecodedFile { errors: vec![finding], ..DecodedFile::default() }
+    let finding = ManifestFinding {
+        file,
+        line: 1,
+        document: 0,
+        object: None,
+        path: String::new(),
+        message,
+        instead: None,
+    };
+    DecodedFile {
+        errors: vec![finding],
+        ..DecodedFile::default()
+    }
 }

@@ -33,9 +33,22 @@ async fn start_with_last_valid(path: &Path, memory: LastValidFiles) -> RunningPr
     let time = ManualClock::new();
     let (sender, mut loaded) = channel(None);
     let paths = vec![path.to_owned()];
-    tokio::spawn(watch::run(paths, Vec::new(), memory, scans.clone(), sender, time.clock(), stop.clone()));
+    tokio::spawn(watch::run(
+        paths,
+        Vec::new(),
+        memory,
+        scans.clone(),
+        sender,
+        time.clock(),
+        stop.clone(),
+    ));
     loaded.wait_for(Option::is_some).await.unwrap();
-    RunningProvider { loaded, scans, time, _stop: stop.drop_guard() }
+    RunningProvider {
+        loaded,
+        scans,
+        time,
+        _stop: stop.drop_guard(),
+    }
 }
 
 /// The provider without its watcher: the test decides when a scan happens.
@@ -50,7 +63,11 @@ impl ScannedFiles {
         let time = ManualClock::new();
         let mut scanner = Scanner::new(&[path.to_owned()], Vec::new(), LastValidFiles::default(), time.clock());
         let loaded = scanner.scan(&BTreeSet::new(), &BTreeSet::new()).unwrap();
-        Self { scanner, time, loaded: Arc::new(loaded) }
+        Self {
+            scanner,
+            time,
+            loaded: Arc::new(loaded),
+        }
     }
 
     /// The objects after a scan.
@@ -74,13 +91,22 @@ fn namespace(name: &str) -> String {
 }
 
 fn names(loaded: &LoadedObjects) -> Vec<String> {
-    loaded.resources.namespaces().iter().map(|namespace| namespace.metadata.name.clone()).collect()
+    loaded
+        .resources
+        .namespaces()
+        .iter()
+        .map(|namespace| namespace.metadata.name.clone())
+        .collect()
 }
 
 impl RunningProvider {
     /// Stops watching, and waits until no scan is under way any more.
     async fn end(self) {
-        let Self { mut loaded, _stop: stop, .. } = self;
+        let Self {
+            mut loaded,
+            _stop: stop,
+            ..
+        } = self;
         drop(stop);
         while loaded.changed().await.is_ok() {}
     }
@@ -93,7 +119,11 @@ impl RunningProvider {
                 return now;
             }
             self.time.advance(REMOVAL_DELAY);
-            let what = format!("{wanted:?} instead of {:?} with the errors {:?}", names(&now), now.errors);
+            let what = format!(
+                "{wanted:?} instead of {:?} with the errors {:?}",
+                names(&now),
+                now.errors
+            );
             completed(&what, self.loaded.changed()).await.unwrap();
         }
     }
@@ -106,7 +136,10 @@ impl RunningProvider {
 
     /// Whether a scan that begins now skips a file that is being written.
     async fn scan_skips_a_file(&self) -> bool {
-        self.scans.scan().await.is_err_and(|why| why.ends_with("is still being written"))
+        self.scans
+            .scan()
+            .await
+            .is_err_and(|why| why.ends_with("is still being written"))
     }
 }
 
@@ -173,8 +206,17 @@ async fn a_broken_file_keeps_its_last_good_objects_and_no_others() {
     replace(&b, &namespace("b2"));
     let loaded = watched.wait_for(&["a1", "a2", "b2"]).await;
     let errors: Vec<String> = loaded.errors.iter().map(ToString::to_string).collect();
-    assert!(errors.iter().any(|error| error.starts_with(&format!("{}:", a.display()))), "{errors:?}");
-    assert!(loaded.origins.len() == 3 && loaded.warnings.is_empty(), "{:?}", loaded.warnings);
+    assert!(
+        errors
+            .iter()
+            .any(|error| error.starts_with(&format!("{}:", a.display()))),
+        "{errors:?}"
+    );
+    assert!(
+        loaded.origins.len() == 3 && loaded.warnings.is_empty(),
+        "{:?}",
+        loaded.warnings
+    );
 
     replace(&a, &namespace("a1"));
     let loaded = watched.wait_for(&["a1", "b2"]).await;
@@ -195,14 +237,19 @@ fn load_is_incomplete_while_a_file_has_never_been_valid() {
 async fn duplicate_object_uses_the_last_file_and_falls_back_to_the_other() {
     let folder = tempfile::tempdir().unwrap();
     // A name with " copy" sorts before the original name.
-    let (copy, file) = (folder.path().join("routes copy.yaml"), folder.path().join("routes.yaml"));
+    let (copy, file) = (
+        folder.path().join("routes copy.yaml"),
+        folder.path().join("routes.yaml"),
+    );
     std::fs::write(&file, namespace("same")).unwrap();
     std::fs::write(&copy, namespace("same")).unwrap();
     let mut watched = start_provider(folder.path()).await;
     let loaded = watched.wait_for(&["same"]).await;
     let warnings: Vec<String> = loaded.warnings.iter().map(ToString::to_string).collect();
     assert!(
-        warnings.iter().any(|it| it.contains("copy.yaml:1") && it.contains("routes.yaml:1, which")),
+        warnings
+            .iter()
+            .any(|it| it.contains("copy.yaml:1") && it.contains("routes.yaml:1, which")),
         "{warnings:?}"
     );
     std::fs::remove_file(&file).unwrap();
@@ -220,7 +267,12 @@ async fn unchanged_object_keeps_its_arc_when_its_file_changes() {
     let before = watched.wait_for(&["a", "b"]).await;
     replace(&file, &(namespace("a") + &namespace("b") + &namespace("c")));
     let after = watched.wait_for(&["a", "b", "c"]).await;
-    for (old, new) in before.resources.namespaces().iter().zip(after.resources.namespaces().iter()) {
+    for (old, new) in before
+        .resources
+        .namespaces()
+        .iter()
+        .zip(after.resources.namespaces().iter())
+    {
         assert!(Arc::ptr_eq(old, new));
     }
 }
@@ -234,7 +286,10 @@ async fn a_file_is_not_read_while_it_is_being_written() {
     let mut watched = start_provider(folder.path()).await;
     watched.wait_for(&["a", "b"]).await;
     let mut file = std::fs::File::create(&path).unwrap();
-    until("the watcher reports the write", async || watched.scan_skips_a_file().await).await;
+    until("the watcher reports the write", async || {
+        watched.scan_skips_a_file().await
+    })
+    .await;
     for name in ["a", "b"] {
         // Each write is a complete document, so only the open file shows that more follows.
         file.write_all(namespace(name).as_bytes()).unwrap();
@@ -311,13 +366,22 @@ fn emptied_file_keeps_its_objects_and_reports_an_error() {
     assert_eq!(names(&loaded), ["a", "b"]);
     let errors: Vec<String> = loaded.errors.iter().map(ToString::to_string).collect();
     assert!(
-        errors.iter().any(|error| error.contains("a.yaml:1: the file no longer contains any objects")),
+        errors
+            .iter()
+            .any(|error| error.contains("a.yaml:1: the file no longer contains any objects")),
         "{errors:?}"
     );
     std::fs::write(&path, namespace("a")).unwrap();
     // A file that was just modified is reread by every scan. This one is reread only because a removal is due.
-    std::fs::File::open(&path).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
-    assert_eq!(names(&files.after(REMOVAL_DELAY / 2)), ["a", "b"], "the writer may not have finished");
+    std::fs::File::open(&path)
+        .unwrap()
+        .set_modified(SystemTime::UNIX_EPOCH)
+        .unwrap();
+    assert_eq!(
+        names(&files.after(REMOVAL_DELAY / 2)),
+        ["a", "b"],
+        "the writer may not have finished"
+    );
     let loaded = files.after(REMOVAL_DELAY / 2);
     assert_eq!(names(&loaded), ["a"]);
     assert!(loaded.errors.is_empty());
@@ -342,7 +406,14 @@ fn briefly_missing_or_unreadable_file_keeps_its_objects() {
     std::os::unix::fs::symlink("a.yaml", &path).unwrap();
     let loaded = files.after(2 * REMOVAL_DELAY);
     assert_eq!(names(&loaded), ["a", "b", "c"]);
-    assert!(loaded.errors.iter().any(|error| error.message.contains("can't read the file")), "{:?}", loaded.errors);
+    assert!(
+        loaded
+            .errors
+            .iter()
+            .any(|error| error.message.contains("can't read the file")),
+        "{:?}",
+        loaded.errors
+    );
 }
 
 #[test]
@@ -357,7 +428,15 @@ fn object_moved_to_another_file_takes_effect_at_once() {
     std::fs::write(&b, labelled("new")).unwrap();
     let loaded = files.scan();
     assert_eq!(names(&loaded), ["n"]);
-    let labels = loaded.resources.namespaces().iter().next().unwrap().metadata.labels.clone();
+    let labels = loaded
+        .resources
+        .namespaces()
+        .iter()
+        .next()
+        .unwrap()
+        .metadata
+        .labels
+        .clone();
     assert_eq!(labels.get("l").map(AsRef::as_ref), Some("new"));
     assert!(loaded.warnings.is_empty(), "{:?}", loaded.warnings);
 }
@@ -368,9 +447,15 @@ fn object_with_mistyped_kind_keeps_its_previous_version() {
     let path = folder.path().join("a.yaml");
     std::fs::write(&path, namespace("a") + &namespace("b")).unwrap();
     let mut files = ScannedFiles::new(folder.path());
-    replace(&path, &(namespace("a").replace("Namespace", "Namespice") + &namespace("b")));
+    replace(
+        &path,
+        &(namespace("a").replace("Namespace", "Namespice") + &namespace("b")),
+    );
     assert_eq!(names(&files.after(2 * REMOVAL_DELAY)), ["a", "b"]);
-    replace(&path, &(namespace("a") + &namespace("b")).replace("Namespace", "NameSpace"));
+    replace(
+        &path,
+        &(namespace("a") + &namespace("b")).replace("Namespace", "NameSpace"),
+    );
     let loaded = files.after(2 * REMOVAL_DELAY);
     assert_eq!(names(&loaded), ["a", "b"]);
     assert!(loaded.errors.is_empty(), "the file isn't empty: {:?}", loaded.errors);
@@ -393,7 +478,10 @@ async fn policy_that_fails_validation_keeps_its_previous_version() {
     let mut watched = start_provider(folder.path()).await;
     let spec = |loaded: &LoadedObjects, name: &str| {
         let policies = loaded.resources.raw_objects();
-        let found = policies.iter().find(|it| *it.id.key.name == *name).map(|it| it.spec.to_string());
+        let found = policies
+            .iter()
+            .find(|it| *it.id.key.name == *name)
+            .map(|it| it.spec.to_string());
         found.unwrap_or_default()
     };
     let loaded = watched.wait_for(&["a"]).await;
@@ -403,7 +491,10 @@ async fn policy_that_fails_validation_keeps_its_previous_version() {
         ("b", &["a", "b"][..], "requestReceivedTimeout: 30"),
         ("c", &["a", "b", "c"][..], "requestRecievedTimeout: 30s"),
     ] {
-        replace(&path, &(namespace(name) + &policy("old", mistake) + &policy("new", mistake)));
+        replace(
+            &path,
+            &(namespace(name) + &policy("old", mistake) + &policy("new", mistake)),
+        );
         let loaded = watched.wait_for(there).await;
         assert_eq!(spec(&loaded, "old"), before);
         assert_eq!(loaded.errors.len(), 1, "{:?}", loaded.errors);
@@ -411,7 +502,11 @@ async fn policy_that_fails_validation_keeps_its_previous_version() {
     }
     replace(&path, &(namespace("d") + &policy("old", "requestReceivedTimeout: 7s")));
     let loaded = watched.wait_for(&["d"]).await;
-    assert!(spec(&loaded, "old").contains("7s") && loaded.errors.is_empty(), "{:?}", loaded.errors);
+    assert!(
+        spec(&loaded, "old").contains("7s") && loaded.errors.is_empty(),
+        "{:?}",
+        loaded.errors
+    );
 }
 
 #[tokio::test]
@@ -448,7 +543,10 @@ async fn reading_files_triggers_no_watch_event() {
 
 #[test]
 fn relative_path_is_made_absolute_as_in_watch_events() {
-    assert_eq!(super::scan::absolute_path(Path::new("./a.yaml")), std::env::current_dir().unwrap().join("a.yaml"));
+    assert_eq!(
+        super::scan::absolute_path(Path::new("./a.yaml")),
+        std::env::current_dir().unwrap().join("a.yaml")
+    );
 }
 
 #[tokio::test]
@@ -470,7 +568,10 @@ async fn file_that_is_invalid_at_start_uses_its_last_valid_copy() {
     assert!(earlier.get("Namespace", &ObjectKey::new("", "c")).is_some() && earlier.len() == 3);
     second.end().await;
     replace(&path, &namespace("b"));
-    start_with_last_valid(folder.path(), memory).await.wait_for(&["b", "d"]).await;
+    start_with_last_valid(folder.path(), memory)
+        .await
+        .wait_for(&["b", "d"])
+        .await;
 }
 
 #[tokio::test]
@@ -484,8 +585,21 @@ async fn a_file_that_exceeds_a_limit_keeps_its_previous_objects() {
         let loaded = watched.published(limit, is_refused).await;
         assert_eq!(names(&loaded), ["one"]);
     };
-    replace(&file, &format!("{}a: &a {}\nb: [{}]", namespace("two"), "x".repeat(100_000), "*a,".repeat(2000)));
+    replace(
+        &file,
+        &format!(
+            "{}a: &a {}\nb: [{}]",
+            namespace("two"),
+            "x".repeat(100_000),
+            "*a,".repeat(2000)
+        ),
+    );
     refused_with("aliases expand to more than the limit of 128 MiB").await;
-    std::fs::File::options().write(true).open(&file).unwrap().set_len(1 << 30).unwrap();
+    std::fs::File::options()
+        .write(true)
+        .open(&file)
+        .unwrap()
+        .set_len(1 << 30)
+        .unwrap();
     refused_with("larger than the limit of 128 MiB").await;
 }

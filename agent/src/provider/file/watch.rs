@@ -171,18 +171,26 @@ impl Watcher {
         if let Err(error) = &made {
             warn!(%error, "file change notifications are unavailable; polling every {} s", RESCAN_INTERVAL.as_secs());
         }
-        Self { notify: made.ok(), watched: BTreeMap::new() }
+        Self {
+            notify: made.ok(),
+            watched: BTreeMap::new(),
+        }
     }
 
     /// Watches the directories of `paths`, and renews the watch of any directory that was replaced.
     pub(super) fn watch(&mut self, paths: &[PathBuf]) {
         let Some(notify) = &mut self.notify else { return };
         let folders = folders(paths);
-        for gone in self.watched.keys().filter(|folder| folders.get(*folder) != self.watched.get(*folder)) {
+        for gone in self
+            .watched
+            .keys()
+            .filter(|folder| folders.get(*folder) != self.watched.get(*folder))
+        {
             // The watch ended with its folder, or will now.
             drop(notify.unwatch(&absolute_path(gone)));
         }
-        self.watched.retain(|folder, identity| folders.get(folder) == Some(identity));
+        self.watched
+            .retain(|folder, identity| folders.get(folder) == Some(identity));
         for (folder, identity) in folders {
             if self.watched.contains_key(&folder) {
                 continue;
@@ -269,8 +277,11 @@ impl Scanner {
             self.stamps.remove(&path);
         }
         let mut files: Vec<_> = found.files.into_iter().collect();
-        self.skipped =
-            files.iter().map(|(path, _)| path).find(|path| being_written.contains(&absolute_path(path))).cloned();
+        self.skipped = files
+            .iter()
+            .map(|(path, _)| path)
+            .find(|path| being_written.contains(&absolute_path(path)))
+            .cloned();
         files.retain(|(path, stamp)| {
             let name = absolute_path(path);
             let same = self.stamps.get(path).is_some_and(|earlier| !stamp.differs(earlier));
@@ -288,7 +299,9 @@ impl Scanner {
         }
         for (path, stamp) in files {
             let content = crate::program::input_file::read(&path);
-            let differs = self.store.read(&path, content.as_deref().map_err(ToString::to_string), now);
+            let differs = self
+                .store
+                .read(&path, content.as_deref().map_err(ToString::to_string), now);
             if differs && let Some(content) = content.ok().filter(|_| self.store.is_valid(&path)) {
                 self.last_valid.save(&path, &content);
             }
@@ -302,7 +315,10 @@ impl Scanner {
         if complete {
             self.earlier = None;
         }
-        has_changed.then(|| LoadedObjects { earlier: self.earlier.clone(), ..self.store.loaded(complete) })
+        has_changed.then(|| LoadedObjects {
+            earlier: self.earlier.clone(),
+            ..self.store.loaded(complete)
+        })
     }
 }
 

@@ -58,7 +58,14 @@ pub(super) fn decode(watched: &WatchedKind, mut value: Value) -> Option<WatchedO
         tracing::warn!(kind = watched.kind, object = %key, field, "unknown field: this agent version does not support it");
     }
     let attachment = Attachment::of(watched.row, &value);
-    Some(WatchedObject { key, status: seen, version, secrets, attachment, result })
+    Some(WatchedObject {
+        key,
+        status: seen,
+        version,
+        secrets,
+        attachment,
+        result,
+    })
 }
 
 /// Which object this is.
@@ -84,5 +91,7 @@ fn trim(value: &mut Value) -> Option<String> {
     if let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) {
         annotations.remove(LAST_APPLIED);
     }
-    metadata.remove("resourceVersion").and_then(|version| version.as_str().map(str::to_owned))
+    metadata
+        .remove("resourceVersion")
+        .and_then(|version| version.as_str().map(str::to_owned))
 }

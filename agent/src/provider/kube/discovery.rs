@@ -55,7 +55,10 @@ pub(super) async fn of_extension(
     let GroupVersionKind { group, version, kind } = gvk;
     match client.list_api_group_resources(&format!("{group}/{version}")).await {
         Ok(list) => {
-            let found = list.resources.iter().find(|resource| resource.kind == *kind && !resource.name.contains('/'));
+            let found = list
+                .resources
+                .iter()
+                .find(|resource| resource.kind == *kind && !resource.name.contains('/'));
             Ok(found.map(|resource| for_extension(gvk, &resource.name, resource.namespaced)))
         }
         Err(Error::Api(status)) if status.code == 404 => Ok(None),
@@ -66,24 +69,45 @@ pub(super) async fn of_extension(
 impl WatchPlan {
     /// Adds an extension server's kind.
     pub(super) fn add(&mut self, watched: &'static WatchedKind, namespaces: &[Arc<str>]) {
-        let Some(version) = watched.versions.first() else { return };
+        let Some(version) = watched.versions.first() else {
+            return;
+        };
         let everywhere = !watched.namespaced || namespaces.is_empty();
-        let places: Vec<Option<Arc<str>>> =
-            if everywhere { vec![None] } else { namespaces.iter().cloned().map(Some).collect() };
-        self.watches.extend(places.into_iter().map(|place| (watched.source(place), (watched, *version))));
+        let places: Vec<Option<Arc<str>>> = if everywhere {
+            vec![None]
+        } else {
+            namespaces.iter().cloned().map(Some).collect()
+        };
+        self.watches.extend(
+            places
+                .into_iter()
+                .map(|place| (watched.source(place), (watched, *version))),
+        );
     }
 
     /// Also watches the infrastructure kinds in `namespace`, unless they are watched everywhere.
     pub(super) fn add_infrastructure(&mut self, namespace: &Arc<str>) {
         let is_limited = |source: &WatchScope| source.namespace.is_some() && INFRASTRUCTURE.contains(&source.kind);
-        let limited: Vec<_> = self.watches.iter().filter(|(source, _)| is_limited(source)).map(|(_, it)| *it).collect();
-        self.watches.extend(limited.into_iter().map(|it| (it.0.source(Some(Arc::clone(namespace))), it)));
+        let limited: Vec<_> = self
+            .watches
+            .iter()
+            .filter(|(source, _)| is_limited(source))
+            .map(|(_, it)| *it)
+            .collect();
+        self.watches.extend(
+            limited
+                .into_iter()
+                .map(|it| (it.0.source(Some(Arc::clone(namespace))), it)),
+        );
     }
 
     /// Records that an extension server's kind is missing.
     pub(super) fn add_missing(&mut self, gvk: &GroupVersionKind) {
         let GroupVersionKind { group, version, kind } = gvk;
-        self.missing.push(missing_crd_finding(&format!("the extension server for {group}/{version}"), &[kind]));
+        self.missing.push(missing_crd_finding(
+            &format!("the extension server for {group}/{version}"),
+            &[kind],
+        ));
     }
 }
 
@@ -100,16 +124,25 @@ pub(super) async fn retain_listable_kinds(
 ) -> Result<(), Error> {
     let mut gone: BTreeSet<&str> = BTreeSet::new();
     for (source, watched, version) in watched {
-        let is_listed = served.get(&(watched.group, version)).is_some_and(|plurals| plurals.contains(watched.plural));
+        let is_listed = served
+            .get(&(watched.group, version))
+            .is_some_and(|plurals| plurals.contains(watched.plural));
         if is_listed || watched.fixed_version().is_some() || gone.contains(watched.kind) {
             continue;
         }
-        match watched.api::<UntypedObject>(client, version, source).list(&ListParams::default().limit(1)).await {
+        match watched
+            .api::<UntypedObject>(client, version, source)
+            .list(&ListParams::default().limit(1))
+            .await
+        {
             Err(Error::Api(status)) if status.code == 404 => {
                 gone.insert(watched.kind);
             }
             Ok(_) | Err(Error::Api(_)) => {
-                served.entry((watched.group, version)).or_default().insert(watched.plural.to_owned());
+                served
+                    .entry((watched.group, version))
+                    .or_default()
+                    .insert(watched.plural.to_owned());
             }
             Err(error) => return Err(error),
         }
@@ -135,8 +168,17 @@ pub(super) async fn add_listable_kinds(
             if preferred_version(watched, served).is_some() {
                 break;
             }
-            match watched.api::<UntypedObject>(client, version, &source).list(&ListParams::default().limit(1)).await {
-                Ok(_) => drop(served.entry((watched.group, version)).or_default().insert(watched.plural.to_owned())),
+            match watched
+                .api::<UntypedObject>(client, version, &source)
+                .list(&ListParams::default().limit(1))
+                .await
+            {
+                Ok(_) => drop(
+                    served
+                        .entry((watched.group, version))
+                        .or_default()
+                        .insert(watched.plural.to_owned()),
+                ),
                 Err(Error::Api(status)) if matches!(status.code, 403 | 404) => {}
                 Err(error) => return Err(error),
             }
@@ -147,8 +189,12 @@ pub(super) async fn add_listable_kinds(
 
 /// The groups and versions that may be missing.
 fn optional_group_versions() -> BTreeSet<(&'static str, &'static str)> {
-    let optional = WATCHED.iter().filter(|watched| watched.presence != KindPresence::Always);
-    optional.flat_map(|watched| watched.versions.iter().map(|version| (watched.group, *version))).collect()
+    let optional = WATCHED
+        .iter()
+        .filter(|watched| watched.presence != KindPresence::Always);
+    optional
+        .flat_map(|watched| watched.versions.iter().map(|version| (watched.group, *version)))
+        .collect()
 }
 
 /// Plans the watches for the served kinds: in `namespaces`, or cluster-wide if that is empty.
@@ -168,25 +214,36 @@ pub(super) fn plan(served: &ServedKinds, namespaces: &[Arc<str>]) -> WatchPlan {
             plan.watches.insert(watched.source(namespace), (watched, version));
         };
         if watched.namespaced && !namespaces.is_empty() {
-            namespaces.iter().for_each(|namespace| watch(Some(Arc::clone(namespace))));
+            namespaces
+                .iter()
+                .for_each(|namespace| watch(Some(Arc::clone(namespace))));
         } else {
             watch(None);
         }
     }
-    plan.missing = missing.into_iter().map(|(whose, kinds)| missing_crd_finding(whose, &kinds)).collect();
+    plan.missing = missing
+        .into_iter()
+        .map(|(whose, kinds)| missing_crd_finding(whose, &kinds))
+        .collect();
     plan
 }
 
 /// The most preferred version in which a kind is served.
 fn preferred_version(watched: &WatchedKind, served: &ServedKinds) -> Option<&'static str> {
     let there = |version: &&&'static str| {
-        served.get(&(watched.group, **version)).is_some_and(|plurals| plurals.contains(watched.plural))
+        served
+            .get(&(watched.group, **version))
+            .is_some_and(|plurals| plurals.contains(watched.plural))
     };
     watched.versions.iter().find(there).copied()
 }
 
 fn missing_crd_finding(whose: &str, kinds: &[&str]) -> ManifestFinding {
-    let (verb, them) = if kinds.len() == 1 { ("is", "it is") } else { ("are", "they are") };
+    let (verb, them) = if kinds.len() == 1 {
+        ("is", "it is")
+    } else {
+        ("are", "they are")
+    };
     let message = format!(
         "{} {verb} not installed: install the CRDs of {whose}; {them} then watched automatically",
         kinds.join(", ")
@@ -210,11 +267,18 @@ mod tests {
 
     fn served(versions: &[(&'static str, &[&str])]) -> ServedKinds {
         let plurals = |plurals: &[&str]| plurals.iter().map(|plural| (*plural).to_owned()).collect();
-        versions.iter().map(|(version, names)| ((GATEWAY_API, *version), plurals(names))).collect()
+        versions
+            .iter()
+            .map(|(version, names)| ((GATEWAY_API, *version), plurals(names)))
+            .collect()
     }
 
     fn version(plan: &WatchPlan, kind: &'static str, namespace: Option<&str>) -> Option<&'static str> {
-        let source = WatchScope { kind, extension: None, namespace: namespace.map(Arc::from) };
+        let source = WatchScope {
+            kind,
+            extension: None,
+            namespace: namespace.map(Arc::from),
+        };
         plan.watches.get(&source).map(|(_, version)| *version)
     }
 
@@ -239,7 +303,11 @@ mod tests {
     /// An API server that responds with `code` to a list of SecurityPolicies, and with 404 to everything else.
     fn starting_server(code: u16) -> Client {
         let respond = move |request: hyper::Request<kube::client::Body>| {
-            let code = if request.uri().path().ends_with("/securitypolicies") { code } else { 404 };
+            let code = if request.uri().path().ends_with("/securitypolicies") {
+                code
+            } else {
+                404
+            };
             let body = match code {
                 200 => serde_json::json!({"metadata": {}, "items": []}),
                 _ => serde_json::json!({"kind": "Status", "status": "Failure", "code": code}),
@@ -254,12 +322,18 @@ mod tests {
     async fn kind_that_the_first_discovery_omits_is_watched_if_it_can_be_listed() {
         let watched = async |code| {
             let mut served = ServedKinds::new();
-            add_listable_kinds(&starting_server(code), &mut served, &[]).await.ok()?;
+            add_listable_kinds(&starting_server(code), &mut served, &[])
+                .await
+                .ok()?;
             Some(version(&plan(&served, &[]), "SecurityPolicy", None))
         };
         assert_eq!(watched(200).await, Some(Some("v1alpha1")));
         assert_eq!(watched(404).await, Some(None));
-        assert_eq!(watched(503).await, None, "the kinds are unknown, so discovery is repeated");
+        assert_eq!(
+            watched(503).await,
+            None,
+            "the kinds are unknown, so discovery is repeated"
+        );
     }
 
     #[test]
@@ -267,14 +341,21 @@ mod tests {
         let plan = plan(&ServedKinds::new(), &[]);
         let messages: Vec<&str> = plan.missing.iter().map(|finding| finding.message.as_str()).collect();
         assert_eq!(messages.len(), 2, "{messages:?}");
-        assert!(messages.iter().any(|it| it.starts_with("GatewayClass, Gateway, HTTPRoute, ReferenceGrant are not")));
+        assert!(
+            messages
+                .iter()
+                .any(|it| it.starts_with("GatewayClass, Gateway, HTTPRoute, ReferenceGrant are not"))
+        );
         assert_eq!(version(&plan, "Service", None), Some("v1"));
         assert_eq!(plan.watches.len(), 5);
     }
 
     #[test]
     fn namespace_list_gives_namespaced_kinds_one_watch_each() {
-        let plan = plan(&served(&[("v1", &["gatewayclasses", "httproutes"])]), &["a".into(), "b".into()]);
+        let plan = plan(
+            &served(&[("v1", &["gatewayclasses", "httproutes"])]),
+            &["a".into(), "b".into()],
+        );
         assert_eq!(version(&plan, "GatewayClass", None), Some("v1"));
         assert_eq!(version(&plan, "HTTPRoute", None), None);
         assert_eq!(version(&plan, "HTTPRoute", Some("b")), Some("v1"));
@@ -285,7 +366,10 @@ mod tests {
     fn the_control_planes_namespace_is_watched_for_infrastructure_only() {
         let mut plan = plan(&served(&[("v1", &["httproutes"])]), &["a".into()]);
         plan.add_infrastructure(&"own".into());
-        let own = plan.watches.keys().filter(|source| source.namespace.as_deref() == Some("own"));
+        let own = plan
+            .watches
+            .keys()
+            .filter(|source| source.namespace.as_deref() == Some("own"));
         assert_eq!(
             own.map(|source| source.kind).collect::<Vec<_>>(),
             ["ConfigMap", "EndpointSlice", "Secret", "Service"]

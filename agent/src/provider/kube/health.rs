@@ -131,13 +131,18 @@ impl WatchHealth {
 
 impl HealthState {
     fn is_failing(&self, kind: &str) -> bool {
-        self.failures.iter().any(|(source, failure)| source.kind == kind && matches!(failure, WatchFailure::Failing(_)))
+        self.failures
+            .iter()
+            .any(|(source, failure)| source.kind == kind && matches!(failure, WatchFailure::Failing(_)))
     }
 }
 
 fn log_failure(source: &WatchScope, failure: &WatchFailure) {
     let kind = source.name();
-    let place = source.namespace.as_deref().map_or_else(String::new, |namespace| format!(" in {namespace}"));
+    let place = source
+        .namespace
+        .as_deref()
+        .map_or_else(String::new, |namespace| format!(" in {namespace}"));
     match failure {
         WatchFailure::Forbidden(message) => warn!(
             "not allowed to watch {kind}{place}: {message}; grant the agent's ServiceAccount get, list and watch on it"
@@ -173,7 +178,11 @@ mod tests {
     #[test]
     fn failing_kind_does_not_mark_the_api_server_unreachable() {
         let health = WatchHealth::default();
-        let source = |kind, namespace: &str| WatchScope { kind, extension: None, namespace: Some(namespace.into()) };
+        let source = |kind, namespace: &str| WatchScope {
+            kind,
+            extension: None,
+            namespace: Some(namespace.into()),
+        };
         let is_away = || health.0.lock().unwrap().unreachable;
         let is_failing = |kind| health.0.lock().unwrap().is_failing(kind);
         for namespace in ["a", "b"] {
@@ -181,12 +190,18 @@ mod tests {
             health.record_failure(&source("HTTPRoute", namespace), failure);
         }
         health.record_success(&source("Gateway", "a"));
-        assert_eq!((is_away(), is_failing("HTTPRoute"), is_failing("Gateway")), (false, true, false));
+        assert_eq!(
+            (is_away(), is_failing("HTTPRoute"), is_failing("Gateway")),
+            (false, true, false)
+        );
         health.record_success(&source("HTTPRoute", "a"));
         assert!(is_failing("HTTPRoute"), "in the other namespace it goes on");
         health.record_success(&source("HTTPRoute", "b"));
         assert!(!is_failing("HTTPRoute"));
-        health.record_failure(&source("Gateway", "a"), WatchFailure::Unreachable("no answer".to_owned()));
+        health.record_failure(
+            &source("Gateway", "a"),
+            WatchFailure::Unreachable("no answer".to_owned()),
+        );
         assert!(is_away());
         health.record_failure(&source("Gateway", "a"), WatchFailure::of_status(503, "not yet", false));
         assert_eq!((is_away(), is_failing("Gateway")), (false, true), "that is an answer");

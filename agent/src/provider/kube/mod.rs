@@ -62,7 +62,11 @@ pub struct WatchSettings {
 impl WatchSettings {
     /// The configured namespaces and the namespace label selector.
     fn scope(&self) -> (Vec<Arc<str>>, Option<LabelSelector>) {
-        let namespaces = self.file.watched_namespaces().iter().map(|name| Arc::from(name.as_str()));
+        let namespaces = self
+            .file
+            .watched_namespaces()
+            .iter()
+            .map(|name| Arc::from(name.as_str()));
         (namespaces.collect(), self.file.watched_labels().cloned())
     }
 
@@ -71,7 +75,10 @@ impl WatchSettings {
         // Errors in this configuration were already reported at startup.
         let servers = ServerSettings::all(&self.file, &self.controller_namespace).unwrap_or_default();
         let remote = RemoteSettings::new(&self.file, &self.controller_namespace).unwrap_or_default();
-        let tls = servers.into_iter().chain(remote.map(|remote| remote.server)).filter_map(|server| server.tls);
+        let tls = servers
+            .into_iter()
+            .chain(remote.map(|remote| remote.server))
+            .filter_map(|server| server.tls);
         tls.flat_map(|tls| [tls.ca].into_iter().chain(tls.identity)).collect()
     }
 }
@@ -90,17 +97,27 @@ pub fn start(
     let (namespaces, selector) = settings.scope();
     let readers = Readers {
         secrets: SecretReader::new(client.clone(), events.downgrade()),
-        lists: ListReader { client: client.clone(), status_cache: seen.clone(), events: events.downgrade() },
+        lists: ListReader {
+            client: client.clone(),
+            status_cache: seen.clone(),
+            events: events.downgrade(),
+        },
     };
     let mut store = ObjectStore::new(selector, &settings.controller_namespace, seen.clone());
     store.require_secrets(settings.secrets());
     // An error in this setting was already reported at startup.
     let debounce = checks::debounce(&settings.file).unwrap_or_default();
-    tasks.spawn_essential("watch event processor", publish::run(inbox, store, readers, debounce, sender, stop.clone()));
+    tasks.spawn_essential(
+        "watch event processor",
+        publish::run(inbox, store, readers, debounce, sender, stop.clone()),
+    );
     let mut supervisor = Supervisor::new(client, namespaces, seen, events);
     supervisor.controller_namespace = Some(settings.controller_namespace.as_str().into());
-    supervisor.extensions =
-        Config::new(&settings.file).extension_kinds().into_iter().map(|kind| (kind, None)).collect();
+    supervisor.extensions = Config::new(&settings.file)
+        .extension_kinds()
+        .into_iter()
+        .map(|kind| (kind, None))
+        .collect();
     tasks.spawn_essential("cluster watcher", supervisor.run(stop));
     receiver
 }

@@ -17,7 +17,10 @@ use crate::program::clock::Clock;
 use crate::provider::LoadedObjects;
 
 /// How long changes are batched after the first: long enough to catch related changes, too short to be noticed.
-const DEFAULT_BATCHING: Batching = Batching { after: Duration::from_millis(3), max: Duration::from_millis(3) };
+const DEFAULT_BATCHING: Batching = Batching {
+    after: Duration::from_millis(3),
+    max: Duration::from_millis(3),
+};
 /// How long to wait before logging what the initial sync still lacks.
 const SYNC_WARNING_DELAY: Duration = Duration::from_secs(10);
 
@@ -60,7 +63,11 @@ pub(super) async fn run(
             continue;
         }
         let batching = debounce.filter(|_| complete).unwrap_or(DEFAULT_BATCHING);
-        if stop.run_until_cancelled(gather(&mut events, batching, &Clock::System, apply)).await.is_none() {
+        if stop
+            .run_until_cancelled(gather(&mut events, batching, &Clock::System, apply))
+            .await
+            .is_none()
+        {
             return;
         }
         // Only the first publication waits for all lists: a kind that appears later had no objects before.
@@ -110,7 +117,11 @@ fn log_pending_sync(store: &ObjectStore) {
     if missing.is_empty() && store.is_planned() {
         return warn!("not serving yet: some referenced Secrets could not be read");
     }
-    let missing = if missing.is_empty() { "API discovery".to_owned() } else { missing.join(", ") };
+    let missing = if missing.is_empty() {
+        "API discovery".to_owned()
+    } else {
+        missing.join(", ")
+    };
     warn!("not serving yet: waiting for the initial sync of {missing}");
 }
 
@@ -148,7 +159,11 @@ mod tests {
 
     #[tokio::test]
     async fn only_changes_extend_a_batch_and_only_to_its_limit() {
-        let (after, max, long) = (Duration::from_millis(20), Duration::from_millis(100), Duration::from_secs(30));
+        let (after, max, long) = (
+            Duration::from_millis(20),
+            Duration::from_millis(100),
+            Duration::from_secs(30),
+        );
         assert_eq!(batch_duration(after, max, true).await, max);
         assert_eq!(batch_duration(after, long, false).await, after);
     }

@@ -42,12 +42,19 @@ pub(super) struct SecretReader {
 
 impl SecretReader {
     pub(super) fn new(client: Client, events: mpsc::WeakSender<StoreEvent>) -> Self {
-        Self { client, events, permits: Arc::new(Semaphore::new(MAX_CONCURRENT_READS)), health: WatchHealth::default() }
+        Self {
+            client,
+            events,
+            permits: Arc::new(Semaphore::new(MAX_CONCURRENT_READS)),
+            health: WatchHealth::default(),
+        }
     }
 
     /// Starts fetching a Secret last seen at `version`. The store gets an event even on failure, and then retries.
     pub(super) fn read(&self, key: ObjectKey, version: ResourceVersion) {
-        let Some(watched) = WATCHED.iter().find(|watched| watched.kind == Secret::KIND) else { return };
+        let Some(watched) = WATCHED.iter().find(|watched| watched.kind == Secret::KIND) else {
+            return;
+        };
         let (client, events, health) = (self.client.clone(), self.events.clone(), self.health.clone());
         let permits = Arc::clone(&self.permits);
         spawn(async move {
@@ -65,16 +72,27 @@ impl SecretReader {
 
 /// Fetches the existing Secrets that `objects` refer to and that `known` lacks because nothing referred to them before.
 pub async fn unread_secrets(client: &Client, objects: &[AnyObject], known: &Resources) -> Vec<AnyObject> {
-    let Some(watched) = WATCHED.iter().find(|watched| watched.kind == Secret::KIND) else { return Vec::new() };
-    let named = objects.iter().flat_map(|object| referenced_by_object(object, ObjectKind::Secret));
+    let Some(watched) = WATCHED.iter().find(|watched| watched.kind == Secret::KIND) else {
+        return Vec::new();
+    };
+    let named = objects
+        .iter()
+        .flat_map(|object| referenced_by_object(object, ObjectKind::Secret));
     let unread: BTreeSet<ObjectKey> = named.filter(|key| known.secrets().get(key).is_none()).collect();
     let read = unread.into_iter().map(|key| async move {
         let source = watched.source(Some(Arc::clone(&key.namespace)));
         let api = watched.api::<UntypedObject>(client, watched.fixed_version()?, &source);
-        let found = tokio::time::timeout(READ_TIMEOUT, api.get_opt(&key.name)).await.ok()?.ok()??;
+        let found = tokio::time::timeout(READ_TIMEOUT, api.get_opt(&key.name))
+            .await
+            .ok()?
+            .ok()??;
         decode(watched, found.value)?.result.ok()
     });
-    futures::stream::iter(read).buffer_unordered(MAX_CONCURRENT_READS).filter_map(std::future::ready).collect().await
+    futures::stream::iter(read)
+        .buffer_unordered(MAX_CONCURRENT_READS)
+        .filter_map(std::future::ready)
+        .collect()
+        .await
 }
 
 /// Says which of `objects`, or of the Secrets and ConfigMaps that they refer to, differs between `known` and the API
@@ -86,14 +104,23 @@ pub async fn first_outdated(
     known: &Resources,
     mut objects: BTreeSet<(ObjectKind, ObjectKey)>,
 ) -> Option<String> {
-    let stored: Vec<AnyObject> = objects.iter().filter_map(|(kind, key)| known.get(kind.names().kind, key)).collect();
+    let stored: Vec<AnyObject> = objects
+        .iter()
+        .filter_map(|(kind, key)| known.get(kind.names().kind, key))
+        .collect();
     for kind in [ObjectKind::Secret, ObjectKind::ConfigMap] {
         let named = stored.iter().flat_map(|object| referenced_by_object(object, kind));
         // One that is missing is an error of the object that refers to it.
-        objects.extend(named.filter(|key| known.get(kind.names().kind, key).is_some()).map(|key| (kind, key)));
+        objects.extend(
+            named
+                .filter(|key| known.get(kind.names().kind, key).is_some())
+                .map(|key| (kind, key)),
+        );
     }
     let compared = objects.into_iter().map(|(kind, key)| async move {
-        let watched = WATCHED.iter().find(|watched| watched.row == kind && kind != ObjectKind::Extension)?;
+        let watched = WATCHED
+            .iter()
+            .find(|watched| watched.row == kind && kind != ObjectKind::Extension)?;
         let version = watched.fixed_version().or_else(|| status_cache.version(watched.kind))?;
         let source = watched.source(watched.namespaced.then(|| Arc::clone(&key.namespace)));
         let (api, name) = (watched.api::<UntypedObject>(client, version, &source), watched.kind);
@@ -105,13 +132,19 @@ pub async fn first_outdated(
         (current != known.get(name, &key))
             .then(|| format!("the agent hasn't seen the latest version of {name} {key} yet"))
     });
-    let outdated = futures::stream::iter(compared).buffered(MAX_CONCURRENT_READS).filter_map(std::future::ready);
+    let outdated = futures::stream::iter(compared)
+        .buffered(MAX_CONCURRENT_READS)
+        .filter_map(std::future::ready);
     std::pin::pin!(outdated).next().await
 }
 
 /// Fetches one Secret; `None` if the request fails or the Secret was deleted, which the watch will report.
 async fn read(client: &Client, watched: &WatchedKind, key: &ObjectKey, health: &WatchHealth) -> Option<WatchedObject> {
-    let source = WatchScope { kind: watched.kind, extension: None, namespace: Some(Arc::clone(&key.namespace)) };
+    let source = WatchScope {
+        kind: watched.kind,
+        extension: None,
+        namespace: Some(Arc::clone(&key.namespace)),
+    };
     let api = watched.api::<UntypedObject>(client, watched.fixed_version()?, &source);
     match tokio::time::timeout(READ_TIMEOUT, api.get(&key.name)).await.ok()? {
         Ok(raw) => {

@@ -16,7 +16,16 @@ pub(super) static WATCHED: LazyLock<Vec<WatchedKind>> =
 
 /// How a kind is watched.
 fn watched(row: ObjectKind) -> WatchedKind {
-    let KindNames { group, kind, plural, short: _, versions, namespaced, status, capabilities: _ } = row.names();
+    let KindNames {
+        group,
+        kind,
+        plural,
+        short: _,
+        versions,
+        namespaced,
+        status,
+        capabilities: _,
+    } = row.names();
     let (fields, metadata_only, trim): (_, _, Option<fn(&mut Value)>) = match row {
         ObjectKind::EndpointSlice => (None, false, Some(trim_endpoint_slice)),
         ObjectKind::Secret => (Some(GATEWAY_SECRETS), true, Some(trim_secret)),
@@ -81,8 +90,15 @@ const GATEWAY_SECRETS: &str = "type!=helm.sh/release.v1,type!=bootstrap.kubernet
 
 /// The kinds that a GatewayClass and the control plane's own services depend on. In their namespaces, they are read
 /// whichever namespaces the configuration selects.
-pub(super) const INFRASTRUCTURE: &[&str] =
-    &["Service", "EndpointSlice", "ConfigMap", "Secret", "EnvoyProxy", "Backend", "BackendTLSPolicy"];
+pub(super) const INFRASTRUCTURE: &[&str] = &[
+    "Service",
+    "EndpointSlice",
+    "ConfigMap",
+    "Secret",
+    "EnvoyProxy",
+    "Backend",
+    "BackendTLSPolicy",
+];
 
 /// How objects of one kind are watched.
 pub(super) struct WatchedKind {
@@ -130,7 +146,9 @@ pub(super) enum KindPresence {
 impl WatchedKind {
     /// The version to watch without discovery, for kinds that every API server has.
     pub(super) fn fixed_version(&self) -> Option<&'static str> {
-        (self.presence == KindPresence::Always).then_some(self.versions).and_then(|versions| versions.first().copied())
+        (self.presence == KindPresence::Always)
+            .then_some(self.versions)
+            .and_then(|versions| versions.first().copied())
     }
 
     /// The API for its objects in `version`, in the scope of `source`. `K` selects full objects or only metadata.
@@ -147,7 +165,11 @@ impl WatchedKind {
 
     /// A watch of it, everywhere or in one namespace.
     pub(super) fn source(&self, namespace: Option<Arc<str>>) -> WatchScope {
-        WatchScope { kind: self.row.names().kind, extension: self.extension, namespace }
+        WatchScope {
+            kind: self.row.names().kind,
+            extension: self.extension,
+            namespace,
+        }
     }
 
     /// The name of its CustomResourceDefinition.
@@ -161,7 +183,11 @@ pub fn api_resource(group: &str, version: &str, kind: &str, plural: &str) -> Api
     ApiResource {
         group: group.to_owned(),
         version: version.to_owned(),
-        api_version: if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") },
+        api_version: if group.is_empty() {
+            version.to_owned()
+        } else {
+            format!("{group}/{version}")
+        },
         kind: kind.to_owned(),
         plural: plural.to_owned(),
     }
@@ -175,7 +201,11 @@ fn trim_endpoint_slice(slice: &mut Value) {
         metadata.remove("ownerReferences");
         metadata.remove("generation");
     }
-    let endpoints = slice.get_mut("endpoints").and_then(Value::as_array_mut).into_iter().flatten();
+    let endpoints = slice
+        .get_mut("endpoints")
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten();
     for endpoint in endpoints.filter_map(Value::as_object_mut) {
         endpoint.remove("targetRef");
         endpoint.remove("nodeName");
@@ -190,7 +220,15 @@ fn trim_secret(secret: &mut Value) {
 }
 
 /// The well-known ConfigMap keys that translation reads.
-const CONFIG_MAP_KEYS: &[&str] = &["ca.crt", "ca.crl", "jwks", "lua", "proto-descriptor", "response.body", ".htpasswd"];
+const CONFIG_MAP_KEYS: &[&str] = &[
+    "ca.crt",
+    "ca.crl",
+    "jwks",
+    "lua",
+    "proto-descriptor",
+    "response.body",
+    ".htpasswd",
+];
 
 /// Values up to this size, in bytes, are kept under any key, since some references name their key.
 const SMALL_VALUE: usize = 4096;
@@ -198,7 +236,9 @@ const SMALL_VALUE: usize = 4096;
 /// Empties a ConfigMap's large values, except those of the well-known keys and of the first key, which is the fallback.
 /// Most ConfigMaps in a cluster are unrelated, and large.
 fn trim_config_map(map: &mut Value) {
-    let Some(data) = map.get_mut("data").and_then(Value::as_object_mut) else { return };
+    let Some(data) = map.get_mut("data").and_then(Value::as_object_mut) else {
+        return;
+    };
     let first = data.keys().min().cloned();
     for (key, value) in data.iter_mut() {
         let is_large = value.as_str().is_some_and(|text| text.len() > SMALL_VALUE);
@@ -220,7 +260,10 @@ mod tests {
         let large = "x".repeat(SMALL_VALUE + 1);
         let mut map = json!({"data": {"b": large, "a": large, "c": "small", "ca.crt": large}});
         trim_config_map(&mut map);
-        assert_eq!(map, json!({"data": {"b": "", "a": large, "c": "small", "ca.crt": large}}));
+        assert_eq!(
+            map,
+            json!({"data": {"b": "", "a": large, "c": "small", "ca.crt": large}})
+        );
     }
 
     #[test]
@@ -235,7 +278,11 @@ mod tests {
     }
 
     fn is_granted(scope: RbacScope, group: &str, resource: &str, verb: &str) -> bool {
-        let needs = || RBAC_REQUIREMENTS.iter().filter(|need| need.scope == scope && need.group == group);
+        let needs = || {
+            RBAC_REQUIREMENTS
+                .iter()
+                .filter(|need| need.scope == scope && need.group == group)
+        };
         needs().any(|need| need.resources().iter().any(|it| it == resource) && need.verbs.contains(&verb))
     }
 
@@ -248,14 +295,22 @@ mod tests {
                     .any(|scope| is_granted(scope, watched.group, resource, verb))
             };
             assert!(may(watched.plural, "watch"), "{}", watched.plural);
-            assert!(!watched.status || may(&format!("{}/status", watched.plural), "update"), "{}", watched.plural);
+            assert!(
+                !watched.status || may(&format!("{}/status", watched.plural), "update"),
+                "{}",
+                watched.plural
+            );
         }
     }
 
     #[test]
     fn installed_rbac_allows_watching_every_kind_and_writing_status() {
         for watched in WATCHED.iter() {
-            let scope = if watched.namespaced { RbacScope::Watched } else { RbacScope::Cluster };
+            let scope = if watched.namespaced {
+                RbacScope::Watched
+            } else {
+                RbacScope::Cluster
+            };
             for verb in ["get", "list", "watch"] {
                 assert!(
                     is_granted(scope, watched.group, watched.plural, verb),
@@ -265,7 +320,10 @@ mod tests {
                 );
             }
             let status = format!("{}/status", watched.plural);
-            assert!(!watched.status || is_granted(scope, watched.group, &status, "update"), "update {status}");
+            assert!(
+                !watched.status || is_granted(scope, watched.group, &status, "update"),
+                "update {status}"
+            );
         }
     }
 }

@@ -37,7 +37,11 @@ struct SecretState {
 impl SecretTracker {
     /// Sets the Secrets an object refers to. Returns the existing Secrets that are no longer referenced at all.
     pub(super) fn refer(&mut self, object: ObjectIdentity, names: BTreeSet<ObjectKey>) -> Vec<ObjectKey> {
-        if self.named.get(&object).map_or(names.is_empty(), |before| *before == names) {
+        if self
+            .named
+            .get(&object)
+            .map_or(names.is_empty(), |before| *before == names)
+        {
             return Vec::new();
         }
         for key in &names {
@@ -45,7 +49,11 @@ impl SecretTracker {
             *count = count.saturating_add(1);
             self.update_due(key);
         }
-        let before = if names.is_empty() { self.named.remove(&object) } else { self.named.insert(object, names) };
+        let before = if names.is_empty() {
+            self.named.remove(&object)
+        } else {
+            self.named.insert(object, names)
+        };
         let mut unreferenced = Vec::new();
         for key in before.into_iter().flatten() {
             if let Some(count) = self.references.get_mut(&key) {
@@ -94,7 +102,11 @@ impl SecretTracker {
     pub(super) fn start_due_reads(&mut self) -> Vec<(ObjectKey, ResourceVersion)> {
         let mut keys = Vec::new();
         for key in &self.due {
-            if let Some(existing) = self.existing.get_mut(key).filter(|existing| existing.requested.is_none()) {
+            if let Some(existing) = self
+                .existing
+                .get_mut(key)
+                .filter(|existing| existing.requested.is_none())
+            {
                 existing.requested = Some(existing.version.clone());
                 keys.push((key.clone(), existing.version.clone()));
             }
@@ -111,10 +123,15 @@ impl SecretTracker {
         version: Option<ResourceVersion>,
     ) -> bool {
         // Ignore the result if the Secret was deleted and recreated meanwhile.
-        let existing = self.existing.get_mut(key).filter(|existing| existing.requested.as_ref() == Some(requested));
+        let existing = self
+            .existing
+            .get_mut(key)
+            .filter(|existing| existing.requested.as_ref() == Some(requested));
         let Some(existing) = existing else { return false };
         existing.requested = None;
-        let Some(version) = version.filter(|_| self.references.contains_key(key)) else { return false };
+        let Some(version) = version.filter(|_| self.references.contains_key(key)) else {
+            return false;
+        };
         // The result may be newer than the watch. If the watch advanced meanwhile it may be older, and is fetched
         // again.
         if existing.version == *requested {
@@ -127,12 +144,16 @@ impl SecretTracker {
 
     /// Whether each of these Secrets was fetched or doesn't exist. One that isn't fetched yet is unknown, not missing.
     pub(super) fn are_read(&self, names: &BTreeSet<ObjectKey>) -> bool {
-        names.iter().all(|key| self.existing.get(key).is_none_or(|existing| existing.read.is_some()))
+        names
+            .iter()
+            .all(|key| self.existing.get(key).is_none_or(|existing| existing.read.is_some()))
     }
 
     /// Whether a referenced Secret exists and hasn't been fetched yet.
     pub(super) fn any_unread(&self) -> bool {
-        self.due.iter().any(|key| self.existing.get(key).is_some_and(|existing| existing.read.is_none()))
+        self.due
+            .iter()
+            .any(|key| self.existing.get(key).is_some_and(|existing| existing.read.is_none()))
     }
 
     /// The Secrets that exist.

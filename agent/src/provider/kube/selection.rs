@@ -25,7 +25,12 @@ pub(super) struct NamespaceSelection {
 impl NamespaceSelection {
     pub(super) fn new(selector: LabelSelector, controller_namespace: &str) -> Self {
         let controller_namespace = controller_namespace.into();
-        Self { selector, controller_namespace, selected: BTreeSet::new(), of_classes: BTreeSet::new() }
+        Self {
+            selector,
+            controller_namespace,
+            selected: BTreeSet::new(),
+            of_classes: BTreeSet::new(),
+        }
     }
 
     /// Whether objects of `kind` in `namespace` count.
@@ -37,7 +42,10 @@ impl NamespaceSelection {
     /// Follows a change of the object `key` in `resources`. Returns the namespaces whose selection has changed.
     pub(super) fn update(&mut self, kind: &str, key: &ObjectKey, resources: &Resources) -> Vec<Arc<str>> {
         if kind == Namespace::KIND {
-            let labels = resources.namespaces().get(key).map(|namespace| &namespace.metadata().labels);
+            let labels = resources
+                .namespaces()
+                .get(key)
+                .map(|namespace| &namespace.metadata().labels);
             let changed = if labels.is_some_and(|labels| self.selector.matches(labels)) {
                 self.selected.insert(Arc::clone(&key.name))
             } else {
@@ -48,8 +56,13 @@ impl NamespaceSelection {
         if kind != GatewayClass::KIND {
             return Vec::new();
         }
-        let references = resources.gateway_classes().iter().filter_map(|class| class.spec.parameters_ref.as_ref());
-        let named = references.filter(|it| it.kind == EnvoyProxy::KIND).filter_map(|it| it.namespace.as_deref());
+        let references = resources
+            .gateway_classes()
+            .iter()
+            .filter_map(|class| class.spec.parameters_ref.as_ref());
+        let named = references
+            .filter(|it| it.kind == EnvoyProxy::KIND)
+            .filter_map(|it| it.namespace.as_deref());
         let before = std::mem::replace(&mut self.of_classes, named.map(Arc::from).collect());
         before.symmetric_difference(&self.of_classes).cloned().collect()
     }

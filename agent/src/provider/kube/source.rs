@@ -18,7 +18,9 @@ pub(super) struct WatchScope {
 impl WatchScope {
     /// Whether this watch covers the object `key`, assuming it is of the watch's kind.
     pub(super) fn covers(&self, key: &ObjectKey) -> bool {
-        self.namespace.as_ref().is_none_or(|namespace| *namespace == key.namespace)
+        self.namespace
+            .as_ref()
+            .is_none_or(|namespace| *namespace == key.namespace)
             && self.extension.is_none_or(|prefix| key.name.starts_with(prefix))
     }
 

@@ -68,8 +68,13 @@ pub struct CachedStatus {
 impl CachedStatus {
     /// An object of this version and with this status.
     pub fn new(resource_version: &str, status: Option<&Value>) -> Self {
-        let status = status.and_then(|status| serde_json::to_vec(status).ok()).unwrap_or_default();
-        Self { resource_version: resource_version.into(), status: status.into() }
+        let status = status
+            .and_then(|status| serde_json::to_vec(status).ok())
+            .unwrap_or_default();
+        Self {
+            resource_version: resource_version.into(),
+            status: status.into(),
+        }
     }
 
     /// The status; `None` where the object has none.
@@ -79,14 +84,22 @@ impl CachedStatus {
 
     /// The latest generation that `controller` has observed, according to the status.
     pub fn observed_by(&self, controller: &str) -> Option<i64> {
-        serde_json::from_slice::<ObservedGenerations>(&self.status).ok()?.by(controller)
+        serde_json::from_slice::<ObservedGenerations>(&self.status)
+            .ok()?
+            .by(controller)
     }
 }
 
 impl StatusCache {
     /// The object of `kind` (as in a manifest) under `key`; `None` if our watches don't know it.
     pub fn get(&self, kind: &str, key: &ObjectKey) -> Option<CachedStatus> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).by_kind.get(kind)?.get(key).cloned()
+        self.0
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .by_kind
+            .get(kind)?
+            .get(key)
+            .cloned()
     }
 
     /// The status the object has now; `None` if it has none, or our watches don't know the object.
@@ -103,18 +116,31 @@ impl StatusCache {
     /// The version in which objects of `kind` are watched, which is one in which they can be written; `None` if they
     /// aren't watched.
     pub fn version(&self, kind: &str) -> Option<&'static str> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).versions.get(kind).copied()
+        self.0
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .versions
+            .get(kind)
+            .copied()
     }
 
     /// Notes that objects of `kind` are watched in `version`. Tests of readers use it, too.
     pub fn watched_in(&self, kind: &'static str, version: &'static str) {
-        self.0.write().unwrap_or_else(PoisonError::into_inner).versions.insert(kind, version);
+        self.0
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .versions
+            .insert(kind, version);
     }
 
     /// The version and plural for writing an object of an extension server's kind; `None` if the kind isn't watched.
     pub fn extension(&self, key: &ObjectKey) -> Option<(&'static str, &'static str)> {
         let objects = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        objects.extensions.iter().find(|(prefix, _)| key.name.starts_with(**prefix)).map(|(_, names)| *names)
+        objects
+            .extensions
+            .iter()
+            .find(|(prefix, _)| key.name.starts_with(**prefix))
+            .map(|(_, names)| *names)
     }
 
     /// Records the version and plural in which an extension server's kind is watched.
@@ -143,14 +169,24 @@ impl StatusCache {
             return;
         }
         for listener in objects.listeners.iter().filter_map(Weak::upgrade) {
-            listener.objects.lock().unwrap_or_else(PoisonError::into_inner).insert((kind, key.clone()));
+            listener
+                .objects
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .insert((kind, key.clone()));
             listener.more.notify_one();
         }
     }
 
     /// Forgets an object that is gone.
     pub fn remove(&self, kind: &str, key: &ObjectKey) {
-        if let Some(kind) = self.0.write().unwrap_or_else(PoisonError::into_inner).by_kind.get_mut(kind) {
+        if let Some(kind) = self
+            .0
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .by_kind
+            .get_mut(kind)
+        {
             kind.remove(key);
         }
     }
@@ -171,7 +207,10 @@ mod tests {
         cache.put("HTTPRoute", key.clone(), CachedStatus::new("7", Some(&status)));
         assert_eq!(reader.status("HTTPRoute", &key), Some(status));
         cache.put("HTTPRoute", key.clone(), CachedStatus::new("8", None));
-        assert_eq!(reader.get("HTTPRoute", &key).map(|it| it.resource_version), Some("8".into()));
+        assert_eq!(
+            reader.get("HTTPRoute", &key).map(|it| it.resource_version),
+            Some("8".into())
+        );
         assert_eq!(reader.status("HTTPRoute", &key), None);
         cache.remove("HTTPRoute", &key);
         assert!(!reader.exists("HTTPRoute", &key));
@@ -180,12 +219,19 @@ mod tests {
     #[tokio::test]
     async fn an_object_that_is_recreated_without_a_status_is_reported() {
         let (cache, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
-        cache.put("HTTPRoute", key.clone(), CachedStatus::new("1", Some(&json!({"parents": []}))));
+        cache.put(
+            "HTTPRoute",
+            key.clone(),
+            CachedStatus::new("1", Some(&json!({"parents": []}))),
+        );
         let mut changes = cache.changes();
         cache.remove("HTTPRoute", &key);
         cache.put("HTTPRoute", key.clone(), CachedStatus::new("3", None));
         cache.put("Gateway", key.clone(), CachedStatus::new("4", Some(&json!({}))));
-        assert_eq!(changes.next().await, [("HTTPRoute", key.clone()), ("Gateway", key)].into());
+        assert_eq!(
+            changes.next().await,
+            [("HTTPRoute", key.clone()), ("Gateway", key)].into()
+        );
     }
 
     #[tokio::test]
@@ -195,7 +241,11 @@ mod tests {
         let mut changes = cache.changes();
         cache.put("HTTPRoute", key.clone(), CachedStatus::new("2", None));
         for version in ["3", "4"] {
-            cache.put("Gateway", key.clone(), CachedStatus::new(version, Some(&json!({ "n": version }))));
+            cache.put(
+                "Gateway",
+                key.clone(),
+                CachedStatus::new(version, Some(&json!({ "n": version }))),
+            );
         }
         assert_eq!(changes.next().await, [("Gateway", key.clone())].into());
         cache.put("HTTPRoute", key.clone(), CachedStatus::new("5", Some(&json!({}))));

@@ -102,7 +102,9 @@ impl ObjectStore {
         };
         // Every OIDC login needs the first, and every call to one of our services the second.
         store.require_secrets(
-            [OIDC_HMAC_SECRET, PROXY_SECRET].map(|name| ObjectKey::new(controller_namespace, name)).into(),
+            [OIDC_HMAC_SECRET, PROXY_SECRET]
+                .map(|name| ObjectKey::new(controller_namespace, name))
+                .into(),
         );
         store
     }
@@ -117,7 +119,10 @@ impl ObjectStore {
     /// Whether every served kind has been listed once. Nothing may be published before that, since objects not yet
     /// listed would look deleted.
     pub(super) fn is_complete(&self) -> bool {
-        self.planned.as_ref().is_some_and(|planned| planned.is_subset(&self.complete)) && !self.secrets.any_unread()
+        self.planned
+            .as_ref()
+            .is_some_and(|planned| planned.is_subset(&self.complete))
+            && !self.secrets.any_unread()
     }
 
     /// Whether discovery has finished.
@@ -127,7 +132,10 @@ impl ObjectStore {
 
     /// The watches that haven't finished their initial list.
     pub(super) fn missing(&self) -> impl Iterator<Item = &WatchScope> {
-        self.planned.iter().flatten().filter(|source| !self.complete.contains(*source))
+        self.planned
+            .iter()
+            .flatten()
+            .filter(|source| !self.complete.contains(*source))
     }
 
     /// The Secrets to be read now, with the version that is known of each.
@@ -138,7 +146,11 @@ impl ObjectStore {
     /// The lists to be read now, each with the scopes that it consists of.
     pub(super) fn lists_to_read(&mut self) -> Vec<(ListRequest, Vec<WatchScope>)> {
         let with_scopes = |request: ListRequest| {
-            let watched = self.planned.iter().flatten().filter(|source| request.kinds.contains(&source.kind));
+            let watched = self
+                .planned
+                .iter()
+                .flatten()
+                .filter(|source| request.kinds.contains(&source.kind));
             let scopes = watched.filter_map(|source| request.condition.narrow(source)).collect();
             (request, scopes)
         };
@@ -182,7 +194,9 @@ impl ObjectStore {
             StoreEvent::Read(key, requested, decoded) => {
                 let version = decoded.as_ref().map(|decoded| decoded.version.clone());
                 let counts = self.secrets.finish_read(&key, &requested, version);
-                let Some(decoded) = decoded.filter(|_| counts) else { return false };
+                let Some(decoded) = decoded.filter(|_| counts) else {
+                    return false;
+                };
                 // Fetching the last outstanding Secret is a change, too.
                 self.place(Secret::KIND, decoded.key, decoded.result)
                     | self.release_waiting()
@@ -213,7 +227,9 @@ impl ObjectStore {
 
     /// Finishes a list. Cached objects that it didn't contain were deleted while the watch was down, and are removed.
     fn finish_list(&mut self, source: WatchScope) -> bool {
-        let Some(listed) = self.listing.remove(&source) else { return false };
+        let Some(listed) = self.listing.remove(&source) else {
+            return false;
+        };
         let mut changed = false;
         for key in self.keys_of(&source) {
             if !listed.contains(&key) {
@@ -235,15 +251,26 @@ impl ObjectStore {
                 .take_while(move |((found, _), _)| *found == kind)
                 .map(|((_, key), _)| key.clone())
         }
-        let keys = self.resources.keys(source.kind).into_iter().chain(self.ordering.held_keys(source.kind));
+        let keys = self
+            .resources
+            .keys(source.kind)
+            .into_iter()
+            .chain(self.ordering.held_keys(source.kind));
         let unread = self.secrets.keys().filter(|_| source.kind == Secret::KIND).cloned();
-        let others = of(&self.unselected, &first).chain(of(&self.faults, &first)).chain(of(&self.waiting, &first));
-        keys.chain(others).chain(unread).filter(|key| source.covers(key)).collect()
+        let others = of(&self.unselected, &first)
+            .chain(of(&self.faults, &first))
+            .chain(of(&self.waiting, &first));
+        keys.chain(others)
+            .chain(unread)
+            .filter(|key| source.covers(key))
+            .collect()
     }
 
     /// Adds or updates an object, unless the change is held.
     fn put_in_order(&mut self, kind: &'static str, mut decoded: WatchedObject) -> bool {
-        let Some(attachment) = decoded.attachment.take() else { return self.put(kind, decoded) };
+        let Some(attachment) = decoded.attachment.take() else {
+            return self.put(kind, decoded);
+        };
         if let Some(status) = decoded.status.take() {
             self.status_cache.put(kind, decoded.key.clone(), status);
         }
@@ -259,7 +286,9 @@ impl ObjectStore {
 
     /// Applies the held changes that `listing` releases.
     fn release_held(&mut self, condition: &Condition, listing: Option<&Listing>) -> bool {
-        let released = self.ordering.finish_lists(condition, listing, |policy| self.waiting.contains_key(policy));
+        let released = self
+            .ordering
+            .finish_lists(condition, listing, |policy| self.waiting.contains_key(policy));
         let mut changed = false;
         for ((kind, key), change) in released {
             changed |= match change {
@@ -272,7 +301,14 @@ impl ObjectStore {
 
     /// Adds or updates an object. If it can't be decoded, its previous version stays.
     fn put(&mut self, kind: &'static str, decoded: WatchedObject) -> bool {
-        let WatchedObject { key, status, version, secrets, attachment: _, result } = decoded;
+        let WatchedObject {
+            key,
+            status,
+            version,
+            secrets,
+            attachment: _,
+            result,
+        } = decoded;
         if let Some(status) = status {
             self.status_cache.put(kind, key.clone(), status);
         }
@@ -281,7 +317,9 @@ impl ObjectStore {
         if kind == Secret::KIND && self.secrets.exists(&key, version) {
             return false;
         }
-        let Ok(object) = result else { return self.place(kind, key, result) };
+        let Ok(object) = result else {
+            return self.place(kind, key, result);
+        };
         let identity = (kind, key);
         if self.secrets.are_read(&secrets) {
             self.waiting.remove(&identity);
@@ -297,8 +335,12 @@ impl ObjectStore {
     /// Stores the waiting objects whose Secrets are no longer outstanding.
     fn release_waiting(&mut self) -> bool {
         let ready = |waiting: &WaitingObject| self.secrets.are_read(&waiting.secrets);
-        let ready: Vec<ObjectIdentity> =
-            self.waiting.iter().filter(|(_, waiting)| ready(waiting)).map(|(identity, _)| identity.clone()).collect();
+        let ready: Vec<ObjectIdentity> = self
+            .waiting
+            .iter()
+            .filter(|(_, waiting)| ready(waiting))
+            .map(|(identity, _)| identity.clone())
+            .collect();
         let mut changed = false;
         for identity in ready {
             if let Some(WaitingObject { object, secrets }) = self.waiting.remove(&identity) {
@@ -312,9 +354,9 @@ impl ObjectStore {
     /// Sets the Secrets an object refers to, and drops the data of Secrets that are no longer referenced.
     fn refer(&mut self, object: ObjectIdentity, secrets: BTreeSet<ObjectKey>) -> bool {
         let unreferenced = self.secrets.refer(object, secrets);
-        unreferenced
-            .into_iter()
-            .fold(false, |changed, key| changed | self.place(Secret::KIND, key.clone(), Ok(name_only_secret(&key))))
+        unreferenced.into_iter().fold(false, |changed, key| {
+            changed | self.place(Secret::KIND, key.clone(), Ok(name_only_secret(&key)))
+        })
     }
 
     /// Stores an object, setting it aside if its namespace isn't selected, or records its fault.
@@ -324,7 +366,11 @@ impl ObjectStore {
             Err(fault) => return self.put_fault(kind, key, fault),
         };
         let mut changed = self.clear_fault(&(kind, key.clone()));
-        if self.selection.as_ref().is_none_or(|selection| selection.selects(kind, &key.namespace)) {
+        if self
+            .selection
+            .as_ref()
+            .is_none_or(|selection| selection.selects(kind, &key.namespace))
+        {
             if self.resources.get(kind, &key).as_ref() != Some(&object) {
                 self.resources.insert(object);
                 changed = true;
@@ -357,8 +403,11 @@ impl ObjectStore {
         let ObjectDecodeError { path, message } = fault;
         let identity = (kind, key);
         let earlier = self.unselected.contains_key(&identity) || self.resources.get(kind, &identity.1).is_some();
-        let consequence =
-            if earlier { "its previous version stays in effect" } else { "the object is ignored until it is fixed" };
+        let consequence = if earlier {
+            "its previous version stays in effect"
+        } else {
+            "the object is ignored until it is fixed"
+        };
         let finding = ManifestFinding {
             file: CLUSTER.to_owned(),
             line: 0,
@@ -386,7 +435,9 @@ impl ObjectStore {
 
     /// Includes or excludes the objects of the namespaces whose selection the changed object `key` has changed.
     fn select(&mut self, kind: &str, key: &ObjectKey) -> bool {
-        let Some(selection) = self.selection.as_mut() else { return false };
+        let Some(selection) = self.selection.as_mut() else {
+            return false;
+        };
         let mut changed = false;
         for namespace in selection.update(kind, key, &self.resources) {
             let is_selected =
@@ -395,7 +446,10 @@ impl ObjectStore {
                 self.resources.insert(object);
                 changed = true;
             }
-            let kinds = ObjectKind::ALL.iter().chain([&ObjectKind::Extension]).map(|kind| kind.names().kind);
+            let kinds = ObjectKind::ALL
+                .iter()
+                .chain([&ObjectKind::Extension])
+                .map(|kind| kind.names().kind);
             for kind in kinds.filter(|kind| !selection.selects(kind, &namespace)) {
                 for key in self.resources.keys_in(kind, &namespace) {
                     if let Some(object) = self.resources.get(kind, &key) {
@@ -412,7 +466,14 @@ impl ObjectStore {
 
 /// A Secret of which nothing but the name is known.
 fn name_only_secret(key: &ObjectKey) -> AnyObject {
-    let metadata =
-        ObjectMeta { name: key.name.to_string(), namespace: Some(key.namespace.to_string()), ..ObjectMeta::default() };
-    Secret { metadata, ..Secret::default() }.into()
+    let metadata = ObjectMeta {
+        name: key.name.to_string(),
+        namespace: Some(key.namespace.to_string()),
+        ..ObjectMeta::default()
+    };
+    Secret {
+        metadata,
+        ..Secret::default()
+    }
+    .into()
 }

@@ -42,7 +42,11 @@ const RELIST_AFTER: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs
 const STREAMS_LISTS: u32 = 32;
 
 /// Discovery errors are reported as those of a watch on CRDs.
-const KINDS: WatchScope = WatchScope { kind: "CustomResourceDefinition", extension: None, namespace: None };
+const KINDS: WatchScope = WatchScope {
+    kind: "CustomResourceDefinition",
+    extension: None,
+    namespace: None,
+};
 
 /// Keeps the watches running.
 pub(super) struct Supervisor {
@@ -100,7 +104,13 @@ impl Supervisor {
         let groups = self.extensions.keys().map(|kind| format!(".{}", kind.group)).collect();
         let discover = Arc::clone(&self.discover);
         let (redefine, redefined) = mpsc::unbounded_channel();
-        let crds = tokio::spawn(watch_crds(self.client.clone(), groups, discover, redefine, Arc::clone(&sees_crds)));
+        let crds = tokio::spawn(watch_crds(
+            self.client.clone(),
+            groups,
+            discover,
+            redefine,
+            Arc::clone(&sees_crds),
+        ));
         tokio::select! {
             () = stop.cancelled() => {}
             () = self.discovery_loop(&sees_crds, redefined) => {}
@@ -121,7 +131,8 @@ impl Supervisor {
                 Ok(()) if sees_crds.load(Ordering::Relaxed) => SLOW_DISCOVERY,
                 Ok(()) => FALLBACK_DISCOVERY,
                 Err(error) => {
-                    self.health.record_failure(&KINDS, WatchFailure::of_request(&error, false));
+                    self.health
+                        .record_failure(&KINDS, WatchFailure::of_request(&error, false));
                     FAST_DISCOVERY
                 }
             };
@@ -144,7 +155,10 @@ impl Supervisor {
             *known_version = true;
         }
         let mut served = discovery::served(&self.client).await?;
-        let running = self.running.iter().map(|(source, running)| (source, running.watched, running.version));
+        let running = self
+            .running
+            .iter()
+            .map(|(source, running)| (source, running.watched, running.version));
         discovery::retain_listable_kinds(&self.client, &mut served, running).await?;
         if self.running.is_empty() {
             discovery::add_listable_kinds(&self.client, &mut served, &self.namespaces).await?;
@@ -174,16 +188,30 @@ impl Supervisor {
         let WatchPlan { watches, missing } = plan;
         let redefined = std::mem::take(&mut self.redefined);
         let stays = |source: &WatchScope, running: &RunningWatch| {
-            watches.get(source).is_some_and(|(_, version)| *version == running.version)
+            watches
+                .get(source)
+                .is_some_and(|(_, version)| *version == running.version)
                 && !running.task.is_finished()
                 && !redefined.contains(&running.watched.crd())
         };
-        let (stay, stopped): (BTreeMap<_, _>, BTreeMap<_, _>) =
-            std::mem::take(&mut self.running).into_iter().partition(|(source, running)| stays(source, running));
+        let (stay, stopped): (BTreeMap<_, _>, BTreeMap<_, _>) = std::mem::take(&mut self.running)
+            .into_iter()
+            .partition(|(source, running)| stays(source, running));
         let unchanged = stopped.is_empty() && watches.len() == stay.len();
         self.running = stay;
-        for (source, RunningWatch { watched: _, version, task }) in stopped {
-            info!(kind = source.kind, version, "stopping a watch: its CRD was changed or removed");
+        for (
+            source,
+            RunningWatch {
+                watched: _,
+                version,
+                task,
+            },
+        ) in stopped
+        {
+            info!(
+                kind = source.kind,
+                version, "stopping a watch: its CRD was changed or removed"
+            );
             task.abort();
             // Wait for it to end, so that none of its events arrives after the new plan.
             drop(task.await);
@@ -202,7 +230,12 @@ impl Supervisor {
             if self.running.contains_key(&source) {
                 continue;
             }
-            debug!(kind = source.name(), namespace = source.namespace.as_deref(), version, "watching");
+            debug!(
+                kind = source.name(),
+                namespace = source.namespace.as_deref(),
+                version,
+                "watching"
+            );
             match watched.extension {
                 Some(prefix) => self.status_cache.extension_watched_in(prefix, version, watched.plural),
                 None => self.status_cache.watched_in(source.kind, version),
@@ -219,7 +252,14 @@ impl Supervisor {
                 clock: Clock::System,
                 events: self.events.clone(),
             };
-            self.running.insert(source, RunningWatch { watched, version, task: tokio::spawn(watch.run()) });
+            self.running.insert(
+                source,
+                RunningWatch {
+                    watched,
+                    version,
+                    task: tokio::spawn(watch.run()),
+                },
+            );
         }
     }
 }
@@ -328,7 +368,12 @@ mod tests {
                     let resources: Vec<Value> = lists.iter().map(resource).collect();
                     (!resources.is_empty()).then(|| json!({"groupVersion": "g/v1", "resources": resources}))
                 }
-                Some(rest) => self.has.lock().unwrap().contains(rest.trim_start_matches('/')).then_some(list),
+                Some(rest) => self
+                    .has
+                    .lock()
+                    .unwrap()
+                    .contains(rest.trim_start_matches('/'))
+                    .then_some(list),
             }
         }
     }
@@ -355,7 +400,12 @@ mod tests {
 
         supervisor.discover_once(&mut known_version).await.unwrap();
         let planned = plans(&mut received);
-        assert!(planned.iter().any(|kinds| kinds.is_superset(&["Gateway", "HTTPRoute"].into())), "{planned:?}");
+        assert!(
+            planned
+                .iter()
+                .any(|kinds| kinds.is_superset(&["Gateway", "HTTPRoute"].into())),
+            "{planned:?}"
+        );
 
         server.lists.lock().unwrap().clear();
         supervisor.discover_once(&mut known_version).await.unwrap();
@@ -365,7 +415,10 @@ mod tests {
         supervisor.discover_once(&mut known_version).await.unwrap();
         let planned = plans(&mut received);
         assert_eq!(planned.len(), 1);
-        assert!(planned[0].contains("Gateway") && !planned[0].contains("HTTPRoute"), "{planned:?}");
+        assert!(
+            planned[0].contains("Gateway") && !planned[0].contains("HTTPRoute"),
+            "{planned:?}"
+        );
     }
 
     #[tokio::test]
@@ -375,11 +428,20 @@ mod tests {
         let (events, _told) = mpsc::channel(256);
         let mut supervisor = Supervisor::new(server.client(), Vec::new(), StatusCache::default(), events);
         let task = |supervisor: &Supervisor, kind: &str| {
-            supervisor.running.iter().find(|(source, _)| source.kind == kind).unwrap().1.task.id()
+            supervisor
+                .running
+                .iter()
+                .find(|(source, _)| source.kind == kind)
+                .unwrap()
+                .1
+                .task
+                .id()
         };
         supervisor.discover_once(&mut false).await.unwrap();
         let (gateways, routes) = (task(&supervisor, "Gateway"), task(&supervisor, "HTTPRoute"));
-        supervisor.redefined.insert("httproutes.gateway.networking.k8s.io".to_owned());
+        supervisor
+            .redefined
+            .insert("httproutes.gateway.networking.k8s.io".to_owned());
         supervisor.discover_once(&mut true).await.unwrap();
         assert_eq!(task(&supervisor, "Gateway"), gateways);
         assert_ne!(task(&supervisor, "HTTPRoute"), routes);
@@ -396,6 +458,9 @@ mod tests {
             BTreeSet::from(["tcproutes".to_owned()]),
         )]);
         supervisor.adjust(discovery::plan(&served, &[])).await;
-        assert_eq!((seen.version("TCPRoute"), seen.version("HTTPRoute")), (Some("v1alpha2"), None));
+        assert_eq!(
+            (seen.version("TCPRoute"), seen.version("HTTPRoute")),
+            (Some("v1alpha2"), None)
+        );
     }
 }

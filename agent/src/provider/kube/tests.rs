@@ -19,7 +19,11 @@ fn watched(kind: &str) -> &'static WatchedKind {
 }
 
 fn source(kind: &str) -> WatchScope {
-    WatchScope { kind: watched(kind).kind, extension: None, namespace: None }
+    WatchScope {
+        kind: watched(kind).kind,
+        extension: None,
+        namespace: None,
+    }
 }
 
 fn route(name: &str, hostname: &str) -> Value {
@@ -55,12 +59,21 @@ fn list(store: &mut ObjectStore, kind: &str, objects: Vec<Value>) -> bool {
 fn store(kinds: &[&str]) -> (ObjectStore, StatusCache) {
     let seen = StatusCache::default();
     let mut store = ObjectStore::new(None, "gateway-system", seen.clone());
-    store.apply(StoreEvent::Planned(kinds.iter().map(|kind| source(kind)).collect(), Vec::new()));
+    store.apply(StoreEvent::Planned(
+        kinds.iter().map(|kind| source(kind)).collect(),
+        Vec::new(),
+    ));
     (store, seen)
 }
 
 fn names(store: &ObjectStore) -> Vec<String> {
-    store.loaded().resources.http_routes().iter().map(|route| route.metadata.name.clone()).collect()
+    store
+        .loaded()
+        .resources
+        .http_routes()
+        .iter()
+        .map(|route| route.metadata.name.clone())
+        .collect()
 }
 
 #[test]
@@ -69,7 +82,10 @@ fn nothing_is_complete_before_every_kind_was_listed_once() {
     assert!(!ObjectStore::new(None, "x", StatusCache::default()).is_complete());
     list(&mut store, "HTTPRoute", vec![route("a", "a.example")]);
     assert!(!store.is_complete());
-    assert_eq!(store.missing().map(|source| source.kind).collect::<Vec<_>>(), ["Gateway"]);
+    assert_eq!(
+        store.missing().map(|source| source.kind).collect::<Vec<_>>(),
+        ["Gateway"]
+    );
     assert!(list(&mut store, "Gateway", vec![]));
     assert!(store.is_complete());
     // A relist leaves the store complete.
@@ -80,21 +96,43 @@ fn nothing_is_complete_before_every_kind_was_listed_once() {
 #[test]
 fn relist_removes_deleted_objects_only_when_it_completes() {
     let (mut store, seen) = store(&["HTTPRoute"]);
-    list(&mut store, "HTTPRoute", vec![route("a", "a.example"), route("b", "b.example"), route("c", "c.example")]);
+    list(
+        &mut store,
+        "HTTPRoute",
+        vec![
+            route("a", "a.example"),
+            route("b", "b.example"),
+            route("c", "c.example"),
+        ],
+    );
     let before = store.loaded();
     store.apply(StoreEvent::Restarted(source("HTTPRoute")));
     assert_eq!(names(&store), ["a", "b", "c"]);
-    assert!(!store.apply(StoreEvent::Listed(source("HTTPRoute"), read("HTTPRoute", route("a", "a.example")))));
+    assert!(!store.apply(StoreEvent::Listed(
+        source("HTTPRoute"),
+        read("HTTPRoute", route("a", "a.example"))
+    )));
     // The list fails and restarts.
     store.apply(StoreEvent::Restarted(source("HTTPRoute")));
-    store.apply(StoreEvent::Listed(source("HTTPRoute"), read("HTTPRoute", route("c", "c.example"))));
-    store.apply(StoreEvent::Listed(source("HTTPRoute"), read("HTTPRoute", route("d", "d.example"))));
+    store.apply(StoreEvent::Listed(
+        source("HTTPRoute"),
+        read("HTTPRoute", route("c", "c.example")),
+    ));
+    store.apply(StoreEvent::Listed(
+        source("HTTPRoute"),
+        read("HTTPRoute", route("d", "d.example")),
+    ));
     assert_eq!(names(&store), ["a", "b", "c", "d"]);
     assert!(store.apply(StoreEvent::ListedAll(source("HTTPRoute"))));
     assert_eq!(names(&store), ["c", "d"]);
     assert!(!seen.exists("HTTPRoute", &ObjectKey::new("shop", "a")));
     let kept = |loaded: &crate::provider::LoadedObjects| {
-        loaded.resources.http_routes().get(&ObjectKey::new("shop", "c")).map(Arc::clone).unwrap()
+        loaded
+            .resources
+            .http_routes()
+            .get(&ObjectKey::new("shop", "c"))
+            .map(Arc::clone)
+            .unwrap()
     };
     assert!(Arc::ptr_eq(&kept(&before), &kept(&store.loaded())));
 }
@@ -112,7 +150,10 @@ fn status_or_managed_fields_change_updates_only_the_status_cache() {
     assert!(!store.apply(changed("HTTPRoute", written)));
     assert_eq!(store.loaded(), before);
     let key = ObjectKey::new("shop", "a");
-    assert_eq!(seen.status("HTTPRoute", &key).unwrap()["parents"][0]["controllerName"], "somebody");
+    assert_eq!(
+        seen.status("HTTPRoute", &key).unwrap()["parents"][0]["controllerName"],
+        "somebody"
+    );
     assert_eq!(&*seen.get("HTTPRoute", &key).unwrap().resource_version, "2");
 }
 
@@ -131,12 +172,23 @@ fn undecodable_object_is_reported_once_and_keeps_its_previous_version() {
     assert_eq!(names(&store), ["a"]);
     let errors = store.loaded().errors;
     assert_eq!(
-        errors.iter().map(|error| error.object.as_deref().unwrap()).collect::<Vec<_>>(),
+        errors
+            .iter()
+            .map(|error| error.object.as_deref().unwrap())
+            .collect::<Vec<_>>(),
         ["HTTPRoute shop/a", "HTTPRoute shop/b"]
     );
     assert_eq!(errors[0].path, "spec.rules[0].backendRefs[0].port");
-    assert!(errors[0].message.ends_with("its previous version stays in effect"), "{}", errors[0]);
-    assert!(errors[1].message.ends_with("the object is ignored until it is fixed"), "{}", errors[1]);
+    assert!(
+        errors[0].message.ends_with("its previous version stays in effect"),
+        "{}",
+        errors[0]
+    );
+    assert!(
+        errors[1].message.ends_with("the object is ignored until it is fixed"),
+        "{}",
+        errors[1]
+    );
     // One is corrected, the other deleted.
     assert!(store.apply(changed("HTTPRoute", route("a", "a.example"))));
     assert!(store.apply(deleted("HTTPRoute", "shop", "b")));
@@ -156,7 +208,10 @@ fn removed_kind_drops_its_objects_and_is_relisted_when_it_returns() {
     assert!(names(&store).is_empty() && store.is_complete());
     assert!(!seen.exists("HTTPRoute", &ObjectKey::new("shop", "a")));
     // The kind returns, and has to be listed.
-    store.apply(StoreEvent::Planned(BTreeSet::from([source("Gateway"), source("HTTPRoute")]), Vec::new()));
+    store.apply(StoreEvent::Planned(
+        BTreeSet::from([source("Gateway"), source("HTTPRoute")]),
+        Vec::new(),
+    ));
     assert!(!store.is_complete());
     assert!(list(&mut store, "HTTPRoute", vec![route("a", "a.example")]));
     assert_eq!(names(&store), ["a"]);
@@ -166,7 +221,11 @@ fn removed_kind_drops_its_objects_and_is_relisted_when_it_returns() {
 fn relist_of_one_namespace_keeps_objects_of_others() {
     let seen = StatusCache::default();
     let mut store = ObjectStore::new(None, "gateway-system", seen);
-    let of = |namespace: &str| WatchScope { kind: "HTTPRoute", extension: None, namespace: Some(namespace.into()) };
+    let of = |namespace: &str| WatchScope {
+        kind: "HTTPRoute",
+        extension: None,
+        namespace: Some(namespace.into()),
+    };
     let mut till = route("till", "till.example");
     till["metadata"]["namespace"] = "bank".into();
     store.apply(StoreEvent::Planned([of("shop"), of("bank")].into(), Vec::new()));
@@ -185,7 +244,10 @@ fn relist_of_one_namespace_keeps_objects_of_others() {
 fn objects_are_loaded_only_while_their_namespace_is_selected() {
     let selector = serde_json::from_value(json!({"matchLabels": {"gateway": "on"}})).unwrap();
     let mut store = ObjectStore::new(Some(selector), "gateway-system", StatusCache::default());
-    store.apply(StoreEvent::Planned(["HTTPRoute", "Namespace", "Service"].map(source).into(), Vec::new()));
+    store.apply(StoreEvent::Planned(
+        ["HTTPRoute", "Namespace", "Service"].map(source).into(),
+        Vec::new(),
+    ));
     let namespace = |label: &str| json!({"metadata": {"name": "shop", "labels": {"gateway": label}}});
     let service = |namespace: &str| json!({"metadata": {"name": "s", "namespace": namespace}, "spec": {}});
     list(&mut store, "HTTPRoute", vec![route("a", "a.example")]);
@@ -195,7 +257,10 @@ fn objects_are_loaded_only_while_their_namespace_is_selected() {
     // Services in the control plane's namespace are always loaded.
     assert_eq!(store.loaded().resources.services().len(), 1);
     assert!(store.apply(changed("Namespace", namespace("on"))));
-    assert_eq!((names(&store), store.loaded().resources.services().len()), (vec!["a".to_owned()], 2));
+    assert_eq!(
+        (names(&store), store.loaded().resources.services().len()),
+        (vec!["a".to_owned()], 2)
+    );
     assert!(store.apply(changed("Namespace", namespace("off"))));
     assert!(names(&store).is_empty());
     assert!(!store.apply(changed("HTTPRoute", route("a", "b.example"))));
@@ -210,7 +275,11 @@ fn gateway_class_parameters_are_loaded_despite_namespace_selector() {
     let mut store = ObjectStore::new(Some(selector), "gateway-system", StatusCache::default());
     let proxy = |namespace: &str| json!({"metadata": {"name": "p", "namespace": namespace}, "spec": {}});
     let proxies = |store: &ObjectStore| store.loaded().resources.envoy_proxies().len();
-    list(&mut store, "EnvoyProxy", vec![proxy("gateway-system"), proxy("shop"), proxy("other")]);
+    list(
+        &mut store,
+        "EnvoyProxy",
+        vec![proxy("gateway-system"), proxy("shop"), proxy("other")],
+    );
     list(&mut store, "HTTPRoute", vec![route("a", "a.example")]);
     assert_eq!(proxies(&store), 1);
     let parameters = json!({"group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": "p", "namespace": "shop"});
@@ -231,7 +300,11 @@ fn secret_read(name: &str, requested: &str, version: &str, text: &str) -> StoreE
     let mut object = secret(name, version);
     object["metadata"]["annotations"] = json!({"note": "large"});
     object["stringData"] = json!({"tls.crt": text});
-    StoreEvent::Read(ObjectKey::new("shop", name), requested.into(), Some(read("Secret", object)))
+    StoreEvent::Read(
+        ObjectKey::new("shop", name),
+        requested.into(),
+        Some(read("Secret", object)),
+    )
 }
 
 fn gateway(secret: &str) -> Value {
@@ -244,28 +317,48 @@ fn gateway(secret: &str) -> Value {
 }
 
 fn to_read(store: &mut ObjectStore) -> Vec<String> {
-    store.secrets_to_read().into_iter().map(|(key, version)| format!("{} {version}", key.name)).collect()
+    store
+        .secrets_to_read()
+        .into_iter()
+        .map(|(key, version)| format!("{} {version}", key.name))
+        .collect()
 }
 
 /// The `tls.crt` of each Secret; empty if the Secret isn't fetched.
 fn secret_contents(store: &ObjectStore) -> Vec<(String, String)> {
     let loaded = store.loaded();
     let held = loaded.resources.secrets().iter().map(|secret| {
-        let value = secret.value("tls.crt").map(|value| String::from_utf8_lossy(value).into_owned());
+        let value = secret
+            .value("tls.crt")
+            .map(|value| String::from_utf8_lossy(value).into_owned());
         (secret.metadata.name.clone(), value.unwrap_or_default())
     });
     held.collect()
 }
 
 fn pairs(expected: &[(&str, &str)]) -> Vec<(String, String)> {
-    expected.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect()
+    expected
+        .iter()
+        .map(|(name, text)| ((*name).to_owned(), (*text).to_owned()))
+        .collect()
 }
 
 /// The certificate that the loaded Gateway refers to.
 fn referenced_certificate(store: &ObjectStore) -> Option<String> {
     let loaded = store.loaded();
     let gateway = loaded.resources.gateways().iter().next()?;
-    Some(gateway.spec.listeners.first()?.tls.as_ref()?.certificate_refs.first()?.name.clone())
+    Some(
+        gateway
+            .spec
+            .listeners
+            .first()?
+            .tls
+            .as_ref()?
+            .certificate_refs
+            .first()?
+            .name
+            .clone(),
+    )
 }
 
 #[test]
@@ -276,8 +369,14 @@ fn object_waits_for_its_secrets_and_unreferenced_data_is_dropped() {
     assert!(store.is_complete() && to_read(&mut store).is_empty());
 
     assert!(!store.apply(changed("Gateway", gateway("a"))));
-    assert_eq!((to_read(&mut store), to_read(&mut store)), (vec!["a 1".to_owned()], vec![]));
-    assert_eq!((referenced_certificate(&store), secret_contents(&store)), (None, pairs(&[("a", ""), ("b", "")])));
+    assert_eq!(
+        (to_read(&mut store), to_read(&mut store)),
+        (vec!["a 1".to_owned()], vec![])
+    );
+    assert_eq!(
+        (referenced_certificate(&store), secret_contents(&store)),
+        (None, pairs(&[("a", ""), ("b", "")]))
+    );
     assert!(store.apply(secret_read("a", "1", "1", "one")));
     assert_eq!(
         (referenced_certificate(&store), secret_contents(&store)),
@@ -292,7 +391,10 @@ fn object_waits_for_its_secrets_and_unreferenced_data_is_dropped() {
     );
     assert!(store.apply(secret_read("a", "2", "3", "three")));
     list(&mut store, "Secret", vec![secret("a", "3"), secret("b", "1")]);
-    assert_eq!((to_read(&mut store), secret_contents(&store)), (vec![], pairs(&[("a", "three"), ("b", "")])));
+    assert_eq!(
+        (to_read(&mut store), secret_contents(&store)),
+        (vec![], pairs(&[("a", "three"), ("b", "")]))
+    );
 
     // The Gateway keeps its previous version until its new Secret is fetched. The first fetches fail.
     assert!(!store.apply(changed("Gateway", gateway("b"))));
@@ -367,7 +469,11 @@ fn secret_of_a_deleted_envoy_proxy_stays_loaded() {
 #[test]
 fn extension_objects_are_keyed_and_relisted_per_kind() {
     let known = |kind: &str| {
-        let kind = GroupVersionKind { group: "example.com".into(), version: "v1".into(), kind: kind.into() };
+        let kind = GroupVersionKind {
+            group: "example.com".into(),
+            version: "v1".into(),
+            kind: kind.into(),
+        };
         for_extension(&kind, "plural", true)
     };
     let (widget, gadget) = (known("Widget"), known("Gadget"));
@@ -384,17 +490,36 @@ fn extension_objects_are_keyed_and_relisted_per_kind() {
         store.apply(StoreEvent::ListedAll(kind.source(None)));
     };
     let all = |store: &ObjectStore| {
-        store.loaded().resources.raw_objects().iter().map(|it| it.id.to_string()).collect::<Vec<_>>()
+        store
+            .loaded()
+            .resources
+            .raw_objects()
+            .iter()
+            .map(|it| it.id.to_string())
+            .collect::<Vec<_>>()
     };
     list(&mut store, widget, &["a", "b"]);
     list(&mut store, gadget, &["a"]);
     assert!(store.is_complete());
     assert_eq!(all(&store), ["Gadget shop/a", "Widget shop/a", "Widget shop/b"]);
     let key = extension_key("example.com", "Widget", "shop", "a");
-    let manifest = store.loaded().resources.get("extension object", &key).unwrap().manifest().unwrap();
+    let manifest = store
+        .loaded()
+        .resources
+        .get("extension object", &key)
+        .unwrap()
+        .manifest()
+        .unwrap();
     let metadata = json!({"name": "a", "namespace": "shop"});
-    assert_eq!(manifest, json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": metadata, "data": 1}));
+    assert_eq!(
+        manifest,
+        json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": metadata, "data": 1})
+    );
     assert!(seen.exists("extension object", &key));
     list(&mut store, widget, &["b"]);
-    assert_eq!(all(&store), ["Gadget shop/a", "Widget shop/b"], "one list says nothing of other kinds");
+    assert_eq!(
+        all(&store),
+        ["Gadget shop/a", "Widget shop/b"],
+        "one list says nothing of other kinds"
+    );
 }

@@ -78,12 +78,20 @@ impl Watch {
                     Err(error) => error,
                 };
                 let failure = WatchFailure::of(&error, streaming);
-                refusals = if matches!(failure, WatchFailure::Forbidden(_)) { refusals.saturating_add(1) } else { 0 };
+                refusals = if matches!(failure, WatchFailure::Forbidden(_)) {
+                    refusals.saturating_add(1)
+                } else {
+                    0
+                };
                 // Stop waiting for this list; objects listed earlier stay. Otherwise one deleted namespace, whose RBAC
                 // went with it, would block all others forever.
                 let gives_up = refusals == self.forbidden_limit && self.source.namespace.is_some();
                 if gives_up {
-                    warn!(kind = self.watched.kind, namespace = self.source.namespace.as_deref(), "{UNREADABLE}");
+                    warn!(
+                        kind = self.watched.kind,
+                        namespace = self.source.namespace.as_deref(),
+                        "{UNREADABLE}"
+                    );
                 }
                 if gives_up || (refusals == 1 && self.watched.presence == KindPresence::Foreign) {
                     drop(self.events.send(StoreEvent::GaveUp(self.source.clone())).await);
@@ -102,12 +110,23 @@ impl Watch {
         &self,
         config: watcher::Config,
     ) -> BoxStream<'static, Result<watcher::Event<UntypedObject>, watcher::Error>> {
-        let Self { client, watched, version, source, clock, .. } = self;
+        let Self {
+            client,
+            watched,
+            version,
+            source,
+            clock,
+            ..
+        } = self;
         if watched.metadata_only {
             let objects = watched.api::<PartialObjectMeta<UntypedObject>>(client, version, source);
             return Box::pin(follow(objects, config, clock.clone()).map(|event| event.map(from_metadata)));
         }
-        Box::pin(follow(watched.api::<UntypedObject>(client, version, source), config, clock.clone()))
+        Box::pin(follow(
+            watched.api::<UntypedObject>(client, version, source),
+            config,
+            clock.clone(),
+        ))
     }
 
     fn config(&self, streaming: bool) -> watcher::Config {
@@ -139,7 +158,10 @@ impl Watch {
     }
 
     fn skip_nameless(&self) -> Result<(), StoreClosed> {
-        warn!(kind = self.watched.kind, "ignoring an object without a name from the API server");
+        warn!(
+            kind = self.watched.kind,
+            "ignoring an object without a name from the API server"
+        );
         Ok(())
     }
 
@@ -257,6 +279,9 @@ mod tests {
             }
         };
         completed("the initial sync", time.skip_sleeps_during(syncing)).await;
-        assert!(time.elapsed().as_millis() >= 300, "an API server that starts is given time");
+        assert!(
+            time.elapsed().as_millis() >= 300,
+            "an API server that starts is given time"
+        );
     }
 }

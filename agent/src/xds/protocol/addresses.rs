@@ -34,7 +34,9 @@ pub(super) fn address_conflicts(
     let holders: BTreeMap<Vec<u8>, &Arc<str>> = holders.filter_map(|it| Some((address(it)?, &it.name))).collect();
     for update in updates {
         let holder = address(update).and_then(|address| holders.get(&address).copied());
-        let Some(holder) = holder.filter(|holder| **holder != update.name) else { continue };
+        let Some(holder) = holder.filter(|holder| **holder != update.name) else {
+            continue;
+        };
         if !updates.iter().any(|it| it.name == *holder) {
             moves.wait.push((Arc::clone(&update.name), Arc::clone(holder)));
         } else if !moves.remove_first.contains(holder) {
@@ -62,14 +64,22 @@ mod tests {
             port_specifier: Some(PortSpecifier::PortValue(port)),
             ..SocketAddress::default()
         };
-        let address = Address { address: Some(address::Address::SocketAddress(socket)) };
-        let body = Listener { name: name.to_owned(), address: Some(address), ..Listener::default() };
+        let address = Address {
+            address: Some(address::Address::SocketAddress(socket)),
+        };
+        let body = Listener {
+            name: name.to_owned(),
+            address: Some(address),
+            ..Listener::default()
+        };
         Arc::new(Resource::new(name, body.encode_to_vec()))
     }
 
     fn conflicts(known: &[(&str, u32)], updates: &[(&str, u32)], removals: &[&str]) -> (String, String) {
         let mut table = ResourcesOfType::default();
-        known.iter().for_each(|(name, port)| table.insert(listener(name, *port)));
+        known
+            .iter()
+            .for_each(|(name, port)| table.insert(listener(name, *port)));
         let updates: Vec<_> = updates.iter().map(|(name, port)| listener(name, *port)).collect();
         let removals: Vec<_> = removals.iter().map(|name| Arc::from(*name)).collect();
         let AddressConflicts { remove_first, wait } = address_conflicts(&table, &updates, &removals);
@@ -82,9 +92,15 @@ mod tests {
         let nothing = (String::new(), String::new());
         assert_eq!(conflicts(&[("web", 80)], &[("web", 443)], &[]), nothing);
         assert_eq!(conflicts(&[("web", 80)], &[("plain", 80)], &["web"]), nothing);
-        assert_eq!(conflicts(&[("web", 80)], &[("plain", 80), ("web", 443)], &[]), ("web".to_owned(), String::new()));
+        assert_eq!(
+            conflicts(&[("web", 80)], &[("plain", 80), ("web", 443)], &[]),
+            ("web".to_owned(), String::new())
+        );
         let (both, _) = conflicts(&[("a", 80), ("b", 81)], &[("a", 81), ("b", 80)], &[]);
         assert_eq!(both, "b a");
-        assert_eq!(conflicts(&[("web", 80)], &[("plain", 80)], &[]), (String::new(), "plain for web".to_owned()));
+        assert_eq!(
+            conflicts(&[("web", 80)], &[("plain", 80)], &[]),
+            (String::new(), "plain for web".to_owned())
+        );
     }
 }

@@ -18,8 +18,12 @@ pub fn on_request(
 ) -> Option<ProxyReply> {
     let snapshot = stream.snapshot.clone();
     let (state, first) = stream.type_state(kind);
-    let shift =
-        state.subscription.change(kind, first, &request.resource_names_subscribe, &request.resource_names_unsubscribe);
+    let shift = state.subscription.change(
+        kind,
+        first,
+        &request.resource_names_subscribe,
+        &request.resource_names_unsubscribe,
+    );
     let resumed = first && !request.initial_resource_versions.is_empty();
     if first {
         for (name, version) in &request.initial_resource_versions {
@@ -62,5 +66,9 @@ pub fn on_request(
 ///
 /// [`TypeState::recognise`]: crate::xds::protocol::stream::TypeState::recognise
 fn held_by_client(name: &str, version: &str) -> Resource {
-    Resource { name: Arc::from(name), version: u64::from_str_radix(version, 16).unwrap_or(0), body: Bytes::new() }
+    Resource {
+        name: Arc::from(name),
+        version: u64::from_str_radix(version, 16).unwrap_or(0),
+        body: Bytes::new(),
+    }
 }

@@ -16,7 +16,11 @@ pub(super) struct NameSet {
 
 impl NameSet {
     pub(super) fn contains(&self, name: &str) -> bool {
-        if self.table.get(name).is_some() { !self.fewer.contains(name) } else { self.more.contains(name) }
+        if self.table.get(name).is_some() {
+            !self.fewer.contains(name)
+        } else {
+            self.more.contains(name)
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -24,7 +28,11 @@ impl NameSet {
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<str>> {
-        self.table.iter().map(|it| &it.name).filter(|name| !self.fewer.contains(*name)).chain(&self.more)
+        self.table
+            .iter()
+            .map(|it| &it.name)
+            .filter(|name| !self.fewer.contains(*name))
+            .chain(&self.more)
     }
 
     /// Adds `name`, and returns it in its shared form.
@@ -40,8 +48,12 @@ impl NameSet {
 
     /// Removes `name`, and returns it if it was there.
     pub(super) fn take(&mut self, name: &str) -> Option<Arc<str>> {
-        let Some(resource) = self.table.get(name) else { return self.more.take(name) };
-        self.fewer.insert(Arc::clone(&resource.name)).then(|| Arc::clone(&resource.name))
+        let Some(resource) = self.table.get(name) else {
+            return self.more.take(name);
+        };
+        self.fewer
+            .insert(Arc::clone(&resource.name))
+            .then(|| Arc::clone(&resource.name))
     }
 
     /// Stores the same set as its difference from `newer`. The cost is proportional to the changes of the table.

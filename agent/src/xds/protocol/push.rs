@@ -69,7 +69,10 @@ impl XdsStream {
                 }
             }
             if self.dirty_count() == before {
-                self.snapshot.iter().filter(|_| self.is_quiet()).for_each(|snapshot| snapshot.mark_applied());
+                self.snapshot
+                    .iter()
+                    .filter(|_| self.is_quiet())
+                    .for_each(|snapshot| snapshot.mark_applied());
                 return None;
             }
         }
@@ -77,7 +80,9 @@ impl XdsStream {
 
     /// Resends the clusters that keep a starting proxy from listening.
     fn follow_startup(&mut self, now: Instant) {
-        let Some(clusters) = self.types.get_mut(&ResourceType::Cluster) else { return };
+        let Some(clusters) = self.types.get_mut(&ResourceType::Cluster) else {
+            return;
+        };
         let is_acknowledged = self.snapshot.is_some() && !clusters.owes_response && clusters.in_flight.is_empty();
         let again = self.startup.advance(&clusters.known, is_acknowledged, now);
         clusters.requested.extend(again.iter().cloned());
@@ -98,7 +103,10 @@ impl XdsStream {
             return None;
         }
         let gate = if self.options.ordered {
-            PushGate { still_used: self.usages(kind), ..self.gate(kind, &snapshot, now) }
+            PushGate {
+                still_used: self.usages(kind),
+                ..self.gate(kind, &snapshot, now)
+            }
         } else {
             PushGate::default()
         };
@@ -109,16 +117,35 @@ impl XdsStream {
             // One listener may take over another's address, so the removal and the addition go in one response.
             let until = state.held.values().filter_map(|hold| hold.until).min();
             // A listener from an earlier stream may have any address.
-            if let Some(holder) = removals.iter().find(|it| state.known.get(it).is_some_and(|it| it.body.is_empty())) {
-                let hold = Hold { removal: false, because: HoldReason::AddressInUse(Arc::clone(holder)), until };
-                state.held.extend(updates.drain(..).map(|it| (Arc::clone(&it.name), hold.clone())));
+            if let Some(holder) = removals
+                .iter()
+                .find(|it| state.known.get(it).is_some_and(|it| it.body.is_empty()))
+            {
+                let hold = Hold {
+                    removal: false,
+                    because: HoldReason::AddressInUse(Arc::clone(holder)),
+                    until,
+                };
+                state
+                    .held
+                    .extend(updates.drain(..).map(|it| (Arc::clone(&it.name), hold.clone())));
             }
             for name in removals.drain(..) {
-                state.held.insert(name, Hold { removal: true, because: HoldReason::AdditionsWait, until });
+                state.held.insert(
+                    name,
+                    Hold {
+                        removal: true,
+                        because: HoldReason::AdditionsWait,
+                        until,
+                    },
+                );
             }
         }
-        let left =
-            if kind == ResourceType::Listener { state.clear_addresses(&mut updates, &removals) } else { Vec::new() };
+        let left = if kind == ResourceType::Listener {
+            state.clear_addresses(&mut updates, &removals)
+        } else {
+            Vec::new()
+        };
         removals.extend(left.iter().cloned());
         state.isolate_suspects(&mut updates, removals.is_empty(), variant);
         let owed = state.owes_response && state.held.values().all(|hold| hold.removal);
@@ -150,14 +177,24 @@ impl XdsStream {
             let before = state.known.get(&name).cloned();
             state.known.insert(Arc::clone(resource));
             let rejections = rejected.map_or(0, |it| it.times);
-            items.push(SentChange { name, before, after: Some(Arc::clone(resource)), rejections });
+            items.push(SentChange {
+                name,
+                before,
+                after: Some(Arc::clone(resource)),
+                rejections,
+            });
         }
         for name in &removals {
             state.settle(name);
             state.rejected.remove(name);
             let before = state.known.get(name).cloned();
             state.known.remove(name);
-            items.push(SentChange { name: Arc::clone(name), before, after: None, rejections: 0 });
+            items.push(SentChange {
+                name: Arc::clone(name),
+                before,
+                after: None,
+                rejections: 0,
+            });
         }
         if items.iter().any(|it| it.before.is_none()) {
             // There are new names that an old version may mention.
@@ -170,20 +207,45 @@ impl XdsStream {
         state.owes_response = false;
         self.responses = self.responses.saturating_add(1);
         let nonce = self.responses.to_string();
-        let version_info = if delta { table.version_info() } else { state.known.version_info() };
+        let version_info = if delta {
+            table.version_info()
+        } else {
+            state.known.version_info()
+        };
         state.last_nonce.clone_from(&nonce);
-        let warming: Vec<_> =
-            items.iter().filter(|_| kind == ResourceType::Cluster).filter_map(|it| it.after.clone()).collect();
+        let warming: Vec<_> = items
+            .iter()
+            .filter(|_| kind == ResourceType::Cluster)
+            .filter_map(|it| it.after.clone())
+            .collect();
         let replaced: Vec<_> = items.iter().filter_map(|it| replaces_unknown(kind, it)).collect();
-        let mut resources = if full { state.known.iter().cloned().collect() } else { updates };
-        resources.iter_mut().filter(|_| kind == ResourceType::Cluster).for_each(|it| self.startup.adapt(it));
-        let flight = InFlightResponse { nonce: nonce.clone(), version: version_info.clone(), sent_at: now, items };
+        let mut resources = if full {
+            state.known.iter().cloned().collect()
+        } else {
+            updates
+        };
+        resources
+            .iter_mut()
+            .filter(|_| kind == ResourceType::Cluster)
+            .for_each(|it| self.startup.adapt(it));
+        let flight = InFlightResponse {
+            nonce: nonce.clone(),
+            version: version_info.clone(),
+            sent_at: now,
+            items,
+        };
         state.in_flight.push_back(flight);
         self.send_again(ResourceType::Endpoints, &warming);
         self.send_again(ResourceType::Secret, &replaced);
         self.has_replaced_unknown |= !replaced.is_empty();
         let removals = if delta { removals } else { Vec::new() };
-        Some(Push { kind, nonce, version_info, resources, removals })
+        Some(Push {
+            kind,
+            nonce,
+            version_info,
+            resources,
+            removals,
+        })
     }
 
     /// Envoy rebuilds a changed cluster and waits until its endpoints are *sent*, even if it subscribed long ago and
@@ -210,8 +272,14 @@ impl XdsStream {
     /// endpoints it has, and still waits for their endpoints. It ACKs no cluster while one is warming, so only
     /// unacknowledged clusters can be waiting.
     pub(super) fn catch_up(&mut self, kind: ResourceType) {
-        let clusters = self.types.get(&ResourceType::Cluster).filter(|_| kind == ResourceType::Endpoints);
-        let sent = clusters.into_iter().flat_map(|state| &state.in_flight).flat_map(|flight| &flight.items);
+        let clusters = self
+            .types
+            .get(&ResourceType::Cluster)
+            .filter(|_| kind == ResourceType::Endpoints);
+        let sent = clusters
+            .into_iter()
+            .flat_map(|state| &state.in_flight)
+            .flat_map(|flight| &flight.items);
         let sent: Vec<_> = sent.filter_map(|item| item.after.clone()).collect();
         self.send_again(ResourceType::Endpoints, &sent);
         // The proxy may have acknowledged what waits for a secret, so all that it has are resent.
@@ -245,8 +313,9 @@ impl XdsStream {
                 gate.removals = self.unsettled(ResourceType::Listener, now);
             }
             ResourceType::Secret => {
-                gate.removals =
-                    self.unsettled(ResourceType::Cluster, now).or_else(|| self.unsettled(ResourceType::Listener, now));
+                gate.removals = self
+                    .unsettled(ResourceType::Cluster, now)
+                    .or_else(|| self.unsettled(ResourceType::Listener, now));
             }
             ResourceType::Runtime => {}
         }
@@ -261,7 +330,9 @@ impl XdsStream {
     /// The clusters whose removal is not yet sent, or sent and not yet acknowledged.
     fn leaving_clusters(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, Option<Instant>> {
         let mut leaving = BTreeMap::new();
-        let Some(clusters) = self.types.get(&ResourceType::Cluster) else { return leaving };
+        let Some(clusters) = self.types.get(&ResourceType::Cluster) else {
+            return leaving;
+        };
         for flight in &clusters.in_flight {
             let until = flight.sent_at + self.options.hold_limit;
             let removed = flight.items.iter().filter(|it| it.after.is_none() && now < until);
@@ -277,7 +348,10 @@ impl XdsStream {
     /// Whether changes of `kind` are pending, or in flight within the hold limit.
     fn unsettled(&self, kind: ResourceType, now: Instant) -> Option<(HoldReason, Option<Instant>)> {
         let state = self.types.get(&kind)?;
-        let flights = state.in_flight.iter().map(|flight| flight.sent_at + self.options.hold_limit);
+        let flights = state
+            .in_flight
+            .iter()
+            .map(|flight| flight.sent_at + self.options.hold_limit);
         let until = flights.filter(|until| now < *until).max();
         // A dirty resource is either sent in this round, or held until its own wait ends.
         (until.is_some() || !state.dirty.is_empty()).then_some((HoldReason::NotReplacedYet(kind), until))
@@ -286,7 +360,9 @@ impl XdsStream {
     /// The clusters that traffic must not be routed to yet.
     fn unready_clusters(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, (HoldReason, Instant)> {
         let mut unready = BTreeMap::new();
-        let Some(clusters) = self.types.get(&ResourceType::Cluster) else { return unready };
+        let Some(clusters) = self.types.get(&ResourceType::Cluster) else {
+            return unready;
+        };
         let limit = self.options.hold_limit;
         // Envoy ACKs no cluster while any is warming. Once one is stuck, a missing ACK proves nothing about the others,
         // so the ACK of their endpoints is used instead.
@@ -305,10 +381,16 @@ impl XdsStream {
         }
         // One of these suspects was rejected, and the others are resent shortly. Once identified, the rejected cluster
         // is not waited for: requests to it fail, but all other changes to the route configuration take effect.
-        let suspects = clusters.suspects.iter().flat_map(|group| group.names.iter().map(|name| (name, group.since)));
+        let suspects = clusters
+            .suspects
+            .iter()
+            .flat_map(|group| group.names.iter().map(|name| (name, group.since)));
         for (name, since) in suspects {
             if now < since + limit && clusters.known.get(name).is_none() {
-                unready.insert(Arc::clone(name), (HoldReason::ClusterRejected(Arc::clone(name)), since + limit));
+                unready.insert(
+                    Arc::clone(name),
+                    (HoldReason::ClusterRejected(Arc::clone(name)), since + limit),
+                );
             }
         }
         unready
@@ -322,15 +404,23 @@ impl XdsStream {
         self.types.get(&ResourceType::Endpoints).is_some_and(|state| {
             state.known.get(name).is_some()
                 && !state.requested.contains(name)
-                && !state.in_flight.iter().any(|flight| flight.items.iter().any(|it| &*it.name == name))
+                && !state
+                    .in_flight
+                    .iter()
+                    .any(|flight| flight.items.iter().any(|it| &*it.name == name))
         })
     }
 }
 
 /// The new version of a resource that can refer to secrets, if the proxy got the old one on an earlier stream.
 fn replaces_unknown(kind: ResourceType, item: &SentChange) -> Option<Arc<Resource>> {
-    let uses_secrets = matches!(kind, ResourceType::Listener | ResourceType::Cluster | ResourceType::Route);
-    item.after.clone().filter(|_| uses_secrets && item.before.as_ref().is_some_and(|before| before.body.is_empty()))
+    let uses_secrets = matches!(
+        kind,
+        ResourceType::Listener | ResourceType::Cluster | ResourceType::Route
+    );
+    item.after
+        .clone()
+        .filter(|_| uses_secrets && item.before.as_ref().is_some_and(|before| before.body.is_empty()))
 }
 
 /// The form of a type's responses in Delta or SotW.
@@ -343,7 +433,10 @@ struct ResponseShape {
 impl ResponseShape {
     fn of(variant: XdsVariant, kind: ResourceType) -> Self {
         let delta = variant == XdsVariant::Delta;
-        Self { delta, full: !delta && kind.is_wildcard_by_default() }
+        Self {
+            delta,
+            full: !delta && kind.is_wildcard_by_default(),
+        }
     }
 }
 
@@ -360,7 +453,11 @@ impl TypeState {
         let (mut updates, mut removals) = (Vec::new(), Vec::new());
         self.held.clear();
         for name in self.dirty.iter().cloned().collect::<Vec<_>>() {
-            let wanted = snapshot.table.of(kind).get(&name).filter(|_| self.subscription.wants(&name));
+            let wanted = snapshot
+                .table
+                .of(kind)
+                .get(&name)
+                .filter(|_| self.subscription.wants(&name));
             let asked = self.requested.contains(&name);
             match (wanted, self.known.get(&name)) {
                 (Some(wanted), known) => {
@@ -401,7 +498,14 @@ impl TypeState {
         for (name, holder) in wait {
             let until = self.held.get(&holder).and_then(|hold| hold.until);
             updates.retain(|it| it.name != name);
-            self.held.insert(name, Hold { removal: false, because: HoldReason::AddressInUse(holder), until });
+            self.held.insert(
+                name,
+                Hold {
+                    removal: false,
+                    because: HoldReason::AddressInUse(holder),
+                    until,
+                },
+            );
         }
         updates.retain(|it| !remove_first.contains(&it.name));
         remove_first
@@ -410,7 +514,8 @@ impl TypeState {
     /// Keeps suspects out of `updates` while there is anything else to send, then lets one group through, so that a
     /// second rejection can only be about that group.
     fn isolate_suspects(&mut self, updates: &mut Vec<Arc<Resource>>, no_removals: bool, variant: XdsVariant) {
-        self.suspects.retain(|group| group.names.iter().any(|name| self.dirty.contains(name)));
+        self.suspects
+            .retain(|group| group.names.iter().any(|name| self.dirty.contains(name)));
         if self.suspects.is_empty() {
             return;
         }
@@ -446,7 +551,11 @@ impl PushGate {
             return None;
         }
         let wait = |kind: ResourceType, resource: &Resource| {
-            let found = self.unready.iter().take(SEARCHES).find(|(name, _)| may_mention(&resource.body, name));
+            let found = self
+                .unready
+                .iter()
+                .take(SEARCHES)
+                .find(|(name, _)| may_mention(&resource.body, name));
             let among_all = || {
                 let clusters = (self.unready.len() > SEARCHES).then(|| snapshot.clusters_of(kind, resource))?;
                 clusters.iter().find_map(|name| self.unready.get(name))
@@ -456,15 +565,28 @@ impl PushGate {
         // A listener that refers to a new route configuration times out waiting for it, and then has no routes.
         let wait_of_routes = || {
             let has = self.routes.as_ref().filter(|_| replaces)?;
-            let mut new = snapshot.routes_of(resource).into_iter().filter(|it| has.get(&it.name).is_none());
+            let mut new = snapshot
+                .routes_of(resource)
+                .into_iter()
+                .filter(|it| has.get(&it.name).is_none());
             new.find_map(|it| wait(ResourceType::Route, &it))
         };
         let (because, until) = wait(kind, resource).or_else(wait_of_routes)?;
-        Some(Hold { removal: false, because, until: Some(until) })
+        Some(Hold {
+            removal: false,
+            because,
+            until: Some(until),
+        })
     }
 
     fn holds_removal(&self, name: &str) -> Option<Hold> {
-        let hold = |because, until| Some(Hold { removal: true, because, until });
+        let hold = |because, until| {
+            Some(Hold {
+                removal: true,
+                because,
+                until,
+            })
+        };
         if let Some((because, until)) = &self.removals {
             return hold(because.clone(), *until);
         }

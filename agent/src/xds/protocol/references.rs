@@ -102,24 +102,41 @@ mod tests {
     fn configuration() -> Vec<u8> {
         let weighted = WeightedCluster {
             clusters: vec![
-                ClusterWeight { name: "ns/one".into(), ..ClusterWeight::default() },
-                ClusterWeight { name: "ns/two".into(), ..ClusterWeight::default() },
+                ClusterWeight {
+                    name: "ns/one".into(),
+                    ..ClusterWeight::default()
+                },
+                ClusterWeight {
+                    name: "ns/two".into(),
+                    ..ClusterWeight::default()
+                },
             ],
             ..WeightedCluster::default()
         };
         let action = RouteAction {
             cluster_specifier: Some(ClusterSpecifier::WeightedClusters(weighted)),
-            request_mirror_policies: vec![RequestMirrorPolicy { cluster: "mirror".into(), ..Default::default() }],
+            request_mirror_policies: vec![RequestMirrorPolicy {
+                cluster: "mirror".into(),
+                ..Default::default()
+            }],
             ..RouteAction::default()
         };
-        let auth =
-            RouteAction { cluster_specifier: Some(ClusterSpecifier::Cluster("auth".into())), ..RouteAction::default() };
-        let hidden = Any { type_url: "type.googleapis.com/some.Filter".into(), value: auth.encode_to_vec() };
+        let auth = RouteAction {
+            cluster_specifier: Some(ClusterSpecifier::Cluster("auth".into())),
+            ..RouteAction::default()
+        };
+        let hidden = Any {
+            type_url: "type.googleapis.com/some.Filter".into(),
+            value: auth.encode_to_vec(),
+        };
         RouteConfiguration {
             name: "infra/edge/http".into(),
             virtual_hosts: vec![VirtualHost {
                 name: "host".into(),
-                routes: vec![Route { action: Some(route::Action::Route(action)), ..Route::default() }],
+                routes: vec![Route {
+                    action: Some(route::Action::Route(action)),
+                    ..Route::default()
+                }],
                 typed_per_filter_config: [("filter".to_owned(), hidden)].into(),
                 ..VirtualHost::default()
             }],
@@ -131,15 +148,28 @@ mod tests {
     #[test]
     fn names_are_found_in_actions_weights_mirrors_and_filters() {
         let clusters = ["auth", "mirror", "ns/one", "ns/two", "ns/three"];
-        let found =
-            mentioned(&configuration(), |name| clusters.iter().find(|it| **it == name).map(|it| Arc::from(*it)));
-        assert_eq!(found.iter().map(|it| &**it).collect::<Vec<_>>(), ["auth", "mirror", "ns/one", "ns/two"]);
+        let found = mentioned(&configuration(), |name| {
+            clusters.iter().find(|it| **it == name).map(|it| Arc::from(*it))
+        });
+        assert_eq!(
+            found.iter().map(|it| &**it).collect::<Vec<_>>(),
+            ["auth", "mirror", "ns/one", "ns/two"]
+        );
     }
 
     #[test]
     fn malformed_protobuf_yields_no_references() {
-        for bytes in [&b""[..], b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff", b"\x0a\xff", b"\x00", b"\x0a\x05abc"] {
-            assert!(mentioned(bytes, |name| (name == "abc").then(|| Arc::from(name))).is_empty(), "{bytes:?}");
+        for bytes in [
+            &b""[..],
+            b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff",
+            b"\x0a\xff",
+            b"\x00",
+            b"\x0a\x05abc",
+        ] {
+            assert!(
+                mentioned(bytes, |name| (name == "abc").then(|| Arc::from(name))).is_empty(),
+                "{bytes:?}"
+            );
         }
     }
 }

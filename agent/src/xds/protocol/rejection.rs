@@ -15,7 +15,10 @@ pub struct ParsedNack {
 }
 
 /// The prefixes of Envoy's error when it processed a response resource by resource (`cds_api_helper.cc`, `lds_api.cc`).
-const PER_RESOURCE_PREFIXES: [&str; 2] = ["Error adding/updating cluster(s) ", "Error adding/updating listener(s) "];
+const PER_RESOURCE_PREFIXES: [&str; 2] = [
+    "Error adding/updating cluster(s) ",
+    "Error adding/updating listener(s) ",
+];
 
 /// The suffix Envoy appends when it truncates an error longer than 4,096 bytes (`Utility::truncateGrpcStatusMessage`).
 const TRUNCATION_SUFFIX: &str = "...(truncated)";
@@ -23,15 +26,23 @@ const TRUNCATION_SUFFIX: &str = "...(truncated)";
 /// Parses `text`, Envoy's error message for a response that carried `names`.
 pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
     if let [only] = names {
-        return ParsedNack { rejected_names: vec![Arc::clone(only)], rest_applied: true };
+        return ParsedNack {
+            rejected_names: vec![Arc::clone(only)],
+            rest_applied: true,
+        };
     }
-    let list = PER_RESOURCE_PREFIXES.iter().find_map(|start| text.trim_start().strip_prefix(start));
+    let list = PER_RESOURCE_PREFIXES
+        .iter()
+        .find_map(|start| text.trim_start().strip_prefix(start));
     if let Some(list) = list {
         // Each entry is `NAME: message`, separated by ", " or a line break; a message may contain either.
         let rejected_names: Vec<_> = names.iter().filter(|name| is_entry(list, name)).cloned().collect();
         if !rejected_names.is_empty() {
             // A truncated list may omit further rejected resources.
-            return ParsedNack { rejected_names, rest_applied: !text.ends_with(TRUNCATION_SUFFIX) };
+            return ParsedNack {
+                rejected_names,
+                rest_applied: !text.ends_with(TRUNCATION_SUFFIX),
+            };
         }
     }
     ParsedNack {
@@ -45,7 +56,10 @@ pub fn is_port_in_use(text: &str, name: &str) -> bool {
     // Each listener has a line of its own, unless there is only one.
     let mut lines = text.lines().filter(|line| taken_address(line).is_some());
     lines.any(|line| {
-        is_word(line, name) || !PER_RESOURCE_PREFIXES.iter().any(|start| text.trim_start().starts_with(start))
+        is_word(line, name)
+            || !PER_RESOURCE_PREFIXES
+                .iter()
+                .any(|start| text.trim_start().starts_with(start))
     })
 }
 
@@ -63,13 +77,19 @@ fn is_word(text: &str, name: &str) -> bool {
     !name.is_empty()
         && text.match_indices(name).any(|(at, _)| {
             let (before, after) = around(text, at, name.len());
-            let after = after.strip_prefix('.').filter(|rest| !rest.starts_with(inside_a_name)).unwrap_or(after);
+            let after = after
+                .strip_prefix('.')
+                .filter(|rest| !rest.starts_with(inside_a_name))
+                .unwrap_or(after);
             !before.ends_with(inside_a_name) && !after.starts_with(inside_a_name)
         })
 }
 
 fn around(text: &str, at: usize, length: usize) -> (&str, &str) {
-    (text.get(..at).unwrap_or_default(), text.get(at.saturating_add(length)..).unwrap_or_default())
+    (
+        text.get(..at).unwrap_or_default(),
+        text.get(at.saturating_add(length)..).unwrap_or_default(),
+    )
 }
 
 #[cfg(test)]
@@ -78,7 +98,10 @@ mod tests {
 
     fn parse(text: &str, names: &[&str]) -> (Vec<String>, bool) {
         let names: Vec<Arc<str>> = names.iter().map(|it| Arc::from(*it)).collect();
-        let ParsedNack { rejected_names, rest_applied } = read(text, &names);
+        let ParsedNack {
+            rejected_names,
+            rest_applied,
+        } = read(text, &names);
         (rejected_names.iter().map(ToString::to_string).collect(), rest_applied)
     }
 
@@ -91,7 +114,10 @@ mod tests {
             (vec!["infra/edge/http".into(), "infra/edge/https".into()], true)
         );
         let text = "Error adding/updating cluster(s) a/b: no such host, c: unknown";
-        assert_eq!(parse(text, &["a", "a/b", "b", "c", "d"]), (vec!["a/b".into(), "c".into()], true));
+        assert_eq!(
+            parse(text, &["a", "a/b", "b", "c", "d"]),
+            (vec!["a/b".into(), "c".into()], true)
+        );
     }
 
     #[test]
@@ -102,13 +128,20 @@ mod tests {
 
     #[test]
     fn nack_of_a_single_resource_blames_it_without_its_name() {
-        assert_eq!(parse("missing closing ): a(", &["infra/edge/http"]), (vec!["infra/edge/http".into()], true));
+        assert_eq!(
+            parse("missing closing ): a(", &["infra/edge/http"]),
+            (vec!["infra/edge/http".into()], true)
+        );
     }
 
     #[test]
     fn name_in_free_text_nack_is_blamed_and_the_rest_is_not_applied() {
         assert_eq!(
-            parse("route config infra/edge/http is bad.", &["infra/edge", "infra/edge/http"]).0,
+            parse(
+                "route config infra/edge/http is bad.",
+                &["infra/edge", "infra/edge/http"]
+            )
+            .0,
             ["infra/edge/http"]
         );
         assert_eq!(parse("duplicate cluster a.", &["a", "b"]), (vec!["a".into()], false));
@@ -120,8 +153,14 @@ mod tests {
                     infra/edge/https: bad key\n";
         assert!(is_port_in_use(text, "infra/edge/http"));
         assert!(!is_port_in_use(text, "infra/edge/https"));
-        assert!(is_port_in_use("cannot bind '0.0.0.0:10080': Address already in use", "infra/edge/http"));
-        assert!(!is_port_in_use("cannot bind '0.0.0.0:80': Permission denied", "infra/edge/http"));
+        assert!(is_port_in_use(
+            "cannot bind '0.0.0.0:10080': Address already in use",
+            "infra/edge/http"
+        ));
+        assert!(!is_port_in_use(
+            "cannot bind '0.0.0.0:80': Permission denied",
+            "infra/edge/http"
+        ));
     }
 
     #[test]

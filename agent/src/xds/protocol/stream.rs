@@ -105,7 +105,13 @@ impl RejectedVersion {
             ResendPolicy::Never
         };
         let times = before.saturating_add(1);
-        Self { version: after.version, at: now, text: Arc::clone(text), retry, times }
+        Self {
+            version: after.version,
+            at: now,
+            text: Arc::clone(text),
+            retry,
+            times,
+        }
     }
 
     /// Whether `version` is the rejected one and no retry is due.
@@ -207,7 +213,11 @@ impl XdsStream {
             has_replaced_unknown: false,
             responses: 0,
             usages: Vec::new(),
-            startup: if options.ordered { Startup::Loading } else { Startup::Done },
+            startup: if options.ordered {
+                Startup::Loading
+            } else {
+                Startup::Done
+            },
         }
     }
 
@@ -226,21 +236,40 @@ impl XdsStream {
 
     /// When to call [`Self::poll`] again though nothing happened.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let held = self.types.values().flat_map(|state| state.held.values()).filter_map(|hold| hold.until);
+        let held = self
+            .types
+            .values()
+            .flat_map(|state| state.held.values())
+            .filter_map(|hold| hold.until);
         let rejected = self.types.values().flat_map(|state| state.rejected.values());
-        let retries = rejected.filter_map(|it| if let ResendPolicy::At(at) = it.retry { Some(at) } else { None });
-        let start = if let Startup::Warming(until) = self.startup { Some(until) } else { None };
+        let retries = rejected.filter_map(|it| {
+            if let ResendPolicy::At(at) = it.retry {
+                Some(at)
+            } else {
+                None
+            }
+        });
+        let start = if let Startup::Warming(until) = self.startup {
+            Some(until)
+        } else {
+            None
+        };
         held.chain(retries).chain(start).min()
     }
 
     /// What is not sent yet, and why.
     pub fn held(&self) -> impl Iterator<Item = (ResourceType, &Arc<str>, &Hold)> {
-        self.types.iter().flat_map(|(kind, state)| state.held.iter().map(|(name, hold)| (*kind, name, hold)))
+        self.types
+            .iter()
+            .flat_map(|(kind, state)| state.held.iter().map(|(name, hold)| (*kind, name, hold)))
     }
 
     /// What the proxy rejected and still has in an older version, or not at all.
     pub fn rejected(&self, kind: ResourceType) -> impl Iterator<Item = (&Arc<str>, &RejectedVersion)> {
-        self.types.get(&kind).into_iter().flat_map(|state| state.rejected.iter())
+        self.types
+            .get(&kind)
+            .into_iter()
+            .flat_map(|state| state.rejected.iter())
     }
 
     /// Whether a rejection of `kind` is still current: a resource is rejected, or bisection is still looking for one.
@@ -254,15 +283,32 @@ impl XdsStream {
     /// How many resources of `kind` the proxy subscribes to; `None` if it never asked for the type.
     pub fn subscribed(&self, kind: ResourceType) -> Option<usize> {
         let state = self.types.get(&kind)?;
-        let all = self.snapshot.as_ref().map_or(0, |snapshot| snapshot.table.of(kind).len());
-        Some(if state.subscription.is_wildcard() { all } else { state.subscription.named() })
+        let all = self
+            .snapshot
+            .as_ref()
+            .map_or(0, |snapshot| snapshot.table.of(kind).len());
+        Some(if state.subscription.is_wildcard() {
+            all
+        } else {
+            state.subscription.named()
+        })
     }
 
     /// The current version of `kind`, if the proxy is fully up to date with it: nothing is in flight, held or rejected.
     /// A proxy that reconnects up to date gets there without any ACK on this stream.
     pub fn settled(&self, kind: ResourceType) -> Option<String> {
         let state = self.types.get(&kind)?;
-        let TypeState { dirty, requested, owes_response, in_flight, rejected, suspects, held, resumes, .. } = state;
+        let TypeState {
+            dirty,
+            requested,
+            owes_response,
+            in_flight,
+            rejected,
+            suspects,
+            held,
+            resumes,
+            ..
+        } = state;
         let open =
             !dirty.is_empty() || !requested.is_empty() || *owes_response || resumes.is_some() || !held.is_empty();
         let disputed = !in_flight.is_empty() || !rejected.is_empty() || suspects.iter().any(|it| !it.names.is_empty());
@@ -272,7 +318,9 @@ impl XdsStream {
 
     /// Whether nothing is in flight or waiting to be sent.
     pub fn is_quiet(&self) -> bool {
-        self.types.values().all(|state| state.in_flight.is_empty() && state.dirty.is_empty())
+        self.types
+            .values()
+            .all(|state| state.in_flight.is_empty() && state.dirty.is_empty())
     }
 
     /// The state of `kind`, and whether this is the first request for it on this stream.
@@ -292,7 +340,12 @@ impl XdsStream {
     pub(super) fn apply_subscription_change(&mut self, kind: ResourceType, shift: SubscriptionChange) {
         let Some(state) = self.types.get_mut(&kind) else { return };
         let table = self.snapshot.as_ref().map(|snapshot| snapshot.table.of(kind));
-        let SubscriptionChange { added, removed, wildcard_began, wildcard_ended } = shift;
+        let SubscriptionChange {
+            added,
+            removed,
+            wildcard_began,
+            wildcard_ended,
+        } = shift;
         if let (Some(table), false) = (table, added.is_empty()) {
             state.subscription.rebase(table);
         }
@@ -328,7 +381,9 @@ impl XdsStream {
         now: Instant,
     ) -> ProxyReply {
         let variant = self.options.variant;
-        let Some(state) = self.types.get_mut(&kind) else { return ProxyReply::Stale { kind } };
+        let Some(state) = self.types.get_mut(&kind) else {
+            return ProxyReply::Stale { kind };
+        };
         let Some(position) = state.in_flight.iter().position(|flight| flight.nonce == nonce) else {
             return ProxyReply::Stale { kind };
         };
@@ -337,18 +392,28 @@ impl XdsStream {
             state.in_flight.drain(..position);
         }
         let position = if variant == XdsVariant::Sotw { 0 } else { position };
-        let Some(flight) = state.in_flight.remove(position) else { return ProxyReply::Stale { kind } };
+        let Some(flight) = state.in_flight.remove(position) else {
+            return ProxyReply::Stale { kind };
+        };
         match error {
             None => {
                 if matches!(kind, ResourceType::Listener | ResourceType::Cluster) {
                     self.offer_secrets_again();
                 }
-                ProxyReply::Accepted { kind, version: flight.version }
+                ProxyReply::Accepted {
+                    kind,
+                    version: flight.version,
+                }
             }
             Some(text) => {
                 let version = flight.version.clone();
                 let guilty = state.reject(flight, text, now);
-                ProxyReply::Rejected { kind, version, text: text.to_owned(), guilty }
+                ProxyReply::Rejected {
+                    kind,
+                    version,
+                    text: text.to_owned(),
+                    guilty,
+                }
             }
         }
     }
@@ -358,7 +423,9 @@ impl XdsStream {
     /// Retries rejected secrets. Envoy validates a secret together with the TLS settings that use it, and those may
     /// have just changed.
     fn offer_secrets_again(&mut self) {
-        let Some(secrets) = self.types.get_mut(&ResourceType::Secret) else { return };
+        let Some(secrets) = self.types.get_mut(&ResourceType::Secret) else {
+            return;
+        };
         for (name, rejected) in &mut secrets.rejected {
             rejected.retry = ResendPolicy::Due;
             secrets.dirty.insert(Arc::clone(name));
@@ -383,7 +450,11 @@ impl TypeState {
     /// Marks as dirty everything in which the client differs from `table`; used on its first request and on the first
     /// snapshot.
     pub(super) fn compare_all(&mut self, table: &ResourcesOfType) {
-        if self.resumes.take().is_some_and(|version| version == table.version_info()) {
+        if self
+            .resumes
+            .take()
+            .is_some_and(|version| version == table.version_info())
+        {
             self.known = table.clone();
             self.owes_response = false;
             self.dirty.clear();
@@ -431,12 +502,24 @@ impl TypeState {
     /// Handles a NACK of `flight`: the client keeps what it had. Returns the resources that the NACK names as the
     /// cause.
     fn reject(&mut self, flight: InFlightResponse, text: &str, now: Instant) -> Vec<Arc<str>> {
-        let InFlightResponse { nonce: _, version: _, sent_at: _, items } = flight;
-        let updated: Vec<_> = items.iter().filter(|it| it.after.is_some()).map(|it| Arc::clone(&it.name)).collect();
+        let InFlightResponse {
+            nonce: _,
+            version: _,
+            sent_at: _,
+            items,
+        } = flight;
+        let updated: Vec<_> = items
+            .iter()
+            .filter(|it| it.after.is_some())
+            .map(|it| Arc::clone(&it.name))
+            .collect();
         if updated.is_empty() {
             return Vec::new();
         }
-        let ParsedNack { rejected_names, rest_applied } = rejection::read(text, &updated);
+        let ParsedNack {
+            rejected_names,
+            rest_applied,
+        } = rejection::read(text, &updated);
         let text: Arc<str> = Arc::from(text);
         let mut unsettled = Vec::new();
         for item in items {
@@ -447,7 +530,11 @@ impl TypeState {
             if !self.subscription.wants(&item.name) {
                 continue;
             }
-            let sent_since = self.in_flight.iter().flat_map(|flight| &flight.items).any(|it| it.name == item.name);
+            let sent_since = self
+                .in_flight
+                .iter()
+                .flat_map(|flight| &flight.items)
+                .any(|it| it.name == item.name);
             if sent_since {
                 // A newer response with this resource is in flight; its ACK or NACK decides.
             } else if let (true, Some(after)) = (is_guilty, &item.after) {
@@ -464,7 +551,10 @@ impl TypeState {
         if rejected_names.is_empty() {
             let half = unsettled.len().div_ceil(2).max(1);
             for names in unsettled.chunks(half) {
-                self.suspects.push_back(Suspects { names: names.iter().cloned().collect(), since: now });
+                self.suspects.push_back(Suspects {
+                    names: names.iter().cloned().collect(),
+                    since: now,
+                });
             }
         }
         rejected_names
@@ -472,7 +562,11 @@ impl TypeState {
 
     /// Takes back what a rejected response changed, unless a later one already changed it again.
     fn revert(&mut self, item: SentChange) {
-        let later = self.in_flight.iter_mut().flat_map(|flight| &mut flight.items).find(|it| it.name == item.name);
+        let later = self
+            .in_flight
+            .iter_mut()
+            .flat_map(|flight| &mut flight.items)
+            .find(|it| it.name == item.name);
         if let Some(later) = later {
             later.before = item.before;
             return;

@@ -99,8 +99,14 @@ impl Subscription {
         } else {
             names.iter().any(|name| name == WILDCARD)
         };
-        let wanted: BTreeSet<&str> = names.iter().map(String::as_str).filter(|name| *name != WILDCARD).collect();
-        shift.removed.extend(self.names.iter().filter(|name| !wanted.contains(&***name)).cloned());
+        let wanted: BTreeSet<&str> = names
+            .iter()
+            .map(String::as_str)
+            .filter(|name| *name != WILDCARD)
+            .collect();
+        shift
+            .removed
+            .extend(self.names.iter().filter(|name| !wanted.contains(&***name)).cloned());
         shift.removed.iter().for_each(|name| drop(self.names.take(name)));
         for name in wanted {
             if !self.names.contains(name) {

@@ -26,13 +26,20 @@ impl XdsStream {
     pub(super) fn usages(&mut self, kind: ResourceType) -> Vec<Usage> {
         let kept = |user: &ResourceType| {
             let state = self.types.get(user);
-            let names = state.into_iter().flat_map(|state| state.rejected.keys().filter_map(|it| state.known.get(it)));
+            let names = state
+                .into_iter()
+                .flat_map(|state| state.rejected.keys().filter_map(|it| state.known.get(it)));
             names.map(|old| (*user, Arc::clone(old))).collect::<Vec<_>>()
         };
         let kept: Vec<_> = users_of(kind).iter().flat_map(kept).collect();
         self.usages.retain(|it| {
-            let state = self.types.get(&it.kind).filter(|state| state.rejected.contains_key(&it.name));
-            state.and_then(|state| state.known.get(&it.name)).is_some_and(|old| old.version == it.version)
+            let state = self
+                .types
+                .get(&it.kind)
+                .filter(|state| state.rejected.contains_key(&it.name));
+            state
+                .and_then(|state| state.known.get(&it.name))
+                .is_some_and(|old| old.version == it.version)
         });
         kept.into_iter().map(|(user, old)| self.usage(user, &old)).collect()
     }
@@ -42,9 +49,18 @@ impl XdsStream {
         if let Some(usage) = self.usages.iter().find(same) {
             return usage.clone();
         }
-        let lookup = |name: &str| self.types.values().find_map(|state| Some(Arc::clone(&state.known.get(name)?.name)));
+        let lookup = |name: &str| {
+            self.types
+                .values()
+                .find_map(|state| Some(Arc::clone(&state.known.get(name)?.name)))
+        };
         let names = (!old.body.is_empty()).then(|| Arc::new(mentioned(&old.body, lookup).into_iter().collect()));
-        let usage = Usage { kind, name: Arc::clone(&old.name), version: old.version, names };
+        let usage = Usage {
+            kind,
+            name: Arc::clone(&old.name),
+            version: old.version,
+            names,
+        };
         self.usages.push(usage.clone());
         usage
     }
@@ -69,8 +85,14 @@ mod tests {
         client.ack_all();
         client.publish(&["cluster a 1", "cluster b 1", "route r bad a"]);
         client.nack(Route, "bad");
-        let found =
-            |client: &mut FakeEnvoy| client.stream.usages(Cluster).first().and_then(|it| it.names.clone()).unwrap();
+        let found = |client: &mut FakeEnvoy| {
+            client
+                .stream
+                .usages(Cluster)
+                .first()
+                .and_then(|it| it.names.clone())
+                .unwrap()
+        };
         let first = found(&mut client);
         assert_eq!(first.iter().map(|it| &**it).collect::<Vec<_>>(), ["a"]);
         assert_eq!(client.publish(&["route r bad a"]), ["cluster -b"]);

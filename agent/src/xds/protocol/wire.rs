@@ -48,12 +48,22 @@ struct Layout {
 impl ResponseChunks {
     /// The message for `push`; `None` if it exceeds gRPC's limit of 4 GiB.
     pub fn of(push: Push, variant: XdsVariant) -> Option<Self> {
-        let Push { kind, nonce, version_info, resources, removals } = push;
+        let Push {
+            kind,
+            nonce,
+            version_info,
+            resources,
+            removals,
+        } = push;
         let type_url = kind.type_url().to_owned();
         let head = match variant {
-            XdsVariant::Sotw => {
-                DiscoveryResponse { version_info, type_url, nonce, ..Default::default() }.encode_to_vec()
+            XdsVariant::Sotw => DiscoveryResponse {
+                version_info,
+                type_url,
+                nonce,
+                ..Default::default()
             }
+            .encode_to_vec(),
             XdsVariant::Delta => DeltaDiscoveryResponse {
                 system_version_info: version_info,
                 removed_resources: removals.iter().map(ToString::to_string).collect(),
@@ -64,21 +74,43 @@ impl ResponseChunks {
             .encode_to_vec(),
         };
         let layout = Layout { variant, kind };
-        let length = head.len() + resources.iter().map(|it| field_len(RESOURCES, layout.entry_len(it))).sum::<usize>();
+        let length = head.len()
+            + resources
+                .iter()
+                .map(|it| field_len(RESOURCES, layout.entry_len(it)))
+                .sum::<usize>();
         let mut buffer = Vec::with_capacity(length.min(CHUNK_BYTES) + 5);
         // It is not compressed.
         buffer.push(0);
         buffer.extend(u32::try_from(length).ok()?.to_be_bytes());
         buffer.extend(head);
-        Some(Self { layout, buffer, shared: None, resources: resources.into_iter() })
+        Some(Self {
+            layout,
+            buffer,
+            shared: None,
+            resources: resources.into_iter(),
+        })
     }
 
     /// A message that is already encoded; `None` if it exceeds gRPC's limit.
     pub fn encoded(message: &[u8], variant: XdsVariant) -> Option<Self> {
-        let buffer = [&[0], u32::try_from(message.len()).ok()?.to_be_bytes().as_slice(), message].concat();
+        let buffer = [
+            &[0],
+            u32::try_from(message.len()).ok()?.to_be_bytes().as_slice(),
+            message,
+        ]
+        .concat();
         // Without resources, the layout is never used.
-        let layout = Layout { variant, kind: ResourceType::Runtime };
-        Some(Self { layout, buffer, shared: None, resources: Vec::new().into_iter() })
+        let layout = Layout {
+            variant,
+            kind: ResourceType::Runtime,
+        };
+        Some(Self {
+            layout,
+            buffer,
+            shared: None,
+            resources: Vec::new().into_iter(),
+        })
     }
 }
 
@@ -114,7 +146,9 @@ impl Layout {
     }
 
     fn value_len(self, resource: &Resource) -> usize {
-        let name = self.appended_name(resource).map(|name| field_len(ROUTE_CONFIGURATION_NAME, name.len()));
+        let name = self
+            .appended_name(resource)
+            .map(|name| field_len(ROUTE_CONFIGURATION_NAME, name.len()));
         resource.body.len() + name.unwrap_or_default()
     }
 
@@ -157,12 +191,29 @@ mod tests {
 
     #[test]
     fn chunks_decode_to_the_response_and_share_large_bodies() {
-        let sizes = [0, 200, CHUNK_BYTES - 1, CHUNK_BYTES, 3, 5 * CHUNK_BYTES, 5 * CHUNK_BYTES];
-        let resources: Vec<_> = sizes.iter().map(|size| Arc::new(Resource::new("r", vec![7; *size]))).collect();
+        let sizes = [
+            0,
+            200,
+            CHUNK_BYTES - 1,
+            CHUNK_BYTES,
+            3,
+            5 * CHUNK_BYTES,
+            5 * CHUNK_BYTES,
+        ];
+        let resources: Vec<_> = sizes
+            .iter()
+            .map(|size| Arc::new(Resource::new("r", vec![7; *size])))
+            .collect();
         for (kind, appended) in [(ResourceType::Cluster, &b""[..]), (ResourceType::Route, b"\x0a\x01r")] {
             let message = |variant| {
                 let (nonce, version_info, removals) = ("1".to_owned(), "v".to_owned(), vec!["gone".into()]);
-                let push = Push { kind, nonce, version_info, resources: resources.clone(), removals };
+                let push = Push {
+                    kind,
+                    nonce,
+                    version_info,
+                    resources: resources.clone(),
+                    removals,
+                };
                 let pieces: Vec<Bytes> = ResponseChunks::of(push, variant).unwrap().collect();
                 assert!(pieces.iter().any(|piece| piece.as_ptr() == resources[5].body.as_ptr()));
                 let bytes = pieces.concat();
@@ -171,11 +222,20 @@ mod tests {
             };
             let sotw = DiscoveryResponse::decode(&*message(XdsVariant::Sotw)).unwrap();
             let delta = DeltaDiscoveryResponse::decode(&*message(XdsVariant::Delta)).unwrap();
-            assert_eq!([sotw.nonce, sotw.version_info, delta.nonce, delta.system_version_info], ["1", "v", "1", "v"]);
-            assert_eq!((sotw.resources.len(), delta.resources.len()), (sizes.len(), sizes.len()));
+            assert_eq!(
+                [sotw.nonce, sotw.version_info, delta.nonce, delta.system_version_info],
+                ["1", "v", "1", "v"]
+            );
+            assert_eq!(
+                (sotw.resources.len(), delta.resources.len()),
+                (sizes.len(), sizes.len())
+            );
             assert_eq!(delta.removed_resources, ["gone"]);
             for ((any, sent), resource) in sotw.resources.iter().zip(&delta.resources).zip(&resources) {
-                assert_eq!((&*any.type_url, &any.value), (kind.type_url(), &[&resource.body, appended].concat()));
+                assert_eq!(
+                    (&*any.type_url, &any.value),
+                    (kind.type_url(), &[&resource.body, appended].concat())
+                );
                 assert_eq!((&*sent.name, sent.resource.as_ref()), ("r", Some(any)));
                 assert_eq!(sent.version, resource.version_info());
             }

@@ -18,7 +18,10 @@ fn nothing_is_sent_before_the_first_snapshot() {
     let mut client = client();
     assert_eq!(client.subscribe(Cluster, &[]), NONE);
     assert_eq!(client.subscribe(Endpoints, &["a"]), NONE);
-    assert_eq!(client.publish(&["cluster a 1", "endpoints a 1"]), ["cluster +a", "endpoints +a"]);
+    assert_eq!(
+        client.publish(&["cluster a 1", "endpoints a 1"]),
+        ["cluster +a", "endpoints +a"]
+    );
 }
 
 /// The first request for everything is answered even if there is nothing, or Envoy would never start.
@@ -36,7 +39,13 @@ fn wildcard_subscription_gets_a_response_even_if_it_is_empty() {
 #[test]
 fn no_names_mean_everything_for_listeners_and_clusters_only() {
     let mut client = client();
-    client.publish(&["cluster a 1", "listener l 1", "route r 1", "endpoints a 1", "secret s 1"]);
+    client.publish(&[
+        "cluster a 1",
+        "listener l 1",
+        "route r 1",
+        "endpoints a 1",
+        "secret s 1",
+    ]);
     assert_eq!(client.subscribe(Cluster, &[]), ["cluster +a"]);
     client.ack(Cluster);
     assert_eq!(client.subscribe(Listener, &[]), ["listener +l"]);
@@ -53,7 +62,10 @@ fn only_changes_are_sent() {
     client.publish(&["cluster a 1", "cluster b 1"]);
     client.subscribe(Cluster, &[]);
     client.ack(Cluster);
-    assert_eq!(client.publish(&["cluster a 1", "cluster b 2", "cluster c 1"]), ["cluster +b +c"]);
+    assert_eq!(
+        client.publish(&["cluster a 1", "cluster b 2", "cluster c 1"]),
+        ["cluster +b +c"]
+    );
     client.ack(Cluster);
     assert_eq!(client.publish(&["cluster b 2", "cluster c 1"]), ["cluster -a"]);
     client.ack(Cluster);
@@ -73,7 +85,9 @@ fn change_reverted_before_it_is_sent_causes_no_response() {
         let (key, at) = (std::sync::Arc::from("k"), std::time::SystemTime::UNIX_EPOCH);
         std::sync::Arc::new(super::super::cache::Snapshot::new(key, std::sync::Arc::new(table), at))
     };
-    client.stream.on_snapshot(snapshot(super::super::fake_envoy::table(&["endpoints a 2"])));
+    client
+        .stream
+        .on_snapshot(snapshot(super::super::fake_envoy::table(&["endpoints a 2"])));
     client.stream.on_snapshot(snapshot(back));
     assert_eq!(client.sent(), NONE);
 }
@@ -139,7 +153,10 @@ fn names_are_added_to_a_wildcard() {
     client.ack(Cluster);
     assert_eq!(client.subscribe(Cluster, &["b"]), ["cluster -b"]);
     client.ack(Cluster);
-    assert_eq!(client.publish(&["cluster a 1", "cluster b 1", "cluster c 1"]), ["cluster +b +c"]);
+    assert_eq!(
+        client.publish(&["cluster a 1", "cluster b 1", "cluster c 1"]),
+        ["cluster +b +c"]
+    );
 }
 
 /// A reconnecting proxy gets a response, with only the changes and removals.
@@ -153,12 +170,24 @@ fn reconnect_sends_only_what_differs_from_initial_versions() {
     assert_eq!(client.reconnect(), ["cluster"]);
     client.ack_all();
     // The proxy is up to date without an ACK.
-    let current = client.stream.snapshot.clone().map(|snapshot| snapshot.table.of(Endpoints).version_info());
+    let current = client
+        .stream
+        .snapshot
+        .clone()
+        .map(|snapshot| snapshot.table.of(Endpoints).version_info());
     assert!(current.is_some() && client.stream.settled(Endpoints) == current);
-    assert_eq!(client.publish(&["cluster a 1", "cluster b 1", "endpoints a 2", "endpoints b 1"]), ["endpoints +a"]);
+    assert_eq!(
+        client.publish(&["cluster a 1", "cluster b 1", "endpoints a 2", "endpoints b 1"]),
+        ["endpoints +a"]
+    );
     assert_eq!(client.stream.settled(Endpoints), None);
     client.ack_all();
-    assert!(client.stream.settled(Endpoints).is_some_and(|version| Some(version) != current));
+    assert!(
+        client
+            .stream
+            .settled(Endpoints)
+            .is_some_and(|version| Some(version) != current)
+    );
 
     client.stream.snapshot = None;
     assert_eq!(client.reconnect(), NONE);
@@ -175,7 +204,9 @@ fn reconnect_sends_only_what_differs_from_initial_versions() {
 #[test]
 fn resource_with_an_unknown_initial_version_is_resent() {
     let mut client = client();
-    client.loaded.insert(Cluster, BTreeMap::from([("a".to_owned(), "v7".to_owned())]));
+    client
+        .loaded
+        .insert(Cluster, BTreeMap::from([("a".to_owned(), "v7".to_owned())]));
     client.publish(&["cluster a 1"]);
     assert_eq!(client.subscribe(Cluster, &[]), ["cluster +a"]);
 }
@@ -204,7 +235,11 @@ fn a_rejected_version_is_not_repeated() {
     assert_eq!(client.publish(&["route r 2", "route other 1"]), NONE);
     assert_eq!(client.wait(Duration::from_secs(60)), NONE);
     assert_eq!(
-        client.stream.rejected(Route).map(|(name, it)| (&**name, &*it.text)).collect::<Vec<_>>(),
+        client
+            .stream
+            .rejected(Route)
+            .map(|(name, it)| (&**name, &*it.text))
+            .collect::<Vec<_>>(),
         [("r", "bad")]
     );
     // Reverting to the accepted version sends nothing, and clears the rejection.
@@ -220,7 +255,10 @@ fn nack_that_names_a_cluster_does_not_resend_the_others() {
     client.publish(&["cluster a 1", "cluster b 1", "cluster c 1"]);
     client.subscribe(Cluster, &[]);
     assert_eq!(client.nack(Cluster, "Error adding/updating cluster(s) b: bad"), NONE);
-    assert_eq!(client.publish(&["cluster a 1", "cluster b 2", "cluster c 1"]), ["cluster +b"]);
+    assert_eq!(
+        client.publish(&["cluster a 1", "cluster b 2", "cluster c 1"]),
+        ["cluster +b"]
+    );
 }
 
 /// If a NACK names no resource, the valid ones still arrive, after a few more responses.
@@ -235,7 +273,14 @@ fn unnamed_rejected_resource_is_found_by_bisection() {
     assert_eq!(client.nack(Route, "missing closing )"), NONE);
     assert_eq!(client.ack(Route), NONE);
     assert_eq!(client.names_of(Route), "a b d");
-    assert_eq!(client.stream.rejected(Route).map(|(name, _)| &**name).collect::<Vec<_>>(), ["c"]);
+    assert_eq!(
+        client
+            .stream
+            .rejected(Route)
+            .map(|(name, _)| &**name)
+            .collect::<Vec<_>>(),
+        ["c"]
+    );
 }
 
 /// Only the reply to the newer version decides.

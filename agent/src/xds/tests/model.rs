@@ -27,7 +27,12 @@ fn kinds() -> impl Strategy<Value = ResourceType> {
 }
 
 fn lines() -> impl Strategy<Value = Vec<String>> {
-    let line = (prop::sample::select(vec!["cluster", "endpoints", "listener", "route"]), 0..4usize, 0..3u8, 0..4usize);
+    let line = (
+        prop::sample::select(vec!["cluster", "endpoints", "listener", "route"]),
+        0..4usize,
+        0..3u8,
+        0..4usize,
+    );
     prop::collection::vec(
         line.prop_map(|(kind, name, version, cluster)| {
             let name_of = |index: usize| NAMES.get(index).copied().unwrap_or("a");

@@ -16,7 +16,11 @@ fn settled(variant: XdsVariant, lines: &[&str]) -> FakeEnvoy {
     client.subscribe(Cluster, &[]);
     client.ack(Cluster);
     let names = |kind: &str| -> Vec<String> {
-        lines.iter().filter_map(|it| it.strip_prefix(kind)?.split(' ').nth(1)).map(str::to_owned).collect()
+        lines
+            .iter()
+            .filter_map(|it| it.strip_prefix(kind)?.split(' ').nth(1))
+            .map(str::to_owned)
+            .collect()
     };
     for (kind, word) in [(Endpoints, "endpoints"), (Route, "route")] {
         let names = names(word);
@@ -67,14 +71,33 @@ fn sotw_keeps_the_old_cluster_in_between() {
 /// While one cluster warms, endpoints and what doesn't use it go out.
 #[test]
 fn only_dependants_of_a_warming_cluster_wait() {
-    let old = ["cluster a 1", "endpoints a 1", "route r 1 a", "route s 1 a", "listener l 1"];
+    let old = [
+        "cluster a 1",
+        "endpoints a 1",
+        "route r 1 a",
+        "route s 1 a",
+        "listener l 1",
+    ];
     let mut client = settled(XdsVariant::Delta, &old);
-    let new = ["cluster a 1", "cluster b 1", "endpoints a 2", "route r 2 a", "route s 2 a b", "listener l 2"];
-    assert_eq!(client.publish(&new), ["cluster +b", "endpoints +a", "listener +l", "route +r"]);
+    let new = [
+        "cluster a 1",
+        "cluster b 1",
+        "endpoints a 2",
+        "route r 2 a",
+        "route s 2 a b",
+        "listener l 2",
+    ];
+    assert_eq!(
+        client.publish(&new),
+        ["cluster +b", "endpoints +a", "listener +l", "route +r"]
+    );
     client.ack(Endpoints);
     client.ack(Listener);
     client.ack(Route);
-    assert_eq!(client.held(), ["route configuration +s: cluster b is not acknowledged yet"]);
+    assert_eq!(
+        client.held(),
+        ["route configuration +s: cluster b is not acknowledged yet"]
+    );
     assert_eq!(client.ack(Cluster), ["route +s"]);
 }
 
@@ -95,10 +118,20 @@ fn a_cluster_that_never_warms_is_not_waited_for_for_ever() {
 #[test]
 fn a_hanging_cluster_does_not_slow_down_later_ones() {
     let mut client = settled(XdsVariant::Delta, &BEFORE);
-    client.publish(&["cluster a 1", "cluster hangs 1", "endpoints a 1", "route r 1 a", "listener l 1"]);
+    client.publish(&[
+        "cluster a 1",
+        "cluster hangs 1",
+        "endpoints a 1",
+        "route r 1 a",
+        "listener l 1",
+    ]);
     client.wait(HOLD_LIMIT);
     let clusters = ["cluster a 1", "cluster hangs 1", "cluster b 1"];
-    let new = [&clusters[..], &["endpoints a 1", "endpoints b 1", "route r 2 b", "listener l 1"]].concat();
+    let new = [
+        &clusters[..],
+        &["endpoints a 1", "endpoints b 1", "route r 2 b", "listener l 1"],
+    ]
+    .concat();
     assert_eq!(client.publish(&new), ["cluster +b"]);
     assert_eq!(client.subscribe(Endpoints, &["b"]), ["endpoints +b"]);
     assert_eq!(client.ack(Endpoints), ["route +r"]);
@@ -108,27 +141,55 @@ fn a_hanging_cluster_does_not_slow_down_later_ones() {
 #[test]
 fn route_does_not_wait_for_a_rejected_cluster() {
     let mut client = settled(XdsVariant::Delta, &BEFORE);
-    client.publish(&["cluster a 1", "cluster b bad", "endpoints a 1", "route r 2 b", "listener l 1"]);
-    assert_eq!(client.nack(Cluster, "Error adding/updating cluster(s) b: bad"), ["route +r"]);
+    client.publish(&[
+        "cluster a 1",
+        "cluster b bad",
+        "endpoints a 1",
+        "route r 2 b",
+        "listener l 1",
+    ]);
+    assert_eq!(
+        client.nack(Cluster, "Error adding/updating cluster(s) b: bad"),
+        ["route +r"]
+    );
 }
 
 /// If the NACK of several clusters names none, a route waits until its cluster is ACKed separately.
 #[test]
 fn routes_wait_for_clusters_that_were_rejected_along_with_another() {
     let mut client = settled(XdsVariant::Delta, &BEFORE);
-    let new = ["cluster a 1", "cluster b bad", "cluster c 1", "endpoints a 1", "route r 2 c", "listener l 1"];
+    let new = [
+        "cluster a 1",
+        "cluster b bad",
+        "cluster c 1",
+        "endpoints a 1",
+        "route r 2 c",
+        "listener l 1",
+    ];
     client.publish(&new);
     assert_eq!(client.nack(Cluster, "bad"), ["cluster +b", "cluster +c"]);
     assert_eq!(client.nack(Cluster, "bad"), NONE);
-    assert_eq!(client.held(), ["route configuration +r: cluster c is not acknowledged yet"]);
+    assert_eq!(
+        client.held(),
+        ["route configuration +r: cluster c is not acknowledged yet"]
+    );
     assert_eq!(client.ack(Cluster), ["route +r"]);
 }
 
 /// A listener that asks for other routes keeps the old ones until the clusters of the new ones are warm.
 #[test]
 fn listener_waits_for_the_clusters_of_its_new_routes() {
-    let mut client = settled(XdsVariant::Delta, &["cluster a 1", "endpoints a 1", "listener l 1 r~1", "route r~1 1 a"]);
-    let new = ["cluster a 1", "cluster b 1", "endpoints a 1", "listener l 2 r~2", "route r~2 1 b"];
+    let mut client = settled(
+        XdsVariant::Delta,
+        &["cluster a 1", "endpoints a 1", "listener l 1 r~1", "route r~1 1 a"],
+    );
+    let new = [
+        "cluster a 1",
+        "cluster b 1",
+        "endpoints a 1",
+        "listener l 2 r~2",
+        "route r~2 1 b",
+    ];
     assert_eq!(client.publish(&new), ["cluster +b"]);
     assert_eq!(client.ack(Cluster), ["listener +l"]);
     assert_eq!(client.change(Route, &["r~2"], &[]), ["route +r~2"]);
@@ -155,7 +216,10 @@ fn a_rejected_route_keeps_its_clusters() {
         client.held(),
         ["cluster -a: the proxy rejected the new version of route configuration r, and its old version uses this"]
     );
-    assert_eq!(client.publish(&["cluster b 1", "listener l 1", "route r good b", "endpoints a 1"]), ["route +r"]);
+    assert_eq!(
+        client.publish(&["cluster b 1", "listener l 1", "route r good b", "endpoints a 1"]),
+        ["route +r"]
+    );
     assert_eq!(client.ack(Route), ["cluster -a"]);
 }
 
@@ -164,7 +228,10 @@ fn a_rejected_route_keeps_its_clusters() {
 fn unchanged_endpoints_are_resent_after_their_cluster_changes() {
     let changed = ["cluster a 2 a", "endpoints a 1", "listener l 1", "route r 1 a"];
     for (variant, cluster) in [(XdsVariant::Delta, "cluster +a"), (XdsVariant::Sotw, "cluster +a")] {
-        let mut client = settled(variant, &["cluster a 1 a", "endpoints a 1", "listener l 1", "route r 1 a"]);
+        let mut client = settled(
+            variant,
+            &["cluster a 1 a", "endpoints a 1", "listener l 1", "route r 1 a"],
+        );
         assert_eq!(client.publish(&changed), [cluster, "endpoints +a"]);
     }
 }
@@ -173,8 +240,22 @@ fn unchanged_endpoints_are_resent_after_their_cluster_changes() {
 /// before it subscribes to endpoints.
 #[test]
 fn clusters_that_changed_while_a_proxy_was_away_get_their_endpoints() {
-    let before = ["cluster a 1 a", "cluster b 1 b", "endpoints a 1", "endpoints b 1", "listener l 1", "route r 1 a"];
-    let after = ["cluster a 2 a", "cluster b 1 b", "endpoints a 1", "endpoints b 1", "listener l 1", "route r 1 a"];
+    let before = [
+        "cluster a 1 a",
+        "cluster b 1 b",
+        "endpoints a 1",
+        "endpoints b 1",
+        "listener l 1",
+        "route r 1 a",
+    ];
+    let after = [
+        "cluster a 2 a",
+        "cluster b 1 b",
+        "endpoints a 1",
+        "endpoints b 1",
+        "listener l 1",
+        "route r 1 a",
+    ];
     let delta = vec!["cluster +a", "endpoints +a", "listener"];
     // A SotW client doesn't report which clusters it has.
     let sotw = vec!["cluster +a +b", "endpoints +a +b"];
@@ -258,7 +339,10 @@ fn listener_whose_port_is_in_use_is_retried_with_backoff() {
         assert_eq!(client.subscribe(Listener, &[]), ["listener +l"]);
         for pause in [1, 2, 4, 8, 16, 30, 30] {
             assert_eq!(client.nack(Listener, taken), NONE);
-            assert_eq!(client.stream.next_deadline(), Some(client.now + Duration::from_secs(pause)));
+            assert_eq!(
+                client.stream.next_deadline(),
+                Some(client.now + Duration::from_secs(pause))
+            );
             assert_eq!(client.wait(Duration::from_secs(pause) - Duration::from_millis(1)), NONE);
             assert_eq!(client.wait(Duration::from_millis(1)), ["listener +l"]);
         }
@@ -272,7 +356,10 @@ fn listener_whose_port_is_in_use_is_retried_with_backoff() {
 #[test]
 fn listener_removal_and_addition_go_in_one_response() {
     let mut client = settled(XdsVariant::Delta, &["cluster a 1", "listener old 1 a"]);
-    assert_eq!(client.publish(&["cluster a 1", "cluster b 1", "listener new 1 b"]), ["cluster +b"]);
+    assert_eq!(
+        client.publish(&["cluster a 1", "cluster b 1", "listener new 1 b"]),
+        ["cluster +b"]
+    );
     assert_eq!(client.ack(Cluster), ["listener +new -old"]);
 }
 

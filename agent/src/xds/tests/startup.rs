@@ -17,7 +17,9 @@ fn with_clusters() -> FakeEnvoy {
         json!({"name": "pinned", "type": "STRICT_DNS", "wait_for_warm_on_init": true}),
         json!({"name": "static", "type": "STATIC"}),
     ] {
-        table.of_mut(Cluster).insert(Arc::new(from_json(Cluster, &cluster).unwrap()));
+        table
+            .of_mut(Cluster)
+            .insert(Arc::new(from_json(Cluster, &cluster).unwrap()));
     }
     let mut client = FakeEnvoy::new(XdsVariant::Delta);
     client.publish_table(table);

@@ -205,7 +205,9 @@ fn parse_resource_quantity(text: &str) -> Result<(String, String), String> {
         Some((resource, amount)) if !resource.is_empty() && !amount.is_empty() => {
             Ok((resource.to_owned(), amount.to_owned()))
         }
-        _ => Err(format!("`{text}` is not RESOURCE=QUANTITY; use a value such as cpu=100m or memory=256Mi")),
+        _ => Err(format!(
+            "`{text}` is not RESOURCE=QUANTITY; use a value such as cpu=100m or memory=256Mi"
+        )),
     }
 }
 

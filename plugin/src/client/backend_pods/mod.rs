@@ -29,7 +29,10 @@ struct Diagnoses(BTreeMap<Field, Result<Diagnosis, String>>);
 
 /// Adds the causes to the findings of `reports`.
 pub(super) fn add_to_reports(connection: &ConnectionFlags, reports: &mut [Report]) {
-    let findings = reports.iter().flat_map(|report| &report.layers).flat_map(|layer| &layer.findings);
+    let findings = reports
+        .iter()
+        .flat_map(|report| &report.layers)
+        .flat_map(|layer| &layer.findings);
     let diagnoses = Diagnoses::of(connection, findings);
     for layer in reports.iter_mut().flat_map(|report| &mut report.layers) {
         for finding in &mut layer.findings {
@@ -58,7 +61,12 @@ pub(super) fn add_to_trace(connection: &ConnectionFlags, trace: &mut Trace) {
 impl Diagnoses {
     /// Sends no request unless a finding may be about a Service's pods.
     fn of<'f>(connection: &ConnectionFlags, findings: impl IntoIterator<Item = &'f Finding>) -> Self {
-        let fields: Vec<Field> = findings.into_iter().filter_map(field).collect::<BTreeSet<_>>().into_iter().collect();
+        let fields: Vec<Field> = findings
+            .into_iter()
+            .filter_map(field)
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .collect();
         if fields.is_empty() {
             return Self::default();
         }
@@ -68,21 +76,43 @@ impl Diagnoses {
 
     async fn read(cluster: &Cluster, fields: &[Field]) -> Self {
         let referred = concurrently(fields, |field| referred_service(cluster, field)).await;
-        let ports: BTreeSet<&ServicePort> = referred.iter().filter_map(|(_, it)| it.as_ref().ok()?.as_ref()).collect();
+        let ports: BTreeSet<&ServicePort> = referred
+            .iter()
+            .filter_map(|(_, it)| it.as_ref().ok()?.as_ref())
+            .collect();
         let ports: Vec<&ServicePort> = ports.into_iter().collect();
-        let found: BTreeMap<_, _> =
-            concurrently(&ports, |port| service::diagnose(cluster, port)).await.into_iter().collect();
+        let found: BTreeMap<_, _> = concurrently(&ports, |port| service::diagnose(cluster, port))
+            .await
+            .into_iter()
+            .collect();
         let of_field = |referred: &Result<Option<ServicePort>, Failure>| match referred {
-            Ok(port) => found.get(&port.as_ref()?)?.clone().map_err(|it| it.short_reason()).transpose(),
+            Ok(port) => found
+                .get(&port.as_ref()?)?
+                .clone()
+                .map_err(|it| it.short_reason())
+                .transpose(),
             Err(failure) => Some(Err(failure.short_reason())),
         };
-        Self(referred.iter().filter_map(|(field, it)| Some(((*field).clone(), of_field(it)?))).collect())
+        Self(
+            referred
+                .iter()
+                .filter_map(|(field, it)| Some(((*field).clone(), of_field(it)?)))
+                .collect(),
+        )
     }
 
     fn add_to(&self, finding: &mut Finding) {
-        let Some(found) = field(finding).and_then(|field| self.0.get(&field)) else { return };
+        let Some(found) = field(finding).and_then(|field| self.0.get(&field)) else {
+            return;
+        };
         let is_about_endpoints = finding.code == NO_READY_ENDPOINTS.code();
-        let Diagnosis { cause, has_endpoints, field, evidence, fixes } = match found {
+        let Diagnosis {
+            cause,
+            has_endpoints,
+            field,
+            evidence,
+            fixes,
+        } = match found {
             Ok(diagnosis) => diagnosis.clone(),
             Err(why) => {
                 let note = format!("unknown why no pod is ready, because {why}");
@@ -96,7 +126,11 @@ impl Diagnoses {
         };
         if is_about_endpoints {
             // The finding says what Envoy does with unready endpoints.
-            finding.cause = if has_endpoints { format!("{cause}, so {}", finding.cause) } else { cause };
+            finding.cause = if has_endpoints {
+                format!("{cause}, so {}", finding.cause)
+            } else {
+                cause
+            };
             finding.fix = fixes;
             if let Some((service, path)) = field {
                 (finding.object, finding.path) = (service, Some(path));
@@ -114,7 +148,9 @@ impl Diagnoses {
 /// The field of `finding`, if a Service without ready pods can be its cause.
 fn field(finding: &Finding) -> Option<Field> {
     let path = finding.path.as_ref()?;
-    let may_be = [NO_READY_ENDPOINTS, SERVICE_UNAVAILABLE, SERVICE_BYPASSED].iter().any(|it| it.code() == finding.code)
+    let may_be = [NO_READY_ENDPOINTS, SERVICE_UNAVAILABLE, SERVICE_BYPASSED]
+        .iter()
+        .any(|it| it.code() == finding.code)
         || (finding.code == POLICY_UNFIT.code() && path.contains(".backendRef"));
     let kind = ObjectKind::named(&finding.object.kind).filter(|_| may_be)?;
     Some((kind, finding.object.object_key(), path.clone()))
@@ -122,16 +158,30 @@ fn field(finding: &Finding) -> Option<Field> {
 
 /// The Service that a field refers to, directly or through a Backend.
 async fn referred_service(cluster: &Cluster, (kind, key, path): &Field) -> Result<Option<ServicePort>, Failure> {
-    let Some(manifest) = live::object(cluster, *kind, key).await? else { return Ok(None) };
-    let Some(reference) = reference_at(&manifest, path) else { return Ok(None) };
+    let Some(manifest) = live::object(cluster, *kind, key).await? else {
+        return Ok(None);
+    };
+    let Some(reference) = reference_at(&manifest, path) else {
+        return Ok(None);
+    };
     let text = |field: &str| reference.get(field).and_then(Value::as_str);
-    let referred = ObjectKey::new(text("namespace").unwrap_or(&key.namespace), text("name").unwrap_or_default());
-    let port = |reference: &Value, key| Some(ServicePort { key, port: reference.get("port")?.as_i64()? });
+    let referred = ObjectKey::new(
+        text("namespace").unwrap_or(&key.namespace),
+        text("name").unwrap_or_default(),
+    );
+    let port = |reference: &Value, key| {
+        Some(ServicePort {
+            key,
+            port: reference.get("port")?.as_i64()?,
+        })
+    };
     match ObjectKind::named(text("kind").unwrap_or("Service")) {
         Some(ObjectKind::Service) => Ok(port(reference, referred)),
         Some(ObjectKind::Backend) => {
             let backend = live::object(cluster, ObjectKind::Backend, &referred).await?;
-            let service = backend.as_ref().and_then(|backend| backend.pointer("/spec/kubernetesService"));
+            let service = backend
+                .as_ref()
+                .and_then(|backend| backend.pointer("/spec/kubernetesService"));
             Ok(service.and_then(|it| port(it, ObjectKey::new(&referred.namespace, it.get("name")?.as_str()?))))
         }
         _ => Ok(None),

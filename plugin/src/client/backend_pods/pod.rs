@@ -38,7 +38,10 @@ pub(super) fn is_sidecar(init_container: &Container) -> bool {
 }
 
 fn is_terminal(pod: &Pod) -> bool {
-    matches!(pod.status.as_ref().and_then(|status| status.phase.as_deref()), Some("Succeeded" | "Failed"))
+    matches!(
+        pod.status.as_ref().and_then(|status| status.phase.as_deref()),
+        Some("Succeeded" | "Failed")
+    )
 }
 
 /// Whether `pod` will never be ready again.
@@ -54,7 +57,9 @@ pub(super) fn has_endpoint(pod: &Pod) -> bool {
 /// The problem of a pod in `namespace` that isn't ready.
 pub(super) fn problem(pod: &Pod, namespace: &str) -> PodProblem {
     let (name, status) = (name(pod), pod.status.clone().unwrap_or_default());
-    let describe = ShellCommand::new("kubectl describe pod").argument(name).namespace(namespace);
+    let describe = ShellCommand::new("kubectl describe pod")
+        .argument(name)
+        .namespace(namespace);
     let found = |kind, what: &str, message: Option<&String>| PodProblem {
         kind,
         text: format!("pod {name} {what}"),
@@ -63,33 +68,57 @@ pub(super) fn problem(pod: &Pod, namespace: &str) -> PodProblem {
     };
     if is_terminal(pod) {
         let why = status.reason.as_deref().or(status.phase.as_deref()).unwrap_or_default();
-        return found(ProblemKind::Ended, &format!("has ended ({why})"), status.message.as_ref());
+        return found(
+            ProblemKind::Ended,
+            &format!("has ended ({why})"),
+            status.message.as_ref(),
+        );
     }
     if has_ended(pod) {
         return found(ProblemKind::Ended, "is terminating", None);
     }
-    let unmet = |wanted: &str| status.conditions.iter().flatten().find(|it| it.type_ == wanted && it.status != "True");
+    let unmet = |wanted: &str| {
+        status
+            .conditions
+            .iter()
+            .flatten()
+            .find(|it| it.type_ == wanted && it.status != "True")
+    };
     if let Some(condition) = unmet("PodScheduled") {
-        return found(ProblemKind::Unschedulable, "is pending and can't be scheduled", condition.message.as_ref());
+        return found(
+            ProblemKind::Unschedulable,
+            "is pending and can't be scheduled",
+            condition.message.as_ref(),
+        );
     }
     let of_container = |(container, state): (&Container, &ContainerStatus)| {
-        let logs = ShellCommand::new("kubectl logs").argument(name).namespace(namespace).option("-c", &state.name);
+        let logs = ShellCommand::new("kubectl logs")
+            .argument(name)
+            .namespace(namespace)
+            .option("-c", &state.name);
         let (kind, what, message) = container_problem(container, state);
         let problem = found(kind, &what, message);
         match kind {
             // The log of a container that waits for its restart is that of the last run.
-            ProblemKind::Crash => PodProblem { fix: format!("read its log: {logs}"), ..problem },
+            ProblemKind::Crash => PodProblem {
+                fix: format!("read its log: {logs}"),
+                ..problem
+            },
             _ => problem,
         }
     };
-    let worst = unready_containers(pod, &status).map(of_container).min_by_key(|it| it.kind);
-    worst.unwrap_or_else(|| match unmet("Ready").filter(|_| status.container_statuses.is_some()) {
-        Some(ready) => {
-            let what = "isn't ready although its containers are (a readiness gate, or its node)";
-            found(ProblemKind::NotReady, what, ready.message.as_ref())
-        }
-        None => found(ProblemKind::Starting, "is pending", None),
-    })
+    let worst = unready_containers(pod, &status)
+        .map(of_container)
+        .min_by_key(|it| it.kind);
+    worst.unwrap_or_else(
+        || match unmet("Ready").filter(|_| status.container_statuses.is_some()) {
+            Some(ready) => {
+                let what = "isn't ready although its containers are (a readiness gate, or its node)";
+                found(ProblemKind::NotReady, what, ready.message.as_ref())
+            }
+            None => found(ProblemKind::Starting, "is pending", None),
+        },
+    )
 }
 
 /// The containers that aren't ready, init containers first.
@@ -97,9 +126,16 @@ fn unready_containers<'p>(
     pod: &'p Pod,
     status: &'p PodStatus,
 ) -> impl Iterator<Item = (&'p Container, &'p ContainerStatus)> {
-    let all = pod.spec.iter().flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers));
+    let all = pod
+        .spec
+        .iter()
+        .flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers));
     let with_status = all.filter_map(move |container| {
-        let mut states = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
+        let mut states = status
+            .init_container_statuses
+            .iter()
+            .chain(&status.container_statuses)
+            .flatten();
         Some((container, states.find(|state| state.name == container.name)?))
     });
     with_status.filter(|(_, state)| !state.ready)
@@ -110,7 +146,14 @@ fn container_problem<'s>(
     container: &Container,
     status: &'s ContainerStatus,
 ) -> (ProblemKind, String, Option<&'s String>) {
-    let ContainerStatus { name, state, last_state, restart_count, started, .. } = status;
+    let ContainerStatus {
+        name,
+        state,
+        last_state,
+        restart_count,
+        started,
+        ..
+    } = status;
     let waiting = state.as_ref().and_then(|state| state.waiting.as_ref());
     let terminated = state.as_ref().and_then(|state| state.terminated.as_ref());
     let exit = terminated.or_else(|| last_state.as_ref()?.terminated.as_ref());
@@ -130,22 +173,38 @@ fn container_problem<'s>(
     let (kind, text) = match (reason, &container.startup_probe, &container.readiness_probe) {
         (Some(reason), ..) if PULL_FAILURES.contains(&reason) => {
             let image = container.image.as_deref().unwrap_or_default();
-            (ProblemKind::CannotStart, format!("can't pull the image {image} ({reason})"))
+            (
+                ProblemKind::CannotStart,
+                format!("can't pull the image {image} ({reason})"),
+            )
         }
-        (Some("ContainerCreating" | "PodInitializing"), ..) => {
-            (ProblemKind::Starting, format!("hasn't started its container {name} yet"))
-        }
-        (Some(reason), ..) => (ProblemKind::CannotStart, format!("can't start its container {name} ({reason})")),
-        (None, Some(probe), _) if *started != Some(true) => {
-            (ProblemKind::NotReady, format!("doesn't pass its startup probe (container {name}, {})", describe(probe)))
-        }
-        (None, _, Some(probe)) => {
-            (ProblemKind::NotReady, format!("doesn't pass its readiness probe (container {name}, {})", describe(probe)))
-        }
+        (Some("ContainerCreating" | "PodInitializing"), ..) => (
+            ProblemKind::Starting,
+            format!("hasn't started its container {name} yet"),
+        ),
+        (Some(reason), ..) => (
+            ProblemKind::CannotStart,
+            format!("can't start its container {name} ({reason})"),
+        ),
+        (None, Some(probe), _) if *started != Some(true) => (
+            ProblemKind::NotReady,
+            format!("doesn't pass its startup probe (container {name}, {})", describe(probe)),
+        ),
+        (None, _, Some(probe)) => (
+            ProblemKind::NotReady,
+            format!(
+                "doesn't pass its readiness probe (container {name}, {})",
+                describe(probe)
+            ),
+        ),
         (None, _, None) => (ProblemKind::Starting, format!("waits for its container {name}")),
     };
     let is_restarted = reason.is_none() && *restart_count > 0;
-    let before = if is_restarted { format!(", and the container {exited} before") } else { String::new() };
+    let before = if is_restarted {
+        format!(", and the container {exited} before")
+    } else {
+        String::new()
+    };
     (kind, format!("{text}{before}"), message)
 }
 
@@ -156,7 +215,11 @@ fn describe(probe: &Probe) -> String {
         IntOrString::String(name) => name.clone(),
     };
     match (&probe.http_get, &probe.tcp_socket, &probe.grpc) {
-        (Some(http), ..) => format!("GET {} on port {}", http.path.as_deref().unwrap_or("/"), port(&http.port)),
+        (Some(http), ..) => format!(
+            "GET {} on port {}",
+            http.path.as_deref().unwrap_or("/"),
+            port(&http.port)
+        ),
         (_, Some(tcp), _) => format!("TCP port {}", port(&tcp.port)),
         (.., Some(grpc)) => format!("gRPC on port {}", grpc.port),
         (None, None, None) => "a command".to_owned(),

@@ -52,27 +52,42 @@ pub(super) struct Diagnosis {
 pub(super) async fn diagnose(cluster: &Cluster, wanted: &ServicePort) -> Result<Option<Diagnosis>, Failure> {
     let ServicePort { key, port } = wanted;
     let found = live::object(cluster, ObjectKind::Service, key).await?;
-    let Some(spec) = found.and_then(|found| read::<Service>(&found).ok()?.spec) else { return Ok(None) };
+    let Some(spec) = found.and_then(|found| read::<Service>(&found).ok()?.spec) else {
+        return Ok(None);
+    };
     let mut ports = spec.ports.iter().flatten().enumerate();
     let port = ports.find(|(_, it)| i64::from(it.port) == *port);
     // Kubernetes doesn't manage the endpoints of a Service without a selector.
     let (Some((index, port)), Some(selector)) = (port, spec.selector.filter(|it| !it.is_empty())) else {
         return Ok(None);
     };
-    let labels = selector.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(",");
+    let labels = selector
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect::<Vec<_>>()
+        .join(",");
     let what = format!("list pods in namespace {}", key.namespace);
-    let pods: Vec<Pod> = cluster.request(&what, live::list_typed(&cluster.client, &key.namespace, &labels)).await?;
+    let pods: Vec<Pod> = cluster
+        .request(&what, live::list_typed(&cluster.client, &key.namespace, &labels))
+        .await?;
     let current: Vec<&Pod> = pods.iter().filter(|it| !pod::has_ended(it)).collect();
     if current.is_empty() {
         let workloads = of_workloads(cluster, key, &selector).await;
         return Ok(match workloads {
-            Ok(Some(found)) => Some(Diagnosis { has_endpoints: pods.iter().any(pod::has_endpoint), ..found }),
+            Ok(Some(found)) => Some(Diagnosis {
+                has_endpoints: pods.iter().any(pod::has_endpoint),
+                ..found
+            }),
             _ if !pods.is_empty() => of_pods(key, &pods.iter().collect::<Vec<_>>()),
             Ok(None) => Some(of_selector(key, &labels, None)),
             Err(failure) => Some(of_selector(key, &labels, Some(&failure))),
         });
     }
-    let with_port: Vec<&Pod> = current.iter().copied().filter(|pod| has_target_port(pod, port)).collect();
+    let with_port: Vec<&Pod> = current
+        .iter()
+        .copied()
+        .filter(|pod| has_target_port(pod, port))
+        .collect();
     Ok(match &port.target_port {
         Some(IntOrString::String(name)) if with_port.is_empty() => {
             Some(of_target_port(key, (index, port), name, &current))
@@ -84,14 +99,26 @@ pub(super) async fn diagnose(cluster: &Cluster, wanted: &ServicePort) -> Result<
 
 fn subject(key: &ObjectKey) -> ReportedObject {
     let (namespace, name) = (key.namespace.to_string(), key.name.to_string());
-    ReportedObject { kind: "Service".to_owned(), namespace, name, generation: None, origin: None }
+    ReportedObject {
+        kind: "Service".to_owned(),
+        namespace,
+        name,
+        generation: None,
+        origin: None,
+    }
 }
 
 /// The diagnosis for a selector that matches no pod. `unread` is why the workloads are unknown.
 fn of_selector(key: &ObjectKey, labels: &str, unread: Option<&Failure>) -> Diagnosis {
     let pods = ShellCommand::new("kubectl get pods --show-labels").namespace(&key.namespace);
     let or_zero = unread.map(|failure| {
-        Fact::new("workloads", format!("unknown whether one is scaled to zero, because {}", failure.short_reason()))
+        Fact::new(
+            "workloads",
+            format!(
+                "unknown whether one is scaled to zero, because {}",
+                failure.short_reason()
+            ),
+        )
     });
     Diagnosis {
         cause: format!("the selector `{labels}` of Service {key} matches no pod"),
@@ -115,7 +142,9 @@ async fn of_workloads(
         let found = cluster.request(&what, api.list(&ListParams::default())).await?;
         let selected = found.items.iter().find(|workload| {
             let labels = workload.data.pointer("/spec/template/metadata/labels");
-            selector.iter().all(|(name, value)| labels.and_then(|it| it.get(name)?.as_str()) == Some(value))
+            selector
+                .iter()
+                .all(|(name, value)| labels.and_then(|it| it.get(name)?.as_str()) == Some(value))
         });
         if let Some(workload) = selected {
             let name = workload.metadata.name.as_deref().unwrap_or_default();
@@ -126,9 +155,17 @@ async fn of_workloads(
 }
 
 fn of_workload(service: &ObjectKey, kind: &str, name: &str, workload: &Value) -> Diagnosis {
-    let command = |words| ShellCommand::new(words).object(kind, name).namespace(&service.namespace);
+    let command = |words| {
+        ShellCommand::new(words)
+            .object(kind, name)
+            .namespace(&service.namespace)
+    };
     let start = format!("{kind} {name}, which runs the pods of Service {service},");
-    let conditions = workload.pointer("/status/conditions").and_then(Value::as_array).into_iter().flatten();
+    let conditions = workload
+        .pointer("/status/conditions")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
     let mut failures = conditions.filter(|it| it.get("type").is_some_and(|it| it == "ReplicaFailure"));
     let failure = failures.find_map(|it| it.get("message")?.as_str());
     let (cause, fix) = if workload.pointer("/spec/replicas").is_some_and(|it| it == 0) {
@@ -137,11 +174,26 @@ fn of_workload(service: &ObjectKey, kind: &str, name: &str, workload: &Value) ->
             format!("scale it up: {}", command("kubectl scale").words("--replicas=1")),
         )
     } else {
-        let what = if failure.is_some() { "can't create pods" } else { "has no running pod" };
-        (format!("{start} {what}"), format!("read its conditions and Events: {}", command("kubectl describe")))
+        let what = if failure.is_some() {
+            "can't create pods"
+        } else {
+            "has no running pod"
+        };
+        (
+            format!("{start} {what}"),
+            format!("read its conditions and Events: {}", command("kubectl describe")),
+        )
     };
-    let evidence = failure.map(|message| Fact::new("message", message)).into_iter().collect();
-    Diagnosis { cause, evidence, fixes: vec![fix.into()], ..Diagnosis::default() }
+    let evidence = failure
+        .map(|message| Fact::new("message", message))
+        .into_iter()
+        .collect();
+    Diagnosis {
+        cause,
+        evidence,
+        fixes: vec![fix.into()],
+        ..Diagnosis::default()
+    }
 }
 
 /// The ports of a pod's containers and sidecars that have the protocol of the Service's `port`.
@@ -173,7 +225,11 @@ fn of_target_port(key: &ObjectKey, (index, port): (usize, &core::ServicePort), n
         None => format!("{number} (no name)"),
     };
     let protocol = port.protocol.as_deref().unwrap_or("TCP");
-    let ports = if declared.is_empty() { "none".to_owned() } else { list(declared.iter().map(describe), "and") };
+    let ports = if declared.is_empty() {
+        "none".to_owned()
+    } else {
+        list(declared.iter().map(describe), "and")
+    };
     let set = match declared.first().filter(|_| declared.len() == 1) {
         Some((_, Some(name))) => Fix::set(&subject(key), &path, *name),
         Some((number, None)) => Fix::set(&subject(key), &path, *number),
@@ -187,7 +243,10 @@ fn of_target_port(key: &ObjectKey, (index, port): (usize, &core::ServicePort), n
             Fact::new("pods", list(pods.iter().map(|it| pod::name(it)), "and")),
             Fact::new(format!("{protocol} ports"), ports),
         ],
-        fixes: vec![set, format!("name the container's port \"{name}\" in the pod template").into()],
+        fixes: vec![
+            set,
+            format!("name the container's port \"{name}\" in the pod template").into(),
+        ],
     }
 }
 
@@ -195,13 +254,36 @@ fn of_target_port(key: &ObjectKey, (index, port): (usize, &core::ServicePort), n
 fn of_pods(key: &ObjectKey, pods: &[&Pod]) -> Option<Diagnosis> {
     let mut problems: Vec<PodProblem> = pods.iter().map(|it| pod::problem(it, &key.namespace)).collect();
     problems.sort_by_key(|it| it.kind);
-    let (PodProblem { kind: _, text, message, fix }, others) = problems.split_first()?;
+    let (
+        PodProblem {
+            kind: _,
+            text,
+            message,
+            fix,
+        },
+        others,
+    ) = problems.split_first()?;
     let mut evidence: Vec<Fact> = message.iter().map(|message| Fact::new("message", message)).collect();
-    evidence.extend(others.iter().take(MAX_LISTED_PODS).map(|other| Fact::new("also", &other.text)));
+    evidence.extend(
+        others
+            .iter()
+            .take(MAX_LISTED_PODS)
+            .map(|other| Fact::new("also", &other.text)),
+    );
     if let Some(more) = others.len().checked_sub(MAX_LISTED_PODS).filter(|more| *more > 0) {
         evidence.push(Fact::new("also", format!("{more} more that are not ready")));
     }
     let has_endpoints = pods.iter().any(|it| pod::has_endpoint(it));
-    let cause = if has_endpoints { text.clone() } else { format!("{text}, so Service {key} has no endpoints") };
-    Some(Diagnosis { cause, has_endpoints, field: None, evidence, fixes: vec![fix.clone().into()] })
+    let cause = if has_endpoints {
+        text.clone()
+    } else {
+        format!("{text}, so Service {key} has no endpoints")
+    };
+    Some(Diagnosis {
+        cause,
+        has_endpoints,
+        field: None,
+        evidence,
+        fixes: vec![fix.clone().into()],
+    })
 }

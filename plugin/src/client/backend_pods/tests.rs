@@ -19,7 +19,12 @@ struct Scene {
 
 fn scene(pods: Vec<Value>) -> Scene {
     let reference = json!({"name": "web", "port": 80});
-    Scene { reference, target_port: json!(3000), pods: Some(pods), deployments: Some(Vec::new()) }
+    Scene {
+        reference,
+        target_port: json!(3000),
+        pods: Some(pods),
+        deployments: Some(Vec::new()),
+    }
 }
 
 fn pod(name: &str, status: Value) -> Value {
@@ -44,13 +49,21 @@ fn waiting(reason: &str) -> Value {
 }
 
 async fn diagnosed(scene: Scene, definition: FindingType, path: &str) -> Finding {
-    let Scene { reference, target_port, pods, deployments } = scene;
+    let Scene {
+        reference,
+        target_port,
+        pods,
+        deployments,
+    } = scene;
     let cluster = with_handler(move |request| {
         let object = |kind: &str, spec: Value| json!({"apiVersion": "v1", "kind": kind, "metadata": {}, "spec": spec});
         let list = |items: &Vec<Value>| json!({"apiVersion": "v1", "kind": "List", "metadata": {}, "items": items});
         let found = match request.uri().path().split("/namespaces/shop/").last().unwrap() {
             "httproutes/home" => Some(object("HTTPRoute", json!({"rules": [{"backendRefs": [reference]}]}))),
-            "backends/web" => Some(object("Backend", json!({"kubernetesService": {"name": "web", "port": 80}}))),
+            "backends/web" => Some(object(
+                "Backend",
+                json!({"kubernetesService": {"name": "web", "port": 80}}),
+            )),
             "services/web" => {
                 let ports = json!([{"port": 81}, {"port": 80, "targetPort": target_port}]);
                 Some(object("Service", json!({"selector": {"app": "web"}, "ports": ports})))
@@ -61,12 +74,23 @@ async fn diagnosed(scene: Scene, definition: FindingType, path: &str) -> Finding
             other => panic!("{other}"),
         };
         let forbidden = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "code": 403});
-        found.map_or_else(|| response(403, forbidden.to_string()), |found| response(200, found.to_string()))
+        found.map_or_else(
+            || response(403, forbidden.to_string()),
+            |found| response(200, found.to_string()),
+        )
     });
     let (kind, namespace, name) = ("HTTPRoute".to_owned(), "shop".to_owned(), "home".to_owned());
-    let route = ReportedObject { kind, namespace, name, generation: None, origin: None };
+    let route = ReportedObject {
+        kind,
+        namespace,
+        name,
+        generation: None,
+        origin: None,
+    };
     let mut finding = definition.found(route, "none is ready").at(path).fix("check");
-    Diagnoses::read(&cluster, &[field(&finding).unwrap()]).await.add_to(&mut finding);
+    Diagnoses::read(&cluster, &[field(&finding).unwrap()])
+        .await
+        .add_to(&mut finding);
     finding
 }
 
@@ -94,19 +118,57 @@ async fn unready_pod_is_named_with_its_problem_and_a_command() {
             "crash loop (container app exited with code 1",
             logs,
         ),
-        (app(json!({"terminated": oom}), oom.clone()), "crash loop (container app ran out of memory", logs),
-        (app(json!({"running": {}}), oom), "ran out of memory: OOMKilled before", describe),
+        (
+            app(json!({"terminated": oom}), oom.clone()),
+            "crash loop (container app ran out of memory",
+            logs,
+        ),
+        (
+            app(json!({"running": {}}), oom),
+            "ran out of memory: OOMKilled before",
+            describe,
+        ),
         (migrating, "crash loop (container migrate exited with code 2", logs),
-        (app(waiting("ImagePullBackOff"), none.clone()), "can't pull the image web:1", describe),
-        (app(waiting("CreateContainerConfigError"), none.clone()), "(CreateContainerConfigError)", describe),
-        (app(waiting("ContainerCreating"), none), "hasn't started its container app", describe),
-        (json!({"conditions": condition("PodScheduled")}), "scheduled, so Service shop/web has no endpoints", describe),
-        (json!({"conditions": condition("Ready"), "containerStatuses": []}), "a readiness gate", describe),
-        (json!({"phase": "Failed", "reason": "Evicted"}), "has ended (Evicted)", describe),
+        (
+            app(waiting("ImagePullBackOff"), none.clone()),
+            "can't pull the image web:1",
+            describe,
+        ),
+        (
+            app(waiting("CreateContainerConfigError"), none.clone()),
+            "(CreateContainerConfigError)",
+            describe,
+        ),
+        (
+            app(waiting("ContainerCreating"), none),
+            "hasn't started its container app",
+            describe,
+        ),
+        (
+            json!({"conditions": condition("PodScheduled")}),
+            "scheduled, so Service shop/web has no endpoints",
+            describe,
+        ),
+        (
+            json!({"conditions": condition("Ready"), "containerStatuses": []}),
+            "a readiness gate",
+            describe,
+        ),
+        (
+            json!({"phase": "Failed", "reason": "Evicted"}),
+            "has ended (Evicted)",
+            describe,
+        ),
     ] {
         let Finding { cause, fix, path, .. } = of_rule(scene(vec![pod("web-1", status)])).await;
-        assert!(cause.starts_with("pod web-1 ") && cause.contains(words), "{words}: {cause}");
-        assert!(fix[0].text.contains(command) && path.as_deref() == Some(OF_RULE), "{words}: {fix:?}");
+        assert!(
+            cause.starts_with("pod web-1 ") && cause.contains(words),
+            "{words}: {cause}"
+        );
+        assert!(
+            fix[0].text.contains(command) && path.as_deref() == Some(OF_RULE),
+            "{words}: {fix:?}"
+        );
     }
 }
 
@@ -115,7 +177,10 @@ async fn crashing_pod_is_the_cause_before_a_starting_one() {
     let states = [("a", "ContainerCreating"), ("b", "CrashLoopBackOff")];
     let pods = states.map(|(name, reason)| pod(name, app(waiting(reason), Value::Null)));
     let found = of_rule(scene(pods.into())).await;
-    assert!(found.cause.starts_with("pod b ") && found.evidence[0].text.starts_with("pod a "), "{found:?}");
+    assert!(
+        found.cause.starts_with("pod b ") && found.evidence[0].text.starts_with("pod a "),
+        "{found:?}"
+    );
 }
 
 #[tokio::test]
@@ -123,22 +188,50 @@ async fn selector_without_pods_is_told_apart_from_a_workload_without_pods() {
     let deployment = |label: &str, replicas: u8, conditions: Value| {
         let spec = json!({"replicas": replicas, "template": {"metadata": {"labels": {"app": label, "more": "x"}}}});
         let found = json!({"metadata": {"name": label}, "spec": spec, "status": {"conditions": conditions}});
-        Scene { deployments: Some(vec![found]), ..scene(Vec::new()) }
+        Scene {
+            deployments: Some(vec![found]),
+            ..scene(Vec::new())
+        }
     };
     let found = of_rule(deployment("other", 0, json!([]))).await;
     assert_eq!(found.cause, "the selector `app=web` of Service shop/web matches no pod");
-    assert_eq!((found.object.kind.as_str(), found.path.as_deref()), ("Service", Some("spec.selector")));
+    assert_eq!(
+        (found.object.kind.as_str(), found.path.as_deref()),
+        ("Service", Some("spec.selector"))
+    );
     let found = of_rule(deployment("web", 0, json!([]))).await;
-    assert!(found.cause.ends_with("is scaled to zero") && found.fix[0].text.contains("deployment/web"), "{found:?}");
-    let found = of_rule(deployment("web", 1, json!([{"type": "ReplicaFailure", "message": "exceeded quota"}]))).await;
-    assert!(found.cause.ends_with("can't create pods") && found.evidence[0].text == "exceeded quota", "{found:?}");
+    assert!(
+        found.cause.ends_with("is scaled to zero") && found.fix[0].text.contains("deployment/web"),
+        "{found:?}"
+    );
+    let found = of_rule(deployment(
+        "web",
+        1,
+        json!([{"type": "ReplicaFailure", "message": "exceeded quota"}]),
+    ))
+    .await;
+    assert!(
+        found.cause.ends_with("can't create pods") && found.evidence[0].text == "exceeded quota",
+        "{found:?}"
+    );
 }
 
 #[tokio::test]
 async fn unknown_port_name_is_reported_at_the_target_port_also_through_a_backend() {
-    for reference in [json!({"name": "web", "port": 80}), json!({"kind": "Backend", "name": "web"})] {
-        let found = of_rule(Scene { reference, target_port: json!("http"), ..scene(vec![pod("a", json!({}))]) }).await;
-        assert_eq!(found.cause, "no pod that Service shop/web selects has a port named \"http\"");
+    for reference in [
+        json!({"name": "web", "port": 80}),
+        json!({"kind": "Backend", "name": "web"}),
+    ] {
+        let found = of_rule(Scene {
+            reference,
+            target_port: json!("http"),
+            ..scene(vec![pod("a", json!({}))])
+        })
+        .await;
+        assert_eq!(
+            found.cause,
+            "no pod that Service shop/web selects has a port named \"http\""
+        );
         assert_eq!(
             found.fix[0],
             gateway_shared::reports::fix::Fix::set(&found.object, "spec.ports[1].targetPort", 3000)
@@ -148,10 +241,26 @@ async fn unknown_port_name_is_reported_at_the_target_port_also_through_a_backend
 
 #[tokio::test]
 async fn forbidden_list_is_named_in_the_finding() {
-    let found = of_rule(Scene { pods: None, ..scene(Vec::new()) }).await;
-    assert!(found.cause.ends_with("because you may not list pods in namespace shop"), "{found:?}");
-    let found = of_rule(Scene { deployments: None, ..scene(Vec::new()) }).await;
-    assert!(found.evidence[0].text.ends_with("you may not list deployments in namespace shop"), "{found:?}");
+    let found = of_rule(Scene {
+        pods: None,
+        ..scene(Vec::new())
+    })
+    .await;
+    assert!(
+        found.cause.ends_with("because you may not list pods in namespace shop"),
+        "{found:?}"
+    );
+    let found = of_rule(Scene {
+        deployments: None,
+        ..scene(Vec::new())
+    })
+    .await;
+    assert!(
+        found.evidence[0]
+            .text
+            .ends_with("you may not list deployments in namespace shop"),
+        "{found:?}"
+    );
 }
 
 #[tokio::test]
@@ -165,6 +274,9 @@ async fn finding_is_unchanged_if_a_pod_is_ready() {
 async fn unavailable_service_keeps_its_cause_and_gets_the_pod_as_evidence() {
     let crashing = scene(vec![pod("a", app(waiting("CrashLoopBackOff"), Value::Null))]);
     let found = diagnosed(crashing, SERVICE_UNAVAILABLE, "spec.rules[0]").await;
-    assert!(found.cause == "none is ready" && found.evidence[0].text.starts_with("pod a is in a crash"), "{found:?}");
+    assert!(
+        found.cause == "none is ready" && found.evidence[0].text.starts_with("pod a is in a crash"),
+        "{found:?}"
+    );
     assert_eq!(found.fix.len(), 2);
 }

@@ -42,7 +42,10 @@ pub(in crate::client) async fn check_agent_installed(
         Ok(Some(_)) if !is_theirs => return Ok(None),
         Ok(_) | Err(_) => format!("no agent is installed in namespace {namespace}"),
     };
-    Ok(Some(AgentAbsence { failure: Failure::new(Exit::Undetermined, message), is_installed: false }))
+    Ok(Some(AgentAbsence {
+        failure: Failure::new(Exit::Undetermined, message),
+        is_installed: false,
+    }))
 }
 
 #[cfg(test)]
@@ -55,23 +58,46 @@ mod tests {
     /// The message if the request for the ConfigMap returns `code`, and the Service has `port` or is forbidden.
     async fn absence_message(code: u16, port: Option<&'static str>) -> Result<Option<String>, Failure> {
         let cluster = with_handler(move |request| {
-            let code = if request.uri().path().contains("/services/") { port.map_or(403, |_| 200) } else { code };
+            let code = if request.uri().path().contains("/services/") {
+                port.map_or(403, |_| 200)
+            } else {
+                code
+            };
             let found = json!({"metadata": {"name": "it"}, "spec": {"ports": [{"name": port}]}});
             let status = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "message": "no", "code": code});
             response(code, if code == 200 { found } else { status }.to_string())
         });
-        Ok(check_agent_installed(&cluster, "gw").await?.map(|absence| absence.failure.to_string()))
+        Ok(check_agent_installed(&cluster, "gw")
+            .await?
+            .map(|absence| absence.failure.to_string()))
     }
 
     #[tokio::test]
     async fn agent_is_distinguished_from_envoy_gateway_even_with_forbidden_reads() {
         assert_eq!(absence_message(200, Some("api")).await.unwrap(), None);
         assert_eq!(absence_message(200, None).await.unwrap(), None);
-        for (code, port) in [(404, Some("grpc")), (200, Some("grpc")), (403, Some("grpc")), (404, None)] {
-            assert_eq!(absence_message(code, port).await.unwrap().unwrap(), "no agent is installed in namespace gw");
+        for (code, port) in [
+            (404, Some("grpc")),
+            (200, Some("grpc")),
+            (403, Some("grpc")),
+            (404, None),
+        ] {
+            assert_eq!(
+                absence_message(code, port).await.unwrap().unwrap(),
+                "no agent is installed in namespace gw"
+            );
         }
         let hidden = absence_message(403, None).await.unwrap().unwrap();
-        assert!(hidden.contains("you may not get ConfigMap gw/envoy-gateway-ca"), "{hidden}");
-        assert!(absence_message(401, None).await.unwrap_err().to_string().contains("can't authenticate you"));
+        assert!(
+            hidden.contains("you may not get ConfigMap gw/envoy-gateway-ca"),
+            "{hidden}"
+        );
+        assert!(
+            absence_message(401, None)
+                .await
+                .unwrap_err()
+                .to_string()
+                .contains("can't authenticate you")
+        );
     }
 }

@@ -66,13 +66,21 @@ pub(crate) struct DirectClient<'a> {
 
 impl std::fmt::Debug for DirectClient<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Direct").field("absence", &self.absence).finish_non_exhaustive()
+        f.debug_struct("Direct")
+            .field("absence", &self.absence)
+            .finish_non_exhaustive()
     }
 }
 
 impl<'a> DirectClient<'a> {
     pub(super) fn new(flags: &'a AgentFlags, absence: AgentAbsence, namespaces: BTreeSet<String>) -> Self {
-        Self { flags, absence, namespaces, loaded: RefCell::default(), fleets: RefCell::default() }
+        Self {
+            flags,
+            absence,
+            namespaces,
+            loaded: RefCell::default(),
+            fleets: RefCell::default(),
+        }
     }
 
     /// The failure of a query that needs an agent.
@@ -100,7 +108,9 @@ impl<'a> DirectClient<'a> {
         }
         cluster::block_on(async {
             let cluster = Cluster::connect(&self.flags.connection).await?;
-            differences::compare(&cluster, &loaded.stored, &loaded.configuration).await.map(Some)
+            differences::compare(&cluster, &loaded.stored, &loaded.configuration)
+                .await
+                .map(Some)
         })
     }
 
@@ -115,9 +125,15 @@ impl<'a> DirectClient<'a> {
         if let Some(loaded) = self.loaded.borrow().clone().filter(has_all) {
             return Ok(loaded);
         }
-        let more = named.iter().map(|(_, key)| key.namespace.to_string()).filter(|namespace| !namespace.is_empty());
+        let more = named
+            .iter()
+            .map(|(_, key)| key.namespace.to_string())
+            .filter(|namespace| !namespace.is_empty());
         let namespaces = self.namespaces.iter().cloned().chain(more).collect();
-        let wanted = ReadScope { namespaces, objects: named.into_iter().collect() };
+        let wanted = ReadScope {
+            namespaces,
+            objects: named.into_iter().collect(),
+        };
         let loaded = Rc::new(cluster::block_on(async {
             let cluster = Cluster::connect(&self.flags.connection).await?;
             Ok(TranslatedCluster::read(&cluster, &self.flags.control_plane_namespace, wanted, manifests).await)
@@ -152,17 +168,34 @@ impl<'a> DirectClient<'a> {
     ) -> Result<LiveEvidence, Failure> {
         let outcome = &loaded.outcome;
         let of_fleet = |ir_key: &Arc<str>, found: Result<_, String>| {
-            let table = outcome.snapshots.get(ir_key).map(|it| (*it.table).clone()).unwrap_or_default();
+            let table = outcome
+                .snapshots
+                .get(ir_key)
+                .map(|it| (*it.table).clone())
+                .unwrap_or_default();
             let (proxies, infra) = match found {
                 Ok((proxies, infra)) => (MaybeKnown::Is(proxies), MaybeKnown::Is(infra)),
                 Err(why) => (MaybeKnown::Unknown(why.clone()), MaybeKnown::Unknown(why)),
             };
             let snapshot = MaybeKnown::Is(SnapshotFacts { table, held_back: None });
-            (Arc::clone(ir_key), FleetEvidence { snapshot, proxies, infra })
+            (
+                Arc::clone(ir_key),
+                FleetEvidence {
+                    snapshot,
+                    proxies,
+                    infra,
+                },
+            )
         };
         let new = wanted_fleets.filter(|ir_key| !self.fleets.borrow().contains_key(*ir_key));
         let new: Vec<_> = new
-            .filter_map(|ir_key| outcome.translation.fleets.get(ir_key).zip(outcome.snapshots.get(ir_key)))
+            .filter_map(|ir_key| {
+                outcome
+                    .translation
+                    .fleets
+                    .get(ir_key)
+                    .zip(outcome.snapshots.get(ir_key))
+            })
             .collect();
         if !new.is_empty() {
             let answers = cluster::block_on(async {
@@ -172,39 +205,81 @@ impl<'a> DirectClient<'a> {
                 })
                 .await)
             })?;
-            self.fleets.borrow_mut().extend(answers.into_iter().map(|((fleet, _), it)| of_fleet(&fleet.ir_key, it)));
+            self.fleets
+                .borrow_mut()
+                .extend(answers.into_iter().map(|((fleet, _), it)| of_fleet(&fleet.ir_key, it)));
         }
         let mut fleets = self.fleets.borrow().clone();
-        let others: Vec<_> = outcome.snapshots.keys().filter(|ir_key| !fleets.contains_key(*ir_key)).collect();
-        fleets.extend(others.into_iter().map(|ir_key| of_fleet(ir_key, Err("its proxies weren't queried".to_owned()))));
+        let others: Vec<_> = outcome
+            .snapshots
+            .keys()
+            .filter(|ir_key| !fleets.contains_key(*ir_key))
+            .collect();
+        fleets.extend(
+            others
+                .into_iter()
+                .map(|ir_key| of_fleet(ir_key, Err("its proxies weren't queried".to_owned()))),
+        );
         let rate_limits = outcome.config.rate_limit_service.map(|service| RateLimitFacts {
             connected: MaybeKnown::unknown("only an agent knows whether the rate limit service is connected"),
             refused: None,
             fail_closed: service.fail_closed,
         });
         let now = offline::now().map(|now| now.unix_seconds());
-        Ok(LiveEvidence { fleets, rate_limits, now, ..LiveEvidence::default() })
+        Ok(LiveEvidence {
+            fleets,
+            rate_limits,
+            now,
+            ..LiveEvidence::default()
+        })
     }
 
     /// The source of an answer that is undetermined for the reasons `unknown`.
     fn source(&self, loaded: &TranslatedCluster, unknown: impl IntoIterator<Item = String>) -> Option<ReportSource> {
-        let unread = loaded.sources.cluster.as_ref().map(|reading| reading.unread.missing()).unwrap_or_default();
-        let unknown = unknown.into_iter().chain(loaded.stored.failure.as_ref().map(ToString::to_string)).collect();
-        Some(ReportSource { kind: "cluster".to_owned(), why: self.absence.failure.to_string(), unread, unknown })
+        let unread = loaded
+            .sources
+            .cluster
+            .as_ref()
+            .map(|reading| reading.unread.missing())
+            .unwrap_or_default();
+        let unknown = unknown
+            .into_iter()
+            .chain(loaded.stored.failure.as_ref().map(ToString::to_string))
+            .collect();
+        Some(ReportSource {
+            kind: "cluster".to_owned(),
+            why: self.absence.failure.to_string(),
+            unread,
+            unknown,
+        })
     }
 }
 
 impl Queries for DirectClient<'_> {
     fn explain(&self, questions: &[ExplainQuery]) -> Result<Vec<Report>, Failure> {
-        let loaded = self.loaded(questions.iter().map(|it| (it.kind.row(), it.key.clone())).collect(), &[])?;
+        let loaded = self.loaded(
+            questions.iter().map(|it| (it.kind.row(), it.key.clone())).collect(),
+            &[],
+        )?;
         let questions = local::questions(questions, &loaded.outcome.config)?;
         let live = self.evidence(&loaded, concern::of_questions(&loaded.context(None), &questions).keys())?;
         let (context, source) = (loaded.context(Some(&live)), self.source(&loaded, None));
-        Ok(questions.iter().map(|question| Report { source: source.clone(), ..explain(question, &context) }).collect())
+        Ok(questions
+            .iter()
+            .map(|question| Report {
+                source: source.clone(),
+                ..explain(question, &context)
+            })
+            .collect())
     }
 
     fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
-        let StatusRequest { targets, namespace, selector, at_once } = &request;
+        let StatusRequest {
+            targets,
+            namespace,
+            selector,
+            at_once,
+        } = &request;
         let (loaded, filter) = self.selected(targets, namespace.as_ref(), selector)?;
         let context = loaded.context(None);
         let concern = if *at_once {
@@ -216,43 +291,87 @@ impl Queries for DirectClient<'_> {
         let context = loaded.context(Some(&live));
         let found = status(&context, &filter);
         let source = self.source(&loaded, None);
-        Ok(StatusList { hidden: hidden(context.cluster_read(), &filter), source, ..found })
+        Ok(StatusList {
+            hidden: hidden(context.cluster_read(), &filter),
+            source,
+            ..found
+        })
     }
 
     fn graph(&self, request: GraphRequest) -> Result<Graph, Failure> {
-        let GraphRequest { targets, namespace, limit, selector } = &request;
+        let GraphRequest {
+            targets,
+            namespace,
+            limit,
+            selector,
+        } = &request;
         let (loaded, filter) = self.selected(targets, namespace.as_ref(), selector)?;
         let context = loaded.context(None);
-        let concern =
-            concern::of_objects(&context, Selection::new(&context, &filter, ReadableObjects::Everything).objects());
+        let concern = concern::of_objects(
+            &context,
+            Selection::new(&context, &filter, ReadableObjects::Everything).objects(),
+        );
         let live = self.evidence(&loaded, concern.keys())?;
         let context = loaded.context(Some(&live));
-        let (drawn, hidden) = (local::graph(&context, &filter, *limit), hidden(context.cluster_read(), &filter));
+        let (drawn, hidden) = (
+            local::graph(&context, &filter, *limit),
+            hidden(context.cluster_read(), &filter),
+        );
         let unknown = hidden.first().filter(|_| drawn.nodes.is_empty()).cloned();
-        Ok(Graph { hidden, source: self.source(&loaded, unknown), ..drawn })
+        Ok(Graph {
+            hidden,
+            source: self.source(&loaded, unknown),
+            ..drawn
+        })
     }
 
     fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
-        let loaded = self.loaded(gateway.map(|key| (ObjectKind::Gateway, key.clone())).into_iter().collect(), &[])?;
+        let loaded = self.loaded(
+            gateway
+                .map(|key| (ObjectKind::Gateway, key.clone()))
+                .into_iter()
+                .collect(),
+            &[],
+        )?;
         let context = loaded.context(None);
         let live = match local::trace(&context, request, gateway) {
             Ok(first) if gateway.is_some() || request.address.parse::<IpAddr>().is_err() => {
-                let passed = first.winner().and_then(|route| route.object.as_ref()).into_iter().chain(&first.gateway);
-                self.evidence(&loaded, concern::of_objects(&context, passed.filter_map(kind_and_key)).keys())?
+                let passed = first
+                    .winner()
+                    .and_then(|route| route.object.as_ref())
+                    .into_iter()
+                    .chain(&first.gateway);
+                self.evidence(
+                    &loaded,
+                    concern::of_objects(&context, passed.filter_map(kind_and_key)).keys(),
+                )?
             }
             // The addresses of the Gateways may decide.
             Ok(_) | Err(_) => self.evidence(&loaded, loaded.outcome.snapshots.keys())?,
         };
         let context = loaded.context(Some(&live));
         let (trace, unknown) = with_uncertainty(&context, local::trace(&context, request, gateway)?);
-        Ok(Trace { source: self.source(&loaded, unknown), ..trace })
+        Ok(Trace {
+            source: self.source(&loaded, unknown),
+            ..trace
+        })
     }
 
     fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
-        let manifests: Vec<_> = objects.iter().filter_map(|it| Some((it.row(), it.manifest().ok()?))).collect();
+        let manifests: Vec<_> = objects
+            .iter()
+            .filter_map(|it| Some((it.row(), it.manifest().ok()?)))
+            .collect();
         let loaded = self.loaded(objects.iter().map(|it| (it.row(), it.key())).collect(), &manifests)?;
-        let (preview, unknown) = preview(&loaded.outcome, &loaded.sources.cluster.clone().unwrap_or_default(), objects);
-        Ok(Preview { source: self.source(&loaded, unknown), ..preview })
+        let (preview, unknown) = preview(
+            &loaded.outcome,
+            &loaded.sources.cluster.clone().unwrap_or_default(),
+            objects,
+        );
+        Ok(Preview {
+            source: self.source(&loaded, unknown),
+            ..preview
+        })
     }
 
     fn proxies(&self, _: ProxiesRequest) -> Result<ProxyList, Failure> {
@@ -281,15 +400,21 @@ impl Queries for DirectClient<'_> {
 }
 
 fn kind_and_key(object: &ReportedObject) -> Option<(ExplainKind, ObjectKey)> {
-    Some((ExplainKind::parse(&object.kind)?, ObjectKey::new(&object.namespace, &object.name)))
+    Some((
+        ExplainKind::parse(&object.kind)?,
+        ObjectKey::new(&object.namespace, &object.name),
+    ))
 }
 
 /// What `filter` asks for and may exist without having been read, one sentence each.
 fn hidden(reading: Option<&ClusterRead>, filter: &Filter) -> Vec<String> {
-    let Some(ClusterRead { unread, .. }) = reading else { return Vec::new() };
+    let Some(ClusterRead { unread, .. }) = reading else {
+        return Vec::new();
+    };
     let namespace = filter.namespace.as_deref();
-    let usual =
-        ExplainKind::every().filter(|kind| filter.objects.is_empty() && kind.is_listed()).map(|kind| (kind, None));
+    let usual = ExplainKind::every()
+        .filter(|kind| filter.objects.is_empty() && kind.is_listed())
+        .map(|kind| (kind, None));
     let (mut hidden, mut unlisted) = (Vec::new(), Vec::new());
     for (kind, name) in filter.objects.iter().cloned().chain(usual) {
         match name.filter(|_| namespace.is_some() || !kind.is_namespaced()) {
@@ -301,7 +426,12 @@ fn hidden(reading: Option<&ClusterRead>, filter: &Filter) -> Vec<String> {
             None => {
                 let is_meant =
                     |(of, key): &ObjectId| *of == kind.row() && namespace.is_none_or(|it| *it == *key.namespace);
-                hidden.extend(unread.failed().filter(|(id, _)| is_meant(id)).map(|(_, why)| why.clone()));
+                hidden.extend(
+                    unread
+                        .failed()
+                        .filter(|(id, _)| is_meant(id))
+                        .map(|(_, why)| why.clone()),
+                );
             }
         }
     }

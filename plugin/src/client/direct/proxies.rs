@@ -52,21 +52,44 @@ pub(super) async fn query_fleet(
     table: &XdsResources,
     has_agent: bool,
 ) -> Result<(Vec<ProxyFacts>, InfraFacts), String> {
-    let gateway = fleet.gateways.first().ok_or("no Gateway uses these proxies")?.gateway.key();
-    let stored = loaded.stored.objects.iter().find(|(kind, it)| *kind == ObjectKind::Gateway && key_of(it) == gateway);
-    let entries = |list: &str| stored.and_then(|(_, it)| it.get("status")?.get(list)?.as_array()).into_iter().flatten();
+    let gateway = fleet
+        .gateways
+        .first()
+        .ok_or("no Gateway uses these proxies")?
+        .gateway
+        .key();
+    let stored = loaded
+        .stored
+        .objects
+        .iter()
+        .find(|(kind, it)| *kind == ObjectKind::Gateway && key_of(it) == gateway);
+    let entries = |list: &str| {
+        stored
+            .and_then(|(_, it)| it.get("status")?.get(list)?.as_array())
+            .into_iter()
+            .flatten()
+    };
     let text = |entry: &Value, field: &str| entry.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
     let trouble = entries("conditions").find(|it| text(it, "type") == "Programmed" && text(it, "status") == "False");
     let trouble = trouble.map(|condition| text(condition, "message"));
 
-    let mut pods = pods(cluster, loaded, fleet, &gateway).await.map_err(|why| match &trouble {
-        Some(trouble) => format!("{why}; the status of Gateway {gateway} is Programmed=False: {trouble}"),
-        None => why,
-    })?;
+    let mut pods = pods(cluster, loaded, fleet, &gateway)
+        .await
+        .map_err(|why| match &trouble {
+            Some(trouble) => format!("{why}; the status of Gateway {gateway} is Programmed=False: {trouble}"),
+            None => why,
+        })?;
     pods.sort_by_key(|pod| !is_ready(pod));
     let ready = pods.iter().filter(|pod| is_ready(pod)).count();
-    let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed();
-    let rollout = pods.iter().filter_map(|pod| pod_failure(pod, &[], now)).min_by_key(|failure| failure.reason);
+    let now = std::time::UNIX_EPOCH
+        .elapsed()
+        .unwrap_or_default()
+        .as_secs()
+        .cast_signed();
+    let rollout = pods
+        .iter()
+        .filter_map(|pod| pod_failure(pod, &[], now))
+        .min_by_key(|failure| failure.reason);
     let mut proxies = Vec::new();
     for (index, pod) in pods.iter().enumerate() {
         let key = ObjectKey::new(
@@ -93,7 +116,15 @@ pub(super) async fn query_fleet(
     let addresses = entries("addresses").map(|address| text(address, "value")).collect();
     Ok((
         proxies,
-        InfraFacts { wanted: pods.len(), ready, behind_service: true, addresses, trouble, remedy: None, rollout },
+        InfraFacts {
+            wanted: pods.len(),
+            ready,
+            behind_service: true,
+            addresses,
+            trouble,
+            remedy: None,
+            rollout,
+        },
     ))
 }
 
@@ -112,7 +143,10 @@ async fn pods(
         return Err("a remote infrastructure provider manages the proxies".to_owned());
     }
     let unread_mode = loaded.stored.unread.configuration.clone();
-    let stand_ins = context.cluster_read().into_iter().flat_map(|reading| &reading.stand_ins);
+    let stand_ins = context
+        .cluster_read()
+        .into_iter()
+        .flat_map(|reading| &reading.stand_ins);
     let mut of_classes = stand_ins.filter(|(kind, _)| *kind != ObjectKind::Gateway);
     let unread_merging = of_classes.find_map(|(kind, key)| context.why_unread(*kind, key));
 
@@ -136,7 +170,10 @@ async fn pods(
         for owner in owners.iter().take(1 + usize::from(unread_merging.is_some())) {
             let labels = format!("{}={},{owner}", FLEET_COMPONENT.0, FLEET_COMPONENT.1);
             let what = format!("list pods in namespace {namespace}");
-            match cluster.request(&what, list_typed::<Pod>(&cluster.client, namespace, &labels)).await {
+            match cluster
+                .request(&what, list_typed::<Pod>(&cluster.client, namespace, &labels))
+                .await
+            {
                 Ok(mut pods) => {
                     pods.retain(|pod| pod.metadata.deletion_timestamp.is_none() && !has_ended(pod));
                     if !pods.is_empty() {
@@ -147,12 +184,17 @@ async fn pods(
             }
         }
     }
-    let elsewhere = unread_mode.or(unread_merging).map(|why| format!("no proxy pod was found, and {why}"));
+    let elsewhere = unread_mode
+        .or(unread_merging)
+        .map(|why| format!("no proxy pod was found, and {why}"));
     failed.or(elsewhere).map_or(Ok(Vec::new()), Err)
 }
 
 fn has_ended(pod: &Pod) -> bool {
-    matches!(pod.status.as_ref().and_then(|status| status.phase.as_deref()), Some("Failed" | "Succeeded"))
+    matches!(
+        pod.status.as_ref().and_then(|status| status.phase.as_deref()),
+        Some("Failed" | "Succeeded")
+    )
 }
 
 /// Queries the Envoy in `pod`, within `--request-timeout`.
@@ -165,19 +207,23 @@ async fn query_by_port_forward(
     let query = async {
         let pods: Api<Pod> = Api::namespaced(cluster.client.clone(), &pod.namespace);
         let mut forwarder =
-            pods.portforward(&pod.name, &[ADMIN_PORT]).await.map_err(|error| match error_chain(&error) {
-                why if why.contains("403 Forbidden") => {
-                    format!("you may not use pods/portforward in namespace {}", pod.namespace)
-                }
-                why => format!("can't port-forward to pod {pod}: {why}"),
-            })?;
+            pods.portforward(&pod.name, &[ADMIN_PORT])
+                .await
+                .map_err(|error| match error_chain(&error) {
+                    why if why.contains("403 Forbidden") => {
+                        format!("you may not use pods/portforward in namespace {}", pod.namespace)
+                    }
+                    why => format!("can't port-forward to pod {pod}: {why}"),
+                })?;
         let stream = forwarder.take_stream(ADMIN_PORT).ok_or("the port wasn't forwarded")?;
         let facts = query_admin(Box::new(stream), table, has_agent).await;
         forwarder.abort();
         facts.map_err(|why| format!("can't query Envoy's admin interface on port {ADMIN_PORT}: {why}"))
     };
     let limit = cluster.request_timeout.unwrap_or(Duration::MAX);
-    tokio::time::timeout(limit, query).await.unwrap_or_else(|_| Err(format!("Envoy did not respond within {limit:?}")))
+    tokio::time::timeout(limit, query)
+        .await
+        .unwrap_or_else(|_| Err(format!("Envoy did not respond within {limit:?}")))
 }
 
 /// Queries the Envoy at the other end of `stream`.
@@ -186,7 +232,9 @@ async fn query_admin(
     table: &XdsResources,
     has_agent: bool,
 ) -> Result<(AdminFacts, Option<DetachedProxy>), String> {
-    let (mut sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| error_chain(&error))?;
+    let (mut sender, connection) = handshake(TokioIo::new(stream))
+        .await
+        .map_err(|error| error_chain(&error))?;
     // It ends when the sender is dropped.
     tokio::spawn(connection);
     let dump =
@@ -196,9 +244,16 @@ async fn query_admin(
     let routes = dump(get(&mut sender, ALL_ROUTES).await?)?.routes();
     let rules = routes.map(|route| RuleId::prefix(&route).to_owned()).collect();
     let mut statuses = ClusterStatuses::default();
-    get(&mut sender, "/clusters").await?.lines().for_each(|line| statuses.read(line));
+    get(&mut sender, "/clusters")
+        .await?
+        .lines()
+        .for_each(|line| statuses.read(line));
     let ailing = statuses.failing_endpoints(|_, _, counts| counts.failure());
-    let found = AdminFacts { rules, ailing, ..admin_facts(listeners, warming, &statuses) };
+    let found = AdminFacts {
+        rules,
+        ailing,
+        ..admin_facts(listeners, warming, &statuses)
+    };
     let found = with_our_resource_names(found, &get(&mut sender, "/listeners").await?, table);
     // The stream to an agent that hangs stays open.
     let why = if has_agent {
@@ -214,22 +269,41 @@ async fn query_admin(
     let addresses =
         |(cluster, hosts): (String, Vec<(_, String, _)>)| (cluster, hosts.into_iter().map(|it| it.1).collect());
     let endpoints = statuses.endpoints().into_iter().map(addresses).collect();
-    Ok((found, Some(DetachedProxy { why: why.to_owned(), endpoints })))
+    Ok((
+        found,
+        Some(DetachedProxy {
+            why: why.to_owned(),
+            endpoints,
+        }),
+    ))
 }
 
 async fn get(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<String, String> {
     sender.ready().await.map_err(|error| error_chain(&error))?;
-    let request = Request::get(path).header(HOST, "localhost").body(Empty::new()).map_err(|error| error.to_string())?;
-    let response = sender.send_request(request).await.map_err(|error| error_chain(&error))?;
+    let request = Request::get(path)
+        .header(HOST, "localhost")
+        .body(Empty::new())
+        .map_err(|error| error.to_string())?;
+    let response = sender
+        .send_request(request)
+        .await
+        .map_err(|error| error_chain(&error))?;
     // Envoy doesn't know a kind of resource until it has created the first, such as routes while it starts.
     if response.status() == StatusCode::NOT_FOUND && path.starts_with("/config_dump?resource=") {
-        return response.into_body().collect().await.map(|_| "{}".to_owned()).map_err(|error| error_chain(&error));
+        return response
+            .into_body()
+            .collect()
+            .await
+            .map(|_| "{}".to_owned())
+            .map_err(|error| error_chain(&error));
     }
     if response.status() != StatusCode::OK {
         return Err(format!("status {} for {path}", response.status()));
     }
-    let body =
-        Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await.map_err(|error| error.to_string())?;
+    let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES)
+        .collect()
+        .await
+        .map_err(|error| error.to_string())?;
     Ok(String::from_utf8_lossy(&body.to_bytes()).into_owned())
 }
 
@@ -256,18 +330,31 @@ mod tests {
             let (mut methods, mut buffer) = (Vec::new(), vec![0; 4096]);
             for body in answers {
                 let read = envoy.read(&mut buffer).await.unwrap();
-                methods.extend(String::from_utf8_lossy(&buffer[..read]).split(' ').next().map(str::to_owned));
+                methods.extend(
+                    String::from_utf8_lossy(&buffer[..read])
+                        .split(' ')
+                        .next()
+                        .map(str::to_owned),
+                );
                 let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
                 envoy.write_all(response.as_bytes()).await.unwrap();
             }
             methods
         });
-        let (facts, detached) = query_admin(Box::new(ours), &XdsResources::default(), false).await.unwrap();
+        let (facts, detached) = query_admin(Box::new(ours), &XdsResources::default(), false)
+            .await
+            .unwrap();
         assert_eq!(detached.unwrap().why, "the proxy isn't connected to a control plane");
         assert_eq!(methods.await.unwrap(), ["GET"; 6]);
         assert_eq!(facts.active_listeners, ["infra/edge/web"]);
         assert_eq!(facts.rules, ["httproute/shop/a/rule/0".to_owned()].into());
         assert_eq!(facts.endpoints["cart"], EndpointCount { healthy: 1, total: 1 });
-        assert_eq!(facts.ailing[0].what, EndpointFailure::Refuses { attempts: 3, seconds: None });
+        assert_eq!(
+            facts.ailing[0].what,
+            EndpointFailure::Refuses {
+                attempts: 3,
+                seconds: None
+            }
+        );
     }
 }

@@ -42,13 +42,23 @@ impl TranslatedCluster {
         namespace.clone_into(&mut configuration.settings.controller_namespace);
         configuration.settings.input_lacks_control_plane = true;
 
-        wanted.objects.extend(ReadScope::by_configuration(&configuration).objects);
-        manifests.iter().for_each(|manifest| wanted.add_references(manifest, ObjectKind::ALL));
+        wanted
+            .objects
+            .extend(ReadScope::by_configuration(&configuration).objects);
+        manifests
+            .iter()
+            .for_each(|manifest| wanted.add_references(manifest, ObjectKind::ALL));
         let mut stored = ClusterObjects::read(cluster, wanted).await;
         stored.unread.configuration = unread;
         if !configuration.settings.extension_kinds().is_empty() {
             let why = "only an agent reads the objects of extension servers".to_owned();
-            stored.unread.lists.insert(ObjectKind::Extension, UnlistedKind { why, ..UnlistedKind::default() });
+            stored.unread.lists.insert(
+                ObjectKind::Extension,
+                UnlistedKind {
+                    why,
+                    ..UnlistedKind::default()
+                },
+            );
         }
         let (outcome, sources) = translate_cluster(
             &stored.objects,
@@ -57,7 +67,12 @@ impl TranslatedCluster {
             &configuration.settings,
             offline::now(),
         );
-        Self { configuration, stored, outcome, sources }
+        Self {
+            configuration,
+            stored,
+            outcome,
+            sources,
+        }
     }
 
     pub(super) const fn context<'a>(&'a self, live: Option<&'a LiveEvidence>) -> ExplainContext<'a> {

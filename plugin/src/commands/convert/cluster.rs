@@ -18,16 +18,26 @@ pub(super) fn read(
     printer: &mut Printer<'_>,
 ) -> Result<Input, Failure> {
     block_on(async {
-        let (cluster, mut input, all) = (Cluster::connect(connection).await?, Input::default(), ListParams::default());
+        let (cluster, mut input, all) = (
+            Cluster::connect(connection).await?,
+            Input::default(),
+            ListParams::default(),
+        );
         for resource in [
             ApiResource::erase::<Ingress>(&()),
             ApiResource::erase::<IngressClass>(&()),
             ApiResource::erase::<Service>(&()),
         ] {
             let listed = cluster
-                .request(&format!("list {}", resource.plural), cluster.objects(&resource, "").list(&all))
+                .request(
+                    &format!("list {}", resource.plural),
+                    cluster.objects(&resource, "").list(&all),
+                )
                 .await?;
-            listed.items.into_iter().try_for_each(|object| add(&mut input, &resource, object))?;
+            listed
+                .items
+                .into_iter()
+                .try_for_each(|object| add(&mut input, &resource, object))?;
         }
         let config_maps = ApiResource::erase::<ConfigMap>(&());
         let configs = match config {
@@ -66,13 +76,19 @@ async fn add_named(
     input: &mut Input,
 ) -> Result<(), Failure> {
     let api = cluster.objects(resource, &key.namespace);
-    let found = cluster.request(&format!("get {} {key}", resource.kind), api.get_opt(&key.name)).await?;
+    let found = cluster
+        .request(&format!("get {} {key}", resource.kind), api.get_opt(&key.name))
+        .await?;
     found.into_iter().try_for_each(|object| add(input, resource, object))
 }
 
 fn add(input: &mut Input, resource: &ApiResource, mut object: DynamicObject) -> Result<(), Failure> {
-    object.types = Some(TypeMeta { api_version: resource.api_version.clone(), kind: resource.kind.clone() });
-    let added =
-        serde_json::to_value(object).map_err(|error| error.to_string()).and_then(|object| input.add(object, ""));
+    object.types = Some(TypeMeta {
+        api_version: resource.api_version.clone(),
+        kind: resource.kind.clone(),
+    });
+    let added = serde_json::to_value(object)
+        .map_err(|error| error.to_string())
+        .and_then(|object| input.add(object, ""));
     added.map_err(|fault| Failure::new(Exit::Undetermined, fault))
 }

@@ -46,8 +46,10 @@ pub fn run(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     let conversion = convert(&read(args, reader, printer)?, &options).map_err(failure)?;
     if conversion.gateways.len() > 1 && (args.cases.is_some() || !args.compare.is_empty()) {
         let names: Vec<&str> = conversion.gateways.iter().map(|gateway| &*gateway.name).collect();
-        let message =
-            format!("--cases and --compare need one Ingress class, but there are several: {}", names.join(", "));
+        let message = format!(
+            "--cases and --compare need one Ingress class, but there are several: {}",
+            names.join(", ")
+        );
         return Err(Failure::usage(message).hint("choose one: --ingress-class NAME"));
     }
     let proof = prove(&conversion, &stand_in_certificate()?);
@@ -64,13 +66,22 @@ pub fn run(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         DocumentFormat::Json => printer.document(DocumentFormat::Json, &report)?,
     }
     let style = printer.style;
-    summary(&report, args.all, &style).iter().for_each(|line| printer.note(line));
-    Ok(if report.needs_decision { Exit::Problem } else { Exit::Success })
+    summary(&report, args.all, &style)
+        .iter()
+        .for_each(|line| printer.note(line));
+    Ok(if report.needs_decision {
+        Exit::Problem
+    } else {
+        Exit::Success
+    })
 }
 
 fn read(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Input, Failure> {
-    let files =
-        FileFlags { filename: args.filename.clone(), kustomize: args.kustomize.clone(), ..FileFlags::default() };
+    let files = FileFlags {
+        filename: args.filename.clone(),
+        kustomize: args.kustomize.clone(),
+        ..FileFlags::default()
+    };
     if files.is_empty() {
         if args.namespace.is_some() {
             let why = "the Ingresses of a host can be in several namespaces and protect each other's paths, so all are converted";
@@ -81,7 +92,9 @@ fn read(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> R
     let mut input = Input::default();
     for file in tree::manifests::read(&files, &args.build, reader)? {
         let namespace = args.namespace.as_deref().unwrap_or("default");
-        input.add_file(&file.name, &file.text, namespace).map_err(|fault| Failure::new(Exit::BadInput, fault))?;
+        input
+            .add_file(&file.name, &file.text, namespace)
+            .map_err(|fault| Failure::new(Exit::BadInput, fault))?;
     }
     Ok(input)
 }
@@ -89,27 +102,37 @@ fn read(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> R
 fn failure(error: SelectionError) -> Failure {
     match error {
         SelectionError::NoIngresses(0) => Failure::new(Exit::BadInput, "there is no Ingress to convert"),
-        SelectionError::NoIngresses(others) => {
-            Failure::new(Exit::BadInput, format!("there is no Ingress to convert; those of other classes: {others}"))
-                .hint("choose a class: --ingress-class NAME")
-        }
-        SelectionError::UnknownIngress(key) => {
-            Failure::usage(format!("--allow-unprotected: Ingress {key} isn't among those that are converted"))
-        }
+        SelectionError::NoIngresses(others) => Failure::new(
+            Exit::BadInput,
+            format!("there is no Ingress to convert; those of other classes: {others}"),
+        )
+        .hint("choose a class: --ingress-class NAME"),
+        SelectionError::UnknownIngress(key) => Failure::usage(format!(
+            "--allow-unprotected: Ingress {key} isn't among those that are converted"
+        )),
         SelectionError::MissingConfig(key) => {
             Failure::usage(format!("--controller-config: there is no ConfigMap {key}"))
         }
         SelectionError::SeveralConfigs(class, keys) => {
             let keys: Vec<String> = keys.iter().map(ToString::to_string).collect();
-            Failure::usage(format!("several ConfigMaps can belong to the class {class}: {}", keys.join(", ")))
-                .hint("convert one class at a time: --ingress-class NAME --controller-config NAMESPACE/NAME")
+            Failure::usage(format!(
+                "several ConfigMaps can belong to the class {class}: {}",
+                keys.join(", ")
+            ))
+            .hint("convert one class at a time: --ingress-class NAME --controller-config NAMESPACE/NAME")
         }
     }
 }
 
 fn stand_in_certificate() -> Result<StandInCertificate, Failure> {
     let made = rcgen::generate_simple_self_signed(["stand-in.invalid".to_owned()]).map_err(|error| {
-        Failure::new(Exit::Undetermined, format!("can't generate a certificate for the check: {error}"))
+        Failure::new(
+            Exit::Undetermined,
+            format!("can't generate a certificate for the check: {error}"),
+        )
     })?;
-    Ok(StandInCertificate { certificate: made.cert.pem(), key: made.signing_key.serialize_pem() })
+    Ok(StandInCertificate {
+        certificate: made.cert.pem(),
+        key: made.signing_key.serialize_pem(),
+    })
 }

@@ -40,7 +40,10 @@ pub(in crate::commands) struct LiveCheck<'c, 'a> {
 
 impl<'c, 'a> LiveCheck<'c, 'a> {
     pub(in crate::commands) fn new(client: &'c QueryClient<'a>) -> Self {
-        Self { client, applied: CheckedFix::default() }
+        Self {
+            client,
+            applied: CheckedFix::default(),
+        }
     }
 
     /// Makes `fix` a part of the later checks.
@@ -86,7 +89,10 @@ impl<'c, 'a> LiveCheck<'c, 'a> {
         let kind = kind.ok_or_else(|| unchecked("the kind of its object is unknown"))?;
         let object = decode::object(kind, &manifest).map_err(|fault| unchecked(fault.message))?;
         let generation = manifest.pointer("/metadata/generation").and_then(Value::as_i64);
-        Ok(CheckedFix { generation, ..self.preview(planned, vec![object])? })
+        Ok(CheckedFix {
+            generation,
+            ..self.preview(planned, vec![object])?
+        })
     }
 
     fn require_current_state(&self) -> Result<(), FixRefusal> {
@@ -107,17 +113,27 @@ impl<'c, 'a> LiveCheck<'c, 'a> {
                 return Err(unchecked(format!("not everything can be read: {}", list(gaps, "and"))));
             }
         }
-        let changes = preview.access.as_deref().ok_or_else(|| unchecked("the agent is older than the plugin"))?;
+        let changes = preview
+            .access
+            .as_deref()
+            .ok_or_else(|| unchecked("the agent is older than the plugin"))?;
         let mut reachable = review(changes, &own).map_err(FixRefusal::Harmful)?;
         check_certificate(planned.fix, &preview)?;
         reachable.retain(|request| !self.applied.reachable.contains(request));
-        Ok(CheckedFix { reachable, generation: None, objects, own })
+        Ok(CheckedFix {
+            reachable,
+            generation: None,
+            objects,
+            own,
+        })
     }
 }
 
 /// Refuses a fix that selects a certificate for other hostnames. The agent reads an unused Secret only for a preview.
 fn check_certificate(fix: &Fix, preview: &Preview) -> Result<(), FixRefusal> {
-    let Some(Action::Patch(patch)) = &fix.action else { return Ok(()) };
+    let Some(Action::Patch(patch)) = &fix.action else {
+        return Ok(());
+    };
     let mut paths = patch.operations.iter().filter_map(|it| it.path.as_deref());
     if !paths.any(|path| path.contains("/certificateRefs")) {
         return Ok(());

@@ -41,7 +41,10 @@ pub(super) fn print(
                 Ok(reachable) => print_reachable(&reachable, printer),
                 Err(FixRefusal::Unchecked(why)) => printer.note(&format!("the fix isn't checked, because {why}")),
                 Err(FixRefusal::Harmful(why)) => {
-                    printer.note(&format!("no command is printed, because {why}. The fix was: {}", fix.text));
+                    printer.note(&format!(
+                        "no command is printed, because {why}. The fix was: {}",
+                        fix.text
+                    ));
                     continue;
                 }
             }
@@ -49,7 +52,10 @@ pub(super) fn print(
         if let (Some(flags), Some(Action::Patch(_) | Action::Create(_)), Some(object)) =
             (in_files, &fix.action, planned.objects.first())
         {
-            let again = flags.agent.iter().fold(object.explain_command(), |it, agent| it.option("--agent", agent));
+            let again = flags
+                .agent
+                .iter()
+                .fold(object.explain_command(), |it, agent| it.option("--agent", agent));
             fix.action = Some(Action::Command(again.words("--fix=apply").into()));
         }
         fixes.push(fix);
@@ -72,7 +78,10 @@ pub(super) fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec
         match report.fix() {
             Some(fix) => match fixes.iter_mut().find(|planned| planned.fix.action == fix.action) {
                 Some(planned) => planned.objects.push(report.object.clone()),
-                None => fixes.push(PlannedFix { fix, objects: vec![report.object.clone()] }),
+                None => fixes.push(PlannedFix {
+                    fix,
+                    objects: vec![report.object.clone()],
+                }),
             },
             None if report.has_findings() => {
                 printer.note(&format!(
@@ -87,7 +96,10 @@ pub(super) fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec
                 }
             }
             None if report.source.is_some() && report.verdict == Verdict::Unknown => {
-                printer.note(&format!("{}: its state is unknown; run without --fix to see why", report.object));
+                printer.note(&format!(
+                    "{}: its state is unknown; run without --fix to see why",
+                    report.object
+                ));
             }
             None => printer.note(&format!("{}: nothing needs to be fixed", report.object)),
         }
@@ -98,7 +110,11 @@ pub(super) fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec
 /// The exit code: a problem if something is broken and has no fix.
 pub(super) fn exit_for_unfixed(reports: &[Report]) -> Exit {
     let is_left = |report: &Report| report.fix().is_none() && report.first_broken().is_some();
-    if reports.iter().any(is_left) { Exit::Problem } else { Exit::Success }
+    if reports.iter().any(is_left) {
+        Exit::Problem
+    } else {
+        Exit::Success
+    }
 }
 
 /// Applies the fixes to the files of a standalone agent, leaving the rest of each file alone.
@@ -118,17 +134,26 @@ pub(super) fn apply_to_files(
         let changed = match &fix.action {
             Some(Action::Patch(patch)) => patch_file(&files, patch)?,
             Some(Action::Create(manifest)) => {
-                let origin = planned.objects.first().and_then(|it| it.origin.as_deref()?.rsplit_once(':'));
-                let index =
-                    files.iter().position(|file| origin.is_some_and(|(name, _)| name == file.name)).unwrap_or(0);
-                let text =
-                    files.get(index).map(|file| edit::with_object(&file.text, manifest).map(|text| (index, text)));
+                let origin = planned
+                    .objects
+                    .first()
+                    .and_then(|it| it.origin.as_deref()?.rsplit_once(':'));
+                let index = files
+                    .iter()
+                    .position(|file| origin.is_some_and(|(name, _)| name == file.name))
+                    .unwrap_or(0);
+                let text = files
+                    .get(index)
+                    .map(|file| edit::with_object(&file.text, manifest).map(|text| (index, text)));
                 text.transpose().map_err(|why| manual_fix_error(fix, &why))?
             }
             Some(Action::Command(_)) | None => None,
         };
         let Some((index, text)) = changed else {
-            printer.note(&format!("the fix doesn't apply to these files, so make it by hand: {}", fix.text));
+            printer.note(&format!(
+                "the fix doesn't apply to these files, so make it by hand: {}",
+                fix.text
+            ));
             exit = Exit::Problem;
             continue;
         };
@@ -209,8 +234,15 @@ pub(super) fn apply_to_cluster(
         check.record(checked);
         printer.note(&match action {
             Action::Patch(patch) => {
-                let fields = list(patch.operations.iter().filter_map(|operation| operation.path.as_ref()), "and");
-                format!("changed {fields} of {} {}", patch.kind, ObjectKey::new(&patch.namespace, &patch.name))
+                let fields = list(
+                    patch.operations.iter().filter_map(|operation| operation.path.as_ref()),
+                    "and",
+                );
+                format!(
+                    "changed {fields} of {} {}",
+                    patch.kind,
+                    ObjectKey::new(&patch.namespace, &patch.name)
+                )
             }
             Action::Create(manifest) => {
                 let text = |pointer: &str| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default();

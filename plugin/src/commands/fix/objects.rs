@@ -11,7 +11,13 @@ use crate::exit::{Exit, Failure};
 
 /// The object that `patch` changes, as it is now.
 pub(super) fn read(connection: &ConnectionFlags, patch: &Patch) -> Result<Value, Failure> {
-    let Patch { api_version, kind, namespace, name, operations: _ } = patch;
+    let Patch {
+        api_version,
+        kind,
+        namespace,
+        name,
+        operations: _,
+    } = patch;
     cluster::block_on(async {
         let cluster = Cluster::connect(connection).await?;
         let api = api(&cluster, api_version, kind, namespace).await?;
@@ -25,20 +31,39 @@ pub(super) fn write(connection: &ConnectionFlags, action: &Action, generation: O
     cluster::block_on(async {
         let cluster = Cluster::connect(connection).await?;
         match action {
-            Action::Patch(Patch { api_version, kind, namespace, name, operations }) => {
+            Action::Patch(Patch {
+                api_version,
+                kind,
+                namespace,
+                name,
+                operations,
+            }) => {
                 let unchanged = generation.map(|it| json!({"op": "test", "path": "/metadata/generation", "value": it}));
-                let operations: Value = unchanged.into_iter().chain(operations.iter().map(|it| json!(it))).collect();
+                let operations: Value = unchanged
+                    .into_iter()
+                    .chain(operations.iter().map(|it| json!(it)))
+                    .collect();
                 let patch = KubePatch::Json::<()>(serde_json::from_value(operations).map_err(unreadable)?);
                 let api = api(&cluster, api_version, kind, namespace).await?;
                 let what = format!("change {kind} {name}");
-                cluster.request(&what, api.patch(name, &PatchParams::default(), &patch)).await?;
+                cluster
+                    .request(&what, api.patch(name, &PatchParams::default(), &patch))
+                    .await?;
             }
             Action::Create(manifest) => {
                 let text = |pointer: &str| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
                 let object: DynamicObject = serde_json::from_value(manifest.clone()).map_err(unreadable)?;
-                let api = api(&cluster, text("/apiVersion"), text("/kind"), text("/metadata/namespace")).await?;
+                let api = api(
+                    &cluster,
+                    text("/apiVersion"),
+                    text("/kind"),
+                    text("/metadata/namespace"),
+                )
+                .await?;
                 let what = format!("create {} {}", text("/kind"), text("/metadata/name"));
-                cluster.request(&what, api.create(&PostParams::default(), &object)).await?;
+                cluster
+                    .request(&what, api.create(&PostParams::default(), &object))
+                    .await?;
             }
             Action::Command(_) => {}
         }

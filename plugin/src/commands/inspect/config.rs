@@ -30,22 +30,46 @@ const SERVED: [(ConfigResourceType, ResourceType); 5] = [
 /// # Errors
 /// When an argument is invalid, or the agent doesn't respond.
 pub fn run(args: &Config, printer: &mut Printer<'_>) -> CommandResult {
-    let Config { resource, gateway: named, scope, diff, agent, output } = args;
+    let Config {
+        resource,
+        gateway: named,
+        scope,
+        diff,
+        agent,
+        output,
+    } = args;
     let (client, named) = (QueryClient::new(agent)?, named.as_deref());
     if *resource == ConfigResourceType::Bootstrap {
         if *diff {
-            return Err(Failure::usage("--diff doesn't apply to the bootstrap, which is not served over xDS")
-                .hint("use --diff with another resource type"));
+            return Err(
+                Failure::usage("--diff doesn't apply to the bootstrap, which is not served over xDS")
+                    .hint("use --diff with another resource type"),
+            );
         }
-        let ask =
-            |gateway, proxy| client.bootstraps(BootstrapRequest { gateway, proxy, selector: scope.selector.clone() });
+        let ask = |gateway, proxy| {
+            client.bootstraps(BootstrapRequest {
+                gateway,
+                proxy,
+                selector: scope.selector.clone(),
+            })
+        };
         let (by_proxy, unknown) = query_gateway_or_proxy(&client, named, scope, ask)?;
         return print_bootstraps(&by_proxy, &unknown, *output, printer);
     }
-    let types = || SERVED.into_iter().filter(|(of, _)| [*of, ConfigResourceType::All].contains(resource));
+    let types = || {
+        SERVED
+            .into_iter()
+            .filter(|(of, _)| [*of, ConfigResourceType::All].contains(resource))
+    };
     let mut list = query_gateway_or_proxy(&client, named, scope, |gateway, proxy| {
         let types = types().map(|(_, kind)| kind.label().to_owned()).collect();
-        client.resources(ResourcesRequest { gateway, proxy, types, held: true, selector: scope.selector.clone() })
+        client.resources(ResourcesRequest {
+            gateway,
+            proxy,
+            types,
+            held: true,
+            selector: scope.selector.clone(),
+        })
     })?;
     if *diff {
         list.items.retain(|item| item.state != Some(ResourceState::Current));
@@ -55,8 +79,18 @@ pub fn run(args: &Config, printer: &mut Printer<'_>) -> CommandResult {
         Format::Table | Format::Wide if *diff => printer.data(&differences(&list, &style))?,
         Format::Table | Format::Wide => {
             let tables = types().map(|(of, kind)| {
-                let items = list.items.iter().filter(|item| item.resource_type == kind.label()).cloned().collect();
-                table(&ResourceList::new(items, list.unknown.clone()), of, &style, *output == Format::Wide)
+                let items = list
+                    .items
+                    .iter()
+                    .filter(|item| item.resource_type == kind.label())
+                    .cloned()
+                    .collect();
+                table(
+                    &ResourceList::new(items, list.unknown.clone()),
+                    of,
+                    &style,
+                    *output == Format::Wide,
+                )
             });
             printer.data(&tables.filter(|table| !table.is_empty()).collect::<Vec<_>>().join("\n"))?;
         }
@@ -64,7 +98,9 @@ pub fn run(args: &Config, printer: &mut Printer<'_>) -> CommandResult {
         Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => printer.data(&super::names(&list))?,
     }
-    list.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));
+    list.hidden
+        .iter()
+        .for_each(|what| printer.note(&format!("not shown: {what}")));
     if list.items.is_empty() && list.unknown.is_empty() {
         printer.note(if *diff {
             "every proxy matches the snapshot"
@@ -101,8 +137,19 @@ fn print_bootstraps(
         }
         Format::Json => printer.document(DocumentFormat::Json, &by_proxy)?,
         Format::Yaml => printer.document(DocumentFormat::Yaml, &by_proxy)?,
-        Format::Name => printer.data(&by_proxy.keys().map(|proxy| format_line!("pod/{proxy}")).collect::<String>())?,
+        Format::Name => printer.data(
+            &by_proxy
+                .keys()
+                .map(|proxy| format_line!("pod/{proxy}"))
+                .collect::<String>(),
+        )?,
     }
-    unknown.iter().for_each(|UnresponsiveProxy { proxy, why }| printer.note(&format!("unknown: {proxy}: {why}")));
-    Ok(if by_proxy.is_empty() && !unknown.is_empty() { Exit::Undetermined } else { Exit::Success })
+    unknown
+        .iter()
+        .for_each(|UnresponsiveProxy { proxy, why }| printer.note(&format!("unknown: {proxy}: {why}")));
+    Ok(if by_proxy.is_empty() && !unknown.is_empty() {
+        Exit::Undetermined
+    } else {
+        Exit::Success
+    })
 }

@@ -25,15 +25,32 @@ use crate::tree;
 /// # Errors
 /// When files can't be read, or the agent doesn't respond.
 pub fn run(args: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Ir { gateway: named, scope, show_secrets, files, agent, output, build } = args;
+    let Ir {
+        gateway: named,
+        scope,
+        show_secrets,
+        files,
+        agent,
+        output,
+        build,
+    } = args;
     let (mut document, exit) = if let Some(client) = QueryClient::unless_files(files, agent)? {
         let gateway = scope.gateways(named.as_deref(), client.namespace());
-        (client.representation(RepresentationRequest { gateway, selector: scope.selector.clone() })?, Exit::Success)
+        (
+            client.representation(RepresentationRequest {
+                gateway,
+                selector: scope.selector.clone(),
+            })?,
+            Exit::Success,
+        )
     } else {
         let manifests = tree::manifests::read(files, build, reader)?;
         let offline = offline::translate(manifests, files, reader, printer)?;
-        let fleets =
-            fleets_of(&ExplainContext::new(&offline.outcome, &offline.sources, None), named.as_deref(), scope)?;
+        let fleets = fleets_of(
+            &ExplainContext::new(&offline.outcome, &offline.sources, None),
+            named.as_deref(),
+            scope,
+        )?;
         let document = representation(&offline.outcome.translation, Some(&fleets))
             .map_err(|error| Failure::new(Exit::Undetermined, format!("can't encode the output as JSON: {error}")))?;
         (Value::Object(document), offline.exit(Exit::Success))
@@ -53,9 +70,9 @@ fn text(document: &Value, output: Format, style: &Style) -> Result<String, Failu
         Format::Yaml => yaml::from_json(document)
             .map_err(|error| Failure::new(Exit::Undetermined, format!("can't encode the output as YAML: {error}")))?,
         Format::Name => fleets.map(|(key, _)| format_line!("{key}")).collect(),
-        Format::Table | Format::Wide => {
-            fleets.map(|(key, ir)| fields(key, ir, style, output == Format::Wide)).collect()
-        }
+        Format::Table | Format::Wide => fleets
+            .map(|(key, ir)| fields(key, ir, style, output == Format::Wide))
+            .collect(),
     })
 }
 
@@ -69,6 +86,8 @@ mod tests {
         let route = serde_json::json!({"name": "httproute/shop/checkout/rule/0/match/0/checkout_shop_example_com"});
         let document = serde_json::json!({"xdsIR": {"infra/edge": {"http": [{"port": 10080, "routes": [route]}]}}});
         let formats = [Format::Table, Format::Wide, Format::Name, Format::Json, Format::Yaml];
-        check_wide("ir", |style| formats.map(|format| text(&document, format, style).unwrap()).join("\n"));
+        check_wide("ir", |style| {
+            formats.map(|format| text(&document, format, style).unwrap()).join("\n")
+        });
     }
 }

@@ -19,8 +19,19 @@ use crate::render::printer::Printer;
 /// # Errors
 /// When an argument is invalid, or the agent doesn't respond or refuses.
 pub fn run(args: &LogLevel, printer: &mut Printer<'_>) -> CommandResult {
-    let LogLevel { gateway, levels, namespace, period, reset, agent, output } = args;
-    let levels = levels.iter().map(|word| level(word)).collect::<Result<HashMap<_, _>, _>>()?;
+    let LogLevel {
+        gateway,
+        levels,
+        namespace,
+        period,
+        reset,
+        agent,
+        output,
+    } = args;
+    let levels = levels
+        .iter()
+        .map(|word| level(word))
+        .collect::<Result<HashMap<_, _>, _>>()?;
     if levels.is_empty() && gateway.as_deref().is_some_and(|name| level(name).is_ok()) {
         let message = format!(
             "`{}` is a log level, but the first argument must be a Gateway",
@@ -29,7 +40,10 @@ pub fn run(args: &LogLevel, printer: &mut Printer<'_>) -> CommandResult {
         return Err(Failure::usage(message).hint("put the Gateway first: log-level GATEWAY http=debug"));
     }
     let client = QueryClient::new(agent)?;
-    let scope = ScopeFlags { namespace: namespace.namespace.clone(), ..ScopeFlags::default() };
+    let scope = ScopeFlags {
+        namespace: namespace.namespace.clone(),
+        ..ScopeFlags::default()
+    };
     let list = query_gateway_or_proxy(&client, gateway.as_deref(), &scope, |gateway, proxy| {
         client.log_levels(LogLevelsRequest {
             gateway,
@@ -45,7 +59,13 @@ pub fn run(args: &LogLevel, printer: &mut Printer<'_>) -> CommandResult {
         Format::Json => printer.document(DocumentFormat::Json, &list)?,
         Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => {
-            printer.data(&list.items.iter().map(|item| format_line!("pod/{}", item.proxy)).collect::<String>())?;
+            printer.data(
+                &list
+                    .items
+                    .iter()
+                    .map(|item| format_line!("pod/{}", item.proxy))
+                    .collect::<String>(),
+            )?;
         }
     }
     // A change only succeeds if it reaches every proxy.
@@ -61,6 +81,8 @@ fn level(word: &str) -> Result<(String, String), Failure> {
     if LEVELS.contains(&level) {
         return Ok((name.to_owned(), level.to_owned()));
     }
-    Err(Failure::usage(format!("`{word}` is not a valid log level; use LOGGER=LEVEL, such as http=debug"))
-        .hint(format!("valid levels: {}", LEVELS.join(", "))))
+    Err(Failure::usage(format!(
+        "`{word}` is not a valid log level; use LOGGER=LEVEL, such as http=debug"
+    ))
+    .hint(format!("valid levels: {}", LEVELS.join(", "))))
 }

@@ -50,12 +50,29 @@ pub(in crate::commands) enum LogEvent {
 /// # Errors
 /// When an argument is invalid, the agent doesn't respond, or reading the pods' logs is forbidden.
 pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
-    let Logs { object, namespace, follow, since, tail, agent } = args;
+    let Logs {
+        object,
+        namespace,
+        follow,
+        since,
+        tail,
+        agent,
+    } = args;
     let client = QueryClient::new(agent)?;
-    let target = target(object, namespace.namespace.as_deref().unwrap_or_else(|| client.namespace()))?;
-    let route = target.as_ref().filter(|target| target.kind.ends_with("Route")).map(route_name_prefix);
+    let target = target(
+        object,
+        namespace.namespace.as_deref().unwrap_or_else(|| client.namespace()),
+    )?;
+    let route = target
+        .as_ref()
+        .filter(|target| target.kind.ends_with("Route"))
+        .map(route_name_prefix);
     let [all, searched] = DEFAULT_TAIL;
-    let tail = tail.unwrap_or(if route.is_some() || since.is_some() { searched } else { all });
+    let tail = tail.unwrap_or(if route.is_some() || since.is_some() {
+        searched
+    } else {
+        all
+    });
     let now = client.bundle().map(|archive| archive.metadata.at).or_else(now);
     // In a cluster, the API server filters by time.
     let ours = since.filter(|_| !matches!(client.location(), AgentLocation::Cluster { .. }));
@@ -64,7 +81,11 @@ pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
         since: ours.and_then(|since| Some(now?.unix_milliseconds() - i64::try_from(since.as_millis()).ok()?)),
     };
     let mut shown = LogPrinter::default();
-    let request = LogsRequest { target, tail: u64::from(tail), follow: *follow };
+    let request = LogsRequest {
+        target,
+        tail: u64::from(tail),
+        follow: *follow,
+    };
     read(&client, &agent.connection, request, *since, |logged| {
         match logged {
             LogEvent::Sources(count) => shown.prefix_proxy_name = count > 1,
@@ -87,7 +108,11 @@ pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
 /// The name prefix of a Route's Envoy resources.
 fn route_name_prefix(route: &Target) -> String {
     let Target { kind, namespace, name } = route;
-    format!("{}/{namespace}/{}/", kind.to_lowercase(), name.as_deref().unwrap_or_default())
+    format!(
+        "{}/{namespace}/{}/",
+        kind.to_lowercase(),
+        name.as_deref().unwrap_or_default()
+    )
 }
 
 /// What was printed so far.
@@ -128,7 +153,14 @@ impl LogPrinter {
 /// When a line was logged, in milliseconds since 1970: the `start_time` of an access log entry, or the timestamp that
 /// starts Envoy's own lines.
 fn time_of(line: &str) -> Option<i64> {
-    let of_request = || line.split_once("\"start_time\":\"")?.1.split('"').next()?.parse::<Timestamp>().ok();
+    let of_request = || {
+        line.split_once("\"start_time\":\"")?
+            .1
+            .split('"')
+            .next()?
+            .parse::<Timestamp>()
+            .ok()
+    };
     let of_envoy = || {
         let (day, time) = line.strip_prefix('[')?.split_once(']')?.0.split_once(' ')?;
         format!("{day}T{time}Z").parse::<Timestamp>().ok()
@@ -166,7 +198,11 @@ pub(in crate::commands) fn read(
         }
         Ok(ControlFlow::Continue(()))
     })?;
-    if pods.is_empty() { Ok(()) } else { read_pod_logs(connection, &pods, &params, &mut each) }
+    if pods.is_empty() {
+        Ok(())
+    } else {
+        read_pod_logs(connection, &pods, &params, &mut each)
+    }
 }
 
 /// Reads pod logs with the user's own permissions.
@@ -183,12 +219,16 @@ fn read_pod_logs(
         for Pods { namespace, selector } in fleets {
             let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
             let list = list_typed::<Pod>(&cluster.client, namespace, selector);
-            let found = cluster.request(&format!("list pods in namespace {namespace}"), list).await?;
+            let found = cluster
+                .request(&format!("list pods in namespace {namespace}"), list)
+                .await?;
             for name in found.into_iter().filter_map(|pod| pod.metadata.name) {
                 match api.log_stream(&name, params).await {
                     Ok(log) => logs.push(log.lines().map(move |line| (name.clone(), line)).boxed()),
-                    Err(error) => failures
-                        .push(failure_from_kube_error(&format!("read the log of pod {namespace}/{name}"), &error)),
+                    Err(error) => failures.push(failure_from_kube_error(
+                        &format!("read the log of pod {namespace}/{name}"),
+                        &error,
+                    )),
                 }
             }
         }
@@ -198,12 +238,17 @@ fn read_pod_logs(
         {
             return Err(first);
         }
-        failures.iter().try_for_each(|failure| each(LogEvent::Unread(failure.to_string())))?;
+        failures
+            .iter()
+            .try_for_each(|failure| each(LogEvent::Unread(failure.to_string())))?;
         each(LogEvent::Sources(logs.len()))?;
         let mut lines = select_all(logs);
         while let Some((proxy, line)) = lines.next().await {
             each(match line {
-                Ok(line) => LogEvent::Lines(LogLines { proxy, lines: vec![line] }),
+                Ok(line) => LogEvent::Lines(LogLines {
+                    proxy,
+                    lines: vec![line],
+                }),
                 Err(error) => LogEvent::Unread(format!("the log stream of pod {proxy} was interrupted: {error}")),
             })?;
         }
@@ -222,6 +267,9 @@ mod tests {
             "[2026-01-31 12:00:05.123][77][warning][config] [source/a.cc:1] words",
             "guard: Envoy started, process 7",
         ];
-        assert_eq!(times.map(time_of), [Some(1_769_860_805_123), Some(1_769_860_805_123), None]);
+        assert_eq!(
+            times.map(time_of),
+            [Some(1_769_860_805_123), Some(1_769_860_805_123), None]
+        );
     }
 }

@@ -25,11 +25,18 @@ fn target(words: &[String], namespace: &str) -> Result<Option<Target>, Failure> 
         [] => Ok(None),
         [one] => {
             let Some(name) = &one.name else {
-                return Err(Failure::usage(format!("missing name for {}: use TYPE/NAME", one.kind.kind())));
+                return Err(Failure::usage(format!(
+                    "missing name for {}: use TYPE/NAME",
+                    one.kind.kind()
+                )));
             };
             let namespace = if one.kind.is_namespaced() { namespace } else { "" };
             let kind = one.kind.kind().to_owned();
-            Ok(Some(Target { kind, namespace: namespace.to_owned(), name: Some(name.clone()) }))
+            Ok(Some(Target {
+                kind,
+                namespace: namespace.to_owned(),
+                name: Some(name.clone()),
+            }))
         }
         _ => Err(Failure::usage("this command accepts only one object")),
     }
@@ -40,9 +47,10 @@ fn fleets_of(context: &ExplainContext<'_>, named: Option<&str>, scope: &ScopeFla
     let gateways = GatewaySelector::read(&scope.gateways(named, ""), &scope.selector).map_err(Failure::usage)?;
     let found: Vec<Arc<str>> = gateways.fleets(context).into_iter().map(|(ir_key, _)| ir_key).collect();
     match gateways.named() {
-        Some(key) if found.is_empty() => {
-            Err(Failure::new(Exit::Undetermined, format!("the files have no Gateway {key} that would be served")))
-        }
+        Some(key) if found.is_empty() => Err(Failure::new(
+            Exit::Undetermined,
+            format!("the files have no Gateway {key} that would be served"),
+        )),
         _ => Ok(found),
     }
 }
@@ -56,15 +64,21 @@ fn query_gateway_or_proxy<T>(
     ask: impl Fn(String, String) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let is_proxy = |name: &str| {
-        client.proxies(ProxiesRequest::default()).is_ok_and(|all| all.items.iter().any(|proxy| proxy.name == name))
+        client
+            .proxies(ProxiesRequest::default())
+            .is_ok_and(|all| all.items.iter().any(|proxy| proxy.name == name))
     };
     match (
         ask(scope.gateways(named, client.namespace()), String::new()),
         named.map(|name| name.trim_start_matches("pod/")),
     ) {
-        (Err(Failure::Message { exit: Exit::Undetermined, .. }), Some(name)) if is_proxy(name) => {
-            ask(String::new(), name.to_owned())
-        }
+        (
+            Err(Failure::Message {
+                exit: Exit::Undetermined,
+                ..
+            }),
+            Some(name),
+        ) if is_proxy(name) => ask(String::new(), name.to_owned()),
         (answer, _) => answer,
     }
 }

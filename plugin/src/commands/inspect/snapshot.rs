@@ -23,7 +23,14 @@ use crate::tree;
 /// # Errors
 /// When files can't be read, or the agent doesn't respond.
 pub fn run(args: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Snapshot { gateway: named, scope, files, agent, output, build } = args;
+    let Snapshot {
+        gateway: named,
+        scope,
+        files,
+        agent,
+        output,
+        build,
+    } = args;
     let (list, exit) = resources(named.as_deref(), scope, files, build, agent, reader, printer)?;
     let style = printer.style;
     match output {
@@ -32,7 +39,9 @@ pub fn run(args: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
         Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => printer.data(&super::names(&list))?,
     }
-    list.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));
+    list.hidden
+        .iter()
+        .for_each(|what| printer.note(&format!("not shown: {what}")));
     if list.items.is_empty() {
         printer.note("nothing is served: this controller has no Gateway with a valid listener");
     }
@@ -52,7 +61,11 @@ pub(in crate::commands) fn resources(
     if let Some(client) = QueryClient::unless_files(files, agent)? {
         let (gateway, selector) = (scope.gateways(named, client.namespace()), scope.selector.clone());
         return Ok((
-            client.resources(ResourcesRequest { gateway, selector, ..ResourcesRequest::default() })?,
+            client.resources(ResourcesRequest {
+                gateway,
+                selector,
+                ..ResourcesRequest::default()
+            })?,
             Exit::Success,
         ));
     }
@@ -65,5 +78,8 @@ pub(in crate::commands) fn resources(
         let of = |kind| served(&context, &key, &snapshot.table, kind);
         ResourceType::ALL.into_iter().flat_map(of).collect::<Vec<_>>()
     });
-    Ok((ResourceList::new(items.collect(), Vec::new()), offline.exit(Exit::Success)))
+    Ok((
+        ResourceList::new(items.collect(), Vec::new()),
+        offline.exit(Exit::Success),
+    ))
 }

@@ -34,7 +34,14 @@ const POINTS: usize = 12;
 /// # Errors
 /// When an argument is invalid, or the agent doesn't respond.
 pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
-    let Stats { object, scope, period, watch, agent, output } = args;
+    let Stats {
+        object,
+        scope,
+        period,
+        watch,
+        agent,
+        output,
+    } = args;
     let client = QueryClient::new(agent)?;
     if scope.all_namespaces && !object.is_empty() {
         let failure = Failure::usage("-A can't be used with an object name");
@@ -43,8 +50,13 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     let within = scope.namespace.as_deref();
     let target = target(object, within.unwrap_or_else(|| client.namespace()))?;
     let within = within.filter(|_| target.is_none());
-    let anywhere = ScopeFlags { all_namespaces: scope.namespace.is_none(), ..scope.clone() };
-    let labelled = (!scope.selector.is_empty()).then(|| objects(&[], &anywhere, &client)).transpose()?;
+    let anywhere = ScopeFlags {
+        all_namespaces: scope.namespace.is_none(),
+        ..scope.clone()
+    };
+    let labelled = (!scope.selector.is_empty())
+        .then(|| objects(&[], &anywhere, &client))
+        .transpose()?;
     let labelled: Option<BTreeSet<String>> =
         labelled.map(|rows| rows.iter().map(|row| row.object.to_string()).collect());
     let is_in_scope = |object: &ReportedObject| {
@@ -53,7 +65,10 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     };
     if let Some(recorded) = client.bundle() {
         if target.is_some() && objects(object, scope, &client)?.is_empty() {
-            return Err(Failure::new(Exit::Undetermined, format!("there is no {}", object.join(" "))));
+            return Err(Failure::new(
+                Exit::Undetermined,
+                format!("there is no {}", object.join(" ")),
+            ));
         }
         let mut traffic = recorded.traffic()?;
         retain_in_scope(&mut traffic, target.as_ref(), is_in_scope);
@@ -61,7 +76,9 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     }
     // A window spans several samples, so that it includes latencies, which Envoy merges every five seconds.
     let every = SAMPLE_INTERVAL.max(*period / u32::try_from(POINTS).unwrap_or(u32::MAX));
-    let looks = usize::try_from(period.as_millis().div_ceil(every.as_millis())).unwrap_or(usize::MAX).max(1);
+    let looks = usize::try_from(period.as_millis().div_ceil(every.as_millis()))
+        .unwrap_or(usize::MAX)
+        .max(1);
     let mut samples: VecDeque<Sample> = VecDeque::new();
     let (mut exit, mut judged) = (None, None);
     if !watch && printer.style.table_width.is_some() {
@@ -69,7 +86,11 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     }
     client.agent()?.traffic(target.as_ref(), every, |sample| {
         // If a proxy responds slightly later than the others, restart the window so that it covers all of them.
-        if samples.len() == 1 && samples.front().is_some_and(|first| first.counting() < sample.counting()) {
+        if samples.len() == 1
+            && samples
+                .front()
+                .is_some_and(|first| first.counting() < sample.counting())
+        {
             samples.clear();
         }
         samples.push_back(sample);
@@ -80,9 +101,14 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
         if samples.len() < 2 || !(is_whole || *watch) {
             return Ok(ControlFlow::Continue(()));
         }
-        let (Some(first), Some(last)) = (samples.front(), samples.back()) else { return Ok(ControlFlow::Continue(())) };
+        let (Some(first), Some(last)) = (samples.front(), samples.back()) else {
+            return Ok(ControlFlow::Continue(()));
+        };
         let mut traffic = Traffic::between(first, last);
-        let (at, rows) = match judged.take().filter(|(at, _): &(Instant, _)| at.elapsed() < VERDICT_INTERVAL) {
+        let (at, rows) = match judged
+            .take()
+            .filter(|(at, _): &(Instant, _)| at.elapsed() < VERDICT_INTERVAL)
+        {
             Some(known) => known,
             None => (
                 Instant::now(),
@@ -92,11 +118,23 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
         traffic.add_states(&rows);
         judged = Some((at, rows));
         retain_in_scope(&mut traffic, None, is_in_scope);
-        let steps = samples.iter().zip(samples.iter().skip(1)).map(|(before, after)| Traffic::between(before, after));
+        let steps = samples
+            .iter()
+            .zip(samples.iter().skip(1))
+            .map(|(before, after)| Traffic::between(before, after));
         exit = Some(print(&traffic, &steps.collect::<Vec<_>>(), *output, *watch, printer)?);
-        Ok(if *watch { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+        Ok(if *watch {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        })
     })?;
-    exit.ok_or_else(|| Failure::new(Exit::Undetermined, "the agent closed the stream before the measurement ended"))
+    exit.ok_or_else(|| {
+        Failure::new(
+            Exit::Undetermined,
+            "the agent closed the stream before the measurement ended",
+        )
+    })
 }
 
 /// The live verdicts. They are queried on another thread, because this one runs the stream of samples.
@@ -105,8 +143,11 @@ fn query_verdicts_on_thread(
     scope: &ScopeFlags,
     agent: &AgentFlags,
 ) -> Result<Vec<StatusRow>, Failure> {
-    let queried =
-        std::thread::scope(|threads| threads.spawn(|| verdicts(object, scope, &QueryClient::new(agent)?)).join());
+    let queried = std::thread::scope(|threads| {
+        threads
+            .spawn(|| verdicts(object, scope, &QueryClient::new(agent)?))
+            .join()
+    });
     queried.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
@@ -141,7 +182,10 @@ fn print(
                 printer.unescaped("\x1b[H\x1b[2J")?;
             }
             printer.data(&text)?;
-            traffic.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));
+            traffic
+                .hidden
+                .iter()
+                .for_each(|what| printer.note(&format!("not shown: {what}")));
             if traffic.flows().next().is_none() && traffic.unknown.is_empty() {
                 printer
                     .note("no request was sent to a backend yet; Envoy's local replies are counted under the Gateway");
@@ -153,5 +197,9 @@ fn print(
     }
     let nobody_counts =
         traffic.flows().all(|flow| flow.count == 0) && traffic.milliseconds == 0 && !traffic.unknown.is_empty();
-    Ok(if nobody_counts { Exit::Undetermined } else { Exit::Success })
+    Ok(if nobody_counts {
+        Exit::Undetermined
+    } else {
+        Exit::Success
+    })
 }

@@ -28,13 +28,20 @@ use crate::render::style::Mark;
 /// # Errors
 /// When an argument is invalid, there is no kubeconfig, or the target version isn't this program's.
 pub fn run(args: &Check, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Check { pre, upgrade_to, agent, output } = args;
+    let Check {
+        pre,
+        upgrade_to,
+        agent,
+        output,
+    } = args;
     if let Some(wanted) = upgrade_to.as_ref().filter(|wanted| version(wanted) != version(VERSION)) {
         return Err(Failure::new(
             Exit::Undetermined,
             format!("only kubectl-gateway {wanted} can check an upgrade to that version"),
         )
-        .hint(format!("this plugin is {VERSION}: install the other version and run the same command")));
+        .hint(format!(
+            "this plugin is {VERSION}: install the other version and run the same command"
+        )));
     }
     let is_running = !*pre && upgrade_to.is_none();
     if agent.from.is_some() && !is_running {
@@ -43,18 +50,35 @@ pub fn run(args: &Check, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     if is_running && !matches!(QueryClient::new(agent)?.location(), AgentLocation::Cluster { .. }) {
         let (version, proxies) = query_agent(agent);
         let mut checks = check_standalone(&version, &proxies);
-        checks.extend(if version.is_ok() { object_checks(agent) } else { Default::default() });
+        checks.extend(if version.is_ok() {
+            object_checks(agent)
+        } else {
+            Default::default()
+        });
         return print_checks(&checks, &checks::Differences::default(), *output, printer);
     }
-    let settings = InstallFlags { namespace: agent.control_plane_namespace.clone(), ..InstallFlags::default() };
+    let settings = InstallFlags {
+        namespace: agent.control_plane_namespace.clone(),
+        ..InstallFlags::default()
+    };
     let input = settings::read(&settings, reader, printer)?;
     // Checking a running installation needs no CRDs to be downloaded.
-    let source = if is_running { CrdSource::None } else { CrdSource::Release(Channel::default()) };
+    let source = if is_running {
+        CrdSource::None
+    } else {
+        CrdSource::Release(Channel::default())
+    };
     let bundle = GatewayApiCrds::new(source, reader)?;
-    let mode = InstallMode { take_over: false, upgrade: !*pre, compares: !is_running };
+    let mode = InstallMode {
+        take_over: false,
+        upgrade: !*pre,
+        compares: !is_running,
+    };
     let prepared = cluster::block_on(async {
         let cluster = Cluster::connect(&agent.connection).await?;
-        let version = cluster.request("get the version", cluster.client.apiserver_version()).await;
+        let version = cluster
+            .request("get the version", cluster.client.apiserver_version())
+            .await;
         if let Err(failure) = version {
             return Ok(Err(failure));
         }
@@ -79,9 +103,21 @@ pub fn run(args: &Check, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     if let Some(running) = &mut prepared.facts.running {
         (running.agent_version, running.proxies) = query_agent(agent);
     }
-    let mut checks = if is_running { prepared.health() } else { prepared.checks() };
-    let responds = prepared.facts.running.as_ref().is_some_and(|running| running.agent_version.is_ok());
-    checks.extend(if responds { object_checks(agent) } else { Default::default() });
+    let mut checks = if is_running {
+        prepared.health()
+    } else {
+        prepared.checks()
+    };
+    let responds = prepared
+        .facts
+        .running
+        .as_ref()
+        .is_some_and(|running| running.agent_version.is_ok());
+    checks.extend(if responds {
+        object_checks(agent)
+    } else {
+        Default::default()
+    });
     print_checks(&checks, &prepared.facts.differences, *output, printer)
 }
 
@@ -95,13 +131,19 @@ fn object_checks(agent: &AgentFlags) -> Vec<InstallCheck> {
 fn query_agent(agent: &AgentFlags) -> (ValueOrReason<ComponentVersions>, ValueOrReason<ProxyList>) {
     let why = |failure: Failure| failure.to_string();
     let client = QueryClient::new(agent).map_err(why);
-    let version = client.as_ref().map_err(Clone::clone).and_then(|client| client.version().map_err(why));
+    let version = client
+        .as_ref()
+        .map_err(Clone::clone)
+        .and_then(|client| client.version().map_err(why));
     let VersionResponse { version, api_version } = match version {
         Ok(version) => version,
         Err(why) => return (Err(why), Err("the agent doesn't respond".to_owned())),
     };
     let proxies = client.and_then(|client| client.proxies(ProxiesRequest::default()).map_err(why));
-    let envoys = proxies.as_ref().ok().map(|list| list.items.iter().filter_map(|proxy| proxy.envoy.clone()).collect());
+    let envoys = proxies
+        .as_ref()
+        .ok()
+        .map(|list| list.items.iter().filter_map(|proxy| proxy.envoy.clone()).collect());
     let found = ComponentVersions {
         agent: Some(version),
         agent_api: Some(api_version),

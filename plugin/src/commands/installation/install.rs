@@ -24,10 +24,18 @@ use crate::render::printer::Printer;
 /// # Errors
 /// When the arguments are invalid, the cluster can't be queried, or a step fails.
 pub fn run(args: &Install, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Install { settings, take_over, output, doing } = args;
+    let Install {
+        settings,
+        take_over,
+        output,
+        doing,
+    } = args;
     let input = settings::read(settings, reader, printer)?;
     let settings = &settings::in_namespace(settings, &input)?;
-    let bundle = GatewayApiCrds::new(CrdSource::of(settings.gateway_api_crds.as_deref(), settings.channel), reader)?;
+    let bundle = GatewayApiCrds::new(
+        CrdSource::of(settings.gateway_api_crds.as_deref(), settings.channel),
+        reader,
+    )?;
     if let (Some(format), None) = (output, doing.dry_run) {
         let options = settings::options(&settings.namespace, input, PreviousInstall::default())?;
         let bundle = without_disabled_crds(bundle, &options);
@@ -47,16 +55,27 @@ pub fn run(args: &Install, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
             settings,
             input,
             bundle,
-            InstallMode { take_over: *take_over, upgrade: false, compares: true },
+            InstallMode {
+                take_over: *take_over,
+                upgrade: false,
+                compares: true,
+            },
         )
         .await?;
         if let Some(format) = output {
             let checks = prepared.checks();
             printer.document(*format, &checks::document(&checks, &prepared.facts.differences))?;
-            return Ok(if checks::none_failed(&checks) { Exit::Success } else { Exit::Problem });
+            return Ok(if checks::none_failed(&checks) {
+                Exit::Success
+            } else {
+                Exit::Problem
+            });
         }
         if !prepared.print_preflight(printer) {
-            return Err(Failure::new(Exit::Problem, "nothing was installed: a preflight check failed (see above)"));
+            return Err(Failure::new(
+                Exit::Problem,
+                "nothing was installed: a preflight check failed (see above)",
+            ));
         }
         if let Some(how) = doing.dry_run {
             prepared.list(&cluster, how, printer).await?;
@@ -135,13 +154,26 @@ impl PreparedInstall {
         let bundle = without_disabled_crds(bundle, &options);
         // Skip the download if the user may not even list CRDs.
         let wanted = facts.definitions.is_some() && bundle.should_apply(facts.has_gateway_api());
-        let bundle = if wanted { without_disabled_crds(bundle.fetched().await?, &options) } else { bundle };
+        let bundle = if wanted {
+            without_disabled_crds(bundle.fetched().await?, &options)
+        } else {
+            bundle
+        };
         if wanted {
             facts.gather_more(cluster, &bundle.objects).await?;
             objects.splice(0..0, bundle.objects.iter().cloned());
         }
         let accept_differences = settings.accept_differences;
-        Ok(Self { options, objects, facts, bundle, mode, replace_crds, accept_differences, kept_image })
+        Ok(Self {
+            options,
+            objects,
+            facts,
+            bundle,
+            mode,
+            replace_crds,
+            accept_differences,
+            kept_image,
+        })
     }
 
     /// The objects that will be removed, as kind, namespace and name.
@@ -230,16 +262,35 @@ impl PreparedInstall {
             backup::save(cluster, namespace, &self.facts, &self.objects).await?;
         }
         let objects = self.objects.clone();
-        Installer { cluster, namespace, objects, facts: &self.facts, timeout: doing.timeout }.run(printer).await
+        Installer {
+            cluster,
+            namespace,
+            objects,
+            facts: &self.facts,
+            timeout: doing.timeout,
+        }
+        .run(printer)
+        .await
     }
 
     /// Prints the result and the next steps.
     fn print_next_steps(&self, tally: ApplyCounts, printer: &mut Printer<'_>) {
-        let InstallOptions { namespace, values, config, .. } = &self.options;
-        let state =
-            if tally.is_unchanged() { "The agent is ready; nothing had to be changed." } else { "The agent is ready." };
+        let InstallOptions {
+            namespace,
+            values,
+            config,
+            ..
+        } = &self.options;
+        let state = if tally.is_unchanged() {
+            "The agent is ready; nothing had to be changed."
+        } else {
+            "The agent is ready."
+        };
         printer.note(state);
-        let before = self.facts.existing.get(&(InstallKind::Deployment, Some(namespace.clone()), NAME.to_owned()));
+        let before = self
+            .facts
+            .existing
+            .get(&(InstallKind::Deployment, Some(namespace.clone()), NAME.to_owned()));
         let helm = "Don't run `helm uninstall`: the Helm release still lists these objects and would delete them.";
         if before.is_some_and(is_from_helm_chart) {
             printer.note(helm);
@@ -267,7 +318,9 @@ fn without_disabled_crds(mut bundle: GatewayApiCrds, options: &InstallOptions) -
         bundle.source = CrdSource::None;
     }
     if is_disabled("crds.gatewayAPI.safeUpgradePolicy.enabled") {
-        bundle.objects.retain(|object| object.kind == InstallKind::CustomResourceDefinition);
+        bundle
+            .objects
+            .retain(|object| object.kind == InstallKind::CustomResourceDefinition);
     }
     bundle
 }
@@ -285,7 +338,9 @@ fn prerequisite_is_planned(object: &InstallObject, objects: &[InstallObject]) ->
 /// Whether an existing object is left untouched: CRDs that others manage, unless they are to be replaced, and a
 /// namespace, GatewayClass or PodDisruptionBudget that we didn't create, so that `uninstall` leaves them alone.
 fn is_kept(object: &InstallObject, facts: &ClusterState, replace: bool) -> bool {
-    let Some(there) = facts.existing.get(&key(object)) else { return false };
+    let Some(there) = facts.existing.get(&key(object)) else {
+        return false;
+    };
     let ours = is_ours(there) || is_from_helm_chart(there);
     match object.kind {
         InstallKind::CustomResourceDefinition => object.name.ends_with(ENVOY_GATEWAY) && !replace && !ours,
@@ -323,9 +378,17 @@ mod tests {
             (InstallKind::GatewayClass, "eg"),
             (InstallKind::CustomResourceDefinition, "backends.gateway.envoyproxy.io"),
         ] {
-            assert!(kept(kind, name, json!({}), false) && !kept(kind, name, ours(), false), "{name}");
+            assert!(
+                kept(kind, name, json!({}), false) && !kept(kind, name, ours(), false),
+                "{name}"
+            );
         }
-        assert!(!kept(InstallKind::CustomResourceDefinition, "backends.gateway.envoyproxy.io", json!({}), true));
+        assert!(!kept(
+            InstallKind::CustomResourceDefinition,
+            "backends.gateway.envoyproxy.io",
+            json!({}),
+            true
+        ));
         assert!(!kept(InstallKind::Service, "envoy-gateway", json!({}), false));
     }
 

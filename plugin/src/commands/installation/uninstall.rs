@@ -38,18 +38,40 @@ pub fn run(args: &Uninstall, printer: &mut Printer<'_>) -> CommandResult {
 }
 
 async fn uninstall(cluster: &Cluster, args: &Uninstall, printer: &mut Printer<'_>) -> CommandResult {
-    let Uninstall { namespace, fleets, crds, restore, dry_run, yes, timeout, connection: _ } = args;
+    let Uninstall {
+        namespace,
+        fleets,
+        crds,
+        restore,
+        dry_run,
+        yes,
+        timeout,
+        connection: _,
+    } = args;
     if *restore {
         return restore_envoy_gateway(cluster, namespace, args, printer).await;
     }
     if let Some(tool) = refuse_foreign_installation(cluster, namespace).await? {
-        printer.warning(&format!("{tool} manages Deployment {NAME} and can create it again: remove it there too"));
+        printer.warning(&format!(
+            "{tool} manages Deployment {NAME} and can create it again: remove it there too"
+        ));
     }
     let mut found = find(cluster, namespace).await?;
-    found.ours.extend(ownership::belonging_to(&ownership::helm_hooks(cluster).await?, namespace));
-    let removal = Removal::of(&found, RemovalScope { fleets: *fleets, crds: *crds });
+    found.ours.extend(ownership::belonging_to(
+        &ownership::helm_hooks(cluster).await?,
+        namespace,
+    ));
+    let removal = Removal::of(
+        &found,
+        RemovalScope {
+            fleets: *fleets,
+            crds: *crds,
+        },
+    );
     if removal.is_empty() {
-        printer.note(&format!("Nothing that kubectl gateway installed is in namespace {namespace}."));
+        printer.note(&format!(
+            "Nothing that kubectl gateway installed is in namespace {namespace}."
+        ));
         return Ok(Exit::Success);
     }
     let summary = removal.summary();
@@ -57,7 +79,10 @@ async fn uninstall(cluster: &Cluster, args: &Uninstall, printer: &mut Printer<'_
         printer.note(&format!("Will remove from namespace {namespace}: {summary}"));
     }
     if !removal.released.is_empty() {
-        printer.note(&format!("Will remove the agent's finalizer from GatewayClass {}", removal.released.join(", ")));
+        printer.note(&format!(
+            "Will remove the agent's finalizer from GatewayClass {}",
+            removal.released.join(", ")
+        ));
     }
     if *fleets && !found.fleets.is_empty() {
         printer.warning("the proxies of all Gateways will be removed too, which stops their traffic");
@@ -83,19 +108,32 @@ async fn uninstall(cluster: &Cluster, args: &Uninstall, printer: &mut Printer<'_
 async fn refuse_foreign_installation(cluster: &Cluster, namespace: &str) -> Result<Option<String>, Failure> {
     let deployment = live::get(cluster, InstallKind::Deployment, Some(namespace), NAME).await?;
     let tool = deployment.as_ref().and_then(manager);
-    let Some(plane) = deployment.as_ref().map(ControlPlane::of).filter(|plane| !plane.is_ours()) else {
+    let Some(plane) = deployment
+        .as_ref()
+        .map(ControlPlane::of)
+        .filter(|plane| !plane.is_ours())
+    else {
         return Ok(tool);
     };
-    let maker = tool.as_deref().or(plane.managed_by.as_deref()).unwrap_or("another tool");
+    let maker = tool
+        .as_deref()
+        .or(plane.managed_by.as_deref())
+        .unwrap_or("another tool");
     Err(Failure::new(
         Exit::Problem,
-        format!("{} in namespace {namespace} was installed by {maker}, not by kubectl gateway", plane.image),
+        format!(
+            "{} in namespace {namespace} was installed by {maker}, not by kubectl gateway",
+            plane.image
+        ),
     )
     .hint("remove it with the tool that installed it, such as `helm uninstall` (docs/operating/helm.md)"))
 }
 
 async fn find(cluster: &Cluster, namespace: &str) -> Result<InstalledObjects, Failure> {
-    let mut found = InstalledObjects { namespace: namespace.to_owned(), ..InstalledObjects::default() };
+    let mut found = InstalledObjects {
+        namespace: namespace.to_owned(),
+        ..InstalledObjects::default()
+    };
     let marked = ownership::managed_by_plugin(cluster).await?;
     found.ours = ownership::belonging_to(&marked, namespace);
     let neighbours = ownership::neighbours(cluster, namespace).await?;
@@ -125,9 +163,15 @@ async fn find(cluster: &Cluster, namespace: &str) -> Result<InstalledObjects, Fa
     ] {
         let all = live::list(cluster, kind, "").await?;
         let named = all.iter().map(|value| (key_of(kind, value), objects::is_ours(value)));
-        found.definitions.extend(named.filter(|((_, _, name), _)| removal::is_definition(name)));
+        found
+            .definitions
+            .extend(named.filter(|((_, _, name), _)| removal::is_definition(name)));
     }
-    if found.definitions.iter().any(|((_, _, name), _)| *name == format!("gatewayclasses.{GATEWAY_API}")) {
+    if found
+        .definitions
+        .iter()
+        .any(|((_, _, name), _)| *name == format!("gatewayclasses.{GATEWAY_API}"))
+    {
         let classes = live::list(cluster, InstallKind::GatewayClass, "").await?;
         let instances = ownership::instances(&marked, namespace);
         found.with_finalizer = classes
@@ -135,8 +179,13 @@ async fn find(cluster: &Cluster, namespace: &str) -> Result<InstalledObjects, Fa
             .filter(|class| has_our_finalizer(class))
             .map(|class| key_of(InstallKind::GatewayClass, class).2)
             .collect();
-        found.classes = ClassOwnership { config, instances, neighbours: &neighbours, foreign_proxies: &of_others }
-            .owned_classes(&classes);
+        found.classes = ClassOwnership {
+            config,
+            instances,
+            neighbours: &neighbours,
+            foreign_proxies: &of_others,
+        }
+        .owned_classes(&classes);
     }
     let place = live::get(cluster, InstallKind::Namespace, None, namespace).await?;
     found.namespace_ours = place.as_ref().is_some_and(objects::is_ours);
@@ -169,10 +218,16 @@ impl ClassOwnership<'_> {
         let mut found = Vec::new();
         for class in classes {
             let (_, _, name) = key_of(InstallKind::GatewayClass, class);
-            let controller = class.pointer("/spec/controllerName").and_then(Value::as_str).unwrap_or_default();
+            let controller = class
+                .pointer("/spec/controllerName")
+                .and_then(Value::as_str)
+                .unwrap_or_default();
             let made_by_us = objects::is_ours(class)
                 && ownership::instance(class).is_some_and(|instance| self.instances.contains(instance));
-            let answered = self.neighbours.iter().any(|neighbour| neighbour.may_use_controller_name(controller));
+            let answered = self
+                .neighbours
+                .iter()
+                .any(|neighbour| neighbour.may_use_controller_name(controller));
             let needed = self.foreign_proxies.iter().any(|object| is_owned(object, &name));
             if (made_by_us || controller == config.controller_name()) && !answered && !needed {
                 found.push((name, made_by_us));
@@ -192,7 +247,10 @@ fn has_our_finalizer(class: &Value) -> bool {
 fn is_owned(object: &Value, class: &str) -> bool {
     let owners = object.pointer("/metadata/ownerReferences").and_then(Value::as_array);
     let is = |owner: &Value, field: &str, text: &str| owner.get(field).and_then(Value::as_str) == Some(text);
-    owners.into_iter().flatten().any(|owner| is(owner, "kind", "GatewayClass") && is(owner, "name", class))
+    owners
+        .into_iter()
+        .flatten()
+        .any(|owner| is(owner, "kind", "GatewayClass") && is(owner, "name", class))
 }
 
 /// Removes everything, in an order in which no deletion waits for a controller that is already gone.
@@ -203,7 +261,14 @@ async fn remove(
     deadline: Instant,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
-    let Removal { agent, fleets, definitions, released, namespace: place, kept } = removal;
+    let Removal {
+        agent,
+        fleets,
+        definitions,
+        released,
+        namespace: place,
+        kept,
+    } = removal;
     delete_and_wait(cluster, "agent", agent, deadline, printer).await?;
     for class in released {
         remove_finalizer(cluster, class).await?;
@@ -217,10 +282,14 @@ async fn remove(
                 let key = (InstallKind::Namespace, None, namespace.to_owned());
                 delete_and_wait(cluster, "namespace", &[key], deadline, printer).await?;
             }
-            Ok(foreign) => left.push(format!("namespace {namespace}, which still contains {}", foreign.join(", "))),
-            Err(failure) => {
-                left.push(format!("namespace {namespace}, {}", foreign_objects::describe_unknown_contents(&failure)))
-            }
+            Ok(foreign) => left.push(format!(
+                "namespace {namespace}, which still contains {}",
+                foreign.join(", ")
+            )),
+            Err(failure) => left.push(format!(
+                "namespace {namespace}, {}",
+                foreign_objects::describe_unknown_contents(&failure)
+            )),
         }
     }
     for left in left {
@@ -262,7 +331,10 @@ async fn delete_and_wait(
 fn stuck_deletion_error((kind, namespace, name): &Key, existing: &Value) -> Failure {
     let finalizers = existing.pointer("/metadata/finalizers").and_then(Value::as_array);
     let names: Vec<&str> = finalizers.into_iter().flatten().filter_map(Value::as_str).collect();
-    let failure = Failure::new(Exit::TimedOut, format!("timed out waiting for {} {name} to be deleted", kind.kind()));
+    let failure = Failure::new(
+        Exit::TimedOut,
+        format!("timed out waiting for {} {name} to be deleted", kind.kind()),
+    );
     if names.is_empty() {
         return failure.hint("run the same command again to resume");
     }
@@ -279,8 +351,14 @@ fn stuck_deletion_error((kind, namespace, name): &Key, existing: &Value) -> Fail
 
 /// Removes our finalizer from a GatewayClass, since no agent is left to do so.
 async fn remove_finalizer(cluster: &Cluster, class: &str) -> Result<(), Failure> {
-    let Some(existing) = live::get(cluster, InstallKind::GatewayClass, None, class).await? else { return Ok(()) };
-    let finalizers = existing.pointer("/metadata/finalizers").and_then(Value::as_array).cloned().unwrap_or_default();
+    let Some(existing) = live::get(cluster, InstallKind::GatewayClass, None, class).await? else {
+        return Ok(());
+    };
+    let finalizers = existing
+        .pointer("/metadata/finalizers")
+        .and_then(Value::as_array)
+        .cloned()
+        .unwrap_or_default();
     let rest: Vec<&Value> = finalizers.iter().filter(|name| *name != FINALIZER).collect();
     if rest.len() == finalizers.len() {
         return Ok(());
@@ -289,7 +367,10 @@ async fn remove_finalizer(cluster: &Cluster, class: &str) -> Result<(), Failure>
         json!({ "metadata": { "finalizers": rest, "resourceVersion": existing.pointer("/metadata/resourceVersion") } });
     let api = live::api(cluster, InstallKind::GatewayClass, None);
     let what = format!("remove the finalizer from GatewayClass {class}");
-    cluster.request(&what, api.patch(class, &PatchParams::default(), &Patch::Merge(&patch))).await.map(drop)
+    cluster
+        .request(&what, api.patch(class, &PatchParams::default(), &Patch::Merge(&patch)))
+        .await
+        .map(drop)
 }
 
 /// Restores the objects that a take-over replaced.
@@ -301,15 +382,25 @@ async fn restore_envoy_gateway(
 ) -> CommandResult {
     let Some(kept) = backup::load(cluster, namespace).await? else {
         refuse_foreign_installation(cluster, namespace).await?;
-        return Err(Failure::new(Exit::Problem, format!("nothing was taken over in namespace {namespace}"))
-            .hint(format!("the backup Secret {} doesn't exist", backup::NAME)));
+        return Err(Failure::new(
+            Exit::Problem,
+            format!("nothing was taken over in namespace {namespace}"),
+        )
+        .hint(format!("the backup Secret {} doesn't exist", backup::NAME)));
     };
     let found = find(cluster, namespace).await?;
     let is_kept = |key: &Key| kept.iter().any(|object| objects::key(object) == *key);
     let extra: Vec<Key> = found.ours.into_iter().filter(|key| !is_kept(key)).collect();
-    let image = kept.iter().find(|object| object.kind == InstallKind::Deployment).map(|object| {
-        object.content.pointer("/spec/template/spec/containers/0/image").and_then(Value::as_str).unwrap_or_default()
-    });
+    let image = kept
+        .iter()
+        .find(|object| object.kind == InstallKind::Deployment)
+        .map(|object| {
+            object
+                .content
+                .pointer("/spec/template/spec/containers/0/image")
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+        });
     printer.note(&format!(
         "Will restore {} as it was before the take-over: {}",
         image.unwrap_or("Envoy Gateway"),
@@ -363,15 +454,29 @@ mod tests {
     #[test]
     fn gateway_classes_used_by_other_control_planes_are_kept() {
         let ours = "gateway.envoyproxy.io/gatewayclass-controller";
-        let classes =
-            [class("made", ours, Some("eg")), class("other", ours, Some("gateways")), class("mine", ours, None)];
+        let classes = [
+            class("made", ours, Some("eg")),
+            class("other", ours, Some("gateways")),
+            class("mine", ours, None),
+        ];
         let of = |neighbours: &[OtherControlPlane], foreign_proxies: &[Value]| {
-            ClassOwnership { config: None, instances: BTreeSet::from(["eg".to_owned()]), neighbours, foreign_proxies }
-                .owned_classes(&classes)
+            ClassOwnership {
+                config: None,
+                instances: BTreeSet::from(["eg".to_owned()]),
+                neighbours,
+                foreign_proxies,
+            }
+            .owned_classes(&classes)
         };
         let named = |name: &str, made_by_us| (name.to_owned(), made_by_us);
-        assert_eq!(of(&[], &[]), [named("made", true), named("other", false), named("mine", false)]);
-        let neighbour = OtherControlPlane { namespace: "gateways".to_owned(), config: Some(Arc::default()) };
+        assert_eq!(
+            of(&[], &[]),
+            [named("made", true), named("other", false), named("mine", false)]
+        );
+        let neighbour = OtherControlPlane {
+            namespace: "gateways".to_owned(),
+            config: Some(Arc::default()),
+        };
         assert_eq!(of(&[neighbour], &[]), []);
         let proxy = json!({ "metadata": { "ownerReferences": [{ "kind": "GatewayClass", "name": "made" }] } });
         assert_eq!(of(&[], &[proxy]), [named("other", false), named("mine", false)]);
@@ -379,10 +484,18 @@ mod tests {
 
     #[test]
     fn without_config_custom_controller_class_is_ours_only_if_labeled() {
-        let classes = [class("made", "example.com/x", Some("eg")), class("other", "example.com/x", None)];
+        let classes = [
+            class("made", "example.com/x", Some("eg")),
+            class("other", "example.com/x", None),
+        ];
         let instances = BTreeSet::from(["eg".to_owned()]);
-        let found =
-            ClassOwnership { config: None, instances, neighbours: &[], foreign_proxies: &[] }.owned_classes(&classes);
+        let found = ClassOwnership {
+            config: None,
+            instances,
+            neighbours: &[],
+            foreign_proxies: &[],
+        }
+        .owned_classes(&classes);
         assert_eq!(found, [("made".to_owned(), true)]);
     }
 
@@ -403,7 +516,12 @@ mod tests {
     async fn run_uninstall(objects: Vec<InstallObject>, args: &Uninstall) -> (Option<Exit>, String, Vec<String>) {
         let (cluster, done) = fake_cluster::cluster(objects);
         let (mut out, mut err) = (Vec::new(), Vec::new());
-        let style = Style { color: false, unicode: false, width: 80, table_width: None };
+        let style = Style {
+            color: false,
+            unicode: false,
+            width: 80,
+            table_width: None,
+        };
         let exit = uninstall(&cluster, args, &mut Printer::new(&mut out, &mut err, style)).await;
         let stderr =
             String::from_utf8(err).unwrap() + &exit.as_ref().err().map(ToString::to_string).unwrap_or_default();
@@ -412,7 +530,10 @@ mod tests {
 
     /// What is there of an installation of `instance` in `namespace`, whose class is `eg`.
     fn installed(namespace: &str, instance: &str) -> Vec<InstallObject> {
-        let values = Values { gateway_class: Some("eg".to_owned()), ..Values::default() };
+        let values = Values {
+            gateway_class: Some("eg".to_owned()),
+            ..Values::default()
+        };
         install::render(&InstallOptions {
             namespace: namespace.to_owned(),
             instance: instance.to_owned(),
@@ -438,7 +559,10 @@ mod tests {
             objects.push(proxies("gateways"));
             let (exit, stderr, done) = run_uninstall(objects, &default_args("envoy-gateway-system")).await;
             assert_eq!((exit, done), (Some(Exit::Success), Vec::new()), "{stderr}");
-            assert!(stderr.contains("Nothing that kubectl gateway installed is in namespace"), "{stderr}");
+            assert!(
+                stderr.contains("Nothing that kubectl gateway installed is in namespace"),
+                "{stderr}"
+            );
         }
     }
 
@@ -447,13 +571,25 @@ mod tests {
         let mut left = installed("gw", "gw");
         left.retain(|object| [InstallKind::GatewayClass, InstallKind::CustomResourceDefinition].contains(&object.kind));
         let gateway_classes = json!({ "metadata": { "name": "gatewayclasses.gateway.networking.k8s.io" } });
-        left.push(InstallObject::new(InstallStep::Definitions, InstallKind::CustomResourceDefinition, gateway_classes));
+        left.push(InstallObject::new(
+            InstallStep::Definitions,
+            InstallKind::CustomResourceDefinition,
+            gateway_classes,
+        ));
         left.push(proxies("shop"));
         let certificates = json!({ "metadata": { "name": "envoy", "namespace": "gw" } });
-        left.push(InstallObject::new(InstallStep::Certificates, InstallKind::Secret, certificates));
+        left.push(InstallObject::new(
+            InstallStep::Certificates,
+            InstallKind::Secret,
+            certificates,
+        ));
         let (exit, stderr, done) = run_uninstall(left.clone(), &default_args("gw")).await;
         assert_eq!((exit, done), (Some(Exit::Success), Vec::new()), "{stderr}");
-        let fleets = Uninstall { fleets: true, dry_run: true, ..default_args("gw") };
+        let fleets = Uninstall {
+            fleets: true,
+            dry_run: true,
+            ..default_args("gw")
+        };
         let (_, stderr, _) = run_uninstall(left, &fleets).await;
         assert!(stderr.contains("1 Deployment, 1 Secret, 1 GatewayClass"), "{stderr}");
     }
@@ -467,11 +603,18 @@ mod tests {
         let gateway_classes = json!({ "metadata": { "name": "gatewayclasses.gateway.networking.k8s.io" } });
         let left = vec![
             InstallObject::new(InstallStep::Class, InstallKind::GatewayClass, class),
-            InstallObject::new(InstallStep::Definitions, InstallKind::CustomResourceDefinition, gateway_classes),
+            InstallObject::new(
+                InstallStep::Definitions,
+                InstallKind::CustomResourceDefinition,
+                gateway_classes,
+            ),
         ];
         let (exit, stderr, done) = run_uninstall(left, &default_args("gw")).await;
         assert_eq!(exit, Some(Exit::Success), "{stderr}");
-        assert!(stderr.contains("Will remove the agent's finalizer from GatewayClass mine"), "{stderr}");
+        assert!(
+            stderr.contains("Will remove the agent's finalizer from GatewayClass mine"),
+            "{stderr}"
+        );
         assert_eq!(done, ["PATCH /apis/gateway.networking.k8s.io/v1/gatewayclasses/mine"]);
     }
 
@@ -490,12 +633,19 @@ mod tests {
         });
         let deployment = InstallObject::new(InstallStep::Agent, InstallKind::Deployment, helm);
         let secret = InstallObject::new(InstallStep::Certificates, InstallKind::Secret, secret);
-        let back = Uninstall { restore: true, dry_run: true, ..default_args("gw") };
+        let back = Uninstall {
+            restore: true,
+            dry_run: true,
+            ..default_args("gw")
+        };
         let (exit, stderr, _) = run_uninstall(vec![deployment.clone(), secret], &back).await;
         assert_eq!(exit, Some(Exit::Success), "{stderr}");
         assert!(stderr.contains("Will restore eg:1 as it was"), "{stderr}");
         let (exit, stderr, _) = run_uninstall(vec![deployment], &back).await;
-        assert!(exit.is_none() && stderr.contains("eg:1 in namespace gw was installed by Helm"), "{stderr}");
+        assert!(
+            exit.is_none() && stderr.contains("eg:1 in namespace gw was installed by Helm"),
+            "{stderr}"
+        );
     }
 
     #[tokio::test]
@@ -509,9 +659,23 @@ mod tests {
             }});
             InstallObject::new(InstallStep::Permissions, InstallKind::ServiceAccount, content)
         };
-        let left = vec![hook("gw", "gateway-agent-0.1.0"), hook("gw", "other-1"), hook("shop", "gateway-agent-0.1.0")];
-        let (_, stderr, _) = run_uninstall(left, &Uninstall { dry_run: true, ..default_args("gw") }).await;
-        assert!(stderr.contains("Will remove from namespace gw: 1 ServiceAccount"), "{stderr}");
+        let left = vec![
+            hook("gw", "gateway-agent-0.1.0"),
+            hook("gw", "other-1"),
+            hook("shop", "gateway-agent-0.1.0"),
+        ];
+        let (_, stderr, _) = run_uninstall(
+            left,
+            &Uninstall {
+                dry_run: true,
+                ..default_args("gw")
+            },
+        )
+        .await;
+        assert!(
+            stderr.contains("Will remove from namespace gw: 1 ServiceAccount"),
+            "{stderr}"
+        );
     }
 
     #[test]

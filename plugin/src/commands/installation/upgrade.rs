@@ -20,19 +20,34 @@ pub fn run(args: &Upgrade, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     let Upgrade { settings, doing } = args;
     let input = settings::read(settings, reader, printer)?;
     let settings = &settings::in_namespace(settings, &input)?;
-    let bundle = GatewayApiCrds::new(CrdSource::of(settings.gateway_api_crds.as_deref(), settings.channel), reader)?;
+    let bundle = GatewayApiCrds::new(
+        CrdSource::of(settings.gateway_api_crds.as_deref(), settings.channel),
+        reader,
+    )?;
     cluster::block_on(async {
         let cluster = Cluster::connect(&doing.connection).await?;
         let namespace = &settings.namespace;
-        if live::get(&cluster, InstallKind::Deployment, Some(namespace), NAME).await?.is_none() {
-            return Err(Failure::new(Exit::Problem, format!("there is no agent in namespace {namespace}"))
-                .hint("install one: kubectl gateway install")
-                .hint("or pass its namespace: -n NAMESPACE"));
+        if live::get(&cluster, InstallKind::Deployment, Some(namespace), NAME)
+            .await?
+            .is_none()
+        {
+            return Err(
+                Failure::new(Exit::Problem, format!("there is no agent in namespace {namespace}"))
+                    .hint("install one: kubectl gateway install")
+                    .hint("or pass its namespace: -n NAMESPACE"),
+            );
         }
-        let mode = InstallMode { take_over: false, upgrade: true, compares: true };
+        let mode = InstallMode {
+            take_over: false,
+            upgrade: true,
+            compares: true,
+        };
         let prepared = PreparedInstall::new(&cluster, settings, input, bundle, mode).await?;
         if !prepared.print_preflight(printer) {
-            return Err(Failure::new(Exit::Problem, "nothing was changed: a preflight check failed (see above)"));
+            return Err(Failure::new(
+                Exit::Problem,
+                "nothing was changed: a preflight check failed (see above)",
+            ));
         }
         if doing.dry_run == Some(DryRun::Client) {
             prepared.list(&cluster, DryRun::Client, printer).await?;

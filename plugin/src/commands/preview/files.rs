@@ -34,9 +34,15 @@ pub(super) fn admit(cluster: &TreeCluster) -> (Vec<AnyObject>, Vec<Finding>) {
         ..Sources::default()
     };
     let mut of_tree = cluster.findings.clone();
-    of_tree.iter_mut().filter(|it| it.object.origin.is_none()).for_each(|it| cluster.locate(it));
+    of_tree
+        .iter_mut()
+        .filter(|it| it.object.origin.is_none())
+        .for_each(|it| cluster.locate(it));
     let accepted = cluster.objects.iter().filter(|it| it.refused.is_empty());
-    (accepted.map(|it| it.object.clone()).collect(), [file_findings(&sources), of_tree].concat())
+    (
+        accepted.map(|it| it.object.clone()).collect(),
+        [file_findings(&sources), of_tree].concat(),
+    )
 }
 
 /// Adds to `preview` the locations of the objects of `cluster`, the `findings` about its files, and what wasn't checked.
@@ -48,19 +54,33 @@ pub(super) fn complete(preview: &mut Preview, cluster: &TreeCluster, findings: V
             .get(&(object.kind.clone(), ObjectKey::new(&object.namespace, &object.name)))
             .cloned();
     };
-    preview.objects.iter_mut().for_each(|applied| locate(&mut applied.object));
-    preview.statuses.iter_mut().for_each(|change| locate(&mut change.object));
+    preview
+        .objects
+        .iter_mut()
+        .for_each(|applied| locate(&mut applied.object));
+    preview
+        .statuses
+        .iter_mut()
+        .for_each(|change| locate(&mut change.object));
     for PreviewFinding { finding, .. } in &mut preview.findings {
         finding.object.origin = None;
         cluster.locate(finding);
     }
     preview.add(findings);
-    for PreviewFinding { state: _, suppressed, finding } in &mut preview.findings {
+    for PreviewFinding {
+        state: _,
+        suppressed,
+        finding,
+    } in &mut preview.findings
+    {
         let codes = cluster
             .document_of(&finding.object)
             .and_then(|it| it.value().get("metadata")?.get("annotations")?.get(SUPPRESS)?.as_str());
-        let is_named =
-            codes.is_some_and(|codes| codes.split(',').any(|code| code.trim().eq_ignore_ascii_case(&finding.code)));
+        let is_named = codes.is_some_and(|codes| {
+            codes
+                .split(',')
+                .any(|code| code.trim().eq_ignore_ascii_case(&finding.code))
+        });
         *suppressed = suppressed.or(is_named.then_some(Suppression::Annotation));
     }
     preview.findings = same_mistake::join(std::mem::take(&mut preview.findings));
@@ -72,10 +92,25 @@ fn revision(cluster: &TreeCluster) -> (Revision, Vec<Finding>) {
     let ((objects, findings), mut unknowns) = (admit(cluster), cluster.sources.unknowns.clone());
     // The error in the file is the one finding for all that refers to its object.
     for (object, path) in &cluster.expected.to_invalid {
-        unknowns.fields.entry(object.clone()).or_default().push((path.clone(), "its file has an error".to_owned()));
+        unknowns
+            .fields
+            .entry(object.clone())
+            .or_default()
+            .push((path.clone(), "its file has an error".to_owned()));
     }
-    let (stand_ins, config) = (cluster.expected.stand_ins.clone(), cluster.configuration.settings.clone());
-    (Revision { objects, stand_ins, unknowns, config }, findings)
+    let (stand_ins, config) = (
+        cluster.expected.stand_ins.clone(),
+        cluster.configuration.settings.clone(),
+    );
+    (
+        Revision {
+            objects,
+            stand_ins,
+            unknowns,
+            config,
+        },
+        findings,
+    )
 }
 
 /// The other revision of the tree, if `place` is a directory or a Git revision.
@@ -84,9 +119,21 @@ pub(super) fn earlier_tree(
     input: &TreeInput<'_>,
     reader: &mut Reader<'_>,
 ) -> Result<Option<Tree>, Failure> {
-    let FileFlags { filename, kustomize, .. } = input.files;
+    let FileFlags {
+        filename, kustomize, ..
+    } = input.files;
     let mut read = |filename, kustomize, root: Option<&Path>| {
-        input.read_from(&FileFlags { filename, kustomize, ..input.files.clone() }, root, reader).map(Some)
+        input
+            .read_from(
+                &FileFlags {
+                    filename,
+                    kustomize,
+                    ..input.files.clone()
+                },
+                root,
+                reader,
+            )
+            .map(Some)
     };
     let directory = PathBuf::from(place);
     match (directory.is_dir(), kustomize) {
@@ -112,17 +159,27 @@ pub(super) fn earlier_tree(
 
 /// The preview of all clusters of `tree`, compared with those of `earlier`.
 pub(super) fn preview(tree: &Tree, earlier: Option<&Tree>, files: &FileFlags) -> Preview {
-    let (now, old) = (files.at.or_else(offline::now), earlier.map_or(&[][..], |it| &it.clusters));
+    let (now, old) = (
+        files.at.or_else(offline::now),
+        earlier.map_or(&[][..], |it| &it.clusters),
+    );
     // A tree's only cluster has no name.
     let is_same = |a: &TreeCluster, b: &TreeCluster| a.name == b.name || a.name.is_empty() || b.name.is_empty();
-    let kept = tree.clusters.iter().map(|new| (old.iter().find(|old| is_same(old, new)), Some(new)));
-    let gone = old.iter().filter(|old| !tree.clusters.iter().any(|new| is_same(old, new))).map(|old| (Some(old), None));
+    let kept = tree
+        .clusters
+        .iter()
+        .map(|new| (old.iter().find(|old| is_same(old, new)), Some(new)));
+    let gone = old
+        .iter()
+        .filter(|old| !tree.clusters.iter().any(|new| is_same(old, new)))
+        .map(|old| (Some(old), None));
     let mut previews = Vec::new();
     for (old, new) in kept.chain(gone) {
         let name = new.or(old).map_or("", |it| it.name.as_str());
         let [(before, known), (after, findings)] = [old, new].map(|it| it.map(revision).unwrap_or_default());
         let mut preview = compare(name, &before, &after, now);
-        new.into_iter().for_each(|cluster| complete(&mut preview, cluster, findings.clone()));
+        new.into_iter()
+            .for_each(|cluster| complete(&mut preview, cluster, findings.clone()));
         // The other revision's files are in another place, so findings about files are compared without that.
         let gist = |it: &Finding| {
             (
@@ -140,5 +197,8 @@ pub(super) fn preview(tree: &Tree, earlier: Option<&Tree>, files: &FileFlags) ->
             .for_each(|it| it.state = FindingState::Unchanged);
         previews.push((name, preview));
     }
-    Preview { skipped: tree.skipped.clone(), ..Preview::of_clusters(previews) }
+    Preview {
+        skipped: tree.skipped.clone(),
+        ..Preview::of_clusters(previews)
+    }
 }

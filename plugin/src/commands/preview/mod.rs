@@ -34,10 +34,14 @@ use crate::tree::translation::TreeInput;
 /// When no files are given, they contain no object, or the agent doesn't respond.
 pub fn analyze(args: &Analyze, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Analyze { against, manifests } = args;
-    let PreviewFlags { paths, files, agent, .. } = manifests;
+    let PreviewFlags {
+        paths, files, agent, ..
+    } = manifests;
     let has_files = !files.is_empty() || !paths.is_empty();
     let is_compared = (against.is_some() || agent.from.is_some()) && has_files;
-    let against = against.as_deref().or_else(|| (is_compared || !has_files).then_some(CLUSTER));
+    let against = against
+        .as_deref()
+        .or_else(|| (is_compared || !has_files).then_some(CLUSTER));
     let draw = |preview: &Preview, style: &Style, wide| findings(preview, is_compared, style, wide);
     run_preview(manifests, against, true, draw, reader, printer)
 }
@@ -60,14 +64,28 @@ fn run_preview(
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let PreviewFlags { paths, files, namespace, suppress, fail_on, agent, output, tree } = manifests;
-    let files = &FileFlags { filename: [&**paths, &files.filename].concat(), ..files.clone() };
+    let PreviewFlags {
+        paths,
+        files,
+        namespace,
+        suppress,
+        fail_on,
+        agent,
+        output,
+        tree,
+    } = manifests;
+    let files = &FileFlags {
+        filename: [&**paths, &files.filename].concat(),
+        ..files.clone()
+    };
     if files.is_empty() && !(is_analysis && cluster::is_configured(&agent.connection)) {
         return Err(no_manifests());
     }
     let is_known = |code: &&String| CATALOGUE.iter().any(|it| it.code().eq_ignore_ascii_case(code));
     if let Some(code) = suppress.iter().find(|code| !is_known(code)) {
-        return Err(Failure::usage(format!("unknown finding code {code}: see docs/findings.md")));
+        return Err(Failure::usage(format!(
+            "unknown finding code {code}: see docs/findings.md"
+        )));
     }
     let mut input = TreeInput::new(files, tree, namespace.namespace.as_deref(), reader, printer)?;
     let earlier = against
@@ -85,15 +103,23 @@ fn run_preview(
         None => {
             let (tree, name) = (input.read(reader)?, agent.connection.cluster.as_deref());
             let (tree, earlier) = (tree.select(name)?, earlier.and_then(|it| it.select(name).ok()));
-            tree.clusters.iter().for_each(|cluster| warn_of_configuration(cluster, printer));
+            tree.clusters
+                .iter()
+                .for_each(|cluster| warn_of_configuration(cluster, printer));
             files::preview(&tree, earlier.as_ref(), files)
         }
     };
     preview.suppress(suppress);
 
     let at_least = report_gaps(preview.source.as_ref(), printer);
-    preview.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));
-    let (style, is_text) = (printer.style, matches!(output, PreviewFormat::Table | PreviewFormat::Wide));
+    preview
+        .hidden
+        .iter()
+        .for_each(|what| printer.note(&format!("not shown: {what}")));
+    let (style, is_text) = (
+        printer.style,
+        matches!(output, PreviewFormat::Table | PreviewFormat::Wide),
+    );
     // A result from files alone ends with what it covers.
     let (mut ending, mut notes) = (coverage(&preview), Vec::new());
     if !is_text || preview.checked.is_empty() {
@@ -103,13 +129,21 @@ fn run_preview(
     match output {
         PreviewFormat::Table | PreviewFormat::Wide => {
             printer.data(&draw(&preview, &style, *output == PreviewFormat::Wide))?;
-            ending.iter().try_for_each(|line| printer.data(&format_line!("{line}")))?;
+            ending
+                .iter()
+                .try_for_each(|line| printer.data(&format_line!("{line}")))?;
         }
         PreviewFormat::Json => printer.document(DocumentFormat::Json, &preview)?,
         PreviewFormat::Yaml => printer.document(DocumentFormat::Yaml, &preview)?,
         PreviewFormat::Name => {
-            let changed = preview.objects.iter().filter(|it| against.is_some() && it.change != ChangeKind::Unchanged);
-            let new = preview.findings.iter().filter(|it| it.state == FindingState::New && it.suppressed.is_none());
+            let changed = preview
+                .objects
+                .iter()
+                .filter(|it| against.is_some() && it.change != ChangeKind::Unchanged);
+            let new = preview
+                .findings
+                .iter()
+                .filter(|it| it.state == FindingState::New && it.suppressed.is_none());
             printer.names(changed.map(|it| &it.object).chain(new.map(|it| &it.finding.object)))?;
         }
         PreviewFormat::Junit => printer.data(&junit_report(&preview))?,
@@ -118,7 +152,10 @@ fn run_preview(
     let is_new_warning = |it: &PreviewFinding| {
         it.state == FindingState::New && it.suppressed.is_none() && it.finding.severity == Severity::Warning
     };
-    let differs = preview.migration.as_ref().is_some_and(|migration| !migration.differences.is_empty());
+    let differs = preview
+        .migration
+        .as_ref()
+        .is_some_and(|migration| !migration.differences.is_empty());
     let warns = *fail_on == FailOn::Warning && (differs || preview.findings.iter().any(is_new_warning));
     // Without manifests, the migration is what was asked for.
     let is_open = files.is_empty() && preview.migration.as_ref().is_some_and(|it| it.unknown.is_some());
@@ -126,11 +163,13 @@ fn run_preview(
     let is_invalid = |it: &PreviewFinding| {
         it.state == FindingState::New && it.suppressed.is_none() && it.finding.code == FILE_BROKEN.code()
     };
-    Ok(at_least.max(match (preview.findings.iter().any(is_invalid), preview.is_worse() || warns) {
-        (true, _) => Exit::BadInput,
-        (false, true) => Exit::Problem,
-        (false, false) => Exit::Success,
-    }))
+    Ok(at_least.max(
+        match (preview.findings.iter().any(is_invalid), preview.is_worse() || warns) {
+            (true, _) => Exit::BadInput,
+            (false, true) => Exit::Problem,
+            (false, false) => Exit::Success,
+        },
+    ))
 }
 
 fn no_manifests() -> Failure {
@@ -138,7 +177,10 @@ fn no_manifests() -> Failure {
 }
 
 fn warn_of_configuration(cluster: &TreeCluster, printer: &mut Printer<'_>) {
-    cluster.configuration_warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
+    cluster
+        .configuration_warnings
+        .iter()
+        .for_each(|warning| printer.warning(&warning.to_string()));
 }
 
 /// The preview of the files of `input` on top of the objects that `client` has.
@@ -163,13 +205,22 @@ fn against_agent(
     }
     let mut cluster = clusters.pop().unwrap_or_default();
     // The running cluster has what the files only lead one to expect, and its own configuration.
-    cluster.findings.retain(|it| cluster.expected.findings.iter().all(|of_expected| of_expected != it));
+    cluster
+        .findings
+        .retain(|it| cluster.expected.findings.iter().all(|of_expected| of_expected != it));
     cluster.assumed.retain(|it| cluster.assumed_variables.contains(it));
     warn_of_configuration(&cluster, printer);
     let (objects, findings) = files::admit(&cluster);
-    let mut preview = Preview { skipped, access: None, ..client.preview(&objects)? };
-    preview.migration =
-        client.direct().filter(|_| is_analysis).and_then(|direct| direct.migration().transpose()).map(migration);
+    let mut preview = Preview {
+        skipped,
+        access: None,
+        ..client.preview(&objects)?
+    };
+    preview.migration = client
+        .direct()
+        .filter(|_| is_analysis)
+        .and_then(|direct| direct.migration().transpose())
+        .map(migration);
     files::complete(&mut preview, &cluster, findings);
     Ok(preview)
 }
@@ -184,27 +235,61 @@ fn migration(checked: Result<Differences, Failure>) -> Migration {
         }
         Err(failure) => (Differences::default(), Some(failure.to_string())),
     };
-    let behavior = found.notices.iter().map(|it| format!("{}: {}", list(&it.objects, "and"), it.change)).collect();
-    Migration { differences: checks::document(&[], &found).differences, behavior, unknown }
+    let behavior = found
+        .notices
+        .iter()
+        .map(|it| format!("{}: {}", list(&it.objects, "and"), it.change))
+        .collect();
+    Migration {
+        differences: checks::document(&[], &found).differences,
+        behavior,
+        unknown,
+    }
 }
 
 /// The agent to compare against: the one that the flags select, or the archive at `place`.
 fn comparison_source(place: &str, agent: &AgentFlags) -> AgentFlags {
-    let from = if place == CLUSTER { agent.from.clone() } else { Some(PathBuf::from(place)) };
+    let from = if place == CLUSTER {
+        agent.from.clone()
+    } else {
+        Some(PathBuf::from(place))
+    };
     AgentFlags { from, ..agent.clone() }
 }
 
 /// A JUnit report with one test case per object, which fails for each new error.
 fn junit_report(preview: &Preview) -> String {
-    let mut results: BTreeMap<String, Vec<String>> =
-        preview.objects.iter().map(|applied| (applied.object.to_string(), Vec::new())).collect();
-    for PreviewFinding { state, suppressed, finding } in &preview.findings {
+    let mut results: BTreeMap<String, Vec<String>> = preview
+        .objects
+        .iter()
+        .map(|applied| (applied.object.to_string(), Vec::new()))
+        .collect();
+    for PreviewFinding {
+        state,
+        suppressed,
+        finding,
+    } in &preview.findings
+    {
         if *state == FindingState::New && suppressed.is_none() && finding.severity == Severity::Error {
-            let place = finding.object.origin.as_ref().map(|origin| format!("{origin}: ")).unwrap_or_default();
-            let path = finding.path.as_ref().map(|path| format!("{path}: ")).unwrap_or_default();
+            let place = finding
+                .object
+                .origin
+                .as_ref()
+                .map(|origin| format!("{origin}: "))
+                .unwrap_or_default();
+            let path = finding
+                .path
+                .as_ref()
+                .map(|path| format!("{path}: "))
+                .unwrap_or_default();
             let text = format!("{place}{path}{} ({})", full_cause(finding), finding.code);
             results.entry(finding.object.to_string()).or_default().push(text);
         }
     }
-    junit("manifests", results.iter().map(|(object, wrong)| (object.as_str(), wrong.as_slice())))
+    junit(
+        "manifests",
+        results
+            .iter()
+            .map(|(object, wrong)| (object.as_str(), wrong.as_slice())),
+    )
 }

@@ -17,11 +17,22 @@ use crate::render::streamed::{StreamedResult, StreamedValue};
 
 /// The fields `xdsIR` and `infraIR`.
 pub(super) fn representation(translation: &Translation) -> Result<[(String, StreamedValue<'_>); 2], String> {
-    let xds = translation.xds.iter().map(|(key, ir)| Ok((key.to_string(), xds_ir(ir)?)));
-    let infra = translation.infra().map(|(key, ir)| Ok((key.to_string(), StreamedValue::of(ir)?)));
+    let xds = translation
+        .xds
+        .iter()
+        .map(|(key, ir)| Ok((key.to_string(), xds_ir(ir)?)));
+    let infra = translation
+        .infra()
+        .map(|(key, ir)| Ok((key.to_string(), StreamedValue::of(ir)?)));
     Ok([
-        ("xdsIR".to_owned(), StreamedValue::Object(xds.collect::<Result<_, String>>()?)),
-        ("infraIR".to_owned(), StreamedValue::Object(infra.collect::<Result<_, String>>()?)),
+        (
+            "xdsIR".to_owned(),
+            StreamedValue::Object(xds.collect::<Result<_, String>>()?),
+        ),
+        (
+            "infraIR".to_owned(),
+            StreamedValue::Object(infra.collect::<Result<_, String>>()?),
+        ),
     ])
 }
 
@@ -30,20 +41,33 @@ fn xds_ir(ir: &Xds) -> StreamedResult<'_> {
         return StreamedValue::of(ir);
     }
     // An empty list is not serialized. One item keeps the field, and its place.
-    let with_one_route =
-        |it: &HttpListener| HttpListener { routes: it.routes.iter().take(1).cloned().collect(), ..it.clone() };
-    let frame = Xds { http: ir.http.iter().map(with_one_route).collect(), ..ir.clone() };
-    StreamedValue::with_field(serde_json::to_value(frame).map_err(|error| error.to_string())?, "http", |frames| {
-        let Value::Array(frames) = frames else { return Err("the listeners are not a list".to_owned()) };
-        Ok(StreamedValue::list(frames.into_iter().zip(&ir.http).map(|(frame, listener)| {
-            if listener.routes.is_empty() {
-                return Ok(StreamedValue::Value(frame));
-            }
-            StreamedValue::with_field(frame, "routes", |_| {
-                Ok(StreamedValue::list(listener.routes.iter().map(StreamedValue::of)))
-            })
-        })))
-    })
+    let with_one_route = |it: &HttpListener| HttpListener {
+        routes: it.routes.iter().take(1).cloned().collect(),
+        ..it.clone()
+    };
+    let frame = Xds {
+        http: ir.http.iter().map(with_one_route).collect(),
+        ..ir.clone()
+    };
+    StreamedValue::with_field(
+        serde_json::to_value(frame).map_err(|error| error.to_string())?,
+        "http",
+        |frames| {
+            let Value::Array(frames) = frames else {
+                return Err("the listeners are not a list".to_owned());
+            };
+            Ok(StreamedValue::list(frames.into_iter().zip(&ir.http).map(
+                |(frame, listener)| {
+                    if listener.routes.is_empty() {
+                        return Ok(StreamedValue::Value(frame));
+                    }
+                    StreamedValue::with_field(frame, "routes", |_| {
+                        Ok(StreamedValue::list(listener.routes.iter().map(StreamedValue::of)))
+                    })
+                },
+            )))
+        },
+    )
 }
 
 /// The resources of a fleet, under the field names that scripts rely on.
@@ -63,8 +87,10 @@ pub(super) fn envoy_resources<'a>(table: &XdsResources, only: XdsTypeFilter) -> 
         }
         let resources: Vec<Arc<Resource>> = table.of(kind).iter().cloned().collect();
         if kind != ResourceType::Runtime || !resources.is_empty() {
-            fields
-                .push((name.to_owned(), StreamedValue::list(resources.into_iter().map(move |it| resource(kind, &it)))));
+            fields.push((
+                name.to_owned(),
+                StreamedValue::list(resources.into_iter().map(move |it| resource(kind, &it))),
+            ));
         }
     }
     StreamedValue::Object(fields)
@@ -76,10 +102,17 @@ fn resource<'a>(kind: ResourceType, resource: &Resource) -> StreamedResult<'a> {
         return json(resource).map(StreamedValue::Value);
     }
     let mut is_first = true;
-    let frame =
-        Resource::new(Arc::clone(&resource.name), with_hosts(&resource.body, |_| std::mem::take(&mut is_first)));
-    let encoded: Vec<_> = hosts(&resource.body).map(|host| resource.body.slice_ref(host.bytes())).collect();
-    let items =
-        encoded.into_iter().map(|host| virtual_host_json(&host).map(StreamedValue::Value).map_err(|it| it.message));
+    let frame = Resource::new(
+        Arc::clone(&resource.name),
+        with_hosts(&resource.body, |_| std::mem::take(&mut is_first)),
+    );
+    let encoded: Vec<_> = hosts(&resource.body)
+        .map(|host| resource.body.slice_ref(host.bytes()))
+        .collect();
+    let items = encoded.into_iter().map(|host| {
+        virtual_host_json(&host)
+            .map(StreamedValue::Value)
+            .map_err(|it| it.message)
+    });
     StreamedValue::with_field(json(&frame)?, "virtualHosts", |_| Ok(StreamedValue::list(items)))
 }

@@ -50,10 +50,16 @@ pub fn run(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         TranslateInput::Bundle(path) => {
             let recorded = SupportBundle::open(path)?;
             for object in &recorded.metadata.altered {
-                printer.warning(&format!("redaction changes the status of {object}; `explain` has the recorded one"));
+                printer.warning(&format!(
+                    "redaction changes the status of {object}; `explain` has the recorded one"
+                ));
             }
             let (configuration, outcome) = recorded.translated();
-            let offline = OfflineTranslation { configuration, outcome, sources: Sources::default() };
+            let offline = OfflineTranslation {
+                configuration,
+                outcome,
+                sources: Sources::default(),
+            };
             print_translation(args, &offline, printer)
         }
         TranslateInput::Ir => from_ir(args, reader, printer),
@@ -62,8 +68,20 @@ pub fn run(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
 
 /// Prints the requested outputs of translated objects.
 fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &mut Printer<'_>) -> CommandResult {
-    let Translate { files: _, from: _, to, only, output, build: _ } = args;
-    let pipeline::PipelineOutput { resources, config: _, translation, snapshots } = &offline.outcome;
+    let Translate {
+        files: _,
+        from: _,
+        to,
+        only,
+        output,
+        build: _,
+    } = args;
+    let pipeline::PipelineOutput {
+        resources,
+        config: _,
+        translation,
+        snapshots,
+    } = &offline.outcome;
     for url in resources.externals().missing_urls(&translation.wanted) {
         let what = "not fetched offline, so what depends on it fails closed";
         printer.warning(&format!("{url}: {what}; provide the response with --externals FILE"));
@@ -74,7 +92,10 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
     let mut document = Vec::new();
     if to.contains(&TranslateOutput::Status) {
         let statuses = each_object_status(resources, &offline.configuration.settings, translation, None, &served);
-        document.push(("status".to_owned(), StreamedValue::list(statuses.map(|status| StreamedValue::of(&status)))));
+        document.push((
+            "status".to_owned(),
+            StreamedValue::list(statuses.map(|status| StreamedValue::of(&status))),
+        ));
     }
     if to.contains(&TranslateOutput::Ir) {
         document.extend(representation(translation).map_err(encoding_error)?);
@@ -85,23 +106,38 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
         for (key, snapshot) in snapshots {
             tables.push((key.to_string(), envoy_resources(&snapshot.table, *only)));
             problems |= !snapshot.problems.is_empty();
-            snapshot.problems.iter().for_each(|problem| printer.error(&format!("{key}: {problem}"), &[]));
+            snapshot
+                .problems
+                .iter()
+                .for_each(|problem| printer.error(&format!("{key}: {problem}"), &[]));
             warn_about_skipped_hooks(&format!("{key}: "), &snapshot.open, printer);
             if let Some(pipeline::HeldBack { faults }) = &snapshot.held_back {
                 problems = true;
-                faults.iter().for_each(|fault| printer.error(&format!("{key}: nothing can be served: {fault}"), &[]));
+                faults
+                    .iter()
+                    .for_each(|fault| printer.error(&format!("{key}: nothing can be served: {fault}"), &[]));
             }
         }
         document.push(("xds".to_owned(), StreamedValue::Object(tables)));
     }
     if to.contains(&TranslateOutput::Infra) {
-        let (refused, fleets): (Vec<_>, Vec<_>) =
-            translation.fleets.values().partition(|fleet| has_invalid_envoy_proxy(translation, fleet));
-        for context in
-            translation.fleets.values().filter(|fleet| fleet.keeps_current_config()).flat_map(|it| &it.gateways)
+        let (refused, fleets): (Vec<_>, Vec<_>) = translation
+            .fleets
+            .values()
+            .partition(|fleet| has_invalid_envoy_proxy(translation, fleet));
+        for context in translation
+            .fleets
+            .values()
+            .filter(|fleet| fleet.keeps_current_config())
+            .flat_map(|it| &it.gateways)
         {
-            let Some(fault) = context.failed.as_ref().or(context.rejected.as_ref()) else { continue };
-            let message = format!("{}: the agent creates or changes no objects for it: {fault}", context.parent());
+            let Some(fault) = context.failed.as_ref().or(context.rejected.as_ref()) else {
+                continue;
+            };
+            let message = format!(
+                "{}: the agent creates or changes no objects for it: {fault}",
+                context.parent()
+            );
             if refused.iter().any(|fleet| fleet.ir_key == context.ir_key) {
                 printer.error(&message, &[]);
                 problems = true;
@@ -109,7 +145,9 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
                 printer.warning(&message);
             }
         }
-        let fleets = fleets.into_iter().map(|fleet| (Some(&fleet.ir_key), fleet.infra.as_ref()));
+        let fleets = fleets
+            .into_iter()
+            .map(|fleet| (Some(&fleet.ir_key), fleet.infra.as_ref()));
         let (objects, rendered) = render_infra(fleets, &offline.configuration, printer);
         document.push(("infra".to_owned(), StreamedValue::Value(objects)));
         problems |= !rendered;
@@ -121,9 +159,21 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
 /// Translates IR to Envoy resources or Kubernetes objects. The input is a bare IR, or the fleets of a document that
 /// `--to ir` printed.
 fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Translate { files, from: _, to, only, output, build } = args;
-    if to.iter().any(|to| matches!(to, TranslateOutput::Status | TranslateOutput::Ir)) {
-        return Err(Failure::usage("IR input can't be translated to status or IR: use --to xds or --to infra"));
+    let Translate {
+        files,
+        from: _,
+        to,
+        only,
+        output,
+        build,
+    } = args;
+    if to
+        .iter()
+        .any(|to| matches!(to, TranslateOutput::Status | TranslateOutput::Ir))
+    {
+        return Err(Failure::usage(
+            "IR input can't be translated to status or IR: use --to xds or --to infra",
+        ));
     }
     let configuration = match &files.config {
         Some(path) => offline::named_configuration(path, reader, printer)?,
@@ -137,7 +187,10 @@ fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         let (tables, patched, served) = translate_to_xds(&fleets, &configuration, *only, printer);
         document.push(("xds".to_owned(), tables));
         if !patched.is_empty() {
-            document.push(("status".to_owned(), StreamedValue::of(&patched).map_err(encoding_error)?));
+            document.push((
+                "status".to_owned(),
+                StreamedValue::of(&patched).map_err(encoding_error)?,
+            ));
         }
         exit = if served { exit } else { Exit::Problem };
     }
@@ -154,9 +207,17 @@ fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
 
 /// Warns about the extension server hooks that the resources lack, since no server is called here.
 fn warn_about_skipped_hooks(place: &str, open: &[Arc<HookRequest>], printer: &mut Printer<'_>) {
-    for HookRequest { server, hook, about, request: _ } in open.iter().map(AsRef::as_ref) {
+    for HookRequest {
+        server,
+        hook,
+        about,
+        request: _,
+    } in open.iter().map(AsRef::as_ref)
+    {
         let hook = hook.as_str();
-        printer.warning(&format!("{place}{about} is shown without the changes of extension server {server} ({hook})"));
+        printer.warning(&format!(
+            "{place}{about} is shown without the changes of extension server {server} ({hook})"
+        ));
     }
 }
 
@@ -175,7 +236,12 @@ fn translate_to_xds(
         let place = key.as_ref().map(|key| format!("{key}: ")).unwrap_or_default();
         let draft = xds::translate(ir, &options, &mut xds::XdsBuildCache::default());
         match draft.map(|draft| draft.finish(&options, &HookResponses::new(), &mut xds::ValidationCache::default())) {
-            Ok(xds::TranslatedXds { table, problems, patched, heard }) => {
+            Ok(xds::TranslatedXds {
+                table,
+                problems,
+                patched,
+                heard,
+            }) => {
                 warn_about_skipped_hooks(&place, &heard.open, printer);
                 let policies = ir.envoy_patch_policies.iter().map(|policy| &policy.status);
                 let applied = policies.filter(|policy| !policy.is_refused()).zip(&patched);
@@ -184,16 +250,23 @@ fn translate_to_xds(
                     served = false;
                     printer.error(&format!("{place}{problem}"), &[]);
                 }
-                tables.push((key.as_deref().unwrap_or_default().to_owned(), envoy_resources(&table, only)));
+                tables.push((
+                    key.as_deref().unwrap_or_default().to_owned(),
+                    envoy_resources(&table, only),
+                ));
             }
             Err(faults) => {
                 served = false;
-                faults.iter().for_each(|fault| printer.error(&format!("{place}{fault}"), &[]));
+                faults
+                    .iter()
+                    .for_each(|fault| printer.error(&format!("{place}{fault}"), &[]));
             }
         }
     }
     let bare = fleets.keys().all(Option::is_none);
-    let tables = tables.pop_if(|_| bare).map_or(StreamedValue::Object(tables), |(_, one)| one);
+    let tables = tables
+        .pop_if(|_| bare)
+        .map_or(StreamedValue::Object(tables), |(_, one)| one);
     (tables, statuses, served)
 }
 
@@ -212,7 +285,9 @@ fn render_infra<'a>(
             Err(faults) => {
                 all = false;
                 let place = key.map(|key| format!("{key}: ")).unwrap_or_default();
-                faults.iter().for_each(|fault| printer.error(&format!("{place}{fault}"), &[]));
+                faults
+                    .iter()
+                    .for_each(|fault| printer.error(&format!("{place}{fault}"), &[]));
             }
         }
     }
@@ -243,13 +318,19 @@ fn representations_in<T: DeserializeOwned + Default>(
 ) -> Result<Vec<KeyedIr<T>>, Failure> {
     let SourceFile { name, path: _, text } = file;
     let bad = |place: &str, error: &dyn std::fmt::Display| {
-        Failure::new(Exit::BadInput, format!("{name}{place}: not a valid intermediate representation: {error}"))
+        Failure::new(
+            Exit::BadInput,
+            format!("{name}{place}: not a valid intermediate representation: {error}"),
+        )
     };
     let mut found = Vec::new();
     let documents = gateway_shared::yaml::documents(text);
     for document in documents.map_err(|error| Failure::new(Exit::BadInput, format!("{name}: {error}")))? {
         let document = Value::deserialize(document).map_err(|error| {
-            let place = error.location().map(|location| format!(":{}", location.line())).unwrap_or_default();
+            let place = error
+                .location()
+                .map(|location| format!(":{}", location.line()))
+                .unwrap_or_default();
             bad(&place, &error)
         })?;
         match (names.iter().find_map(|name| document.get(name)), &document) {
@@ -280,7 +361,9 @@ fn representations_in<T: DeserializeOwned + Default>(
 /// Whether the fleet isn't rendered because the EnvoyProxy of a Gateway or of its class is invalid.
 fn has_invalid_envoy_proxy(translation: &Translation, fleet: &Fleet) -> bool {
     let is_invalid = |context: &GatewayContext| {
-        let class = translation.classes.get(context.gateway.spec.gateway_class_name.as_str());
+        let class = translation
+            .classes
+            .get(context.gateway.spec.gateway_class_name.as_str());
         !context.own_envoy_proxy_faults.is_empty() || class.is_some_and(|class| !class.envoy_proxy_faults.is_empty())
     };
     fleet.keeps_current_config() && fleet.gateways.iter().any(|context| is_invalid(context))

@@ -36,10 +36,20 @@ fn browse(address: &str) -> bool {
         "macos" => ("open", None),
         "windows" => ("rundll32", Some("url.dll,FileProtocolHandler")),
         // Without a display, a text browser would take over the terminal.
-        _ if ["DISPLAY", "WAYLAND_DISPLAY"].iter().all(|name| std::env::var_os(name).is_none()) => return false,
+        _ if ["DISPLAY", "WAYLAND_DISPLAY"]
+            .iter()
+            .all(|name| std::env::var_os(name).is_none()) =>
+        {
+            return false;
+        }
         _ => ("xdg-open", None),
     };
     let mut command = Command::new(program);
-    command.args(before).arg(address).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    command
+        .args(before)
+        .arg(address)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
     command.spawn().is_ok()
 }

@@ -24,7 +24,15 @@ const MAX_NODES_PER_TIER: u32 = 30;
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Graph { object, scope, all, files, agent, output, tree } = args;
+    let Graph {
+        object,
+        scope,
+        all,
+        files,
+        agent,
+        output,
+        tree,
+    } = args;
     let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?;
     let filter = filter(object, scope, client.as_ref())?;
     let limit = if *all || matches!(output, GraphFormat::Json | GraphFormat::Yaml | GraphFormat::Name) {
@@ -45,12 +53,29 @@ pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
                     .clone()
                     .resolve_extension_kinds(&cluster.outcome.config.extension_kinds())
                     .map_err(Failure::usage)?;
-                show(&local::graph(&cluster.context(), &filter, limit), &filter, false, *output, printer)
+                show(
+                    &local::graph(&cluster.context(), &filter, limit),
+                    &filter,
+                    false,
+                    *output,
+                    printer,
+                )
             },
         );
     };
     let (targets, namespace, selector) = (api_targets(&filter), filter.namespace.clone(), scope.selector.clone());
-    show(&client.graph(GraphRequest { targets, namespace, limit, selector })?, &filter, true, *output, printer)
+    show(
+        &client.graph(GraphRequest {
+            targets,
+            namespace,
+            limit,
+            selector,
+        })?,
+        &filter,
+        true,
+        *output,
+        printer,
+    )
 }
 
 /// Prints `drawn`, and says on stderr what it lacks.
@@ -61,12 +86,17 @@ fn show(drawn: &Drawn, filter: &Filter, live: bool, output: GraphFormat, printer
         printer.note(&format!("not shown: {what}"));
     }
     if drawn.nodes.is_empty() && !is_partial {
-        let place = filter.namespace.as_ref().map(|namespace| format!(" in namespace {namespace}"));
+        let place = filter
+            .namespace
+            .as_ref()
+            .map(|namespace| format!(" in namespace {namespace}"));
         printer.note(&format!("nothing found{}", place.unwrap_or_default()));
     }
     print(drawn, output, printer)?;
     let missing = missing(filter, drawn.nodes.iter().filter_map(|node| node.object.as_ref()));
-    missing.iter().for_each(|missing| printer.note(&not_found_message(missing, is_partial)));
+    missing
+        .iter()
+        .for_each(|missing| printer.note(&not_found_message(missing, is_partial)));
     let absent = match (missing.is_empty(), drawn.hidden.is_empty()) {
         (true, _) => Exit::Success,
         (false, true) => Exit::Problem,
@@ -81,7 +111,9 @@ fn show(drawn: &Drawn, filter: &Filter, live: bool, output: GraphFormat, printer
             && node.layer == Some(LayerName::Attachment)
     };
     let readable = drawn.nodes.iter().filter(|node| !is_unread(node));
-    Ok(readable.map(|node| Exit::of(node.state, live)).fold(absent.and(at_least), Exit::and))
+    Ok(readable
+        .map(|node| Exit::of(node.state, live))
+        .fold(absent.and(at_least), Exit::and))
 }
 
 fn print(drawn: &Drawn, output: GraphFormat, printer: &mut Printer<'_>) -> Result<(), Failure> {

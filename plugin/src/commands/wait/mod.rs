@@ -39,7 +39,16 @@ const TRANSLATION_DELAY: Duration = Duration::from_millis(250);
 /// # Errors
 /// When an argument is invalid, an object doesn't exist, or the agent doesn't respond.
 pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Wait { object, namespace, filename, goal, timeout, fail_on, agent, output } = args;
+    let Wait {
+        object,
+        namespace,
+        filename,
+        goal,
+        timeout,
+        fail_on,
+        agent,
+        output,
+    } = args;
     let client = QueryClient::new(agent)?;
     let namespace = namespace.namespace.as_deref().unwrap_or_else(|| client.namespace());
     let questions = if filename.is_empty() {
@@ -49,7 +58,11 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
     };
     let target = |question: ExplainQuery| {
         let is_incidental = !filename.is_empty() && matches!(question.kind, ExplainKind::Used(_));
-        WaitTarget { question, generation: None, is_incidental }
+        WaitTarget {
+            question,
+            generation: None,
+            is_incidental,
+        }
     };
     let mut targets: Vec<WaitTarget> = questions.into_iter().map(target).collect();
     match client.location() {
@@ -58,7 +71,9 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
             targets = cluster::block_on(with_current_generations(&agent.connection, targets, printer))?
         }
         AgentLocation::Bundle(name) => {
-            return Err(Failure::usage(format!("{name} is a support bundle, so there is nothing to wait for")));
+            return Err(Failure::usage(format!(
+                "{name} is a support bundle, so there is nothing to wait for"
+            )));
         }
         AgentLocation::Address(_) | AgentLocation::Local => {}
     }
@@ -66,7 +81,12 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
         printer.note("the files contain no Gateway, Route or policy: there is nothing to wait for");
         return Ok(Exit::Success);
     }
-    let query = WaitQuery { agent: client.agent()?, targets: &targets, goal: *goal, fail_on: *fail_on };
+    let query = WaitQuery {
+        agent: client.agent()?,
+        targets: &targets,
+        goal: *goal,
+        fail_on: *fail_on,
+    };
     let started = Instant::now();
     let mut wrong_since: Option<Instant> = None;
     let mut latest = query.poll(true)?;
@@ -81,7 +101,11 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
         if latest.is_done() {
             let (after, warnings) = (started.elapsed().as_secs_f32(), warnings(&targets, reports, *goal));
             let mark = if warnings.is_empty() { Mark::Yes } else { Mark::Warning };
-            running.end(mark, &format!("{0} of {0}, after {after:.1} s", progress.len()), printer);
+            running.end(
+                mark,
+                &format!("{0} of {0}, after {after:.1} s", progress.len()),
+                printer,
+            );
             warnings.iter().for_each(|warning| printer.warning(warning));
             // For the table formats, the lines above are enough.
             if !matches!(output, Format::Table | Format::Wide) {
@@ -90,7 +114,11 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
             return Ok(Exit::Success);
         }
         let wrong = progress.contains(&WaitProgress::Failed);
-        wrong_since = if wrong { wrong_since.or_else(|| Some(Instant::now())) } else { None };
+        wrong_since = if wrong {
+            wrong_since.or_else(|| Some(Instant::now()))
+        } else {
+            None
+        };
         let given_up = wrong_since.is_some_and(|since| since.elapsed() >= ERROR_GRACE_PERIOD);
         let late = !timeout.is_zero() && started.elapsed() >= *timeout;
         if *progress != before && !given_up {
@@ -104,7 +132,10 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
                 Freshness::Current | Freshness::Unchecked => format!("timed out after {timeout:?}"),
             };
             running.end(Mark::No, &how, printer);
-            let missing = progress.iter().zip(reports).filter(|(standing, _)| **standing != WaitProgress::Reached);
+            let missing = progress
+                .iter()
+                .zip(reports)
+                .filter(|(standing, _)| **standing != WaitProgress::Reached);
             let mut missing: Vec<Report> = missing.map(|(_, report)| report.clone()).collect();
             client.add_pod_causes(&agent.connection, &mut missing);
             print(&missing, *output, printer)?;
@@ -148,7 +179,11 @@ impl WaitQuery<'_> {
             Freshness::Behind(why) => WaitProgress::Pending(LayerName::Attachment, why.clone()),
             Freshness::Current | Freshness::Unchecked => progress_of(report, target, self.goal, self.fail_on),
         };
-        Ok(PollResult { progress: reports.iter().zip(self.targets).map(standing).collect(), reports, freshness })
+        Ok(PollResult {
+            progress: reports.iter().zip(self.targets).map(standing).collect(),
+            reports,
+            freshness,
+        })
     }
 
     /// The answer after `last`. The freshness check reads every object, so it is skipped while the wait continues for
@@ -157,17 +192,32 @@ impl WaitQuery<'_> {
         let was_behind = matches!(last.freshness, Freshness::Behind(_));
         let answer = self.poll(was_behind)?;
         let may_end = answer.is_done() || answer.progress.contains(&WaitProgress::Failed);
-        if may_end && !was_behind { self.poll(true) } else { Ok(answer) }
+        if may_end && !was_behind {
+            self.poll(true)
+        } else {
+            Ok(answer)
+        }
     }
 }
 
 /// The warnings of the layers that were waited for, each once.
 fn warnings(targets: &[WaitTarget], reports: &[Report], goal: Goal) -> Vec<String> {
-    let layers = targets.iter().zip(reports).flat_map(|(target, report)| target.layers(report, goal));
+    let layers = targets
+        .iter()
+        .zip(reports)
+        .flat_map(|(target, report)| target.layers(report, goal));
     let mut seen = BTreeSet::new();
-    let findings = layers.flat_map(|layer| &layer.findings).filter(|finding| finding.severity == Severity::Warning);
+    let findings = layers
+        .flat_map(|layer| &layer.findings)
+        .filter(|finding| finding.severity == Severity::Warning);
     let findings = findings.filter(|finding| seen.insert((&finding.code, &finding.cause)));
-    findings.map(|Finding { object, cause, code, .. }| format!("{object}: {cause} ({code})")).collect()
+    findings
+        .map(
+            |Finding {
+                 object, cause, code, ..
+             }| format!("{object}: {cause} ({code})"),
+        )
+        .collect()
 }
 
 /// The word for an object that has reached `goal`.
@@ -182,17 +232,27 @@ const fn goal_name(goal: Goal) -> &'static str {
 
 /// `2 of 3; HTTPRoute shop/checkout: delivery: …`.
 fn progress_line(progress: &[WaitProgress], reports: &[Report]) -> String {
-    let there = progress.iter().filter(|standing| **standing == WaitProgress::Reached).count();
-    let waiting = progress.iter().zip(reports).find_map(|(standing, report)| match standing {
-        WaitProgress::Reached => None,
-        WaitProgress::Pending(layer, why) => Some(format!("{}: {}: {why}", report.object, layer.label())),
-        WaitProgress::Failed => {
-            let problems = report.layers.iter().flat_map(|layer| &layer.findings);
-            let worst = || problems.min_by_key(|finding| finding.severity).map(|finding| &finding.cause);
-            let why = report.first_broken().map(|layer| &layer.summary).or_else(worst)?;
-            Some(format!("{}: {why}", report.object))
-        }
-    });
+    let there = progress
+        .iter()
+        .filter(|standing| **standing == WaitProgress::Reached)
+        .count();
+    let waiting = progress
+        .iter()
+        .zip(reports)
+        .find_map(|(standing, report)| match standing {
+            WaitProgress::Reached => None,
+            WaitProgress::Pending(layer, why) => Some(format!("{}: {}: {why}", report.object, layer.label())),
+            WaitProgress::Failed => {
+                let problems = report.layers.iter().flat_map(|layer| &layer.findings);
+                let worst = || {
+                    problems
+                        .min_by_key(|finding| finding.severity)
+                        .map(|finding| &finding.cause)
+                };
+                let why = report.first_broken().map(|layer| &layer.summary).or_else(worst)?;
+                Some(format!("{}: {why}", report.object))
+            }
+        });
     format!("{there} of {}; {}", progress.len(), waiting.unwrap_or_default())
 }
 
@@ -214,7 +274,11 @@ fn objects_in_files(files: &[SourceFile], default: &str) -> Result<Vec<ExplainQu
                 let kind = kind.filter(|kind| group.split_once('/').unwrap_or_default().0 == kind.group());
                 if let (Some(kind), Some(name)) = (kind, of("name")) {
                     let namespace = of("namespace").unwrap_or_else(|| default.to_owned());
-                    questions.push(ExplainQuery { kind, key: kind.key(&namespace, &name), all: false });
+                    questions.push(ExplainQuery {
+                        kind,
+                        key: kind.key(&namespace, &name),
+                        all: false,
+                    });
                 }
             }
         }
@@ -238,10 +302,15 @@ async fn with_current_generations(
                 Entry::Vacant(unknown) => unknown.insert(cluster.resource(*kind).await?),
             };
             let objects = cluster.objects(resource, &key.namespace);
-            cluster.request(&format!("get {} {key}", kind.plural()), objects.get_metadata(&key.name)).await
+            cluster
+                .request(&format!("get {} {key}", kind.plural()), objects.get_metadata(&key.name))
+                .await
         };
         match read.await {
-            Ok(object) => found.push(WaitTarget { generation: object.metadata.generation, ..target }),
+            Ok(object) => found.push(WaitTarget {
+                generation: object.metadata.generation,
+                ..target
+            }),
             Err(failure) if target.is_incidental => {
                 printer.warning(&format!("not waiting for {} {key}: {failure}", kind.kind()));
             }
@@ -263,8 +332,13 @@ mod tests {
         let reports = [report(1, Vec::new()), report(1, Vec::new())];
         let coming = WaitProgress::Pending(LayerName::Delivery, "2 of 3 proxies have the latest".to_owned());
         let text = progress_line(&[WaitProgress::Reached, coming], &reports);
-        assert_eq!(text, "1 of 2; HTTPRoute shop/checkout: delivery: 2 of 3 proxies have the latest");
-        check_wide("wait", |style| line(&style.painted_sign(Mark::NotReached), goal_name(Goal::Serving), &text) + "\n");
+        assert_eq!(
+            text,
+            "1 of 2; HTTPRoute shop/checkout: delivery: 2 of 3 proxies have the latest"
+        );
+        check_wide("wait", |style| {
+            line(&style.painted_sign(Mark::NotReached), goal_name(Goal::Serving), &text) + "\n"
+        });
     }
 
     #[test]
@@ -272,9 +346,16 @@ mod tests {
         let text = "apiVersion: v1\nkind: Service\nmetadata: {name: a}\n---\napiVersion: gateway.networking.k8s.io/v1\n\
                     kind: HTTPRoute\nmetadata: {name: b}\n---\n---\nkind: List\nitems:\n- apiVersion: gateway.networking.k8s.io/v1\n  \
                     kind: Gateway\n  metadata: {name: c, namespace: infra}\n";
-        let file = SourceFile { name: "f".to_owned(), path: None, text: text.to_owned() };
+        let file = SourceFile {
+            name: "f".to_owned(),
+            path: None,
+            text: text.to_owned(),
+        };
         let found = objects_in_files(&[file], "shop").unwrap();
-        let keys: Vec<String> = found.iter().map(|it| format!("{} {}", it.kind.kind(), it.key)).collect();
+        let keys: Vec<String> = found
+            .iter()
+            .map(|it| format!("{} {}", it.kind.kind(), it.key))
+            .collect();
         assert_eq!(keys, ["Service shop/a", "HTTPRoute shop/b", "Gateway infra/c"]);
     }
 }

@@ -30,7 +30,11 @@ impl WaitTarget {
             Goal::Serving if self.is_incidental => LayerName::Delivery,
             Goal::Serving => LayerName::Warming,
         };
-        report.layers.split(|layer| layer.name > last).next().unwrap_or_default()
+        report
+            .layers
+            .split(|layer| layer.name > last)
+            .next()
+            .unwrap_or_default()
     }
 }
 
@@ -62,7 +66,9 @@ impl PartialEq for WaitProgress {
 pub(super) fn progress_of(report: &Report, target: &WaitTarget, goal: Goal, fail_on: FailOn) -> WaitProgress {
     let layers = target.layers(report, goal);
     let find = |definition: FindingType| {
-        let mut all = layers.iter().flat_map(|layer| layer.findings.iter().map(move |finding| (layer, finding)));
+        let mut all = layers
+            .iter()
+            .flat_map(|layer| layer.findings.iter().map(move |finding| (layer, finding)));
         all.find(|(_, finding)| finding.code == definition.code())
     };
     // The agent may not watch its namespace.
@@ -72,7 +78,10 @@ pub(super) fn progress_of(report: &Report, target: &WaitTarget, goal: Goal, fail
     if let (Some(wanted), seen) = (target.generation, report.object.generation)
         && seen.is_none_or(|seen| seen < wanted)
     {
-        return WaitProgress::Pending(LayerName::Attachment, format!("the agent hasn't seen generation {wanted} yet"));
+        return WaitProgress::Pending(
+            LayerName::Attachment,
+            format!("the agent hasn't seen generation {wanted} yet"),
+        );
     }
     let pending = |layer: &Layer| WaitProgress::Pending(layer.name, layer.reason().to_owned());
     match state_of(layers, true) {
@@ -124,7 +133,10 @@ fn without_warnings(layers: &[Layer]) -> WaitProgress {
 
 /// Whether all errors in this layer may be transient.
 fn errors_are_transient(layer: &Layer) -> bool {
-    let mut errors = layer.findings.iter().filter(|finding| finding.severity == Severity::Error);
+    let mut errors = layer
+        .findings
+        .iter()
+        .filter(|finding| finding.severity == Severity::Error);
     errors.all(|finding| findings::is_transient(&finding.code))
 }
 
@@ -148,22 +160,58 @@ pub(super) mod tests {
 
     /// A report in which only the layer `name` has a finding.
     fn report_with_finding(name: LayerName, definition: FindingType, severity: Severity) -> Report {
-        let finding = Finding { severity, ..definition.found(report(1, Vec::new()).object, "so it is") };
-        let verdict = if severity == Severity::Error { Verdict::No } else { Verdict::Yes };
-        let special = Layer { verdict, ..Layer::no(name, "so it is", vec![finding]) };
-        report(1, LayerName::ALL.map(|it| if it == name { special.clone() } else { Layer::yes(it, "") }).into())
+        let finding = Finding {
+            severity,
+            ..definition.found(report(1, Vec::new()).object, "so it is")
+        };
+        let verdict = if severity == Severity::Error {
+            Verdict::No
+        } else {
+            Verdict::Yes
+        };
+        let special = Layer {
+            verdict,
+            ..Layer::no(name, "so it is", vec![finding])
+        };
+        report(
+            1,
+            LayerName::ALL
+                .map(|it| {
+                    if it == name {
+                        special.clone()
+                    } else {
+                        Layer::yes(it, "")
+                    }
+                })
+                .into(),
+        )
     }
 
     fn target(kind: &str, generation: Option<i64>) -> WaitTarget {
         let kind = ExplainKind::parse(kind).unwrap();
-        let question = ExplainQuery { kind, key: kind.key("shop", "checkout"), all: false };
-        WaitTarget { question, generation, is_incidental: false }
+        let question = ExplainQuery {
+            kind,
+            key: kind.key("shop", "checkout"),
+            all: false,
+        };
+        WaitTarget {
+            question,
+            generation,
+            is_incidental: false,
+        }
     }
 
     #[test]
     fn wait_is_pending_until_agent_reports_wanted_generation() {
         let served = report(6, LayerName::ALL.map(|name| Layer::yes(name, "")).into());
-        let of = |generation| progress_of(&served, &target("httproute", Some(generation)), Goal::Acked, FailOn::Error);
+        let of = |generation| {
+            progress_of(
+                &served,
+                &target("httproute", Some(generation)),
+                Goal::Acked,
+                FailOn::Error,
+            )
+        };
         assert_eq!(of(6), WaitProgress::Reached);
         assert!(matches!(of(7), WaitProgress::Pending(_, why) if why == "the agent hasn't seen generation 7 yet"));
     }
@@ -194,8 +242,14 @@ pub(super) mod tests {
         };
         let pending = |name| WaitProgress::Pending(name, "so it is".to_owned());
         let (traffic, delivery) = (LayerName::Warming, LayerName::Delivery);
-        assert_eq!(of(traffic, findings::NO_ADDRESS), [WaitProgress::Reached, pending(traffic)]);
-        assert_eq!(of(traffic, findings::ROUTES_FAIL), [WaitProgress::Reached, WaitProgress::Failed]);
+        assert_eq!(
+            of(traffic, findings::NO_ADDRESS),
+            [WaitProgress::Reached, pending(traffic)]
+        );
+        assert_eq!(
+            of(traffic, findings::ROUTES_FAIL),
+            [WaitProgress::Reached, WaitProgress::Failed]
+        );
         assert_eq!(of(delivery, findings::REJECTED), [pending(delivery), pending(delivery)]);
         assert_eq!(
             of(LayerName::Attachment, findings::ATTACHED_TO_NOTHING),
@@ -206,8 +260,17 @@ pub(super) mod tests {
     #[test]
     fn progress_differs_by_count_and_layer_but_not_by_age() {
         let pending = |why: &str| WaitProgress::Pending(LayerName::Delivery, why.to_owned());
-        assert_ne!(pending("1 of 3 proxies have the latest"), pending("2 of 3 proxies have the latest"));
-        assert_eq!(pending("not ready for 40 s, as before"), pending("not ready for 41 s, as before"));
-        assert_ne!(pending("not ready"), WaitProgress::Pending(LayerName::Warming, "not ready".to_owned()));
+        assert_ne!(
+            pending("1 of 3 proxies have the latest"),
+            pending("2 of 3 proxies have the latest")
+        );
+        assert_eq!(
+            pending("not ready for 40 s, as before"),
+            pending("not ready for 41 s, as before")
+        );
+        assert_ne!(
+            pending("not ready"),
+            WaitProgress::Pending(LayerName::Warming, "not ready".to_owned())
+        );
     }
 }

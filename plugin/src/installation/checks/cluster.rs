@@ -12,8 +12,11 @@ use std::collections::BTreeMap;
 
 /// Checks for namespaces that are missing or terminating.
 pub(super) fn namespaces(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    let is_made =
-        |name: &String| plan.objects.iter().any(|object| object.kind == InstallKind::Namespace && object.name == *name);
+    let is_made = |name: &String| {
+        plan.objects
+            .iter()
+            .any(|object| object.kind == InstallKind::Namespace && object.name == *name)
+    };
     let judged = facts.unusable_namespaces.iter().filter_map(|(name, why)| match why {
         NamespaceProblem::Absent if is_made(name) => None,
         NamespaceProblem::Absent => Some(InstallCheck::failed(
@@ -27,7 +30,9 @@ pub(super) fn namespaces(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<In
             format!("namespace {name} is being deleted"),
             format!(
                 "try again when it is deleted; to see what blocks it: {}",
-                ShellCommand::new("kubectl get namespace").argument(name).words("-o yaml")
+                ShellCommand::new("kubectl get namespace")
+                    .argument(name)
+                    .words("-o yaml")
             ),
         )),
     });
@@ -37,7 +42,9 @@ pub(super) fn namespaces(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<In
 /// Checks for existing objects that have our names but aren't managed by us.
 pub(super) fn objects(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let foreign = plan.objects.iter().filter(|object| {
-        let Some(there) = facts.existing.get(&key(object)) else { return false };
+        let Some(there) = facts.existing.get(&key(object)) else {
+            return false;
+        };
         let labels = there.pointer("/metadata/labels").and_then(Value::as_object);
         let managed_by = labels.and_then(|labels| labels.get(MANAGED_BY)).and_then(Value::as_str);
         // Namespaces and GatewayClasses may have any owner. Other checks cover CRDs and the Deployment.
@@ -54,22 +61,34 @@ pub(super) fn objects(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Insta
     let foreign: Vec<String> = foreign.map(InstallObject::qualified_name).collect();
     let mut checks = Vec::new();
     if let [first, rest @ ..] = foreign.as_slice() {
-        let more = if rest.is_empty() { "is".to_owned() } else { format!("and {} more objects are", rest.len()) };
+        let more = if rest.is_empty() {
+            "is".to_owned()
+        } else {
+            format!("and {} more objects are", rest.len())
+        };
         checks.push(InstallCheck::failed(
             format!("{first} {more} not managed by kubectl gateway"),
             "remove or rename the conflicting objects, or choose another namespace: -n",
         ));
     }
-    checks.extend(plan.objects.iter().filter(|object| object.kind == InstallKind::GatewayClass).filter_map(|class| {
-        let there = facts.classes.iter().find(|there| there.name == class.name)?;
-        let name = plan.options.config.file.controller_name();
-        (there.controller_name != name).then(|| {
-            InstallCheck::failed(
-                format!("GatewayClass {} belongs to controller {}", there.name, there.controller_name),
-                "choose another name: --gateway-class",
-            )
-        })
-    }));
+    checks.extend(
+        plan.objects
+            .iter()
+            .filter(|object| object.kind == InstallKind::GatewayClass)
+            .filter_map(|class| {
+                let there = facts.classes.iter().find(|there| there.name == class.name)?;
+                let name = plan.options.config.file.controller_name();
+                (there.controller_name != name).then(|| {
+                    InstallCheck::failed(
+                        format!(
+                            "GatewayClass {} belongs to controller {}",
+                            there.name, there.controller_name
+                        ),
+                        "choose another name: --gateway-class",
+                    )
+                })
+            }),
+    );
     checks
 }
 
@@ -98,9 +117,22 @@ pub(super) fn permissions(facts: &ClusterState, _: &InstallPlan<'_>) -> Vec<Inst
 /// The denied resources, grouped by verbs and namespace.
 fn by_verbs_and_namespace(denied: &[RequiredPermission]) -> BTreeMap<(String, String), Vec<String>> {
     let mut verbs: BTreeMap<(String, String), Vec<&str>> = BTreeMap::new();
-    for RequiredPermission { verb, group, resource, namespace } in denied {
-        let resource = if group.is_empty() { (*resource).to_owned() } else { format!("{resource}.{group}") };
-        let place = namespace.as_ref().map(|namespace| format!(" in namespace {namespace}")).unwrap_or_default();
+    for RequiredPermission {
+        verb,
+        group,
+        resource,
+        namespace,
+    } in denied
+    {
+        let resource = if group.is_empty() {
+            (*resource).to_owned()
+        } else {
+            format!("{resource}.{group}")
+        };
+        let place = namespace
+            .as_ref()
+            .map(|namespace| format!(" in namespace {namespace}"))
+            .unwrap_or_default();
         verbs.entry((resource, place)).or_default().push(verb);
     }
     let mut places: BTreeMap<_, Vec<_>> = BTreeMap::new();

@@ -18,49 +18,80 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
         )];
     };
     let mut checks = Vec::new();
-    let (here, elsewhere): (Vec<_>, Vec<_>) =
-        planes.iter().partition(|plane| plane.namespace == plan.options.namespace);
-    checks.extend(here.first().map(|plane| check_same_namespace(plane, managers::runs_chart(facts, plan), plan)));
+    let (here, elsewhere): (Vec<_>, Vec<_>) = planes
+        .iter()
+        .partition(|plane| plane.namespace == plan.options.namespace);
+    checks.extend(
+        here.first()
+            .map(|plane| check_same_namespace(plane, managers::runs_chart(facts, plan), plan)),
+    );
     if plan.take_over && here.is_empty() {
         checks.push(InstallCheck::failed(
-            format!("there is no Envoy Gateway to take over in namespace {}", plan.options.namespace),
+            format!(
+                "there is no Envoy Gateway to take over in namespace {}",
+                plan.options.namespace
+            ),
             match elsewhere.first() {
                 Some(plane) => format!("one runs in namespace {}: use -n {}", plane.namespace, plane.namespace),
                 None => "remove --take-over".to_owned(),
             },
         ));
     }
-    let rival = elsewhere.iter().find(|plane| plane.controller_name.as_deref().is_none_or(|answers| answers == name));
+    let rival = elsewhere
+        .iter()
+        .find(|plane| plane.controller_name.as_deref().is_none_or(|answers| answers == name));
     match rival {
         Some(plane) => checks.push(InstallCheck::failed(
-            format!("{} in namespace {} also uses the controller name {name}", plane.image, plane.namespace),
+            format!(
+                "{} in namespace {} also uses the controller name {name}",
+                plane.image, plane.namespace
+            ),
             format!(
                 "replace it (-n {} --take-over), remove it, or set another gateway.controllerName in --config",
                 plane.namespace
             ),
         )),
         None if here.is_empty() => checks.push(check_accepted_classes(facts, name)),
-        None => checks.push(InstallCheck::passed(format!("no other controller uses the name {name}"))),
+        None => checks.push(InstallCheck::passed(format!(
+            "no other controller uses the name {name}"
+        ))),
     }
     checks
 }
 
 /// The only result of a health check if Envoy Gateway runs instead of an agent.
 pub(super) fn envoy_gateway_without_agent(facts: &ClusterState, plan: &InstallPlan<'_>) -> Option<InstallCheck> {
-    let running = facts.running.as_ref().filter(|running| running.agent_version.is_err())?;
-    let existing = |kind| facts.existing.get(&(kind, Some(plan.options.namespace.clone()), NAME.to_owned()));
+    let running = facts
+        .running
+        .as_ref()
+        .filter(|running| running.agent_version.is_err())?;
+    let existing = |kind| {
+        facts
+            .existing
+            .get(&(kind, Some(plan.options.namespace.clone()), NAME.to_owned()))
+    };
     // A tool may have replaced the agent's labels. After a rollback, the agent's CA is left over.
     let has_agent_objects = facts.ca_published && existing(InstallKind::Service).is_none_or(has_api_port);
     let is_theirs = |deployment: &&Value| !is_from_helm_chart(deployment) && !has_agent_objects;
     let plane = match existing(InstallKind::Deployment) {
         None if matches!(running.rollout, Ok(None)) => {
             let mut planes = facts.control_planes.iter().flatten();
-            planes.find(|plane| image_name_and_tag(&plane.image).0 == "gateway").cloned()
+            planes
+                .find(|plane| image_name_and_tag(&plane.image).0 == "gateway")
+                .cloned()
         }
         deployment => deployment.filter(is_theirs).map(ControlPlane::of),
     };
-    let ControlPlane { namespace, version, image, .. } = plane.filter(|plane| !plane.is_ours())?;
-    let version = version.as_deref().or_else(|| image_name_and_tag(&image).1).unwrap_or("(unknown version)");
+    let ControlPlane {
+        namespace,
+        version,
+        image,
+        ..
+    } = plane.filter(|plane| !plane.is_ours())?;
+    let version = version
+        .as_deref()
+        .or_else(|| image_name_and_tag(&image).1)
+        .unwrap_or("(unknown version)");
     Some(InstallCheck::failed(
         format!("Envoy Gateway {version} runs in namespace {namespace}, and no agent is installed"),
         "to migrate, see docs/getting-started/migrating.md",
@@ -69,16 +100,27 @@ pub(super) fn envoy_gateway_without_agent(facts: &ClusterState, plan: &InstallPl
 
 /// `gateway` and `v1.9.0` for `docker.io/envoyproxy/gateway:v1.9.0`.
 fn image_name_and_tag(image: &str) -> (&str, Option<&str>) {
-    let last = image.split('@').next().and_then(|name| name.rsplit('/').next()).unwrap_or_default();
-    last.split_once(':').map_or((last, None), |(name, tag)| (name, Some(tag)))
+    let last = image
+        .split('@')
+        .next()
+        .and_then(|name| name.rsplit('/').next())
+        .unwrap_or_default();
+    last.split_once(':')
+        .map_or((last, None), |(name, tag)| (name, Some(tag)))
 }
 
 /// No control plane was found, but an accepted GatewayClass may point to one.
 fn check_accepted_classes(facts: &ClusterState, name: &str) -> InstallCheck {
-    let accepted = facts.classes.iter().find(|class| class.controller_name == name && class.accepted);
+    let accepted = facts
+        .classes
+        .iter()
+        .find(|class| class.controller_name == name && class.accepted);
     match accepted {
         Some(class) => InstallCheck::warning(
-            format!("GatewayClass {} was accepted by a controller named {name}, which was not found", class.name),
+            format!(
+                "GatewayClass {} was accepted by a controller named {name}, which was not found",
+                class.name
+            ),
             "it may have been removed or renamed: make sure it isn't running",
         ),
         None => InstallCheck::passed(format!("no other controller uses the name {name}")),
@@ -87,19 +129,31 @@ fn check_accepted_classes(facts: &ClusterState, name: &str) -> InstallCheck {
 
 /// Checks a control plane that already runs in our namespace. `is_of_chart`: the agent's Helm chart installed it.
 fn check_same_namespace(plane: &ControlPlane, is_of_chart: bool, plan: &InstallPlan<'_>) -> InstallCheck {
-    let ControlPlane { namespace, managed_by, version: version_label, image, selector, controller_name: _ } = plane;
+    let ControlPlane {
+        namespace,
+        managed_by,
+        version: version_label,
+        image,
+        selector,
+        controller_name: _,
+    } = plane;
     let label = version_label.as_deref().unwrap_or("(unknown version)");
     let found = version_label.as_deref().and_then(version);
     if plane.is_ours() || is_of_chart {
         return if found > version(&plan.options.version) {
             InstallCheck::failed(
-                format!("the installed agent {label} is newer than the plugin ({})", plan.options.version),
+                format!(
+                    "the installed agent {label} is newer than the plugin ({})",
+                    plan.options.version
+                ),
                 "use the kubectl-gateway of that version",
             )
         } else if found < version(&plan.options.version) && !plan.upgrade {
             InstallCheck::failed(format!("agent {label} is already installed"), "kubectl gateway upgrade")
         } else {
-            InstallCheck::passed(format!("agent {label} is already installed: only differences will be applied"))
+            InstallCheck::passed(format!(
+                "agent {label} is already installed: only differences will be applied"
+            ))
         };
     }
     let maker = managed_by.as_deref().unwrap_or("another tool");
@@ -125,7 +179,11 @@ fn check_same_namespace(plane: &ControlPlane, is_of_chart: bool, plan: &InstallP
         )),
         Some(Version(major, minor, ..)) => InstallCheck::failed(
             format!("Envoy Gateway {label} is running, but only 1.9 and 1.10 can be taken over"),
-            if (major, minor) < (1, 9) { "upgrade it to 1.9 or 1.10 first" } else { "use a newer kubectl-gateway" },
+            if (major, minor) < (1, 9) {
+                "upgrade it to 1.9 or 1.10 first"
+            } else {
+                "use a newer kubectl-gateway"
+            },
         ),
         None => InstallCheck::warning(
             format!("the version of {image} (installed by {maker}) is unknown"),

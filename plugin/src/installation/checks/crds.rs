@@ -10,9 +10,13 @@ use crate::installation::facts::{ClusterState, InstalledCrd};
 use crate::installation::version::version;
 
 pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    let Some(definitions) = &facts.definitions else { return Vec::new() };
-    let there: Vec<(&String, &InstalledCrd)> =
-        definitions.iter().filter(|(name, _)| name.ends_with(ENVOY_GATEWAY)).collect();
+    let Some(definitions) = &facts.definitions else {
+        return Vec::new();
+    };
+    let there: Vec<(&String, &InstalledCrd)> = definitions
+        .iter()
+        .filter(|(name, _)| name.ends_with(ENVOY_GATEWAY))
+        .collect();
     let mut checks: Vec<InstallCheck> = ours(plan)
         .filter_map(|object| {
             let lost = lost_versions(definitions.get(&object.name)?, object);
@@ -68,7 +72,15 @@ fn is_ours(definition: &InstalledCrd) -> bool {
 /// Versions in which objects are stored, and which `object` doesn't have.
 pub(super) fn lost_versions(there: &InstalledCrd, object: &InstallObject) -> Vec<String> {
     let versions = object.content.pointer("/spec/versions").and_then(Value::as_array);
-    let known: Vec<&str> =
-        versions.into_iter().flatten().filter_map(|version| version.get("name").and_then(Value::as_str)).collect();
-    there.stored_versions.iter().filter(|stored| !known.contains(&stored.as_str())).cloned().collect()
+    let known: Vec<&str> = versions
+        .into_iter()
+        .flatten()
+        .filter_map(|version| version.get("name").and_then(Value::as_str))
+        .collect();
+    there
+        .stored_versions
+        .iter()
+        .filter(|stored| !known.contains(&stored.as_str()))
+        .cloned()
+        .collect()
 }

@@ -15,7 +15,10 @@ const NEEDED: &[&str] = &["gatewayclasses", "gateways"];
 
 pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let Some(definitions) = &facts.definitions else {
-        return vec![InstallCheck::unknown("whether Gateway API is installed", "you may not list CRDs")];
+        return vec![InstallCheck::unknown(
+            "whether Gateway API is installed",
+            "you may not list CRDs",
+        )];
     };
     let installed_crds: Vec<(&str, &InstalledCrd)> = definitions
         .iter()
@@ -24,7 +27,10 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
     let applied = plan.bundle.should_apply(!installed_crds.is_empty());
     if applied && facts.safe_upgrades && plan.bundle.channel() == Some(Channel::Experimental) {
         return vec![InstallCheck::failed(
-            format!("{} is rejected by the admission policy {SAFE_UPGRADES}", plan.bundle.description()),
+            format!(
+                "{} is rejected by the admission policy {SAFE_UPGRADES}",
+                plan.bundle.description()
+            ),
             format!(
                 "use the standard channel: --gateway-api-crds={}; or, to switch channels permanently, delete the \
                  policy: kubectl delete validatingadmissionpolicies,validatingadmissionpolicybindings {SAFE_UPGRADES}",
@@ -61,10 +67,18 @@ fn check_kept(installed_crds: &[(&str, &InstalledCrd)]) -> InstallCheck {
             ),
         );
     }
-    let read = ObjectKind::ALL.iter().map(|kind| kind.names()).filter(|names| names.group == GATEWAY_API);
-    let missing: Vec<&str> = read.filter(|names| !has(names.plural)).map(|names| names.kind).collect();
-    let oldest =
-        installed_crds.iter().filter_map(|(_, definition)| version(definition.bundle_version.as_deref()?)).min();
+    let read = ObjectKind::ALL
+        .iter()
+        .map(|kind| kind.names())
+        .filter(|names| names.group == GATEWAY_API);
+    let missing: Vec<&str> = read
+        .filter(|names| !has(names.plural))
+        .map(|names| names.kind)
+        .collect();
+    let oldest = installed_crds
+        .iter()
+        .filter_map(|(_, definition)| version(definition.bundle_version.as_deref()?))
+        .min();
     let upgrade = format!(
         "it will be kept; to upgrade it: --gateway-api-crds={}",
         GatewayApiCrds::release_url(channel(installed_crds))
@@ -84,8 +98,10 @@ fn check_kept(installed_crds: &[(&str, &InstalledCrd)]) -> InstallCheck {
 fn check_replaced(installed_crds: &[(&str, &InstalledCrd)], bundle: &GatewayApiCrds) -> Vec<InstallCheck> {
     let description = describe_installed(installed_crds);
     let mut checks = Vec::new();
-    let newest =
-        installed_crds.iter().filter_map(|(_, definition)| version(definition.bundle_version.as_deref()?)).max();
+    let newest = installed_crds
+        .iter()
+        .filter_map(|(_, definition)| version(definition.bundle_version.as_deref()?))
+        .max();
     if newest > bundle.version() && bundle.version().is_some() {
         checks.push(InstallCheck::failed(
             format!("{description}, newer than {}", bundle.description()),
@@ -93,7 +109,9 @@ fn check_replaced(installed_crds: &[(&str, &InstalledCrd)], bundle: &GatewayApiC
         ));
     }
     for object in bundle.definitions() {
-        let Some(definition) = installed_crds.iter().find(|(name, _)| object.name == format!("{name}.{GATEWAY_API}"))
+        let Some(definition) = installed_crds
+            .iter()
+            .find(|(name, _)| object.name == format!("{name}.{GATEWAY_API}"))
         else {
             continue;
         };
@@ -111,24 +129,48 @@ fn check_replaced(installed_crds: &[(&str, &InstalledCrd)], bundle: &GatewayApiC
         }
     }
     if checks.is_empty() {
-        checks.push(InstallCheck::passed(format!("{description} and will be replaced by {}", bundle.description())));
+        checks.push(InstallCheck::passed(format!(
+            "{description} and will be replaced by {}",
+            bundle.description()
+        )));
     }
     checks
 }
 
 /// The channel that is installed.
 fn channel(installed_crds: &[(&str, &InstalledCrd)]) -> Channel {
-    let is = |channel| installed_crds.iter().any(|(_, definition)| definition.channel.as_deref() == Some(channel));
-    if is("standard") && !is("experimental") { Channel::Standard } else { Channel::default() }
+    let is = |channel| {
+        installed_crds
+            .iter()
+            .any(|(_, definition)| definition.channel.as_deref() == Some(channel))
+    };
+    if is("standard") && !is("experimental") {
+        Channel::Standard
+    } else {
+        Channel::default()
+    }
 }
 
 /// `Gateway API 1.6.1 experimental is installed`.
 fn describe_installed(installed_crds: &[(&str, &InstalledCrd)]) -> String {
     let every = |of: fn(&InstalledCrd) -> Option<&String>| {
-        let all: BTreeSet<&str> =
-            installed_crds.iter().filter_map(|(_, definition)| of(definition)).map(String::as_str).collect();
-        all.into_iter().map(|text| text.trim_start_matches('v')).collect::<Vec<_>>().join(" and ")
+        let all: BTreeSet<&str> = installed_crds
+            .iter()
+            .filter_map(|(_, definition)| of(definition))
+            .map(String::as_str)
+            .collect();
+        all.into_iter()
+            .map(|text| text.trim_start_matches('v'))
+            .collect::<Vec<_>>()
+            .join(" and ")
     };
-    let description = format!("Gateway API {} {}", every(|d| d.bundle_version.as_ref()), every(|d| d.channel.as_ref()));
-    format!("{} is installed", description.split_whitespace().collect::<Vec<_>>().join(" "))
+    let description = format!(
+        "Gateway API {} {}",
+        every(|d| d.bundle_version.as_ref()),
+        every(|d| d.channel.as_ref())
+    );
+    format!(
+        "{} is installed",
+        description.split_whitespace().collect::<Vec<_>>().join(" ")
+    )
 }

@@ -20,31 +20,56 @@ struct Tool {
 const TOOLS: &[Tool] = &[
     Tool {
         name: "Flux",
-        keys: &[("helm.toolkit.fluxcd.io/name", "HelmRelease"), ("kustomize.toolkit.fluxcd.io/name", "Kustomization")],
+        keys: &[
+            ("helm.toolkit.fluxcd.io/name", "HelmRelease"),
+            ("kustomize.toolkit.fluxcd.io/name", "Kustomization"),
+        ],
         field_managers: &["helm-controller", "kustomize-controller"],
     },
     Tool {
         name: "Argo CD",
-        keys: &[("argocd.argoproj.io/tracking-id", "Application"), ("argocd.argoproj.io/instance", "Application")],
+        keys: &[
+            ("argocd.argoproj.io/tracking-id", "Application"),
+            ("argocd.argoproj.io/instance", "Application"),
+        ],
         field_managers: &["argocd-controller", "argocd-application-controller"],
     },
-    Tool { name: "Terraform", keys: &[], field_managers: &["terraform-provider-", "Terraform"] },
+    Tool {
+        name: "Terraform",
+        keys: &[],
+        field_managers: &["terraform-provider-", "Terraform"],
+    },
 ];
 
 /// The tool that manages an object, such as `Flux (HelmRelease eg)`.
 pub fn manager(object: &Value) -> Option<String> {
     let text = |map: &str, key: &str| object.get("metadata")?.get(map)?.get(key)?.as_str();
     let entries = object.pointer("/metadata/managedFields").and_then(Value::as_array);
-    let writers: Vec<&str> = entries.into_iter().flatten().filter_map(|it| it.get("manager")?.as_str()).collect();
-    let found = TOOLS.iter().find_map(|Tool { name, keys, field_managers }| {
-        let named = keys.iter().find_map(|(key, kind)| {
-            // Argo CD's tracking ID is the Application's name, a colon and the object's key.
-            let owner = text("labels", key).or_else(|| text("annotations", key))?.split(':').next()?;
-            Some(format!("{name} ({kind} {owner})"))
-        });
-        let wrote = writers.iter().any(|writer| field_managers.iter().any(|prefix| writer.starts_with(prefix)));
-        named.or_else(|| wrote.then(|| (*name).to_owned()))
-    });
+    let writers: Vec<&str> = entries
+        .into_iter()
+        .flatten()
+        .filter_map(|it| it.get("manager")?.as_str())
+        .collect();
+    let found = TOOLS.iter().find_map(
+        |Tool {
+             name,
+             keys,
+             field_managers,
+         }| {
+            let named = keys.iter().find_map(|(key, kind)| {
+                // Argo CD's tracking ID is the Application's name, a colon and the object's key.
+                let owner = text("labels", key)
+                    .or_else(|| text("annotations", key))?
+                    .split(':')
+                    .next()?;
+                Some(format!("{name} ({kind} {owner})"))
+            });
+            let wrote = writers
+                .iter()
+                .any(|writer| field_managers.iter().any(|prefix| writer.starts_with(prefix)));
+            named.or_else(|| wrote.then(|| (*name).to_owned()))
+        },
+    );
     // Helm's annotations stay after a take-over, but its label doesn't.
     let helm = (text("labels", MANAGED_BY) == Some("Helm")).then(|| {
         text("annotations", "meta.helm.sh/release-name")
@@ -55,7 +80,11 @@ pub fn manager(object: &Value) -> Option<String> {
 
 /// The Deployment of the control plane that runs now.
 fn deployment<'a>(facts: &'a ClusterState, plan: &InstallPlan<'_>) -> Option<&'a Value> {
-    facts.existing.get(&(InstallKind::Deployment, Some(plan.options.namespace.clone()), NAME.to_owned()))
+    facts.existing.get(&(
+        InstallKind::Deployment,
+        Some(plan.options.namespace.clone()),
+        NAME.to_owned(),
+    ))
 }
 
 /// Whether the agent's Helm chart installed the control plane that runs now.
@@ -65,7 +94,9 @@ pub(super) fn runs_chart(facts: &ClusterState, plan: &InstallPlan<'_>) -> bool {
 
 /// Warns if another tool manages the control plane.
 pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    let Some(tool) = deployment(facts, plan).and_then(manager) else { return Vec::new() };
+    let Some(tool) = deployment(facts, plan).and_then(manager) else {
+        return Vec::new();
+    };
     let instead = if runs_chart(facts, plan) {
         "change the values of the Helm chart instead, or remove the release from that tool"
     } else {
@@ -89,8 +120,14 @@ mod tests {
         let helm = json!({ MANAGED_BY: "Helm" });
         let wrote = |name: &str| json!({ "labels": helm, "managedFields": [{ "manager": name }] });
         for (metadata, tool) in [
-            (json!({ "labels": helm, "annotations": release }), Some("Helm (release eg)")),
-            (json!({ "labels": { MANAGED_BY: "kubectl-gateway" }, "annotations": release }), None),
+            (
+                json!({ "labels": helm, "annotations": release }),
+                Some("Helm (release eg)"),
+            ),
+            (
+                json!({ "labels": { MANAGED_BY: "kubectl-gateway" }, "annotations": release }),
+                None,
+            ),
             (
                 json!({ "labels": { MANAGED_BY: "Helm", "helm.toolkit.fluxcd.io/name": "eg" } }),
                 Some("Flux (HelmRelease eg)"),

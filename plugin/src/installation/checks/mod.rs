@@ -38,20 +38,36 @@ pub struct InstallCheck {
 
 impl InstallCheck {
     pub(crate) fn passed(text: impl Into<String>) -> Self {
-        Self { mark: Mark::Yes, text: text.into(), fix: None }
+        Self {
+            mark: Mark::Yes,
+            text: text.into(),
+            fix: None,
+        }
     }
 
     fn warning(text: impl Into<String>, fix: impl Into<String>) -> Self {
-        Self { mark: Mark::Warning, text: text.into(), fix: Some(fix.into()) }
+        Self {
+            mark: Mark::Warning,
+            text: text.into(),
+            fix: Some(fix.into()),
+        }
     }
 
     fn unknown(text: impl Into<String>, why: impl Into<String>) -> Self {
-        Self { mark: Mark::Unknown, text: format!("unknown {}", text.into()), fix: Some(why.into()) }
+        Self {
+            mark: Mark::Unknown,
+            text: format!("unknown {}", text.into()),
+            fix: Some(why.into()),
+        }
     }
 
     /// A failed check, which has to be fixed.
     pub(crate) fn failed(text: impl Into<String>, fix: impl Into<String>) -> Self {
-        Self { mark: Mark::No, text: text.into(), fix: Some(fix.into()) }
+        Self {
+            mark: Mark::No,
+            text: text.into(),
+            fix: Some(fix.into()),
+        }
     }
 }
 
@@ -122,7 +138,10 @@ pub fn health(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck>
     if let Some(check) = control_planes::envoy_gateway_without_agent(facts, plan) {
         return vec![check];
     }
-    let has_no_agent = facts.running.as_ref().is_some_and(|running| matches!(running.rollout, Ok(None)));
+    let has_no_agent = facts
+        .running
+        .as_ref()
+        .is_some_and(|running| matches!(running.rollout, Ok(None)));
     let checks = if has_no_agent { WITHOUT_AGENT } else { HEALTH };
     checks.iter().flat_map(|check| check(facts, plan)).collect()
 }
@@ -136,7 +155,11 @@ pub fn document(checks: &[InstallCheck], differences: &Differences) -> Installat
             Mark::Warning => CheckResultState::Doubtful,
             Mark::Unknown | Mark::NotReached => CheckResultState::Unknown,
         };
-        CheckResult { state, text: text.clone(), fix: fix.clone() }
+        CheckResult {
+            state,
+            text: text.clone(),
+            fix: fix.clone(),
+        }
     };
     let different = |Difference { closes, object, words }: &Difference| {
         let ObjectKey { namespace, name } = &object.key;
@@ -148,13 +171,22 @@ pub fn document(checks: &[InstallCheck], differences: &Differences) -> Installat
             generation: None,
             origin: None,
         };
-        MigrationDifference { object, closes: *closes, why: words.clone() }
+        MigrationDifference {
+            object,
+            closes: *closes,
+            why: words.clone(),
+        }
     };
     InstallationCheck {
         api_version: API_VERSION.to_owned(),
         kind: "InstallationCheck".to_owned(),
         checks: checks.iter().map(checked).collect(),
-        differences: differences.found.iter().chain(&differences.downgrades).map(different).collect(),
+        differences: differences
+            .found
+            .iter()
+            .chain(&differences.downgrades)
+            .map(different)
+            .collect(),
     }
 }
 
@@ -173,7 +205,11 @@ pub fn lines(checks: &[InstallCheck], style: &Style) -> String {
             None => text.clone(),
         };
         for (line, text) in wrap(&words, style.width.saturating_sub(4)).iter().enumerate() {
-            let lead = if line == 0 { format!("  {sign} ") } else { "    ".to_owned() };
+            let lead = if line == 0 {
+                format!("  {sign} ")
+            } else {
+                "    ".to_owned()
+            };
             lines.push_str(&format!("{lead}{text}\n"));
         }
     }

@@ -12,14 +12,16 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
             "OpenShift rejects pods with a fixed user ID unless a SecurityContextConstraint allows it",
             "set `fixedUser: false` in --values",
         )),
-        Platform::OpenShift => Some(InstallCheck::passed("OpenShift assigns the pods' user IDs (fixedUser: false)")),
+        Platform::OpenShift => Some(InstallCheck::passed(
+            "OpenShift assigns the pods' user IDs (fixedUser: false)",
+        )),
         Platform::GkeAutopilot if values.client_certificates == Some(true) => Some(InstallCheck::failed(
             "GKE Autopilot forbids the RoleBinding in kube-system that client certificates need",
             "set `clientCertificates: false` in --values",
         )),
-        Platform::GkeAutopilot => {
-            Some(InstallCheck::passed("GKE Autopilot: nothing is created in kube-system (clientCertificates: false)"))
-        }
+        Platform::GkeAutopilot => Some(InstallCheck::passed(
+            "GKE Autopilot: nothing is created in kube-system (clientCertificates: false)",
+        )),
     };
     let open = (facts.kubernetes_version.contains("-gke") && values.query_groups.is_none()).then(|| {
         InstallCheck::warning(

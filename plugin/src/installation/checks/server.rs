@@ -14,9 +14,10 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
             format!("can't parse the Kubernetes version `{server}`"),
             "make sure that it is 1.30 or newer",
         ),
-        Some(found) if found < OLDEST_KUBERNETES => {
-            InstallCheck::failed(format!("Kubernetes {server} is too old"), "Gateway API needs 1.30 or newer")
-        }
+        Some(found) if found < OLDEST_KUBERNETES => InstallCheck::failed(
+            format!("Kubernetes {server} is too old"),
+            "Gateway API needs 1.30 or newer",
+        ),
         Some(Version(1, minor, ..)) if (TESTED.0..=TESTED.1).contains(&minor) => {
             let count = plan.objects.len();
             let rights = if facts.denied.is_empty() && facts.running.is_none() {

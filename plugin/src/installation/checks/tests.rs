@@ -26,7 +26,10 @@ fn options() -> InstallOptions {
         instance: DEFAULT_INSTANCE.to_owned(),
         version: "v1.0.0".to_owned(),
         config: ConfigFile::default(),
-        values: Values { gateway_class: Some("eg".to_owned()), ..Values::default() },
+        values: Values {
+            gateway_class: Some("eg".to_owned()),
+            ..Values::default()
+        },
         autoscaled: false,
     }
 }
@@ -49,7 +52,10 @@ fn gateway_api(bundle: &str, kinds: &[&str]) -> BTreeMap<String, InstalledCrd> {
         stored_versions: vec!["v1".to_owned()],
         ..InstalledCrd::default()
     };
-    kinds.iter().map(|kind| (format!("{kind}.gateway.networking.k8s.io"), definition.clone())).collect()
+    kinds
+        .iter()
+        .map(|kind| (format!("{kind}.gateway.networking.k8s.io"), definition.clone()))
+        .collect()
 }
 
 const ALL: &[&str] = &[
@@ -81,9 +87,10 @@ fn check_lines(facts: &ClusterState, flags: PlanFlags) -> Vec<String> {
     options.values.namespace_mode = flags.mode;
     options.config = options.config.with_own_keys(&options.values);
     let objects = install::render(&options);
-    let bundle = flags
-        .bundle
-        .unwrap_or(GatewayApiCrds { source: CrdSource::Release(Channel::Experimental), objects: Vec::new() });
+    let bundle = flags.bundle.unwrap_or(GatewayApiCrds {
+        source: CrdSource::Release(Channel::Experimental),
+        objects: Vec::new(),
+    });
     let plan = InstallPlan {
         options: &options,
         objects: &objects,
@@ -94,7 +101,11 @@ fn check_lines(facts: &ClusterState, flags: PlanFlags) -> Vec<String> {
         accept_differences: flags.accept_differences,
         kept_image: flags.kept_image,
     };
-    let found = if facts.running.is_some() { health(facts, &plan) } else { preflight(facts, &plan) };
+    let found = if facts.running.is_some() {
+        health(facts, &plan)
+    } else {
+        preflight(facts, &plan)
+    };
     found
         .into_iter()
         .map(|InstallCheck { mark, text, fix }| {
@@ -105,7 +116,11 @@ fn check_lines(facts: &ClusterState, flags: PlanFlags) -> Vec<String> {
                 Mark::Unknown => "unknown",
                 other => panic!("{other:?}"),
             };
-            assert_eq!(mark == Mark::Yes, fix.is_none(), "whatever isn't good says what to do: {text}");
+            assert_eq!(
+                mark == Mark::Yes,
+                fix.is_none(),
+                "whatever isn't good says what to do: {text}"
+            );
             format!("{word}: {text}: {}", fix.unwrap_or_default())
         })
         .collect()
@@ -114,19 +129,32 @@ fn check_lines(facts: &ClusterState, flags: PlanFlags) -> Vec<String> {
 #[track_caller]
 fn assert_has_line(facts: &ClusterState, flags: PlanFlags, words: &str) {
     let output = check_lines(facts, flags);
-    assert!(output.iter().any(|line| line.starts_with(words)), "{words}\nnot in {output:#?}");
+    assert!(
+        output.iter().any(|line| line.starts_with(words)),
+        "{words}\nnot in {output:#?}"
+    );
 }
 
 #[test]
 fn preflight_passes_on_empty_cluster() {
     let output = check_lines(&empty_cluster(), PlanFlags::default());
     assert!(output.iter().all(|line| line.starts_with("good: ")), "{output:#?}");
-    assert!(output.iter().any(|line| line.contains("Kubernetes 1.34, you may create all")), "{output:#?}");
+    assert!(
+        output
+            .iter()
+            .any(|line| line.contains("Kubernetes 1.34, you may create all")),
+        "{output:#?}"
+    );
 }
 
 #[test]
 fn health_check_failures_are_listed_in_causal_order() {
-    let validity = |day: &str, ends| Ok(Some(Validity { day: day.to_owned(), ends }));
+    let validity = |day: &str, ends| {
+        Ok(Some(Validity {
+            day: day.to_owned(),
+            ends,
+        }))
+    };
     let proxy = |state: &str| json!({"gateways": ["infra/edge"], "name": "envoy-1", "state": state, "why": "rejected"});
     let list = |items: Vec<serde_json::Value>| {
         serde_json::from_value(json!({"apiVersion": "v", "kind": "ProxyList", "items": items})).unwrap()
@@ -149,42 +177,94 @@ fn health_check_failures_are_listed_in_causal_order() {
     };
     let there = |running| {
         let objects = install::render(&options());
-        let there =
-            objects.iter().map(|object| (key(object), json!({"webhooks": [{"clientConfig": {"caBundle": "x"}}]})));
+        let there = objects
+            .iter()
+            .map(|object| (key(object), json!({"webhooks": [{"clientConfig": {"caBundle": "x"}}]})));
         let definitions = Some(gateway_api("v1.6.1", ALL));
-        ClusterState { existing: there.collect(), definitions, running: Some(running), ..empty_cluster() }
+        ClusterState {
+            existing: there.collect(),
+            definitions,
+            running: Some(running),
+            ..empty_cluster()
+        }
     };
     let well = check_lines(&there(running.clone()), PlanFlags::default());
     assert!(well.iter().all(|line| line.starts_with("good: ")), "{well:#?}");
-    assert!(well.contains(&"good: certificates are valid until 2031-11-27: ".to_owned()), "{well:#?}");
+    assert!(
+        well.contains(&"good: certificates are valid until 2031-11-27: ".to_owned()),
+        "{well:#?}"
+    );
 
-    let leader = Ok(Some(Leader { is_gone: true, ..running.leader.clone().unwrap().unwrap() }));
-    let gone = there(InstallationHealth { leader, ..running.clone() });
-    assert_has_line(&gone, PlanFlags::default(), "doubtful: the Lease's holder, pod envoy-gateway-x, is gone");
+    let leader = Ok(Some(Leader {
+        is_gone: true,
+        ..running.leader.clone().unwrap().unwrap()
+    }));
+    let gone = there(InstallationHealth {
+        leader,
+        ..running.clone()
+    });
+    assert_has_line(
+        &gone,
+        PlanFlags::default(),
+        "doubtful: the Lease's holder, pod envoy-gateway-x, is gone",
+    );
 
-    let silent = InstallationHealth { agent_version: Err("no answer".to_owned()), ..running.clone() };
+    let silent = InstallationHealth {
+        agent_version: Err("no answer".to_owned()),
+        ..running.clone()
+    };
     let with_deployment = |chart: &str| {
         let labels = json!({MANAGED_BY: "Helm", "helm.sh/chart": chart, install::VERSION: "v1.9.0"});
         let mut facts = there(silent.clone());
-        let deployment = (InstallKind::Deployment, Some(NAMESPACE.to_owned()), install::NAME.to_owned());
-        facts.existing.insert(deployment, json!({"metadata": {"namespace": "eg", "labels": labels}}));
+        let deployment = (
+            InstallKind::Deployment,
+            Some(NAMESPACE.to_owned()),
+            install::NAME.to_owned(),
+        );
+        facts
+            .existing
+            .insert(deployment, json!({"metadata": {"namespace": "eg", "labels": labels}}));
         facts
     };
-    let theirs = ["bad: Envoy Gateway v1.9.0 runs in namespace eg, and no agent is installed: to migrate, see \
-                   docs/getting-started/migrating.md"];
-    assert_eq!(check_lines(&with_deployment("gateway-helm-v1.9.0"), PlanFlags::default()), theirs);
-    assert_has_line(&with_deployment("gateway-agent-1.0.0"), PlanFlags::default(), "bad: the agent doesn't respond");
-    let mut absent =
-        ClusterState { existing: BTreeMap::new(), ..there(InstallationHealth { rollout: Ok(None), ..silent }) };
+    let theirs = [
+        "bad: Envoy Gateway v1.9.0 runs in namespace eg, and no agent is installed: to migrate, see \
+                   docs/getting-started/migrating.md",
+    ];
+    assert_eq!(
+        check_lines(&with_deployment("gateway-helm-v1.9.0"), PlanFlags::default()),
+        theirs
+    );
+    assert_has_line(
+        &with_deployment("gateway-agent-1.0.0"),
+        PlanFlags::default(),
+        "bad: the agent doesn't respond",
+    );
+    let mut absent = ClusterState {
+        existing: BTreeMap::new(),
+        ..there(InstallationHealth {
+            rollout: Ok(None),
+            ..silent
+        })
+    };
     let lines = check_lines(&absent, PlanFlags::default());
-    assert!(lines.last().unwrap().starts_with("bad: no agent is") && !lines.concat().contains("upgrade"), "{lines:#?}");
+    assert!(
+        lines.last().unwrap().starts_with("bad: no agent is") && !lines.concat().contains("upgrade"),
+        "{lines:#?}"
+    );
     let image = "mirror:5000/envoyproxy/gateway:v1.9.0".to_owned();
-    absent.control_planes = Some(vec![ControlPlane { namespace: "eg".to_owned(), image, ..ControlPlane::default() }]);
+    absent.control_planes = Some(vec![ControlPlane {
+        namespace: "eg".to_owned(),
+        image,
+        ..ControlPlane::default()
+    }]);
     assert_eq!(check_lines(&absent, PlanFlags::default()), theirs);
 
     let ill = InstallationHealth {
         rollout: Ok(Some(RolloutProgress::Waiting("0 of 1 replicas ready".to_owned()))),
-        leader: Ok(Some(Leader { renewed: 100, ..running.leader.clone().unwrap().unwrap() })),
+        leader: Ok(Some(Leader {
+            renewed: 100,
+            ..running.leader.clone().unwrap().unwrap()
+        })),
         certificates: vec![("envoy", validity("2026-01-01", 500)), ("envoy-rate-limit", Ok(None))],
         agent_version: Err("no answer".to_owned()),
         proxies: Ok(list(vec![proxy("rejecting")])),
@@ -193,8 +273,10 @@ fn health_check_failures_are_listed_in_causal_order() {
     let mut ill = there(ill);
     ill.existing.retain(|(kind, ..), _| *kind != InstallKind::Deployment);
     ill.existing.retain(|(kind, ..), _| *kind != InstallKind::ClusterRole);
-    let bad: Vec<String> =
-        check_lines(&ill, PlanFlags::default()).into_iter().filter(|line| line.starts_with("bad: ")).collect();
+    let bad: Vec<String> = check_lines(&ill, PlanFlags::default())
+        .into_iter()
+        .filter(|line| line.starts_with("bad: "))
+        .collect();
     let begins = [
         "bad: the agent lacks RBAC permissions (missing ClusterRole",
         "bad: the agent isn't ready: 0 of 1",
@@ -205,35 +287,61 @@ fn health_check_failures_are_listed_in_causal_order() {
         "bad: proxy envoy-1 of Gateway infra/edge: rejected: kubectl gateway explain gateway/edge -n infra",
     ];
     assert_eq!(bad.len(), begins.len(), "{bad:#?}");
-    bad.iter().zip(begins).for_each(|(line, begin)| assert!(line.starts_with(begin), "{begin}\nnot in {line}"));
+    bad.iter()
+        .zip(begins)
+        .for_each(|(line, begin)| assert!(line.starts_with(begin), "{begin}\nnot in {line}"));
 }
 
 #[test]
 fn old_kubernetes_fails_preflight_and_untested_version_warns() {
-    let server = |version: &str| ClusterState { kubernetes_version: version.to_owned(), ..empty_cluster() };
-    assert_has_line(&server("v1.28.3"), PlanFlags::default(), "bad: Kubernetes 1.28.3 is too old");
+    let server = |version: &str| ClusterState {
+        kubernetes_version: version.to_owned(),
+        ..empty_cluster()
+    };
+    assert_has_line(
+        &server("v1.28.3"),
+        PlanFlags::default(),
+        "bad: Kubernetes 1.28.3 is too old",
+    );
     assert_has_line(&server("v1.31.0"), PlanFlags::default(), "doubtful: Kubernetes 1.31.0");
     assert_has_line(&server("v1.40.0"), PlanFlags::default(), "doubtful: Kubernetes 1.40.0");
-    assert_has_line(&server("dev"), PlanFlags::default(), "doubtful: can't parse the Kubernetes version `dev`");
+    assert_has_line(
+        &server("dev"),
+        PlanFlags::default(),
+        "doubtful: can't parse the Kubernetes version `dev`",
+    );
 }
 
 #[test]
 fn missing_permissions_are_reported_by_resource_and_namespace() {
-    let right =
-        |verb| RequiredPermission { verb, group: "apps", resource: "deployments", namespace: Some("gw".to_owned()) };
-    let facts = ClusterState { denied: vec![right("create"), right("patch")], ..empty_cluster() };
+    let right = |verb| RequiredPermission {
+        verb,
+        group: "apps",
+        resource: "deployments",
+        namespace: Some("gw".to_owned()),
+    };
+    let facts = ClusterState {
+        denied: vec![right("create"), right("patch")],
+        ..empty_cluster()
+    };
     assert_has_line(
         &facts,
         PlanFlags::default(),
         "bad: you may not create, patch deployments.apps in namespace gw: ask a cluster administrator",
     );
     assert_has_line(
-        &ClusterState { definitions: None, ..empty_cluster() },
+        &ClusterState {
+            definitions: None,
+            ..empty_cluster()
+        },
         PlanFlags::default(),
         "unknown: unknown whether Gateway API is installed",
     );
     assert_has_line(
-        &ClusterState { may_escalate: false, ..empty_cluster() },
+        &ClusterState {
+            may_escalate: false,
+            ..empty_cluster()
+        },
         PlanFlags::default(),
         "doubtful: you can only create roles with RBAC permissions",
     );
@@ -241,7 +349,10 @@ fn missing_permissions_are_reported_by_resource_and_namespace() {
 
 #[test]
 fn installed_gateway_api_is_checked_for_version_and_missing_kinds() {
-    let with = |definitions| ClusterState { definitions: Some(definitions), ..empty_cluster() };
+    let with = |definitions| ClusterState {
+        definitions: Some(definitions),
+        ..empty_cluster()
+    };
     assert_has_line(
         &with(gateway_api("v1.6.1", ALL)),
         PlanFlags::default(),
@@ -257,7 +368,11 @@ fn installed_gateway_api_is_checked_for_version_and_missing_kinds() {
         PlanFlags::default(),
         "doubtful: Gateway API 1.5.1 standard is installed, older",
     );
-    let some: Vec<&str> = ALL.iter().copied().filter(|kind| !["tcproutes", "udproutes"].contains(kind)).collect();
+    let some: Vec<&str> = ALL
+        .iter()
+        .copied()
+        .filter(|kind| !["tcproutes", "udproutes"].contains(kind))
+        .collect();
     assert_has_line(
         &with(gateway_api("v1.5.1", &some)),
         PlanFlags::default(),
@@ -268,10 +383,16 @@ fn installed_gateway_api_is_checked_for_version_and_missing_kinds() {
         PlanFlags::default(),
         "bad: Gateway API 1.5.1 standard is installed, but without gatewayclasses",
     );
-    let none = GatewayApiCrds { source: CrdSource::None, objects: Vec::new() };
+    let none = GatewayApiCrds {
+        source: CrdSource::None,
+        objects: Vec::new(),
+    };
     assert_has_line(
         &empty_cluster(),
-        PlanFlags { bundle: Some(none), ..PlanFlags::default() },
+        PlanFlags {
+            bundle: Some(none),
+            ..PlanFlags::default()
+        },
         "bad: Gateway API is not installed, and --gateway-api-crds=none",
     );
 }
@@ -289,10 +410,20 @@ fn crd_file_may_not_downgrade_or_drop_stored_versions() {
             "spec": { "versions": [{ "name": "v1" }] },
         }),
     );
-    let named =
-        || Some(GatewayApiCrds { source: CrdSource::File("crds.yaml".to_owned()), objects: vec![definition.clone()] });
-    let with = |definitions| ClusterState { definitions: Some(definitions), ..empty_cluster() };
-    let flags = || PlanFlags { bundle: named(), ..PlanFlags::default() };
+    let named = || {
+        Some(GatewayApiCrds {
+            source: CrdSource::File("crds.yaml".to_owned()),
+            objects: vec![definition.clone()],
+        })
+    };
+    let with = |definitions| ClusterState {
+        definitions: Some(definitions),
+        ..empty_cluster()
+    };
+    let flags = || PlanFlags {
+        bundle: named(),
+        ..PlanFlags::default()
+    };
     assert_has_line(
         &with(gateway_api("v1.7.0", ALL)),
         flags(),
@@ -304,9 +435,14 @@ fn crd_file_may_not_downgrade_or_drop_stored_versions() {
         "good: Gateway API 1.5.0 standard is installed and will be replaced by 1.6.1",
     );
     let mut old = gateway_api("v1.5.0", ALL);
-    old.get_mut("gateways.gateway.networking.k8s.io").unwrap().stored_versions =
-        vec!["v1alpha2".to_owned(), "v1".to_owned()];
-    assert_has_line(&with(old), flags(), "bad: objects of gateways.gateway.networking.k8s.io are stored as v1alpha2");
+    old.get_mut("gateways.gateway.networking.k8s.io")
+        .unwrap()
+        .stored_versions = vec!["v1alpha2".to_owned(), "v1".to_owned()];
+    assert_has_line(
+        &with(old),
+        flags(),
+        "bad: objects of gateways.gateway.networking.k8s.io are stored as v1alpha2",
+    );
 }
 
 #[test]
@@ -318,15 +454,27 @@ fn foreign_envoy_gateway_crds_warn_and_newer_own_crds_fail() {
     };
     let with = |one: InstalledCrd| {
         let name = "backends.gateway.envoyproxy.io".to_owned();
-        ClusterState { definitions: Some(BTreeMap::from([(name, one)])), ..empty_cluster() }
+        ClusterState {
+            definitions: Some(BTreeMap::from([(name, one)])),
+            ..empty_cluster()
+        }
     };
     assert_has_line(
         &with(definition(None, None)),
         PlanFlags::default(),
         "doubtful: 1 gateway.envoyproxy.io CRDs are not managed by kubectl gateway",
     );
-    let replaced = check_lines(&with(definition(None, None)), PlanFlags { replace_crds: true, ..PlanFlags::default() });
-    assert!(!replaced.iter().any(|line| line.contains("not managed by")), "{replaced:#?}");
+    let replaced = check_lines(
+        &with(definition(None, None)),
+        PlanFlags {
+            replace_crds: true,
+            ..PlanFlags::default()
+        },
+    );
+    assert!(
+        !replaced.iter().any(|line| line.contains("not managed by")),
+        "{replaced:#?}"
+    );
     assert_has_line(
         &with(definition(Some(MANAGER), Some("v1.1.0"))),
         PlanFlags::default(),
@@ -347,7 +495,10 @@ fn plane(namespace: &str, managed_by: &str, version: Option<&str>) -> ControlPla
 
 #[test]
 fn controller_name_used_in_other_namespace_fails_preflight() {
-    let with = |planes| ClusterState { control_planes: Some(planes), ..empty_cluster() };
+    let with = |planes| ClusterState {
+        control_planes: Some(planes),
+        ..empty_cluster()
+    };
     assert_has_line(
         &with(vec![plane("other", "Helm", Some("v1.9.0"))]),
         PlanFlags::default(),
@@ -355,9 +506,16 @@ fn controller_name_used_in_other_namespace_fails_preflight() {
     );
     let mut differs = plane("other", "Helm", None);
     differs.controller_name = Some("example.com/other".to_owned());
-    assert_has_line(&with(vec![differs]), PlanFlags::default(), "good: no other controller uses the name");
     assert_has_line(
-        &ClusterState { control_planes: None, ..empty_cluster() },
+        &with(vec![differs]),
+        PlanFlags::default(),
+        "good: no other controller uses the name",
+    );
+    assert_has_line(
+        &ClusterState {
+            control_planes: None,
+            ..empty_cluster()
+        },
         PlanFlags::default(),
         "doubtful: you may not list Deployments",
     );
@@ -367,7 +525,10 @@ fn controller_name_used_in_other_namespace_fails_preflight() {
         accepted: true,
     };
     assert_has_line(
-        &ClusterState { classes: vec![class], ..empty_cluster() },
+        &ClusterState {
+            classes: vec![class],
+            ..empty_cluster()
+        },
         PlanFlags::default(),
         "doubtful: GatewayClass eg was accepted by",
     );
@@ -375,18 +536,40 @@ fn controller_name_used_in_other_namespace_fails_preflight() {
 
 #[test]
 fn envoy_gateway_is_replaced_only_with_take_over_and_supported_version() {
-    let with = |plane| ClusterState { control_planes: Some(vec![plane]), ..empty_cluster() };
-    let take_over = || PlanFlags { take_over: true, ..PlanFlags::default() };
+    let with = |plane| ClusterState {
+        control_planes: Some(vec![plane]),
+        ..empty_cluster()
+    };
+    let take_over = || PlanFlags {
+        take_over: true,
+        ..PlanFlags::default()
+    };
     let helm = |version| with(plane(NAMESPACE, "Helm", version));
-    assert_has_line(&helm(Some("v1.9.0")), PlanFlags::default(), "bad: Envoy Gateway v1.9.0 (docker.io");
-    assert_has_line(&helm(Some("v1.9.2")), take_over(), "good: Envoy Gateway v1.9.2 will be replaced");
-    assert_has_line(&helm(Some("v1.10.0")), take_over(), "good: Envoy Gateway v1.10.0 will be replaced");
+    assert_has_line(
+        &helm(Some("v1.9.0")),
+        PlanFlags::default(),
+        "bad: Envoy Gateway v1.9.0 (docker.io",
+    );
+    assert_has_line(
+        &helm(Some("v1.9.2")),
+        take_over(),
+        "good: Envoy Gateway v1.9.2 will be replaced",
+    );
+    assert_has_line(
+        &helm(Some("v1.10.0")),
+        take_over(),
+        "good: Envoy Gateway v1.10.0 will be replaced",
+    );
     assert_has_line(
         &helm(Some("v1.11.0")),
         take_over(),
         "bad: Envoy Gateway v1.11.0 is running, but only 1.9 and 1.10",
     );
-    assert_has_line(&helm(Some("v1.7.0")), take_over(), "bad: Envoy Gateway v1.7.0 is running, but only 1.9");
+    assert_has_line(
+        &helm(Some("v1.7.0")),
+        take_over(),
+        "bad: Envoy Gateway v1.7.0 is running, but only 1.9",
+    );
     assert_has_line(
         &helm(None),
         take_over(),
@@ -399,7 +582,11 @@ fn envoy_gateway_is_replaced_only_with_take_over_and_supported_version() {
         take_over(),
         "bad: the selector of the Envoy Gateway Deployment has a label that the agent doesn't set: team",
     );
-    assert_has_line(&empty_cluster(), take_over(), "bad: there is no Envoy Gateway to take over");
+    assert_has_line(
+        &empty_cluster(),
+        take_over(),
+        "bad: there is no Envoy Gateway to take over",
+    );
 }
 
 #[test]
@@ -408,7 +595,11 @@ fn older_agent_needs_upgrade_and_newer_agent_is_not_downgraded() {
         control_planes: Some(vec![plane(NAMESPACE, MANAGER, Some(version))]),
         ..empty_cluster()
     };
-    assert_has_line(&with("v1.0.0"), PlanFlags::default(), "good: agent v1.0.0 is already installed");
+    assert_has_line(
+        &with("v1.0.0"),
+        PlanFlags::default(),
+        "good: agent v1.0.0 is already installed",
+    );
     assert_has_line(
         &with("v0.9.0"),
         PlanFlags::default(),
@@ -416,12 +607,18 @@ fn older_agent_needs_upgrade_and_newer_agent_is_not_downgraded() {
     );
     assert_has_line(
         &with("v0.9.0"),
-        PlanFlags { upgrade: true, ..PlanFlags::default() },
+        PlanFlags {
+            upgrade: true,
+            ..PlanFlags::default()
+        },
         "good: agent v0.9.0 is already installed",
     );
     assert_has_line(
         &with("v1.1.0"),
-        PlanFlags { upgrade: true, ..PlanFlags::default() },
+        PlanFlags {
+            upgrade: true,
+            ..PlanFlags::default()
+        },
         "bad: the installed agent v1.1.0 is newer than the plugin",
     );
 }
@@ -431,7 +628,10 @@ fn agent_installed_by_helm_chart_is_adopted_with_warning() {
     let existing = |chart: &str| {
         let labels = json!({ MANAGED_BY: "Helm", "helm.sh/chart": chart, install::VERSION: "v1.0.0" });
         let live = json!({ "metadata": { "labels": labels, "annotations": { "meta.helm.sh/release-name": "eg" } } });
-        let existing = install::render(&options()).iter().map(|object| (key(object), live.clone())).collect();
+        let existing = install::render(&options())
+            .iter()
+            .map(|object| (key(object), live.clone()))
+            .collect();
         ClusterState {
             existing,
             control_planes: Some(vec![plane(NAMESPACE, "Helm", Some("v1.0.0"))]),
@@ -441,25 +641,41 @@ fn agent_installed_by_helm_chart_is_adopted_with_warning() {
     let warning = "doubtful: Helm (release eg) manages Deployment envoy-gateway, and can revert these changes: ";
     for flags in [
         PlanFlags::default(),
-        PlanFlags { upgrade: true, ..PlanFlags::default() },
-        PlanFlags { take_over: true, ..PlanFlags::default() },
+        PlanFlags {
+            upgrade: true,
+            ..PlanFlags::default()
+        },
+        PlanFlags {
+            take_over: true,
+            ..PlanFlags::default()
+        },
     ] {
         let output = check_lines(&existing("gateway-agent-1.0.0"), flags);
         assert!(!output.iter().any(|line| line.starts_with("bad: ")), "{output:#?}");
         assert!(output.iter().any(|line| line.starts_with(warning)), "{output:#?}");
     }
-    let take_over = PlanFlags { take_over: true, ..PlanFlags::default() };
+    let take_over = PlanFlags {
+        take_over: true,
+        ..PlanFlags::default()
+    };
     assert_has_line(
         &existing("gateway-helm-v1.9.0"),
         take_over,
         &format!("{warning}switch that tool to the agent's Helm chart"),
     );
-    assert_has_line(&existing("gateway-helm-v1.9.0"), PlanFlags::default(), "bad: Envoy Gateway v1.0.0");
+    assert_has_line(
+        &existing("gateway-helm-v1.9.0"),
+        PlanFlags::default(),
+        "bad: Envoy Gateway v1.0.0",
+    );
 }
 
 #[test]
 fn name_conflict_with_unmanaged_object_fails_preflight() {
-    let service = install::render(&options()).into_iter().find(|object| object.kind == InstallKind::Service).unwrap();
+    let service = install::render(&options())
+        .into_iter()
+        .find(|object| object.kind == InstallKind::Service)
+        .unwrap();
     let mut facts = empty_cluster();
     let there = json!({ "metadata": { "labels": { "app.kubernetes.io/managed-by": "Helm" } } });
     facts.existing.insert(key(&service), there);
@@ -468,11 +684,27 @@ fn name_conflict_with_unmanaged_object_fails_preflight() {
         PlanFlags::default(),
         "bad: Service envoy-gateway-system/envoy-gateway is not managed by kubectl gateway",
     );
-    let output = check_lines(&facts, PlanFlags { take_over: true, ..PlanFlags::default() });
-    assert!(!output.iter().any(|line| line.contains("not managed by")), "{output:#?}");
-    let class = InstalledClass { name: "eg".to_owned(), controller_name: "example.com/x".to_owned(), accepted: false };
+    let output = check_lines(
+        &facts,
+        PlanFlags {
+            take_over: true,
+            ..PlanFlags::default()
+        },
+    );
+    assert!(
+        !output.iter().any(|line| line.contains("not managed by")),
+        "{output:#?}"
+    );
+    let class = InstalledClass {
+        name: "eg".to_owned(),
+        controller_name: "example.com/x".to_owned(),
+        accepted: false,
+    };
     assert_has_line(
-        &ClusterState { classes: vec![class], ..empty_cluster() },
+        &ClusterState {
+            classes: vec![class],
+            ..empty_cluster()
+        },
         PlanFlags::default(),
         "bad: GatewayClass eg belongs to controller example.com/x",
     );
@@ -481,41 +713,88 @@ fn name_conflict_with_unmanaged_object_fails_preflight() {
 #[test]
 fn namespace_mode_change_warns_about_existing_proxies() {
     let there = |mode| {
-        let config = ConfigFile::default().with_own_keys(&Values { namespace_mode: Some(mode), ..Values::default() });
+        let config = ConfigFile::default().with_own_keys(&Values {
+            namespace_mode: Some(mode),
+            ..Values::default()
+        });
         let config_map =
             json!({ "metadata": { "labels": { MANAGED_BY: MANAGER } }, "data": { CONFIG_KEY: config.text } });
-        let key = (InstallKind::ConfigMap, Some(NAMESPACE.to_owned()), CONFIG_MAP.to_owned());
-        ClusterState { existing: BTreeMap::from([(key, config_map)]), ..empty_cluster() }
+        let key = (
+            InstallKind::ConfigMap,
+            Some(NAMESPACE.to_owned()),
+            CONFIG_MAP.to_owned(),
+        );
+        ClusterState {
+            existing: BTreeMap::from([(key, config_map)]),
+            ..empty_cluster()
+        }
     };
     let (beside, together) = (NamespaceMode::GatewayNamespace, NamespaceMode::ControllerNamespace);
-    let asking = |mode| PlanFlags { mode: Some(mode), ..PlanFlags::default() };
+    let asking = |mode| PlanFlags {
+        mode: Some(mode),
+        ..PlanFlags::default()
+    };
     assert_has_line(
         &there(beside),
         asking(together),
         "doubtful: the agent can no longer manage the proxies in the namespaces of their Gateways",
     );
-    assert_has_line(&there(together), asking(beside), "doubtful: proxies move to the namespaces");
-    for (facts, mode) in [(empty_cluster(), beside), (there(beside), beside), (there(together), together)] {
-        assert!(!check_lines(&facts, asking(mode)).iter().any(|line| line.contains("proxies")), "{mode:?}");
+    assert_has_line(
+        &there(together),
+        asking(beside),
+        "doubtful: proxies move to the namespaces",
+    );
+    for (facts, mode) in [
+        (empty_cluster(), beside),
+        (there(beside), beside),
+        (there(together), together),
+    ] {
+        assert!(
+            !check_lines(&facts, asking(mode))
+                .iter()
+                .any(|line| line.contains("proxies")),
+            "{mode:?}"
+        );
     }
 }
 
 #[test]
 fn image_override_from_older_version_fails_upgrade_preflight() {
-    let deployment =
-        install::render(&options()).into_iter().find(|object| object.kind == InstallKind::Deployment).unwrap();
+    let deployment = install::render(&options())
+        .into_iter()
+        .find(|object| object.kind == InstallKind::Deployment)
+        .unwrap();
     let with = |version: &str| {
         let labels = json!({ MANAGED_BY: MANAGER, install::VERSION: version });
         let there = json!({ "metadata": { "namespace": NAMESPACE, "labels": labels } });
-        ClusterState { existing: BTreeMap::from([(key(&deployment), there)]), ..empty_cluster() }
+        ClusterState {
+            existing: BTreeMap::from([(key(&deployment), there)]),
+            ..empty_cluster()
+        }
     };
-    let flags = || PlanFlags { kept_image: Some("reg.example/a:v0.9.0"), upgrade: true, ..PlanFlags::default() };
-    assert_has_line(&with("v0.9.0"), flags(), "bad: image reg.example/a:v0.9.0 was set for v0.9.0");
+    let flags = || PlanFlags {
+        kept_image: Some("reg.example/a:v0.9.0"),
+        upgrade: true,
+        ..PlanFlags::default()
+    };
+    assert_has_line(
+        &with("v0.9.0"),
+        flags(),
+        "bad: image reg.example/a:v0.9.0 was set for v0.9.0",
+    );
     assert!(
-        !check_lines(&with("v1.0.0"), flags()).iter().any(|line| line.contains("reg.example")),
+        !check_lines(&with("v1.0.0"), flags())
+            .iter()
+            .any(|line| line.contains("reg.example")),
         "it is the same version"
     );
-    let named = check_lines(&with("v0.9.0"), PlanFlags { upgrade: true, ..PlanFlags::default() });
+    let named = check_lines(
+        &with("v0.9.0"),
+        PlanFlags {
+            upgrade: true,
+            ..PlanFlags::default()
+        },
+    );
     assert!(!named.iter().any(|line| line.contains("was set for")), "{named:#?}");
 }
 
@@ -541,20 +820,32 @@ fn missing_or_terminating_namespace_fails_preflight() {
         "bad: namespace envoy-gateway-system is being deleted",
     );
     let made = check_lines(&with(NAMESPACE, NamespaceProblem::Absent), PlanFlags::default());
-    assert!(!made.iter().any(|line| line.contains("namespace")), "it will be made: {made:#?}");
+    assert!(
+        !made.iter().any(|line| line.contains("namespace")),
+        "it will be made: {made:#?}"
+    );
 }
 
 #[test]
 fn hint_names_installed_channel_and_safe_upgrades_blocks_experimental() {
     let facts = |channel: &str| {
         let mut definitions = gateway_api("v1.5.1", ALL);
-        definitions.values_mut().for_each(|definition| definition.channel = Some(channel.to_owned()));
-        ClusterState { definitions: Some(definitions), safe_upgrades: channel == "standard", ..empty_cluster() }
+        definitions
+            .values_mut()
+            .for_each(|definition| definition.channel = Some(channel.to_owned()));
+        ClusterState {
+            definitions: Some(definitions),
+            safe_upgrades: channel == "standard",
+            ..empty_cluster()
+        }
     };
     for channel in ["standard", "experimental"] {
         let output = check_lines(&facts(channel), PlanFlags::default());
         let url = format!("/{channel}-install.yaml");
-        assert!(output.iter().any(|line| line.contains("older") && line.contains(&url)), "{output:#?}");
+        assert!(
+            output.iter().any(|line| line.contains("older") && line.contains(&url)),
+            "{output:#?}"
+        );
     }
     let definition = json!({
         "metadata": {
@@ -566,10 +857,21 @@ fn hint_names_installed_channel_and_safe_upgrades_blocks_experimental() {
         },
         "spec": { "versions": [{ "name": "v1" }] },
     });
-    let definition = InstallObject::new(InstallStep::Definitions, InstallKind::CustomResourceDefinition, definition);
-    let named =
-        || Some(GatewayApiCrds { source: CrdSource::File("crds.yaml".to_owned()), objects: vec![definition.clone()] });
-    let flags = || PlanFlags { bundle: named(), ..PlanFlags::default() };
+    let definition = InstallObject::new(
+        InstallStep::Definitions,
+        InstallKind::CustomResourceDefinition,
+        definition,
+    );
+    let named = || {
+        Some(GatewayApiCrds {
+            source: CrdSource::File("crds.yaml".to_owned()),
+            objects: vec![definition.clone()],
+        })
+    };
+    let flags = || PlanFlags {
+        bundle: named(),
+        ..PlanFlags::default()
+    };
     assert_has_line(
         &facts("standard"),
         flags(),
@@ -589,9 +891,16 @@ fn object_that_would_fail_closed_requires_accept_differences() {
     use gateway_shared::translate::status::differences::Difference;
     use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
 
-    let object = StatusSubject::new(StatusSubjectKind::Raw(RawKind::SecurityPolicy), ObjectKey::new("shop", "keys"));
+    let object = StatusSubject::new(
+        StatusSubjectKind::Raw(RawKind::SecurityPolicy),
+        ObjectKey::new("shop", "keys"),
+    );
     let mut facts = empty_cluster();
-    facts.differences.found.push(Difference { closes: true, object, words: "spec.jwt: not enforced yet".to_owned() });
+    facts.differences.found.push(Difference {
+        closes: true,
+        object,
+        words: "spec.jwt: not enforced yet".to_owned(),
+    });
     assert_has_line(
         &facts,
         PlanFlags::default(),
@@ -599,7 +908,10 @@ fn object_that_would_fail_closed_requires_accept_differences() {
     );
     assert_has_line(
         &facts,
-        PlanFlags { accept_differences: true, ..PlanFlags::default() },
+        PlanFlags {
+            accept_differences: true,
+            ..PlanFlags::default()
+        },
         "doubtful: SecurityPolicy shop/keys would fail closed",
     );
     facts.differences.unlisted.push("securitypolicies");
@@ -621,7 +933,10 @@ fn object_that_would_fail_closed_requires_accept_differences() {
             "why": "spec.jwt: not enforced yet",
         }],
     });
-    assert_eq!(serde_json::to_value(document(&checks, &facts.differences)).unwrap(), output);
+    assert_eq!(
+        serde_json::to_value(document(&checks, &facts.differences)).unwrap(),
+        output
+    );
 }
 
 #[test]
@@ -632,7 +947,10 @@ fn check_output_matches_snapshots() {
             "no agent leads",
             "the Lease was last renewed 5 minutes ago; see the log of Deployment envoy-gateway",
         ),
-        InstallCheck::warning("the proxies' certificate ends in 9 days", "kubectl gateway upgrade renews it"),
+        InstallCheck::warning(
+            "the proxies' certificate ends in 9 days",
+            "kubectl gateway upgrade renews it",
+        ),
         InstallCheck::unknown("whether proxies are connected", "the agent doesn't answer"),
     ];
     crate::render::snapshots::check("check", |style| lines(&checks, style));

@@ -11,11 +11,16 @@ use gateway_shared::reports::shell::ShellCommand;
 /// Checks for an image override left over from another version.
 pub(super) fn image(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let namespace = &plan.options.namespace;
-    let there = facts.existing.get(&(InstallKind::Deployment, Some(namespace.clone()), NAME.to_owned()));
+    let there = facts
+        .existing
+        .get(&(InstallKind::Deployment, Some(namespace.clone()), NAME.to_owned()));
     let version = there.and_then(|there| ControlPlane::of(there).version);
     match (plan.kept_image, version) {
         (Some(image), Some(version)) if version != plan.options.version => vec![InstallCheck::failed(
-            format!("image {image} was set for {version} and would keep running, labeled as {}", plan.options.version),
+            format!(
+                "image {image} was set for {version} and would keep running, labeled as {}",
+                plan.options.version
+            ),
             format!("pass the image for {}: --image", plan.options.version),
         )],
         _ => Vec::new(),
@@ -25,8 +30,13 @@ pub(super) fn image(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
 /// Checks for a change of namespace mode, which can leave proxies where the agent may no longer manage them.
 pub(super) fn mode(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let namespace = &plan.options.namespace;
-    let config = facts.existing.get(&(InstallKind::ConfigMap, Some(namespace.clone()), CONFIG_MAP.to_owned()));
-    let before = PreviousInstall::of(None, config).config_file().file.gateway_namespace_mode();
+    let config = facts
+        .existing
+        .get(&(InstallKind::ConfigMap, Some(namespace.clone()), CONFIG_MAP.to_owned()));
+    let before = PreviousInstall::of(None, config)
+        .config_file()
+        .file
+        .gateway_namespace_mode();
     let after = plan.options.config.file.gateway_namespace_mode();
     let (label, value) = FLEET_MANAGED_BY;
     match (before, after) {
@@ -58,10 +68,20 @@ pub(super) fn behavior(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Inst
     const NAMED: usize = 3;
     let check = |BehaviorNotice { objects, change }: &BehaviorNotice| {
         let named = objects.iter().take(NAMED).cloned().collect::<Vec<_>>().join(", ");
-        let more = if objects.len() > NAMED { format!(" and {} more", objects.len() - NAMED) } else { String::new() };
+        let more = if objects.len() > NAMED {
+            format!(" and {} more", objects.len() - NAMED)
+        } else {
+            String::new()
+        };
         InstallCheck::warning(format!("{named}{more} will behave differently"), *change)
     };
-    facts.differences.notices.iter().filter(|_| plan.take_over).map(check).collect()
+    facts
+        .differences
+        .notices
+        .iter()
+        .filter(|_| plan.take_over)
+        .map(check)
+        .collect()
 }
 
 /// What to do about them.
@@ -76,8 +96,15 @@ pub(super) fn differences(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<I
     };
     let mut checks = Vec::new();
     for difference in &facts.differences.found {
-        let what = if difference.closes { "would fail closed" } else { "would be partly ignored" };
-        checks.push(check(format!("{} {what}: {}", difference.object, difference.words), ACCEPT));
+        let what = if difference.closes {
+            "would fail closed"
+        } else {
+            "would be partly ignored"
+        };
+        checks.push(check(
+            format!("{} {what}: {}", difference.object, difference.words),
+            ACCEPT,
+        ));
     }
     for difference in &facts.differences.downgrades {
         let fix = "change the Gateway's EnvoyProxy (container.image sets the image), or pass --accept-differences";
@@ -86,7 +113,10 @@ pub(super) fn differences(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<I
     let unlisted = &facts.differences.unlisted;
     if !unlisted.is_empty() {
         let why = format!("you may not list {}", unlisted.join(", "));
-        checks.push(InstallCheck::unknown("whether any object would be served differently", why));
+        checks.push(InstallCheck::unknown(
+            "whether any object would be served differently",
+            why,
+        ));
     }
     checks
 }

@@ -32,7 +32,10 @@ const CHANGES: &[BehaviorChange] = &[
     (
         "SecurityPolicy",
         |spec| {
-            spec.get("oidc").is_some() && values_at(spec, "authorization.rules.principal.clientCIDRs").next().is_some()
+            spec.get("oidc").is_some()
+                && values_at(spec, "authorization.rules.principal.clientCIDRs")
+                    .next()
+                    .is_some()
         },
         "a denied address gets 403 before the OIDC login, not after it",
     ),
@@ -41,7 +44,9 @@ const CHANGES: &[BehaviorChange] = &[
         |spec| {
             let mut rules = values_at(spec, "rateLimit.local.rules").chain(values_at(spec, "rateLimit.global.rules"));
             rules.any(|rule| {
-                ["clientSelectors.sourceCIDR", "clientSelectors.path"].iter().any(|it| values_at(rule, it).count() > 1)
+                ["clientSelectors.sourceCIDR", "clientSelectors.path"]
+                    .iter()
+                    .any(|it| values_at(rule, it).count() > 1)
             })
         },
         "all `sourceCIDR` and `path` selectors of a rate limit rule must match, not only the last",
@@ -66,20 +71,41 @@ const CHANGES: &[BehaviorChange] = &[
 /// The values at a dotted path, through any lists on the way.
 fn values_at<'v>(value: &'v Value, path: &str) -> std::vec::IntoIter<&'v Value> {
     let items = |value: &'v Value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
-    let step =
-        |found: Vec<&'v Value>, field| found.into_iter().filter_map(|it| it.get(field)).flat_map(items).collect();
+    let step = |found: Vec<&'v Value>, field| {
+        found
+            .into_iter()
+            .filter_map(|it| it.get(field))
+            .flat_map(items)
+            .collect()
+    };
     path.split('.').fold(vec![value], step).into_iter()
 }
 
 /// The changes that concern any of `objects`.
 pub fn notices(objects: &[(ObjectKind, Value)]) -> Vec<BehaviorNotice> {
     let notice = |(kind, uses, change): &BehaviorChange| {
-        let using = objects.iter().filter(|(of, it)| of.names().kind == *kind && it.get("spec").is_some_and(uses));
-        let text =
-            |object: &Value, pointer| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned();
-        let name =
-            |(_, it): &(_, Value)| format!("{kind} {}/{}", text(it, "/metadata/namespace"), text(it, "/metadata/name"));
-        Some(BehaviorNotice { objects: using.map(name).collect(), change }).filter(|notice| !notice.objects.is_empty())
+        let using = objects
+            .iter()
+            .filter(|(of, it)| of.names().kind == *kind && it.get("spec").is_some_and(uses));
+        let text = |object: &Value, pointer| {
+            object
+                .pointer(pointer)
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+                .to_owned()
+        };
+        let name = |(_, it): &(_, Value)| {
+            format!(
+                "{kind} {}/{}",
+                text(it, "/metadata/namespace"),
+                text(it, "/metadata/name")
+            )
+        };
+        Some(BehaviorNotice {
+            objects: using.map(name).collect(),
+            change,
+        })
+        .filter(|notice| !notice.objects.is_empty())
     };
     CHANGES.iter().filter_map(notice).collect()
 }

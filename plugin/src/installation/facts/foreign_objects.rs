@@ -19,19 +19,33 @@ type Kind = (String, String);
 /// # Errors
 /// When a kind can't be listed, which leaves the result unknown.
 pub async fn find(cluster: &Cluster, namespace: &str) -> Result<Vec<String>, Failure> {
-    let known = cluster.request("list all kinds", Discovery::new(cluster.client.clone()).run()).await?;
-    let all = known.groups().flat_map(kube::discovery::ApiGroup::resources_by_stability);
-    let namespaced: Vec<_> = all.filter(|(_, capabilities)| capabilities.scope == Scope::Namespaced).collect();
-    let kinds: BTreeSet<Kind> =
-        namespaced.iter().map(|(resource, _)| (resource.group.clone(), resource.kind.clone())).collect();
+    let known = cluster
+        .request("list all kinds", Discovery::new(cluster.client.clone()).run())
+        .await?;
+    let all = known
+        .groups()
+        .flat_map(kube::discovery::ApiGroup::resources_by_stability);
+    let namespaced: Vec<_> = all
+        .filter(|(_, capabilities)| capabilities.scope == Scope::Namespaced)
+        .collect();
+    let kinds: BTreeSet<Kind> = namespaced
+        .iter()
+        .map(|(resource, _)| (resource.group.clone(), resource.kind.clone()))
+        .collect();
     let mut foreign = Vec::new();
-    for (resource, _) in namespaced.iter().filter(|(_, capabilities)| capabilities.supports_operation(verbs::LIST)) {
+    for (resource, _) in namespaced
+        .iter()
+        .filter(|(_, capabilities)| capabilities.supports_operation(verbs::LIST))
+    {
         let api: Api<DynamicObject> = Api::namespaced_with(cluster.client.clone(), namespace, resource);
         let what = format!("list {} in namespace {namespace}", resource.plural);
-        let found = cluster.request(&what, none_if_not_found(api.list_metadata(&ListParams::default()))).await?;
+        let found = cluster
+            .request(&what, none_if_not_found(api.list_metadata(&ListParams::default())))
+            .await?;
         let items = found.into_iter().flat_map(|list| list.items).map(|item| item.metadata);
-        let names =
-            items.filter(|metadata| is_foreign(resource, metadata, &kinds)).filter_map(|metadata| metadata.name);
+        let names = items
+            .filter(|metadata| is_foreign(resource, metadata, &kinds))
+            .filter_map(|metadata| metadata.name);
         foreign.extend(names.map(|name| format!("{} {name}", resource.kind)));
     }
     Ok(foreign)
@@ -72,8 +86,14 @@ mod tests {
     fn foreign(group: &str, kind: &str, metadata: &Value) -> bool {
         let resource = ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk(group, "v1", kind));
         let namespaced = [("apps", "Deployment"), ("apps", "ReplicaSet"), ("", "Service")];
-        let namespaced = namespaced.map(|(group, kind)| (group.to_owned(), kind.to_owned())).into();
-        is_foreign(&resource, &serde_json::from_value(metadata.clone()).unwrap(), &namespaced)
+        let namespaced = namespaced
+            .map(|(group, kind)| (group.to_owned(), kind.to_owned()))
+            .into();
+        is_foreign(
+            &resource,
+            &serde_json::from_value(metadata.clone()).unwrap(),
+            &namespaced,
+        )
     }
 
     #[test]
@@ -89,11 +109,18 @@ mod tests {
         ] {
             assert!(foreign(group, kind, &of_the_user), "{kind}");
         }
-        assert!(foreign("apps", "Deployment", &json!({ "name": "envoy-gateway", "uid": "u" })), "ours would be gone");
+        assert!(
+            foreign("apps", "Deployment", &json!({ "name": "envoy-gateway", "uid": "u" })),
+            "ours would be gone"
+        );
         let owner = |api_version: &str, kind: &str| json!({ "name": "n", "uid": "u", "ownerReferences": [{ "apiVersion": api_version, "kind": kind, "name": "o", "uid": "o" }] });
         assert!(!foreign("apps", "ReplicaSet", &owner("apps/v1", "Deployment")));
         assert!(!foreign("discovery.k8s.io", "EndpointSlice", &owner("v1", "Service")));
-        assert!(foreign("apps", "Deployment", &owner("gateway.networking.k8s.io/v1", "GatewayClass")));
+        assert!(foreign(
+            "apps",
+            "Deployment",
+            &owner("gateway.networking.k8s.io/v1", "GatewayClass")
+        ));
     }
 
     #[tokio::test]
@@ -115,6 +142,10 @@ mod tests {
         assert!(!foreign("events.k8s.io", "Event", &named("e")) && !foreign("", "Endpoints", &named("envoy-gateway")));
         assert!(!foreign("coordination.k8s.io", "Lease", &named(LEASE)));
         assert!(!foreign("metrics.k8s.io", "PodMetrics", &json!({ "name": "p" })));
-        assert!(!foreign("", "Pod", &json!({ "name": "p", "uid": "u", "deletionTimestamp": "2026-01-01T00:00:00Z" })));
+        assert!(!foreign(
+            "",
+            "Pod",
+            &json!({ "name": "p", "uid": "u", "deletionTimestamp": "2026-01-01T00:00:00Z" })
+        ));
     }
 }

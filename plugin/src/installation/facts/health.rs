@@ -86,24 +86,44 @@ async fn agents(cluster: &Cluster, namespace: &str) -> Result<Option<RolloutProg
 
 async fn leader(cluster: &Cluster, namespace: &str) -> Result<Option<Leader>, Failure> {
     let found = live::get(cluster, InstallKind::Lease, Some(namespace), LEASE).await?;
-    let Some(leader) = found.as_ref().map(Leader::of) else { return Ok(None) };
+    let Some(leader) = found.as_ref().map(Leader::of) else {
+        return Ok(None);
+    };
     // Listed after the Lease is read, so that a new holder is among them.
     let pods = live::list_typed::<Pod>(&cluster.client, namespace, CONTROL_PLANE_SELECTOR);
     let is_holder = |pod: &Pod| {
         let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
         pod.metadata.name.as_deref() == Some(leader.pod()) && !matches!(phase, Some("Succeeded" | "Failed"))
     };
-    let is_gone = cluster.request("list pods", pods).await.is_ok_and(|pods| !pods.iter().any(is_holder));
+    let is_gone = cluster
+        .request("list pods", pods)
+        .await
+        .is_ok_and(|pods| !pods.iter().any(is_holder));
     Ok(Some(Leader { is_gone, ..leader }))
 }
 
 impl Leader {
     /// Reads a Lease.
     pub fn of(lease: &Value) -> Self {
-        let text = |field: &str| lease.pointer(&format!("/spec/{field}")).and_then(Value::as_str).unwrap_or_default();
-        let renewed = text("renewTime").parse::<Timestamp>().map_or(0, |time| time.unix_seconds());
-        let lease_seconds = lease.pointer("/spec/leaseDurationSeconds").and_then(Value::as_i64).unwrap_or_default();
-        Self { holder: text("holderIdentity").to_owned(), renewed, lease_seconds, is_gone: false }
+        let text = |field: &str| {
+            lease
+                .pointer(&format!("/spec/{field}"))
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+        };
+        let renewed = text("renewTime")
+            .parse::<Timestamp>()
+            .map_or(0, |time| time.unix_seconds());
+        let lease_seconds = lease
+            .pointer("/spec/leaseDurationSeconds")
+            .and_then(Value::as_i64)
+            .unwrap_or_default();
+        Self {
+            holder: text("holderIdentity").to_owned(),
+            renewed,
+            lease_seconds,
+            is_gone: false,
+        }
     }
 
     /// The name of the holder's pod.
@@ -115,6 +135,8 @@ impl Leader {
 async fn certificate(cluster: &Cluster, namespace: &str, name: &str) -> Result<Option<Validity>, Failure> {
     let found = live::object(cluster, ObjectKind::Secret, &ObjectKey::new(namespace, name)).await?;
     let secret = found.and_then(|found| decode::object(ObjectKind::Secret, &found).ok());
-    let Some(AnyObject::Secret(secret)) = secret else { return Ok(None) };
+    let Some(AnyObject::Secret(secret)) = secret else {
+        return Ok(None);
+    };
     Ok(secret.value("tls.crt").and_then(validity))
 }

@@ -128,11 +128,17 @@ impl ClusterState {
         take_over: bool,
         platform: Platform,
     ) -> Result<Self, Failure> {
-        let kubernetes_version =
-            cluster.request("get the version", cluster.client.apiserver_version()).await?.git_version;
+        let kubernetes_version = cluster
+            .request("get the version", cluster.client.apiserver_version())
+            .await?
+            .git_version;
         let stale = stale(cluster, &options.namespace, objects).await?;
         let mut rights = required_permissions(objects, take_over);
-        rights.extend(stale.iter().map(|(kind, namespace, _)| permission("delete", *kind, namespace.as_deref())));
+        rights.extend(
+            stale
+                .iter()
+                .map(|(kind, namespace, _)| permission("delete", *kind, namespace.as_deref())),
+        );
         let denied = denied(cluster, &rights).await?;
         let escalate = RequiredPermission {
             verb: "escalate",
@@ -174,7 +180,10 @@ impl ClusterState {
 
 /// The text at a path of keys.
 fn text(value: &Value, path: &[&str]) -> Option<String> {
-    path.iter().try_fold(value, |value, key| value.get(key))?.as_str().map(str::to_owned)
+    path.iter()
+        .try_fold(value, |value, key| value.get(key))?
+        .as_str()
+        .map(str::to_owned)
 }
 
 /// The Gateway API's CRDs and ours, by name; `None` when they may not be listed.
@@ -186,7 +195,9 @@ pub async fn definitions(cluster: &Cluster) -> Result<Option<BTreeMap<String, In
         return Ok(None);
     };
     let ours = |group: &str| group == GATEWAY_API || group == ENVOY_GATEWAY;
-    let of_interest = all.iter().filter(|value| text(value, &["spec", "group"]).is_some_and(|group| ours(&group)));
+    let of_interest = all
+        .iter()
+        .filter(|value| text(value, &["spec", "group"]).is_some_and(|group| ours(&group)));
     let named = of_interest.filter_map(|value| Some((text(value, &["metadata", "name"])?, InstalledCrd::of(value))));
     Ok(Some(named.collect()))
 }
@@ -196,22 +207,34 @@ impl InstalledCrd {
     pub fn of(value: &Value) -> Self {
         let stored = value.pointer("/status/storedVersions").and_then(Value::as_array);
         Self {
-            bundle_version: text(value, &["metadata", "annotations", "gateway.networking.k8s.io/bundle-version"]),
+            bundle_version: text(
+                value,
+                &["metadata", "annotations", "gateway.networking.k8s.io/bundle-version"],
+            ),
             channel: text(value, &["metadata", "annotations", "gateway.networking.k8s.io/channel"]),
             managed_by: text(value, &["metadata", "labels", MANAGED_BY]),
             version: text(value, &["metadata", "labels", VERSION]),
-            stored_versions: stored.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect(),
+            stored_versions: stored
+                .into_iter()
+                .flatten()
+                .filter_map(Value::as_str)
+                .map(str::to_owned)
+                .collect(),
         }
     }
 }
 
 async fn control_planes(cluster: &Cluster) -> Result<Option<Vec<ControlPlane>>, Failure> {
-    let Some(found) = none_if_forbidden(ownership::control_planes(cluster).await)? else { return Ok(None) };
+    let Some(found) = none_if_forbidden(ownership::control_planes(cluster).await)? else {
+        return Ok(None);
+    };
     let mut planes = Vec::new();
     for value in &found {
         let mut plane = ControlPlane::of(value);
         let config = live::get(cluster, InstallKind::ConfigMap, Some(&plane.namespace), CONFIG_MAP).await;
-        plane.controller_name = none_if_forbidden(config)?.flatten().and_then(|config| controller_name(&config));
+        plane.controller_name = none_if_forbidden(config)?
+            .flatten()
+            .and_then(|config| controller_name(&config));
         planes.push(plane);
     }
     Ok(Some(planes))
@@ -220,8 +243,12 @@ async fn control_planes(cluster: &Cluster) -> Result<Option<Vec<ControlPlane>>, 
 impl ControlPlane {
     /// The control plane whose Deployment this is.
     pub fn of(deployment: &Value) -> Self {
-        let selector = deployment.pointer("/spec/selector/matchLabels").and_then(Value::as_object);
-        let image = deployment.pointer("/spec/template/spec/containers/0/image").and_then(Value::as_str);
+        let selector = deployment
+            .pointer("/spec/selector/matchLabels")
+            .and_then(Value::as_object);
+        let image = deployment
+            .pointer("/spec/template/spec/containers/0/image")
+            .and_then(Value::as_str);
         Self {
             namespace: text(deployment, &["metadata", "namespace"]).unwrap_or_default(),
             managed_by: text(deployment, &["metadata", "labels", MANAGED_BY]),
@@ -246,7 +273,12 @@ impl ControlPlane {
 fn controller_name(config_map: &Value) -> Option<String> {
     let file: serde_yaml::Value = gateway_shared::yaml::embedded(&text(config_map, &["data", CONFIG_KEY])?).ok()?;
     let configured = file.get("gateway").and_then(|gateway| gateway.get("controllerName"));
-    Some(configured.and_then(serde_yaml::Value::as_str).unwrap_or(CONTROLLER_NAME).to_owned())
+    Some(
+        configured
+            .and_then(serde_yaml::Value::as_str)
+            .unwrap_or(CONTROLLER_NAME)
+            .to_owned(),
+    )
 }
 
 async fn classes(cluster: &Cluster) -> Result<Vec<InstalledClass>, Failure> {
@@ -291,7 +323,9 @@ async fn secrets(cluster: &Cluster, namespace: &str) -> Result<BTreeSet<String>,
     let api: Api<Secret> = Api::namespaced(cluster.client.clone(), namespace);
     let mut found = BTreeSet::new();
     for name in SECRETS {
-        let got = cluster.request(&format!("get Secret {name}"), api.get_metadata_opt(name)).await;
+        let got = cluster
+            .request(&format!("get Secret {name}"), api.get_metadata_opt(name))
+            .await;
         if let Some(Some(_)) = none_if_forbidden(got)? {
             found.insert(name.to_owned());
         }
@@ -301,7 +335,9 @@ async fn secrets(cluster: &Cluster, namespace: &str) -> Result<BTreeSet<String>,
 
 async fn is_ca_published(cluster: &Cluster, namespace: &str) -> Result<bool, Failure> {
     let found = live::get(cluster, InstallKind::ConfigMap, Some(namespace), AUTHORITY_CONFIG_MAP).await;
-    let text = none_if_forbidden(found)?.flatten().and_then(|map| text(&map, &["data", AUTHORITY_KEY]));
+    let text = none_if_forbidden(found)?
+        .flatten()
+        .and_then(|map| text(&map, &["data", AUTHORITY_KEY]));
     Ok(text.is_some_and(|text| !text.is_empty()))
 }
 
@@ -325,21 +361,36 @@ async fn unusable(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeM
 async fn stale(cluster: &Cluster, namespace: &str, objects: &[InstallObject]) -> Result<Vec<Key>, Failure> {
     let marked = none_if_forbidden(ownership::managed_by_plugin(cluster).await)?;
     // A role's owner can't be determined without the bindings, so nothing is stale if any list is forbidden.
-    Ok(marked.map(|marked| unneeded(&marked, namespace, objects)).unwrap_or_default())
+    Ok(marked
+        .map(|marked| unneeded(&marked, namespace, objects))
+        .unwrap_or_default())
 }
 
 fn unneeded(marked: &[(InstallKind, Value)], namespace: &str, objects: &[InstallObject]) -> Vec<Key> {
     let mut wanted: BTreeSet<Key> = objects.iter().map(key).collect();
     // The agent creates it with our label, and the next agent needs it.
-    wanted.insert((InstallKind::ConfigMap, Some(namespace.to_owned()), REFUSED_CONFIG_MAP.to_owned()));
-    ownership::belonging_to(marked, namespace).into_iter().filter(|key| !wanted.contains(key)).collect()
+    wanted.insert((
+        InstallKind::ConfigMap,
+        Some(namespace.to_owned()),
+        REFUSED_CONFIG_MAP.to_owned(),
+    ));
+    ownership::belonging_to(marked, namespace)
+        .into_iter()
+        .filter(|key| !wanted.contains(key))
+        .collect()
 }
 
 /// The policy that comes with the Gateway API since 1.5.
 pub const SAFE_UPGRADES: &str = "safe-upgrades.gateway.networking.k8s.io";
 
 async fn safe_upgrades(cluster: &Cluster) -> Result<bool, Failure> {
-    let found = live::get(cluster, InstallKind::ValidatingAdmissionPolicyBinding, None, SAFE_UPGRADES).await;
+    let found = live::get(
+        cluster,
+        InstallKind::ValidatingAdmissionPolicyBinding,
+        None,
+        SAFE_UPGRADES,
+    )
+    .await;
     Ok(none_if_forbidden(found)?.flatten().is_some())
 }
 
@@ -379,9 +430,17 @@ pub(super) mod tests {
 
     #[test]
     fn quarantine_config_map_is_never_stale() {
-        let map = |name| (InstallKind::ConfigMap, serde_json::json!({"metadata": {"name": name, "namespace": "gw"}}));
+        let map = |name| {
+            (
+                InstallKind::ConfigMap,
+                serde_json::json!({"metadata": {"name": name, "namespace": "gw"}}),
+            )
+        };
         let stale = unneeded(&[map(REFUSED_CONFIG_MAP), map("other")], "gw", &[]);
-        assert_eq!(stale, [(InstallKind::ConfigMap, Some("gw".to_owned()), "other".to_owned())]);
+        assert_eq!(
+            stale,
+            [(InstallKind::ConfigMap, Some("gw".to_owned()), "other".to_owned())]
+        );
     }
 
     #[test]
@@ -389,12 +448,18 @@ pub(super) mod tests {
         let marked = |options: &InstallOptions| {
             let objects = install::render(options);
             let of = |kind: &InstallKind| objects.iter().filter(|object| object.kind == *kind).collect::<Vec<_>>();
-            let listed = KINDS.iter().flat_map(of).map(|object| (object.kind, object.content.clone()));
+            let listed = KINDS
+                .iter()
+                .flat_map(of)
+                .map(|object| (object.kind, object.content.clone()));
             listed.collect::<Vec<_>>()
         };
         let stale = |before: &InstallOptions, after: &InstallOptions| {
             let stale = unneeded(&marked(before), "gw", &install::render(after));
-            stale.into_iter().map(|(kind, at, name)| (kind, at.unwrap_or_default(), name)).collect::<Vec<_>>()
+            stale
+                .into_iter()
+                .map(|(kind, at, name)| (kind, at.unwrap_or_default(), name))
+                .collect::<Vec<_>>()
         };
         let named = |kind, at: &str, name: &str| (kind, at.to_owned(), format!("gw-gateway-helm-{name}"));
         let beside = options(NamespaceMode::GatewayNamespace, &[]);

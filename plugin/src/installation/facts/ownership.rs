@@ -61,9 +61,17 @@ pub async fn control_planes(cluster: &Cluster) -> Result<Vec<Value>, Failure> {
 /// The instance labels of the installation in `namespace`: from its existing objects, or derived from the namespace if
 /// it has none.
 pub fn instances(marked: &[(InstallKind, Value)], namespace: &str) -> BTreeSet<String> {
-    let its = marked.iter().filter(|(kind, value)| control_plane_namespace(*kind, value) == Some(namespace));
-    let found: BTreeSet<String> = its.filter_map(|(_, value)| instance(value).map(str::to_owned)).collect();
-    if found.is_empty() { BTreeSet::from([PreviousInstall::default().instance_in(namespace)]) } else { found }
+    let its = marked
+        .iter()
+        .filter(|(kind, value)| control_plane_namespace(*kind, value) == Some(namespace));
+    let found: BTreeSet<String> = its
+        .filter_map(|(_, value)| instance(value).map(str::to_owned))
+        .collect();
+    if found.is_empty() {
+        BTreeSet::from([PreviousInstall::default().instance_in(namespace)])
+    } else {
+        found
+    }
 }
 
 /// The objects among `marked`, which all carry our label, that belong to the control plane in `namespace`.
@@ -74,7 +82,10 @@ pub fn belonging_to(marked: &[(InstallKind, Value)], namespace: &str) -> Vec<Key
     let instances = instances(marked, namespace);
     let is_its = |(kind, value): &&(InstallKind, Value)| match kind {
         InstallKind::Role | InstallKind::ClusterRole => {
-            let mut holders = marked.iter().filter(|(_, binding)| binds_role(binding, *kind, value)).peekable();
+            let mut holders = marked
+                .iter()
+                .filter(|(_, binding)| binds_role(binding, *kind, value))
+                .peekable();
             if holders.peek().is_none() {
                 return instance(value).is_some_and(|instance| instances.contains(instance));
             }
@@ -82,7 +93,11 @@ pub fn belonging_to(marked: &[(InstallKind, Value)], namespace: &str) -> Vec<Key
         }
         _ => control_plane_namespace(*kind, value) == Some(namespace),
     };
-    marked.iter().filter(is_its).map(|(kind, value)| key_of(*kind, value)).collect()
+    marked
+        .iter()
+        .filter(is_its)
+        .map(|(kind, value)| key_of(*kind, value))
+        .collect()
 }
 
 /// The namespace of the control plane that an object is for, if the object itself shows it.
@@ -135,7 +150,9 @@ impl OtherControlPlane {
 
     /// Whether GatewayClasses with this controller name may belong to it.
     pub fn may_use_controller_name(&self, controller_name: &str) -> bool {
-        self.config.as_ref().is_none_or(|config| config.controller_name() == controller_name)
+        self.config
+            .as_ref()
+            .is_none_or(|config| config.controller_name() == controller_name)
     }
 }
 
@@ -163,9 +180,14 @@ pub async fn neighbours(cluster: &Cluster, namespace: &str) -> Result<Vec<OtherC
     let mut neighbours = Vec::new();
     for deployment in control_planes(cluster).await? {
         let (_, place, _) = key_of(InstallKind::Deployment, &deployment);
-        let Some(place) = place.filter(|place| place != namespace) else { continue };
+        let Some(place) = place.filter(|place| place != namespace) else {
+            continue;
+        };
         let config = live::get(cluster, InstallKind::ConfigMap, Some(&place), CONFIG_MAP).await?;
-        neighbours.push(OtherControlPlane { namespace: place, config: config.as_ref().and_then(configuration) });
+        neighbours.push(OtherControlPlane {
+            namespace: place,
+            config: config.as_ref().and_then(configuration),
+        });
     }
     Ok(neighbours)
 }
@@ -185,7 +207,10 @@ mod tests {
 
     /// What an installation of `instance` in `namespace` leaves in a cluster, of the kinds that are removed.
     fn installed(namespace: &str, instance: &str) -> Vec<(InstallKind, Value)> {
-        let values = Values { watch_namespaces: Some(vec!["shop".to_owned()]), ..Values::default() };
+        let values = Values {
+            watch_namespaces: Some(vec!["shop".to_owned()]),
+            ..Values::default()
+        };
         let options = InstallOptions {
             namespace: namespace.to_owned(),
             instance: instance.to_owned(),
@@ -194,7 +219,9 @@ mod tests {
             values,
             autoscaled: false,
         };
-        let objects = install::render(&options).into_iter().filter(|object| KINDS.contains(&object.kind));
+        let objects = install::render(&options)
+            .into_iter()
+            .filter(|object| KINDS.contains(&object.kind));
         objects.map(|object| (object.kind, object.content)).collect()
     }
 
@@ -222,7 +249,9 @@ mod tests {
             [InstallKind::ClusterRole, InstallKind::Role, InstallKind::ServiceAccount].contains(kind)
         });
         assert_eq!(belonging_to(&left, "gw"), keys(&left));
-        let stranger = installed("other", "other").into_iter().find(|(kind, _)| *kind == InstallKind::ClusterRole);
+        let stranger = installed("other", "other")
+            .into_iter()
+            .find(|(kind, _)| *kind == InstallKind::ClusterRole);
         let stranger = [stranger.unwrap()];
         assert_eq!(belonging_to(&stranger, "gw"), []);
         assert_eq!(belonging_to(&stranger, "other"), keys(&stranger));
@@ -230,7 +259,11 @@ mod tests {
 
     fn neighbour(namespace: &str, mode: NamespaceMode, watched: &[&str]) -> OtherControlPlane {
         let watch_namespaces = Some(watched.iter().map(|name| (*name).to_owned()).collect());
-        let values = Values { namespace_mode: Some(mode), watch_namespaces, ..Values::default() };
+        let values = Values {
+            namespace_mode: Some(mode),
+            watch_namespaces,
+            ..Values::default()
+        };
         OtherControlPlane {
             namespace: namespace.to_owned(),
             config: Some(ConfigFile::default().with_own_keys(&values).file),
@@ -241,10 +274,16 @@ mod tests {
     fn proxies_belong_to_installation_unless_another_may_own_them() {
         let together = neighbour("gateways", NamespaceMode::ControllerNamespace, &[]);
         let beside = neighbour("gateways", NamespaceMode::GatewayNamespace, &["infra"]);
-        let unknown = OtherControlPlane { namespace: "gateways".to_owned(), config: None };
+        let unknown = OtherControlPlane {
+            namespace: "gateways".to_owned(),
+            config: None,
+        };
         let one = std::slice::from_ref;
         let whole = |neighbours: &[OtherControlPlane], place| owns_proxies_in("gw", None, neighbours, place);
-        assert!(whole(&[], "shop"), "with its configuration gone, its proxies are looked for everywhere");
+        assert!(
+            whole(&[], "shop"),
+            "with its configuration gone, its proxies are looked for everywhere"
+        );
         assert!(whole(one(&together), "shop") && !whole(one(&together), "gateways"));
         assert!(whole(one(&beside), "shop") && !whole(one(&beside), "infra"));
         assert!(!whole(one(&unknown), "shop") && whole(one(&unknown), "gw"));
@@ -257,7 +296,10 @@ mod tests {
             )
         };
         assert!(known(&beside, "infra") && !known(&beside, "shop") && !known(&together, "shop"));
-        assert_eq!(configuration(&serde_json::json!({ "data": { "envoy-gateway.yaml": "kind: [" } })), None);
+        assert_eq!(
+            configuration(&serde_json::json!({ "data": { "envoy-gateway.yaml": "kind: [" } })),
+            None
+        );
         assert!(together.may_use_controller_name("gateway.envoyproxy.io/gatewayclass-controller"));
         assert!(!together.may_use_controller_name("example.com/other"));
     }

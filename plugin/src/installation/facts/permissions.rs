@@ -29,10 +29,25 @@ pub fn required_permissions(objects: &[InstallObject], take_over: bool) -> BTree
     let namespace = objects.iter().find(|object| object.kind == InstallKind::Deployment);
     let namespace = namespace.and_then(|deployment| deployment.namespace.clone());
     let group = InstallKind::CustomResourceDefinition.group();
-    rights.insert(RequiredPermission { verb: "list", group, resource: "customresourcedefinitions", namespace: None });
+    rights.insert(RequiredPermission {
+        verb: "list",
+        group,
+        resource: "customresourcedefinitions",
+        namespace: None,
+    });
     let keep: &[_] = if take_over { &["create", "update"] } else { &[] };
-    rights.extend(["get"].iter().chain(keep).map(|verb| permission(verb, InstallKind::Secret, namespace.as_deref())));
-    rights.insert(RequiredPermission { verb: "list", group: "", resource: "pods", namespace });
+    rights.extend(
+        ["get"]
+            .iter()
+            .chain(keep)
+            .map(|verb| permission(verb, InstallKind::Secret, namespace.as_deref())),
+    );
+    rights.insert(RequiredPermission {
+        verb: "list",
+        group: "",
+        resource: "pods",
+        namespace,
+    });
     rights
 }
 
@@ -48,7 +63,12 @@ pub(super) fn permissions_to_apply(objects: &[InstallObject]) -> BTreeSet<Requir
 }
 
 pub(super) fn permission(verb: &'static str, kind: InstallKind, namespace: Option<&str>) -> RequiredPermission {
-    RequiredPermission { verb, group: kind.group(), resource: kind.plural(), namespace: namespace.map(str::to_owned) }
+    RequiredPermission {
+        verb,
+        group: kind.group(),
+        resource: kind.plural(),
+        namespace: namespace.map(str::to_owned),
+    }
 }
 
 /// Those of `rights` that are denied.
@@ -71,7 +91,12 @@ pub(super) async fn check_denied(
     cluster: &Cluster,
     right: &RequiredPermission,
 ) -> Result<Option<RequiredPermission>, Failure> {
-    let RequiredPermission { verb, group, resource, namespace } = right;
+    let RequiredPermission {
+        verb,
+        group,
+        resource,
+        namespace,
+    } = right;
     let review = SelfSubjectAccessReview {
         spec: SelfSubjectAccessReviewSpec {
             resource_attributes: Some(ResourceAttributes {
@@ -87,7 +112,9 @@ pub(super) async fn check_denied(
     };
     let api: Api<SelfSubjectAccessReview> = Api::all(cluster.client.clone());
     let params = PostParams::default();
-    let answer = cluster.request("check your RBAC permissions", api.create(&params, &review)).await?;
+    let answer = cluster
+        .request("check your RBAC permissions", api.create(&params, &review))
+        .await?;
     Ok((!answer.status.is_some_and(|status| status.allowed)).then(|| right.clone()))
 }
 

@@ -70,7 +70,9 @@ pub async fn established(
         let kind = InstallKind::CustomResourceDefinition;
         let outcome = until(deadline, step, printer, || async {
             let found = live::get(cluster, kind, None, name).await?;
-            let conditions = found.as_ref().and_then(|value| value.pointer("/status/conditions")?.as_array());
+            let conditions = found
+                .as_ref()
+                .and_then(|value| value.pointer("/status/conditions")?.as_array());
             let is =
                 |condition: &Value, key: &str, text: &str| condition.get(key).and_then(Value::as_str) == Some(text);
             let established = conditions
@@ -83,7 +85,9 @@ pub async fn established(
                 PollState::NotYet(format!("{name} isn't established yet"))
             })
         });
-        outcome.await?.map_err(|why| Failure::new(Exit::TimedOut, format!("timed out waiting for the CRDs: {why}")))?;
+        outcome
+            .await?
+            .map_err(|why| Failure::new(Exit::TimedOut, format!("timed out waiting for the CRDs: {why}")))?;
     }
     Ok(())
 }
@@ -119,21 +123,27 @@ pub async fn certificates(
         if let Some(condition) = failed {
             let line = last_log_line(cluster, namespace, &pods).await;
             let why = line.or_else(|| condition.message.clone()).unwrap_or_default();
-            return Err(Failure::new(Exit::Problem, format!("the certificate Job {} failed: {why}", job.name)).hint(
-                format!(
+            return Err(
+                Failure::new(Exit::Problem, format!("the certificate Job {} failed: {why}", job.name)).hint(format!(
                     "check its log: {}",
-                    ShellCommand::new("kubectl logs").object("Job", &job.name).namespace(namespace)
-                ),
-            ));
+                    ShellCommand::new("kubectl logs")
+                        .object("Job", &job.name)
+                        .namespace(namespace)
+                )),
+            );
         }
-        Ok(PollState::NotYet(rollout::unready_reason(&pods).unwrap_or_else(|| "the Job has started".to_owned())))
+        Ok(PollState::NotYet(
+            rollout::unready_reason(&pods).unwrap_or_else(|| "the Job has started".to_owned()),
+        ))
     });
     let Err(why) = outcome.await? else { return Ok(()) };
     let pods = pods(cluster, namespace, &selector).await.unwrap_or_default();
     let failure = timed_out(format!("timed out waiting for the certificates: {why}"), &pods);
     Err(failure.hint(format!(
         "for details: {}",
-        ShellCommand::new("kubectl describe").object("Job", &job.name).namespace(namespace)
+        ShellCommand::new("kubectl describe")
+            .object("Job", &job.name)
+            .namespace(namespace)
     )))
 }
 
@@ -168,7 +178,9 @@ pub async fn agent(
     Err(failure
         .hint(format!(
             "for details: {}",
-            ShellCommand::new("kubectl describe pods").namespace(namespace).words("-l control-plane=envoy-gateway")
+            ShellCommand::new("kubectl describe pods")
+                .namespace(namespace)
+                .words("-l control-plane=envoy-gateway")
         ))
         .hint("fix the cause, then run the same command again to resume"))
 }
@@ -197,7 +209,9 @@ fn timed_out(message: String, pods: &[Pod]) -> Failure {
 }
 
 async fn pods(cluster: &Cluster, namespace: &str, labels: &str) -> Result<Vec<Pod>, Failure> {
-    cluster.request("list pods", live::list_typed(&cluster.client, namespace, labels)).await
+    cluster
+        .request("list pods", live::list_typed(&cluster.client, namespace, labels))
+        .await
 }
 
 /// The pods that aren't terminating, newest first, so that the latest revision leads.
@@ -209,9 +223,18 @@ fn newest(mut pods: Vec<Pod>) -> Vec<Pod> {
 
 /// The last line of the log of a container that ended or isn't ready.
 async fn last_log_line(cluster: &Cluster, namespace: &str, pods: &[Pod]) -> Option<String> {
-    let rollout::CrashedContainer { pod, container, previous } = rollout::crashed(pods)?;
+    let rollout::CrashedContainer {
+        pod,
+        container,
+        previous,
+    } = rollout::crashed(pods)?;
     let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
-    let params = LogParams { container: Some(container), previous, tail_lines: Some(1), ..LogParams::default() };
+    let params = LogParams {
+        container: Some(container),
+        previous,
+        tail_lines: Some(1),
+        ..LogParams::default()
+    };
     let text = cluster.request("read a log", api.logs(&pod, &params)).await.ok()?;
     Some(text.trim().to_owned()).filter(|text| !text.is_empty())
 }
@@ -240,7 +263,13 @@ mod tests {
     fn a_default_image_that_cannot_be_pulled_gets_build_instructions() {
         for reason in ["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull"] {
             let text = hints(DEFAULT_IMAGE, reason);
-            for part in ["is not published", "make image AGENT_IMAGE=", "kind load", "docker push", "install --image"] {
+            for part in [
+                "is not published",
+                "make image AGENT_IMAGE=",
+                "kind load",
+                "docker push",
+                "install --image",
+            ] {
                 assert!(text.contains(part), "{reason}: no `{part}` in: {text}");
             }
         }
@@ -251,7 +280,11 @@ mod tests {
         let was_ready = Cell::new(false);
         let mut results = Vec::new();
         for is_ready in polls {
-            let progress = if *is_ready { RolloutProgress::Ready } else { RolloutProgress::Waiting };
+            let progress = if *is_ready {
+                RolloutProgress::Ready
+            } else {
+                RolloutProgress::Waiting
+            };
             let state = confirmed(progress(String::new()), &was_ready, is_last_poll);
             results.push(matches!(state, PollState::Done(_)));
         }
@@ -260,7 +293,10 @@ mod tests {
 
     #[test]
     fn rollout_that_is_ready_for_only_one_poll_is_not_done() {
-        assert_eq!(done_after(&[true, false, true, true], false), [false, false, false, true]);
+        assert_eq!(
+            done_after(&[true, false, true, true], false),
+            [false, false, false, true]
+        );
     }
 
     #[test]

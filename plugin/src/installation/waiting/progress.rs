@@ -31,7 +31,11 @@ impl StepProgress {
             spinner.enable_steady_tick(Duration::from_millis(100));
             spinner
         });
-        Self { name: name.to_owned(), spinner, last_message: String::new() }
+        Self {
+            name: name.to_owned(),
+            spinner,
+            last_message: String::new(),
+        }
     }
 
     /// Reports progress.
@@ -42,7 +46,11 @@ impl StepProgress {
         message.clone_into(&mut self.last_message);
         match &self.spinner {
             Some(spinner) => spinner.set_message(escape::line(message)),
-            None => printer.note(&line(&printer.style.painted_sign(Mark::NotReached), &self.name, message)),
+            None => printer.note(&line(
+                &printer.style.painted_sign(Mark::NotReached),
+                &self.name,
+                message,
+            )),
         }
     }
 

@@ -4,8 +4,12 @@ use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 
 /// The reasons for which a container waits when its image can't be pulled.
-pub(crate) const PULL_FAILURES: [&str; 4] =
-    ["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"];
+pub(crate) const PULL_FAILURES: [&str; 4] = [
+    "ErrImagePull",
+    "ImagePullBackOff",
+    "InvalidImageName",
+    "ErrImageNeverPull",
+];
 
 /// The progress of a rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,14 +51,19 @@ pub fn progress(deployment: &Deployment, pods: &[Pod]) -> RolloutProgress {
     let mut message = if updated < wanted || all == updated {
         format!("{} of {wanted} replicas ready", ready.min(updated))
     } else {
-        format!("{updated} of {wanted} replicas updated, {} old remaining", all - updated)
+        format!(
+            "{updated} of {wanted} replicas updated, {} old remaining",
+            all - updated
+        )
     };
     let forbidden = status
         .conditions
         .iter()
         .flatten()
         .find(|condition| condition.type_ == "ReplicaFailure" && condition.status == "True");
-    let reason = forbidden.and_then(|condition| condition.message.clone()).or_else(|| unready_reason(pods));
+    let reason = forbidden
+        .and_then(|condition| condition.message.clone())
+        .or_else(|| unready_reason(pods));
     if let Some(reason) = reason {
         message = format!("{message}: {reason}");
     }
@@ -63,7 +72,9 @@ pub fn progress(deployment: &Deployment, pods: &[Pod]) -> RolloutProgress {
 
 /// Why pods aren't ready, preferring reasons that won't resolve by themselves.
 pub fn unready_reason(pods: &[Pod]) -> Option<String> {
-    pods.iter().find_map(permanent_reason).or_else(|| pods.iter().find_map(transient_reason))
+    pods.iter()
+        .find_map(permanent_reason)
+        .or_else(|| pods.iter().find_map(transient_reason))
 }
 
 /// Whether a container of `pods` waits because `image` can't be pulled.
@@ -98,9 +109,11 @@ fn permanent_reason(pod: &Pod) -> Option<String> {
             _ if PULL_FAILURES.contains(&reason) => {
                 Some(format!("image {} can't be pulled ({reason})", container.image))
             }
-            "CrashLoopBackOff" => {
-                Some(format!("the container exited {}{}", times(container.restart_count), exit_code(container)))
-            }
+            "CrashLoopBackOff" => Some(format!(
+                "the container exited {}{}",
+                times(container.restart_count),
+                exit_code(container)
+            )),
             "ContainerCreating" | "PodInitializing" => None,
             other => Some(format!("{other}: {message}")),
         }
@@ -110,8 +123,13 @@ fn permanent_reason(pod: &Pod) -> Option<String> {
 /// The transient reason why a pod isn't ready.
 fn transient_reason(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
-    let container = status.container_statuses.as_ref().and_then(|containers| containers.first());
-    let Some(container) = container else { return Some("waiting for a node".to_owned()) };
+    let container = status
+        .container_statuses
+        .as_ref()
+        .and_then(|containers| containers.first());
+    let Some(container) = container else {
+        return Some("waiting for a node".to_owned());
+    };
     let state = container.state.as_ref()?;
     if state.waiting.is_some() {
         return Some("starting the container".to_owned());
@@ -128,12 +146,20 @@ fn transient_reason(pod: &Pod) -> Option<String> {
             }
         });
     }
-    state.terminated.as_ref().map(|ended| format!("the container exited with code {}", ended.exit_code))
+    state
+        .terminated
+        .as_ref()
+        .map(|ended| format!("the container exited with code {}", ended.exit_code))
 }
 
 fn exit_code(container: &ContainerStatus) -> String {
-    let ended = container.last_state.as_ref().and_then(|state| state.terminated.as_ref());
-    ended.map(|ended| format!(", with code {}", ended.exit_code)).unwrap_or_default()
+    let ended = container
+        .last_state
+        .as_ref()
+        .and_then(|state| state.terminated.as_ref());
+    ended
+        .map(|ended| format!(", with code {}", ended.exit_code))
+        .unwrap_or_default()
 }
 
 fn times(count: i32) -> String {
@@ -223,7 +249,10 @@ mod tests {
         );
         assert_eq!(crashed(&[starting]), None);
         let running = pod(&json!({ "running": {} }), 0);
-        assert_eq!(describe_progress(&none, &[running]), "0 of 2 replicas ready: running but not ready yet");
+        assert_eq!(
+            describe_progress(&none, &[running]),
+            "0 of 2 replicas ready: running but not ready yet"
+        );
         let quota = json!({ "observedGeneration": 2, "conditions": [
             { "type": "ReplicaFailure", "status": "True", "message": "exceeded quota" } ] });
         assert_eq!(describe_progress(&quota, &[]), "0 of 2 replicas ready: exceeded quota");

@@ -16,7 +16,11 @@ const COMMENT_WIDTH: usize = 100;
 pub fn manifests(manifests: &[Manifest]) -> Result<String, Failure> {
     let document = |Manifest { comments, object, .. }: &Manifest| {
         let lines = comments.iter().flat_map(|comment| wrap(&line(comment), COMMENT_WIDTH));
-        Ok(format!("---\n{}{}", lines.map(|text| format_line!("# {text}")).collect::<String>(), from_json(object)?))
+        Ok(format!(
+            "---\n{}{}",
+            lines.map(|text| format_line!("# {text}")).collect::<String>(),
+            from_json(object)?
+        ))
     };
     let text: Result<String, String> = manifests.iter().map(document).collect();
     text.map_err(|error| Failure::new(Exit::Undetermined, format!("can't encode the output: {error}")))

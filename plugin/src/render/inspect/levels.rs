@@ -14,9 +14,18 @@ const SHOWN: usize = 4;
 /// The levels as a table.
 pub fn table(list: &LogLevelList, style: &Style, wide: bool) -> String {
     let line = |item: &ProxyLevels| {
-        let ProxyLevels { proxy, configured, others, resets_in_seconds } = item;
+        let ProxyLevels {
+            proxy,
+            configured,
+            others,
+            resets_in_seconds,
+        } = item;
         let shown = if wide { usize::MAX } else { SHOWN };
-        let mut named: Vec<String> = others.iter().take(shown).map(|(name, level)| format!("{name}={level}")).collect();
+        let mut named: Vec<String> = others
+            .iter()
+            .take(shown)
+            .map(|(name, level)| format!("{name}={level}"))
+            .collect();
         if others.len() > shown {
             named.push(format!("and {} more", others.len() - shown));
         }
@@ -25,11 +34,21 @@ pub fn table(list: &LogLevelList, style: &Style, wide: bool) -> String {
             None if others.is_empty() => String::new(),
             None => "with --reset".to_owned(),
         };
-        vec![Cell::new(proxy), Cell::new(configured), Cell::new(back), Cell::new(named.join(" "))]
+        vec![
+            Cell::new(proxy),
+            Cell::new(configured),
+            Cell::new(back),
+            Cell::new(named.join(" ")),
+        ]
     };
     let mut text = String::new();
     if !list.items.is_empty() {
-        text = rows(vec!["PROXY", "CONFIGURED", "GOES BACK", "CHANGED"], list.items.iter().map(line), style, wide);
+        text = rows(
+            vec!["PROXY", "CONFIGURED", "GOES BACK", "CHANGED"],
+            list.items.iter().map(line),
+            style,
+            wide,
+        );
     }
     text + &unresponsive_lines(&list.unknown, style)
 }
@@ -46,16 +65,29 @@ mod tests {
         let item = |proxy: &str, others: &[&str], resets_in_seconds| ProxyLevels {
             proxy: proxy.to_owned(),
             configured: "warning".to_owned(),
-            others: others.iter().map(|name| ((*name).to_owned(), "debug".to_owned())).collect(),
+            others: others
+                .iter()
+                .map(|name| ((*name).to_owned(), "debug".to_owned()))
+                .collect(),
             resets_in_seconds,
         };
         let items = vec![
-            item("edge-1", &["admin", "connection", "http", "pool", "router", "upstream"], Some(540)),
+            item(
+                "edge-1",
+                &["admin", "connection", "http", "pool", "router", "upstream"],
+                Some(540),
+            ),
             item("edge-2", &["http"], None),
             item("edge-3", &[], None),
         ];
         let why = "its Envoy didn't answer within 8 s".to_owned();
-        let list = LogLevelList::new(items, vec![UnresponsiveProxy { proxy: "edge-4".to_owned(), why }]);
+        let list = LogLevelList::new(
+            items,
+            vec![UnresponsiveProxy {
+                proxy: "edge-4".to_owned(),
+                why,
+            }],
+        );
         check("log-level", |style| table(&list, style, false));
         documents("log-level", &list);
         check_wide("log-level-wide", |style| table(&list, style, true));

@@ -31,16 +31,27 @@ pub fn table(list: &ResourceList, kind: ConfigResourceType, style: &Style, wide:
         header.splice(0..0, ["FLEET", "VERSION", "SINCE", "PROXIES"]);
         header.extend(["NAME"]);
     }
-    let all = list.items.iter().map(|item| item.proxies.len()).max().unwrap_or_default();
+    let all = list
+        .items
+        .iter()
+        .map(|item| item.proxies.len())
+        .max()
+        .unwrap_or_default();
     let nothing = [ResourcePart::default()];
     let lines = list.items.iter().flat_map(|item| {
-        let parts = if item.parts.is_empty() { nothing.to_vec() } else { item.parts.clone() };
+        let parts = if item.parts.is_empty() {
+            nothing.to_vec()
+        } else {
+            item.parts.clone()
+        };
         parts.into_iter().map(move |part| (item, part))
     });
     let lines = lines.map(|(item, part)| {
         let mut cells = cells(item, &part, kind, all, style, wide);
         if wide {
-            let since = item.updated.and_then(|at| Timestamp::from_unix_milliseconds(i64::try_from(at).ok()?));
+            let since = item
+                .updated
+                .and_then(|at| Timestamp::from_unix_milliseconds(i64::try_from(at).ok()?));
             let since = since.map(|at| at.to_string()).unwrap_or_default();
             let front = [item.fleet.clone(), item.version.clone(), since, item.proxies.join(",")].map(Cell::new);
             cells.splice(0..0, front);
@@ -48,7 +59,11 @@ pub fn table(list: &ResourceList, kind: ConfigResourceType, style: &Style, wide:
         }
         cells
     });
-    let mut text = if list.items.is_empty() { String::new() } else { rows(header, lines, style, wide) };
+    let mut text = if list.items.is_empty() {
+        String::new()
+    } else {
+        rows(header, lines, style, wide)
+    };
     text.push_str(&unresponsive_lines(&list.unknown, style));
     text
 }
@@ -61,7 +76,13 @@ fn cells(
     style: &Style,
     wide: bool,
 ) -> Vec<Cell> {
-    let ResourcePart { name: _, object: _, what, leads_to, certificate } = part;
+    let ResourcePart {
+        name: _,
+        object: _,
+        what,
+        leads_to,
+        certificate,
+    } = part;
     let (name, to) = (Cell::new(&item.name), Cell::new(leads_to.join(", ")));
     let state = state_cell(item, all, style);
     match kind {
@@ -78,7 +99,13 @@ fn cells(
                 (day, fingerprint.unwrap_or(&certificate.fingerprint).to_owned())
             };
             let (until, fingerprint) = certificate.as_ref().map(shown).unwrap_or_default();
-            vec![name, Cell::new(until), Cell::new(fingerprint), state, Cell::new(part.short_description())]
+            vec![
+                name,
+                Cell::new(until),
+                Cell::new(fingerprint),
+                state,
+                Cell::new(part.short_description()),
+            ]
         }
     }
 }
@@ -86,7 +113,11 @@ fn cells(
 /// The state of a resource, with the number of proxies if that is fewer than `all`.
 fn state_cell(item: &ResourceItem, all: usize, style: &Style) -> Cell {
     let (mark, word) = sign(item.state);
-    let some = if item.proxies.len() < all { format!(" on {}", item.proxies.len()) } else { String::new() };
+    let some = if item.proxies.len() < all {
+        format!(" on {}", item.proxies.len())
+    } else {
+        String::new()
+    };
     state(mark, &format!("{word}{some}"), style)
 }
 
@@ -106,7 +137,11 @@ pub fn differences(list: &ResourceList, style: &Style) -> String {
     let mut text = String::new();
     for item in &list.items {
         let (mark, word) = sign(item.state);
-        let version = if item.version.is_empty() { String::new() } else { format!(" (version {})", item.version) };
+        let version = if item.version.is_empty() {
+            String::new()
+        } else {
+            format!(" (version {})", item.version)
+        };
         let name = style.paint(Tone::Strong, &format!("{} {}", item.resource_type, item.name));
         text.push_str(&format_line!("{} {word}: {name}{version}", style.painted_sign(mark)));
         text.push_str(&format_line!("    on {}", item.proxies.join(", ")));
@@ -138,11 +173,19 @@ pub fn versions(list: &ResourceList, style: &Style, wide: bool) -> String {
             Cell::new(&item.fleet),
             Cell::new(&item.resource_type),
             // A prefix of the hash is enough to tell versions apart.
-            Cell::new(if wide { item.version.as_str() } else { item.version.get(..8).unwrap_or(&item.version) }),
+            Cell::new(if wide {
+                item.version.as_str()
+            } else {
+                item.version.get(..8).unwrap_or(&item.version)
+            }),
             Cell::new(&item.name),
         ];
         if wide {
-            let parts = item.parts.iter().map(|part| part.what.as_str()).filter(|what| !what.is_empty());
+            let parts = item
+                .parts
+                .iter()
+                .map(|part| part.what.as_str())
+                .filter(|what| !what.is_empty());
             cells.push(Cell::new(parts.collect::<Vec<_>>().join("; ")));
         }
         cells
@@ -156,15 +199,24 @@ pub fn versions(list: &ResourceList, style: &Style, wide: bool) -> String {
 
 /// A document as lines of path and value.
 pub fn fields(title: &str, document: &Value, style: &Style, wide: bool) -> String {
-    let lines = leaves(document).into_iter().map(|(path, value)| vec![Cell::new(path), Cell::new(value)]);
-    format!("{}\n{}", style.paint(Tone::Strong, title), rows(vec!["FIELD", "VALUE"], lines, style, wide))
+    let lines = leaves(document)
+        .into_iter()
+        .map(|(path, value)| vec![Cell::new(path), Cell::new(value)]);
+    format!(
+        "{}\n{}",
+        style.paint(Tone::Strong, title),
+        rows(vec!["FIELD", "VALUE"], lines, style, wide)
+    )
 }
 
 /// A line for each proxy that gave no answer.
 pub(super) fn unresponsive_lines(unknown: &[UnresponsiveProxy], style: &Style) -> String {
     let mut text = String::new();
     for UnresponsiveProxy { proxy, why } in unknown {
-        text.push_str(&format_line!("{} unknown: {proxy}: {why}", style.painted_sign(Mark::Unknown)));
+        text.push_str(&format_line!(
+            "{} unknown: {proxy}: {why}",
+            style.painted_sign(Mark::Unknown)
+        ));
     }
     if !unknown.is_empty() {
         text.push_str(&(style.paint(Tone::Strong, &format!("{} not shown", proxies(unknown.len()))) + "\n"));
@@ -200,12 +252,22 @@ mod tests {
     }
 
     fn part(what: &str, to: &str) -> ResourcePart {
-        ResourcePart { what: what.to_owned(), leads_to: vec![to.to_owned()], ..ResourcePart::default() }
+        ResourcePart {
+            what: what.to_owned(),
+            leads_to: vec![to.to_owned()],
+            ..ResourcePart::default()
+        }
     }
 
     fn list(items: Vec<ResourceItem>) -> ResourceList {
         let why = "its Envoy didn't answer within 8 s".to_owned();
-        ResourceList::new(items, vec![UnresponsiveProxy { proxy: "edge-3".to_owned(), why }])
+        ResourceList::new(
+            items,
+            vec![UnresponsiveProxy {
+                proxy: "edge-3".to_owned(),
+                why,
+            }],
+        )
     }
 
     #[test]
@@ -225,15 +287,37 @@ mod tests {
         };
         let cart = "httproute/shop/cart/rule/0";
         let lists = [
-            ("listener", ConfigResourceType::Listener, part("0.0.0.0:10080 HTTP", "infra/edge/http")),
-            ("route", ConfigResourceType::Route, part("shop.example.com PathPrefix /cart", cart)),
-            ("cluster", ConfigResourceType::Cluster, part("endpoints by EDS, least request", "Service shop/cart:80")),
-            ("endpoint", ConfigResourceType::Endpoint, part("10.1.0.4:8080", "Service shop/cart:80")),
+            (
+                "listener",
+                ConfigResourceType::Listener,
+                part("0.0.0.0:10080 HTTP", "infra/edge/http"),
+            ),
+            (
+                "route",
+                ConfigResourceType::Route,
+                part("shop.example.com PathPrefix /cart", cart),
+            ),
+            (
+                "cluster",
+                ConfigResourceType::Cluster,
+                part("endpoints by EDS, least request", "Service shop/cart:80"),
+            ),
+            (
+                "endpoint",
+                ConfigResourceType::Endpoint,
+                part("10.1.0.4:8080", "Service shop/cart:80"),
+            ),
             ("secret", ConfigResourceType::Secret, secret),
         ];
         for (name, kind, part) in lists {
             let items = vec![
-                held(name, "infra/edge/http", ResourceState::Differs, &["edge-2"], vec![part.clone()]),
+                held(
+                    name,
+                    "infra/edge/http",
+                    ResourceState::Differs,
+                    &["edge-2"],
+                    vec![part.clone()],
+                ),
                 held(name, "infra/edge/http", ResourceState::Current, &both, vec![part]),
             ];
             let list = list(items);
@@ -245,15 +329,29 @@ mod tests {
 
     #[test]
     fn snapshot_diff_and_bootstrap_output_match_snapshots() {
-        let mut differs =
-            held("cluster", "httproute/shop/cart/rule/0", ResourceState::Differs, &["edge-2"], Vec::new());
+        let mut differs = held(
+            "cluster",
+            "httproute/shop/cart/rule/0",
+            ResourceState::Differs,
+            &["edge-2"],
+            Vec::new(),
+        );
         let difference = |path: &str, intended: &str, actual: &str| Difference {
             path: path.to_owned(),
             intended: intended.to_owned(),
             actual: actual.to_owned(),
         };
-        differs.differences = vec![difference("connectTimeout", "5s", "10s"), difference("altStatName", "", "older")];
-        let missing = held("cluster", "httproute/shop/new/rule/0", ResourceState::Missing, &["edge-2"], Vec::new());
+        differs.differences = vec![
+            difference("connectTimeout", "5s", "10s"),
+            difference("altStatName", "", "older"),
+        ];
+        let missing = held(
+            "cluster",
+            "httproute/shop/new/rule/0",
+            ResourceState::Missing,
+            &["edge-2"],
+            Vec::new(),
+        );
         let list = list(vec![differs, missing]);
         check("config-diff", |style| differences(&list, style));
         check("snapshot", |style| versions(&list, style, false));

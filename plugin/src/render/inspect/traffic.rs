@@ -21,7 +21,9 @@ impl History {
         let mut history: BTreeMap<TrafficPoint, Vec<u64>> = BTreeMap::new();
         for (index, step) in steps.iter().enumerate() {
             for flow in step.flows() {
-                let counts = history.entry(flow.place.clone()).or_insert_with(|| vec![0; steps.len()]);
+                let counts = history
+                    .entry(flow.place.clone())
+                    .or_insert_with(|| vec![0; steps.len()]);
                 if let Some(count) = counts.get_mut(index) {
                     *count = flow.count;
                 }
@@ -36,7 +38,9 @@ impl History {
 pub fn table(traffic: &Traffic, history: &History, style: &Style, wide: bool) -> String {
     let mut header = vec!["OBJECT", "STATE", "RATE", "ERRORS", "P50", "P99", "TREND"];
     if wide {
-        header = vec!["OBJECT", "STATE", "COUNT", "RATE", "ERRORS", "4XX", "P50", "P90", "P99", "TREND"];
+        header = vec![
+            "OBJECT", "STATE", "COUNT", "RATE", "ERRORS", "4XX", "P50", "P90", "P99", "TREND",
+        ];
     }
     let sections = [&traffic.gateways, &traffic.routes, &traffic.backends];
     let sorted = sections.into_iter().flat_map(|flows| {
@@ -47,7 +51,12 @@ pub fn table(traffic: &Traffic, history: &History, style: &Style, wide: bool) ->
     });
     let mut text = String::new();
     if traffic.flows().next().is_some() {
-        text = rows(header, sorted.map(|flow| cells(flow, history, style, wide)), style, wide);
+        text = rows(
+            header,
+            sorted.map(|flow| cells(flow, history, style, wide)),
+            style,
+            wide,
+        );
     }
     let mut problems: Vec<String> = traffic
         .flows()
@@ -61,7 +70,17 @@ pub fn table(traffic: &Traffic, history: &History, style: &Style, wide: bool) ->
 }
 
 fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell> {
-    let Flow { place, unit, count, per_second, client_errors, errors, latency, state: verdict, why: _ } = flow;
+    let Flow {
+        place,
+        unit,
+        count,
+        per_second,
+        client_errors,
+        errors,
+        latency,
+        state: verdict,
+        why: _,
+    } = flow;
     let verdict = verdict.map_or_else(|| Cell::new(""), |it| state(mark(it), it.name(), style));
     let unit = match unit {
         Unit::Requests => "",
@@ -76,10 +95,20 @@ fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell>
         (count, errors) => Cell::new(share(errors, count)),
     };
     let rate = Cell::new(format!("{}{unit}/s", decimal(*per_second)));
-    let course = Cell::new(history.0.get(place).map(|counts| sparkline(counts, style)).unwrap_or_default());
+    let course = Cell::new(
+        history
+            .0
+            .get(place)
+            .map(|counts| sparkline(counts, style))
+            .unwrap_or_default(),
+    );
     let place = Cell::new(place);
     if wide {
-        let refused = if *client_errors == 0 { String::new() } else { share(*client_errors, *count) };
+        let refused = if *client_errors == 0 {
+            String::new()
+        } else {
+            share(*client_errors, *count)
+        };
         let (count, refused) = (Cell::new(count), Cell::new(refused));
         return vec![
             place,
@@ -94,12 +123,24 @@ fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell>
             course,
         ];
     }
-    vec![place, verdict, rate, failing, time(|it| it.p50), time(|it| it.p99), course]
+    vec![
+        place,
+        verdict,
+        rate,
+        failing,
+        time(|it| it.p50),
+        time(|it| it.p99),
+        course,
+    ]
 }
 
 /// `12`, `0.4`.
 fn decimal(value: f64) -> String {
-    if value >= 10.0 || value == 0.0 { format!("{value:.0}") } else { format!("{value:.1}") }
+    if value >= 10.0 || value == 0.0 {
+        format!("{value:.0}")
+    } else {
+        format!("{value:.1}")
+    }
 }
 
 /// `76 ms`, `1.2 s`.
@@ -111,10 +152,17 @@ fn milliseconds(time: u64) -> String {
 fn sparkline(counts: &[u64], style: &Style) -> String {
     const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     const PLAIN: [char; 8] = ['_', '.', ',', '-', '=', '+', '*', '#'];
-    let (bars, highest) = (if style.unicode { BARS } else { PLAIN }, counts.iter().copied().max().unwrap_or_default());
+    let (bars, highest) = (
+        if style.unicode { BARS } else { PLAIN },
+        counts.iter().copied().max().unwrap_or_default(),
+    );
     let bar = |count: &u64| {
         let height = (count.saturating_mul(7)).div_ceil(highest.max(1));
-        usize::try_from(height).ok().and_then(|height| bars.get(height)).copied().unwrap_or(' ')
+        usize::try_from(height)
+            .ok()
+            .and_then(|height| bars.get(height))
+            .copied()
+            .unwrap_or(' ')
     };
     counts.iter().map(bar).collect()
 }
@@ -131,16 +179,33 @@ mod tests {
     fn flow(kind: &str, namespace: &str, name: &str, port: Option<&str>, [count, errors]: [u64; 2]) -> Flow {
         let kind_is_judged = kind != "Service";
         let (kind, namespace, name) = (kind.to_owned(), namespace.to_owned(), name.to_owned());
-        let object = ReportedObject { kind, namespace, name, generation: None, origin: None };
+        let object = ReportedObject {
+            kind,
+            namespace,
+            name,
+            generation: None,
+            origin: None,
+        };
         Flow {
-            place: TrafficPoint { object, port: port.map(str::to_owned) },
+            place: TrafficPoint {
+                object,
+                port: port.map(str::to_owned),
+            },
             unit: Unit::Requests,
             count,
             per_second: count as f64 / 5.0,
             client_errors: count / 4,
             errors,
-            latency: (count > 0).then_some(Latency { p50: 4, p90: 76, p99: 1_280 }),
-            state: (kind_is_judged).then_some(if errors == 0 { ObjectState::Serving } else { ObjectState::Warning }),
+            latency: (count > 0).then_some(Latency {
+                p50: 4,
+                p90: 76,
+                p99: 1_280,
+            }),
+            state: (kind_is_judged).then_some(if errors == 0 {
+                ObjectState::Serving
+            } else {
+                ObjectState::Warning
+            }),
             why: (kind_is_judged && errors > 0).then(|| "12 % of recent requests got 500 (EGX-5108)".to_owned()),
         }
     }
@@ -170,7 +235,10 @@ mod tests {
     fn stats_output_matches_snapshots() {
         let steps = [1, 5, 0, 9, 3].map(|count| {
             let mut step = traffic();
-            step.routes.iter_mut().chain(&mut step.gateways).for_each(|flow| flow.count *= count);
+            step.routes
+                .iter_mut()
+                .chain(&mut step.gateways)
+                .for_each(|flow| flow.count *= count);
             step
         });
         let history = History::of(&steps);
@@ -178,16 +246,32 @@ mod tests {
         documents("stats", &traffic());
         check_wide("stats-wide", |style| table(&traffic(), &history, style, true));
         let why = "its Envoy didn't answer within 4 s".to_owned();
-        let silent =
-            Traffic { unknown: vec![UnresponsiveProxy { proxy: "edge-1".to_owned(), why }], ..Traffic::default() };
+        let silent = Traffic {
+            unknown: vec![UnresponsiveProxy {
+                proxy: "edge-1".to_owned(),
+                why,
+            }],
+            ..Traffic::default()
+        };
         check("stats-unknown", |style| table(&silent, &history, style, false));
     }
 
     #[test]
     fn small_rates_latencies_and_counts_are_not_shown_as_zero() {
-        assert_eq!([share(1, 100_000), share(21, 1_000), share(5, 0)], ["< 0.1 %", "2.1 %", "100.0 %"]);
-        assert_eq!([milliseconds(0), milliseconds(76), milliseconds(1_280)], ["< 1 ms", "76 ms", "1.2 s"]);
-        let plain = Style { color: false, unicode: false, width: 80, table_width: None };
+        assert_eq!(
+            [share(1, 100_000), share(21, 1_000), share(5, 0)],
+            ["< 0.1 %", "2.1 %", "100.0 %"]
+        );
+        assert_eq!(
+            [milliseconds(0), milliseconds(76), milliseconds(1_280)],
+            ["< 1 ms", "76 ms", "1.2 s"]
+        );
+        let plain = Style {
+            color: false,
+            unicode: false,
+            width: 80,
+            table_width: None,
+        };
         assert_eq!(sparkline(&[0, 1, 100], &plain), "_.#");
     }
 }

@@ -5,10 +5,22 @@ use gateway_shared::reports::words::list;
 
 /// The lines on what `preview` covers.
 pub fn coverage(preview: &Preview) -> Vec<String> {
-    let Preview { checked, assumed, not_checked, skipped: files, .. } = preview;
+    let Preview {
+        checked,
+        assumed,
+        not_checked,
+        skipped: files,
+        ..
+    } = preview;
     let assumed = assumed.iter().map(|what| format!("assumed: {what}"));
     let not_checked = not_checked.iter().map(|what| format!("not checked: {what}"));
-    checked.iter().map(of_cluster).chain(assumed).chain(not_checked).chain(skipped(files)).collect()
+    checked
+        .iter()
+        .map(of_cluster)
+        .chain(assumed)
+        .chain(not_checked)
+        .chain(skipped(files))
+        .collect()
 }
 
 fn number(count: usize, noun: &str) -> String {
@@ -19,10 +31,25 @@ fn number(count: usize, noun: &str) -> String {
     }
 }
 
-fn of_cluster(CheckedCluster { name, gateways, routes, foreign_gateways }: &CheckedCluster) -> String {
-    let place = if name.is_empty() { String::new() } else { format!(" in cluster {name}") };
-    let foreign = (*foreign_gateways > 0)
-        .then(|| format!(", without {} of another controller", number(*foreign_gateways, "Gateway")));
+fn of_cluster(
+    CheckedCluster {
+        name,
+        gateways,
+        routes,
+        foreign_gateways,
+    }: &CheckedCluster,
+) -> String {
+    let place = if name.is_empty() {
+        String::new()
+    } else {
+        format!(" in cluster {name}")
+    };
+    let foreign = (*foreign_gateways > 0).then(|| {
+        format!(
+            ", without {} of another controller",
+            number(*foreign_gateways, "Gateway")
+        )
+    });
     format!(
         "checked: {} and {}{place}{}",
         number(*gateways, "Gateway"),

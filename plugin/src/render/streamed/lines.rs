@@ -15,7 +15,12 @@ pub(super) struct LineFilter<'o, F> {
 
 impl<'o, F: Fn(&str) -> Result<String, String>> LineFilter<'o, F> {
     pub(super) fn new(out: &'o mut dyn Write, filter: F) -> Self {
-        Self { out, filter, pending: Vec::new(), error: None }
+        Self {
+            out,
+            filter,
+            pending: Vec::new(),
+            error: None,
+        }
     }
 
     /// Writes the rest, and ends its last line.

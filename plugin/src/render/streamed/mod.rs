@@ -40,7 +40,9 @@ impl<'a> StreamedValue<'a> {
     /// # Errors
     /// When it can't be encoded.
     pub fn of(value: &impl Serialize) -> StreamedResult<'a> {
-        serde_json::to_value(value).map(Self::Value).map_err(|error| error.to_string())
+        serde_json::to_value(value)
+            .map(Self::Value)
+            .map_err(|error| error.to_string())
     }
 
     /// The JSON object `object`, in which `replace` makes the field `name` from its old value.
@@ -53,7 +55,9 @@ impl<'a> StreamedValue<'a> {
         replace: impl FnOnce(Value) -> StreamedResult<'a>,
     ) -> StreamedResult<'a> {
         let missing = || format!("the field {name} is missing");
-        let Value::Object(mut fields) = object else { return Err(missing()) };
+        let Value::Object(mut fields) = object else {
+            return Err(missing());
+        };
         let mut replacement = Some(replace(fields.get_mut(name).ok_or_else(missing)?.take())?);
         let field = |(key, value): (String, Value)| {
             let value = replacement.take_if(|_| key == name).unwrap_or(Self::Value(value));
@@ -102,7 +106,10 @@ impl Serialize for Encoded<'_, '_> {
             (StreamedValue::List(items), _) => {
                 let mut list = serializer.serialize_seq(None)?;
                 for item in &mut *items.borrow_mut() {
-                    list.serialize_element(&Encoded { value: &item.map_err(S::Error::custom)?, format })?;
+                    list.serialize_element(&Encoded {
+                        value: &item.map_err(S::Error::custom)?,
+                        format,
+                    })?;
                 }
                 list.end()
             }
@@ -122,9 +129,12 @@ mod tests {
     fn streamed(value: &Value) -> StreamedValue<'_> {
         match value {
             Value::Array(items) => StreamedValue::list(items.iter().map(|item| Ok(streamed(item)))),
-            Value::Object(fields) => {
-                StreamedValue::Object(fields.iter().map(|(name, value)| (name.clone(), streamed(value))).collect())
-            }
+            Value::Object(fields) => StreamedValue::Object(
+                fields
+                    .iter()
+                    .map(|(name, value)| (name.clone(), streamed(value)))
+                    .collect(),
+            ),
             other => StreamedValue::Value(other.clone()),
         }
     }
@@ -134,10 +144,17 @@ mod tests {
         let awkward = json!({"::a": ["b\n::error::c", "\u{202e}é\x1b", "##[error]", "\u{E000}", "off\non\n"], "y": []});
         // Long enough for several batches of lines.
         let value = json!({"empty": {}, "items": vec![awkward; 2000], "last": "no"});
-        let style = Style { color: false, unicode: true, width: 80, table_width: None };
+        let style = Style {
+            color: false,
+            unicode: true,
+            width: 80,
+            table_width: None,
+        };
         for format in [DocumentFormat::Json, DocumentFormat::Yaml] {
             let (mut whole, mut parts) = (Vec::new(), Vec::new());
-            Printer::new(&mut whole, &mut Vec::new(), style).document(format, &value).unwrap();
+            Printer::new(&mut whole, &mut Vec::new(), style)
+                .document(format, &value)
+                .unwrap();
             streamed(&value).write(format, &mut parts).unwrap();
             assert_eq!(String::from_utf8(parts).unwrap(), String::from_utf8(whole).unwrap());
         }

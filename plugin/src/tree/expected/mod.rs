@@ -82,43 +82,98 @@ pub(super) fn find(
     config: &Config,
 ) -> Expected {
     let is_selector = |it: &DecodedObject| {
-        matches!(it.object, AnyObject::Gateway(_) | AnyObject::ListenerSet(_) | AnyObject::Raw(_))
-            && it.object.manifest().is_ok_and(|it| it.to_string().contains("\"Selector\""))
+        matches!(
+            it.object,
+            AnyObject::Gateway(_) | AnyObject::ListenerSet(_) | AnyObject::Raw(_)
+        ) && it
+            .object
+            .manifest()
+            .is_ok_and(|it| it.to_string().contains("\"Selector\""))
     };
-    let namespaces = if objects.iter().any(is_selector) { namespaces(objects, content) } else { Vec::new() };
-    let present = objects.iter().map(|it| ((it.object.row(), it.object.key()), &it.object)).collect();
-    let expected = Expected { stand_ins: namespaces, ..Expected::default() };
-    let mut search = Search { content, present, config, expected, reasons: BTreeMap::new() };
+    let namespaces = if objects.iter().any(is_selector) {
+        namespaces(objects, content)
+    } else {
+        Vec::new()
+    };
+    let present = objects
+        .iter()
+        .map(|it| ((it.object.row(), it.object.key()), &it.object))
+        .collect();
+    let expected = Expected {
+        stand_ins: namespaces,
+        ..Expected::default()
+    };
+    let mut search = Search {
+        content,
+        present,
+        config,
+        expected,
+        reasons: BTreeMap::new(),
+    };
     let all: Vec<Reference> = objects.iter().flat_map(|it| references::of(&it.object)).collect();
     let mut missing: BTreeMap<(ObjectKind, &ObjectKey), Vec<&Reference>> = BTreeMap::new();
     for reference in &all {
         let kind = reference.kind.names().kind;
-        search.expected.referenced.insert((kind.to_owned(), reference.key.clone()));
+        search
+            .expected
+            .referenced
+            .insert((kind.to_owned(), reference.key.clone()));
         if search.present.contains_key(&(reference.kind, reference.key.clone())) {
             continue;
         }
         match faults.iter().any(|it| it.is_about(kind, &reference.key)) {
-            true => search.expected.to_invalid.push((reference.from.clone(), reference.path.clone())),
-            false => missing.entry((reference.kind, &reference.key)).or_default().push(reference),
+            true => search
+                .expected
+                .to_invalid
+                .push((reference.from.clone(), reference.path.clone())),
+            false => missing
+                .entry((reference.kind, &reference.key))
+                .or_default()
+                .push(reference),
         }
     }
-    missing.into_iter().for_each(|((kind, key), references)| search.add(kind, key, &references));
-    let Search { content, present, config: _, mut expected, reasons } = search;
+    missing
+        .into_iter()
+        .for_each(|((kind, key), references)| search.add(kind, key, &references));
+    let Search {
+        content,
+        present,
+        config: _,
+        mut expected,
+        reasons,
+    } = search;
     // Kubernetes copies an Endpoints object to an EndpointSlice.
-    let mirrored = content.documents.iter().filter(|it| it.is("", "Endpoints")).filter_map(|it| {
-        let key = ObjectKey::new(it.namespace(), it.name());
-        let AnyObject::Service(service) = present.get(&(ObjectKind::Service, key.clone()))? else { return None };
-        placeholder_endpoint_slice(service, &key)
-    });
-    expected.stand_ins.extend(mirrored.filter(|_| present.keys().any(|(kind, _)| *kind == ObjectKind::EndpointSlice)));
-    let gateways =
-        present.iter().filter(|((kind, _), _)| *kind == ObjectKind::Gateway).map(|((_, key), it)| (key.clone(), *it));
-    expected.findings.extend(releases::wrong_parents(&content.releases, &gateways.collect()));
+    let mirrored = content
+        .documents
+        .iter()
+        .filter(|it| it.is("", "Endpoints"))
+        .filter_map(|it| {
+            let key = ObjectKey::new(it.namespace(), it.name());
+            let AnyObject::Service(service) = present.get(&(ObjectKind::Service, key.clone()))? else {
+                return None;
+            };
+            placeholder_endpoint_slice(service, &key)
+        });
+    expected
+        .stand_ins
+        .extend(mirrored.filter(|_| present.keys().any(|(kind, _)| *kind == ObjectKind::EndpointSlice)));
+    let gateways = present
+        .iter()
+        .filter(|((kind, _), _)| *kind == ObjectKind::Gateway)
+        .map(|((_, key), it)| (key.clone(), *it));
+    expected
+        .findings
+        .extend(releases::wrong_parents(&content.releases, &gateways.collect()));
     let has_more = content.releases.iter().any(Release::has_unchecked_routes)
-        || content.unchecked.iter().any(|it| it.is_of_gateway() && it.kind.ends_with("Route"));
+        || content
+            .unchecked
+            .iter()
+            .any(|it| it.is_of_gateway() && it.kind.ends_with("Route"));
     expected.unknowns.routes = has_more.then(|| "some Routes weren't checked".to_owned());
-    expected.assumed =
-        reasons.into_iter().map(|((kind, why), names)| format!("{kind} {}: {why}", list(names, "and"))).collect();
+    expected.assumed = reasons
+        .into_iter()
+        .map(|((kind, why), names)| format!("{kind} {}: {why}", list(names, "and")))
+        .collect();
     expected
 }
 
@@ -126,7 +181,10 @@ pub(super) fn find(
 fn namespaces(objects: &mut [DecodedObject], content: &Content) -> Vec<AnyObject> {
     let mut missing: BTreeSet<String> = objects.iter().map(|it| it.object.key().namespace.to_string()).collect();
     let labelled = |mut manifest: Value, name: &str| {
-        merge_values(&mut manifest, &json!({"metadata": {"name": name, "labels": {NAME_LABEL: name}}}));
+        merge_values(
+            &mut manifest,
+            &json!({"metadata": {"name": name, "labels": {NAME_LABEL: name}}}),
+        );
         decode::object(ObjectKind::Namespace, &manifest).ok()
     };
     for decoded in objects.iter_mut().filter(|it| it.object.row() == ObjectKind::Namespace) {
@@ -171,7 +229,10 @@ impl<'c> Search<'c> {
         }
         if !manifest.is_null() {
             let namespace = Some(&*key.namespace).filter(|it| !it.is_empty());
-            merge_values(&mut manifest, &json!({"metadata": {"name": &*key.name, "namespace": namespace}}));
+            merge_values(
+                &mut manifest,
+                &json!({"metadata": {"name": &*key.name, "namespace": namespace}}),
+            );
             self.expected.stand_ins.extend(decode::object(kind, &manifest));
         }
         self.reasons.entry((name, why)).or_default().push(key.to_string());
@@ -185,10 +246,19 @@ impl<'c> Search<'c> {
     fn is_unbuilt(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
         // SOPS can encrypt even the kind and the name. Then only the name of the file is left.
         let is_encrypted = |it: &Document| {
-            let file = it.file.name.rsplit('/').next().and_then(|name| name.split('.').next()).unwrap_or_default();
+            let file = it
+                .file
+                .name
+                .rsplit('/')
+                .next()
+                .and_then(|name| name.split('.').next())
+                .unwrap_or_default();
             it.kind.starts_with("ENC[") && is_named_after(file, &key.name)
         };
-        self.content.unchecked.iter().any(|it| it.known_kind() == Some(kind) && *it.name() == *key.name)
+        self.content
+            .unchecked
+            .iter()
+            .any(|it| it.known_kind() == Some(kind) && *it.name() == *key.name)
             || self.content.documents.iter().any(is_encrypted)
     }
 
@@ -200,7 +270,10 @@ impl<'c> Search<'c> {
                 ("present, with unknown contents".to_owned(), creator.names)
             }
             Some(creator) if creator.document.is_of_gateway() => ("created by cert-manager".to_owned(), creator.names),
-            Some(creator) => (format!("created from the {} in the files", creator.document.kind), creator.names),
+            Some(creator) => (
+                format!("created from the {} in the files", creator.document.kind),
+                creator.names,
+            ),
             None if self.is_unbuilt(kind, key) => ("in files that weren't checked".to_owned(), Vec::new()),
             None => {
                 self.open_releases(&key.namespace).find(|it| it.mentions(&key.name))?;
@@ -222,10 +295,18 @@ impl<'c> Search<'c> {
         let makes_none = |it: &Document| {
             it.group().ends_with("fluxcd.io")
                 || it.kind.contains("Secret")
-                || matches!(&*it.kind, "Certificate" | "Application" | "ServiceMonitor" | "PodMonitor")
+                || matches!(
+                    &*it.kind,
+                    "Certificate" | "Application" | "ServiceMonitor" | "PodMonitor"
+                )
         };
-        let mut custom =
-            self.content.documents.iter().filter(is_custom).filter(in_namespace).filter(|it| !makes_none(it));
+        let mut custom = self
+            .content
+            .documents
+            .iter()
+            .filter(is_custom)
+            .filter(in_namespace)
+            .filter(|it| !makes_none(it));
         // The agent, Flux and the Prometheus operator create these.
         let is_well_known = (key.name.starts_with("envoy-") && *key.namespace == *self.config.controller_namespace)
             || (&*key.name == "webhook-receiver" && self.content.is_gitops)
@@ -240,12 +321,12 @@ impl<'c> Search<'c> {
                 .any(|it| is_named_after(&key.name, it.name()) || is_named_after(&key.name, &it.kind.to_lowercase()))
         {
             "created by an operator"
-        } else if self
-            .content
-            .remote
-            .iter()
-            .any(|it| key.name.split('-').next().is_some_and(|word| it.replace('-', "").contains(word)))
-        {
+        } else if self.content.remote.iter().any(|it| {
+            key.name
+                .split('-')
+                .next()
+                .is_some_and(|word| it.replace('-', "").contains(word))
+        }) {
             "created by a remote base or repository"
         } else if releases.is_empty() || self.is_misspelled(key) {
             return None;
@@ -256,9 +337,20 @@ impl<'c> Search<'c> {
                 "there is no Service {key} in the files; only the chart of release {} could create it",
                 list(releases, "or")
             );
-            for Reference { from: (kind, from), path, .. } in references {
+            for Reference {
+                from: (kind, from),
+                path,
+                ..
+            } in references
+            {
                 let (namespace, name) = (from.namespace.to_string(), from.name.to_string());
-                let object = ReportedObject { kind: kind.clone(), namespace, name, generation: None, origin: None };
+                let object = ReportedObject {
+                    kind: kind.clone(),
+                    namespace,
+                    name,
+                    generation: None,
+                    origin: None,
+                };
                 self.expected.findings.push(
                     BACKEND_NOT_IN_FILES
                         .found(object, cause.clone())
@@ -269,8 +361,10 @@ impl<'c> Search<'c> {
             "possibly created by a chart in that namespace"
         };
         let protocol = |it: &Reference| if it.from.0 == "UDPRoute" { "UDP" } else { "TCP" };
-        let ports: BTreeSet<_> =
-            references.iter().filter_map(|it| Some((it.value.get("port")?.as_u64()?, protocol(it)))).collect();
+        let ports: BTreeSet<_> = references
+            .iter()
+            .filter_map(|it| Some((it.value.get("port")?.as_u64()?, protocol(it))))
+            .collect();
         let ports = ports.into_iter().map(|(port, protocol)| json!({"name": format!("{}-{port}", protocol.to_lowercase()), "port": port, "protocol": protocol}));
         // A policy may name a port of the Service, and those names are unknown.
         for Reference { from, path, .. } in references.iter().filter(|it| it.value.get("port").is_none()) {
@@ -301,19 +395,31 @@ impl<'c> Search<'c> {
         let is_open = self.content.is_gitops
             || !self.content.remote.is_empty()
             || self.content.releases.iter().any(|it| it.unrendered.is_some());
-        let is_in_tree = self.content.documents.iter().any(|it| it.kind == "Gateway" && !it.is_named);
+        let is_in_tree = self
+            .content
+            .documents
+            .iter()
+            .any(|it| it.kind == "Gateway" && !it.is_named);
         if is_in_tree && OTHER_CONTROLLERS.iter().any(|word| is_named_after(name, word)) {
             return Some((
                 "belongs to another controller".to_owned(),
                 json!({"spec": {"controllerName": format!("{name}.invalid/controller")}}),
             ));
         }
-        if let Some(class) = self.content.unchecked.iter().find(|it| it.kind == "GatewayClass" && it.name() == name) {
+        if let Some(class) = self
+            .content
+            .unchecked
+            .iter()
+            .find(|it| it.kind == "GatewayClass" && it.name() == name)
+        {
             let spec = json!({"controllerName": class.text("/spec/controllerName")});
             return Some((format!("applied from {}", class.file.name), json!({"spec": spec})));
         }
         (is_open && !has_ours).then(|| {
-            (format!("created elsewhere, for the controller {ours}"), json!({"spec": {"controllerName": ours}}))
+            (
+                format!("created elsewhere, for the controller {ours}"),
+                json!({"spec": {"controllerName": ours}}),
+            )
         })
     }
 

@@ -30,34 +30,38 @@ pub(super) fn of(object: &AnyObject) -> Vec<Reference> {
         return found;
     }
     let manifest = object.manifest().unwrap_or_default();
-    walk(manifest.get("spec").unwrap_or(&Value::Null), "spec", &mut |path, value| {
-        let default_kind = match field_name(path) {
-            "gatewayClassName" => "GatewayClass",
-            // The proxies' pod template names objects that translation doesn't read.
-            _ if path.starts_with("spec.provider") || !value.is_object() => return,
-            "backendRef" | "backendRefs" | "kubernetesService" => "Service",
-            "parentRef" | "parentRefs" => "Gateway",
-            "users" | "clientSecret" => "Secret",
-            field if field.ends_with("Ref") || field.ends_with("Refs") => "Secret",
-            _ => return,
-        };
-        let name = value.as_str().unwrap_or_else(|| text(value, "/name"));
-        let Some(kind) =
-            ObjectKind::named(first_set([text(value, "/kind"), default_kind])).filter(|_| !name.is_empty())
-        else {
-            return;
-        };
-        let key = match kind.names().namespaced {
-            true => ObjectKey::new(first_set([text(value, "/namespace"), &own.namespace]), name),
-            false => ObjectKey::cluster(name),
-        };
-        found.push(Reference {
-            from: (object.kind().to_owned(), own.clone()),
-            path: path.to_owned(),
-            kind,
-            key,
-            value: value.clone(),
-        });
-    });
+    walk(
+        manifest.get("spec").unwrap_or(&Value::Null),
+        "spec",
+        &mut |path, value| {
+            let default_kind = match field_name(path) {
+                "gatewayClassName" => "GatewayClass",
+                // The proxies' pod template names objects that translation doesn't read.
+                _ if path.starts_with("spec.provider") || !value.is_object() => return,
+                "backendRef" | "backendRefs" | "kubernetesService" => "Service",
+                "parentRef" | "parentRefs" => "Gateway",
+                "users" | "clientSecret" => "Secret",
+                field if field.ends_with("Ref") || field.ends_with("Refs") => "Secret",
+                _ => return,
+            };
+            let name = value.as_str().unwrap_or_else(|| text(value, "/name"));
+            let Some(kind) =
+                ObjectKind::named(first_set([text(value, "/kind"), default_kind])).filter(|_| !name.is_empty())
+            else {
+                return;
+            };
+            let key = match kind.names().namespaced {
+                true => ObjectKey::new(first_set([text(value, "/namespace"), &own.namespace]), name),
+                false => ObjectKey::cluster(name),
+            };
+            found.push(Reference {
+                from: (object.kind().to_owned(), own.clone()),
+                path: path.to_owned(),
+                kind,
+                key,
+                value: value.clone(),
+            });
+        },
+    );
     found
 }

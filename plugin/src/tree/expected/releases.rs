@@ -50,10 +50,16 @@ impl Release {
                 Value::Object(fields) if fields.get("enabled") == Some(&Value::Bool(false)) => return,
                 Value::Object(_) if field_name(path) == "parentRefs" => return found.push((path.to_owned(), value)),
                 Value::Object(fields) => fields.iter().map(|(name, it)| (child_path(path, name), it)).collect(),
-                Value::Array(items) => items.iter().enumerate().map(|(at, it)| (format!("{path}[{at}]"), it)).collect(),
+                Value::Array(items) => items
+                    .iter()
+                    .enumerate()
+                    .map(|(at, it)| (format!("{path}[{at}]"), it))
+                    .collect(),
                 _ => return,
             };
-            children.into_iter().for_each(|(path, child)| collect(child, &path, found));
+            children
+                .into_iter()
+                .for_each(|(path, child)| collect(child, &path, found));
         }
         let mut found = Vec::new();
         collect(&self.values, "", &mut found);
@@ -89,7 +95,11 @@ pub(crate) fn not_checked(content: &Content) -> Vec<String> {
     let mut by_reason: BTreeMap<&Unrendered, Vec<&Release>> = BTreeMap::new();
     for release in &content.releases {
         let matters = |why: &&Unrendered| release.has_unchecked_routes() || **why != Unrendered::Remote;
-        release.unrendered.iter().filter(matters).for_each(|why| by_reason.entry(why).or_default().push(release));
+        release
+            .unrendered
+            .iter()
+            .filter(matters)
+            .for_each(|why| by_reason.entry(why).or_default().push(release));
     }
     let of_releases = by_reason.into_iter().map(|(why, releases)| {
         let names = list(releases.iter().map(|it| it.label().trim_start().to_owned()), "and");
@@ -106,16 +116,27 @@ pub(crate) fn not_checked(content: &Content) -> Vec<String> {
 
 /// The warnings for parentRefs in the values of unrendered `releases` that name none of the `gateways`, or of their listeners.
 pub(super) fn wrong_parents(releases: &[Release], gateways: &BTreeMap<ObjectKey, &AnyObject>) -> Vec<Finding> {
-    let unrendered = releases.iter().filter(|it| it.unrendered.is_some() && !gateways.is_empty());
-    let all =
-        unrendered.flat_map(|release| release.parents().into_iter().map(move |(path, parent)| (release, path, parent)));
+    let unrendered = releases
+        .iter()
+        .filter(|it| it.unrendered.is_some() && !gateways.is_empty());
+    let all = unrendered.flat_map(|release| {
+        release
+            .parents()
+            .into_iter()
+            .map(move |(path, parent)| (release, path, parent))
+    });
     let each = all.filter_map(|(release, path, parent)| {
         let (name, section) = (text(parent, "/name"), text(parent, "/sectionName"));
         let key = ObjectKey::new(first_set([text(parent, "/namespace"), &release.namespace]), name);
         let is_literal = !key.namespace.is_empty() && !name.is_empty() && !parent.to_string().contains("{{");
-        let has_variable = release.declaration.unknown_fields.iter().any(|(field, _)| field.contains(&path));
-        let is_charted =
-            releases.iter().any(|it| it.is_open_in(&key.namespace) && it.parents().is_empty() && it.mentions(name));
+        let has_variable = release
+            .declaration
+            .unknown_fields
+            .iter()
+            .any(|(field, _)| field.contains(&path));
+        let is_charted = releases
+            .iter()
+            .any(|it| it.is_open_in(&key.namespace) && it.parents().is_empty() && it.mentions(name));
         if !is_literal || has_variable || first_set([text(parent, "/kind"), "Gateway"]) != "Gateway" {
             return None;
         }
@@ -123,7 +144,11 @@ pub(super) fn wrong_parents(releases: &[Release], gateways: &BTreeMap<ObjectKey,
             None if is_charted => return None,
             None => {
                 let is_moved = gateways.keys().any(|it| it.name == key.name) && parent.get("namespace").is_some();
-                let (field, value) = if is_moved { ("namespace", &*key.namespace) } else { ("name", name) };
+                let (field, value) = if is_moved {
+                    ("namespace", &*key.namespace)
+                } else {
+                    ("name", name)
+                };
                 (
                     NO_SUCH_GATEWAY,
                     field,
@@ -136,14 +161,24 @@ pub(super) fn wrong_parents(releases: &[Release], gateways: &BTreeMap<ObjectKey,
                 if !section.is_empty() && gateway.spec.listeners.iter().all(|it| it.name != section) =>
             {
                 let names = list(gateway.spec.listeners.iter().map(|it| &it.name), "or");
-                (NO_SUCH_SECTION, "sectionName", section, format!("Gateway {key} has no listener {section}"), names)
+                (
+                    NO_SUCH_SECTION,
+                    "sectionName",
+                    section,
+                    format!("Gateway {key} has no listener {section}"),
+                    names,
+                )
             }
             Some(_) => return None,
         };
-        let object =
-            ReportedObject { origin: Some(location(release, &path, field, value)), ..release.declaration.reported() };
-        let finding =
-            kind.found(object, format!("{cause}, which the values of release {} name as a parent", release.name));
+        let object = ReportedObject {
+            origin: Some(location(release, &path, field, value)),
+            ..release.declaration.reported()
+        };
+        let finding = kind.found(
+            object,
+            format!("{cause}, which the values of release {} name as a parent", release.name),
+        );
         Some(Finding {
             severity: Severity::Warning,
             ..finding.fix(format!("correct `{path}` in the values: use {known}"))
@@ -158,8 +193,13 @@ fn location(release: &Release, path: &str, field: &str, value: &str) -> String {
     if release.declaration.value().pointer("/spec/values").is_some() {
         return release.declaration.location(&own);
     }
-    let sets = |line: &str| line.split_once(&format!("{field}:")).is_some_and(|(_, rest)| rest.contains(value));
-    let found =
-        release.inputs.iter().find_map(|file| Some(format!("{}:{}", file.name, 1 + file.text.lines().position(sets)?)));
+    let sets = |line: &str| {
+        line.split_once(&format!("{field}:"))
+            .is_some_and(|(_, rest)| rest.contains(value))
+    };
+    let found = release
+        .inputs
+        .iter()
+        .find_map(|file| Some(format!("{}:{}", file.name, 1 + file.text.lines().position(sets)?)));
     found.unwrap_or_else(|| release.declaration.location(""))
 }

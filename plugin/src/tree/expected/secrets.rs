@@ -28,7 +28,10 @@ fn has_annotation(value: &Value, words: &[&str]) -> bool {
 /// Whether `document` is an empty Secret or ConfigMap that a controller fills from another one.
 pub(crate) fn is_replica(document: &Document) -> bool {
     let metadata = document.value().get("metadata").unwrap_or(&Value::Null);
-    has_annotation(metadata, &["/reflects", "/replicate-from", "secret-generator.", "/inject-cabundle"])
+    has_annotation(
+        metadata,
+        &["/reflects", "/replicate-from", "secret-generator.", "/inject-cabundle"],
+    )
 }
 
 /// The names of the objects of `kind` that `document` creates.
@@ -54,8 +57,9 @@ fn created<'d>(document: &'d Document, kind: &str) -> Vec<&'d str> {
                 &["cert-manager.io/issuer", "cert-manager.io/cluster-issuer"],
             ) =>
         {
-            let references =
-                items(document.value(), "/spec/listeners").iter().flat_map(|it| items(it, "/tls/certificateRefs"));
+            let references = items(document.value(), "/spec/listeners")
+                .iter()
+                .flat_map(|it| items(it, "/tls/certificateRefs"));
             references.map(|it| text(it, "/name")).collect()
         }
         (
@@ -75,9 +79,17 @@ fn created<'d>(document: &'d Document, kind: &str) -> Vec<&'d str> {
         (other, _) => {
             let is_about_secrets = other.contains("Secret") || other == "OnePasswordItem";
             let mut names = Vec::from_iter(is_about_secrets.then(|| document.name()));
-            walk(document.value().get("spec").unwrap_or(&Value::Null), "", &mut |path, value| {
-                names.extend(value.as_str().filter(|_| is_about_secrets || path.to_lowercase().contains("secretname")));
-            });
+            walk(
+                document.value().get("spec").unwrap_or(&Value::Null),
+                "",
+                &mut |path, value| {
+                    names.extend(
+                        value
+                            .as_str()
+                            .filter(|_| is_about_secrets || path.to_lowercase().contains("secretname")),
+                    );
+                },
+            );
             names
         }
     }
@@ -92,23 +104,37 @@ pub(super) fn creator<'d>(
     let is_copied = |it: &Document| {
         it.kind.starts_with("Cluster")
             || it.kind == "Bundle"
-            || has_annotation(it.value(), &["/reflection-auto-enabled", "/replicate-to", "kubed.", "/sync"])
+            || has_annotation(
+                it.value(),
+                &["/reflection-auto-enabled", "/replicate-to", "kubed.", "/sync"],
+            )
     };
     let is_in_namespace =
         |it: &Document| it.namespace().is_empty() || *it.namespace() == *key.namespace || is_copied(it);
     let document = documents.find(|it| created(it, kind).contains(&&*key.name) && is_in_namespace(it))?;
     let is_known = document.kind == "Certificate" && document.unknown_fields.is_empty();
-    let names = items(document.value(), "/spec/dnsNames").iter().filter_map(Value::as_str).filter(|_| is_known);
-    Some(Creator { document, names: names.map(str::to_owned).collect() })
+    let names = items(document.value(), "/spec/dnsNames")
+        .iter()
+        .filter_map(Value::as_str)
+        .filter(|_| is_known);
+    Some(Creator {
+        document,
+        names: names.map(str::to_owned).collect(),
+    })
 }
 
 /// A self-signed certificate for `names`, and its key. Equal names get the same one, so two revisions don't differ.
 fn certificate(names: &[String]) -> [String; 2] {
     static MADE: LazyLock<Mutex<BTreeMap<Vec<String>, [String; 2]>>> = LazyLock::new(Mutex::default);
     let make = || {
-        let (key, mut parameters) = (KeyPair::generate().ok()?, CertificateParams::new(names).unwrap_or_default());
+        let (key, mut parameters) = (
+            KeyPair::generate().ok()?,
+            CertificateParams::new(names).unwrap_or_default(),
+        );
         parameters.distinguished_name = DistinguishedName::new();
-        parameters.distinguished_name.push(DnType::OrganizationName, "placeholder");
+        parameters
+            .distinguished_name
+            .push(DnType::OrganizationName, "placeholder");
         Some([parameters.self_signed(&key).ok()?.pem(), key.serialize_pem()])
     };
     MADE.lock()
@@ -121,12 +147,21 @@ fn certificate(names: &[String]) -> [String; 2] {
 /// Entries that satisfy all of `references` to one Secret or ConfigMap.
 pub(super) fn entries(references: &[&Reference], names: &[String]) -> Map<String, Value> {
     let mut entries = Map::new();
-    for Reference { from: _, path, kind: _, key, value } in references {
+    for Reference {
+        from: _,
+        path,
+        kind: _,
+        key,
+        value,
+    } in references
+    {
         let named = |default: &str| first_set([text(value, "/key"), default]).to_owned();
         let more: Vec<(String, String)> = match field_name(path) {
-            "certificateRefs" | "clientCertificateRef" => {
-                ["tls.crt", "tls.key"].map(str::to_owned).into_iter().zip(certificate(names)).collect()
-            }
+            "certificateRefs" | "clientCertificateRef" => ["tls.crt", "tls.key"]
+                .map(str::to_owned)
+                .into_iter()
+                .zip(certificate(names))
+                .collect(),
             "caCertificateRefs" | "caCertificateRef" => [named("ca.crt")].into_iter().zip(certificate(&[])).collect(),
             "users" => vec![(named(".htpasswd"), format!("placeholder:{{SHA}}{}=", "A".repeat(27)))],
             "clientSecret" => vec![(named("client-secret"), "placeholder".to_owned())],

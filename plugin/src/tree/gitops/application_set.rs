@@ -23,8 +23,13 @@ pub(super) fn applications(set: &Value, repository: &Repository<'_>) -> Vec<Resu
     let mut applications = Vec::new();
     for generator in items(set, "/spec/generators") {
         let mut template = set.pointer("/spec/template").cloned().unwrap_or_default();
-        let own = generator.as_object().into_iter().flat_map(|it| it.values()).filter_map(|it| it.get("template"));
-        own.filter(|it| it.is_object()).for_each(|own| merge_values(&mut template, own));
+        let own = generator
+            .as_object()
+            .into_iter()
+            .flat_map(|it| it.values())
+            .filter_map(|it| it.get("template"));
+        own.filter(|it| it.is_object())
+            .for_each(|own| merge_values(&mut template, own));
         match parameters(generator, repository) {
             Ok(all) => applications.extend(all.iter().map(|parameters| Ok(filled(&template, parameters, budget)))),
             Err(why) => applications.push(Err(why)),
@@ -45,7 +50,12 @@ fn parameters(generator: &Value, repository: &Repository<'_>) -> Result<Vec<Para
         let mut all = Vec::new();
         for outer in parameters(first, repository)? {
             for mut combined in parameters(&filled(second, &outer, budget), repository)? {
-                budget.spend_bytes(outer.iter().map(|(name, value)| VALUE_BYTES + name.len() + value.len()).sum());
+                budget.spend_bytes(
+                    outer
+                        .iter()
+                        .map(|(name, value)| VALUE_BYTES + name.len() + value.len())
+                        .sum(),
+                );
                 if budget.is_spent() {
                     return Ok(Vec::new());
                 }
@@ -59,7 +69,9 @@ fn parameters(generator: &Value, repository: &Repository<'_>) -> Result<Vec<Para
         Some(elements) => Ok(elements.iter().map(|element| flattened(element, budget)).collect()),
         // The clusters are unknown. That matters only if the template has one in a path.
         None if generator.get("clusters").is_some() => Ok(vec![Parameters::new()]),
-        None => Err(Unfollowed::Unknown("its generator needs a cluster or a remote service".to_owned())),
+        None => Err(Unfollowed::Unknown(
+            "its generator needs a cluster or a remote service".to_owned(),
+        )),
     }
 }
 
@@ -96,24 +108,38 @@ fn of_git(git: &Value, repository: &Repository<'_>) -> Vec<Parameters> {
     let of_path = |directory: &Path, mut more: Value| {
         let segments: Vec<_> = directory.iter().map(|it| it.to_string_lossy()).collect();
         let (path, basename) = (segments.join("/"), segments.last().cloned().unwrap_or_default());
-        let normalized = basename.to_lowercase().replace(|it: char| !it.is_ascii_alphanumeric() && it != '.', "-");
+        let normalized = basename
+            .to_lowercase()
+            .replace(|it: char| !it.is_ascii_alphanumeric() && it != '.', "-");
         let own = json!({"path": path, "basename": basename, "basenameNormalized": normalized, "segments": segments});
         merge_values(&mut more, &json!({"path": own}));
         let mut parameters = flattened(&more, budget);
         // Without `goTemplate`, these have other names.
-        parameters.extend(segments.iter().enumerate().map(|(at, it)| (format!("path[{at}]"), it.to_string())));
+        parameters.extend(
+            segments
+                .iter()
+                .enumerate()
+                .map(|(at, it)| (format!("path[{at}]"), it.to_string())),
+        );
         parameters.insert("path".to_owned(), path);
         let values = filled(git.get("values").unwrap_or(&Value::Null), &parameters, budget);
         let values = flattened(&json!({"values": values}), budget);
         parameters.into_iter().chain(values).collect::<Parameters>()
     };
-    let of_directories =
-        directories.into_iter().filter(|it| is_selected("/directories", it)).map(|it| of_path(it, json!({})));
+    let of_directories = directories
+        .into_iter()
+        .filter(|it| is_selected("/directories", it))
+        .map(|it| of_path(it, json!({})));
     let of_files = files.filter(|it| is_selected("/files", it)).flat_map(|file| {
         let documents = repository.files.documents(&repository.base.join(file));
-        let all =
-            documents.iter().flat_map(|it| it.value().as_array().cloned().unwrap_or_else(|| vec![it.value().clone()]));
-        all.map(|content| of_path(file.parent().unwrap_or(file), content)).collect::<Vec<_>>()
+        let all = documents.iter().flat_map(|it| {
+            it.value()
+                .as_array()
+                .cloned()
+                .unwrap_or_else(|| vec![it.value().clone()])
+        });
+        all.map(|content| of_path(file.parent().unwrap_or(file), content))
+            .collect::<Vec<_>>()
     });
     of_directories.chain(of_files).collect()
 }
@@ -143,7 +169,9 @@ fn filled(template: &Value, parameters: &Parameters, budget: &RenderBudget) -> V
         Value::Array(all) => all.iter().map(|it| filled(it, parameters, budget)).collect(),
         Value::Object(all) => {
             budget.spend_bytes(all.keys().map(String::len).sum());
-            all.iter().map(|(name, it)| (name.clone(), filled(it, parameters, budget))).collect()
+            all.iter()
+                .map(|(name, it)| (name.clone(), filled(it, parameters, budget)))
+                .collect()
         }
         other => other.clone(),
     }

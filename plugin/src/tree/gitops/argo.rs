@@ -22,8 +22,16 @@ pub(crate) fn paths(document: &Document) -> Vec<(String, String)> {
     let mut found = Vec::new();
     walk(document.value(), "", &mut |_, value| {
         let patterns = items(value, "/directories").iter().chain(items(value, "/files"));
-        for path in patterns.chain([value]).map(|it| text(it, "/path")).filter(|_| value.get("repoURL").is_some()) {
-            let fixed = path.split('/').take_while(|step| !step.contains(['*', '{'])).collect::<Vec<_>>().join("/");
+        for path in patterns
+            .chain([value])
+            .map(|it| text(it, "/path"))
+            .filter(|_| value.get("repoURL").is_some())
+        {
+            let fixed = path
+                .split('/')
+                .take_while(|step| !step.contains(['*', '{']))
+                .collect::<Vec<_>>()
+                .join("/");
             found.push((text(value, "/repoURL").to_owned(), fixed));
         }
     });
@@ -49,11 +57,14 @@ fn of_application(
     repository: &Repository<'_>,
 ) -> Vec<Result<Source, Unfollowed>> {
     let several = items(application, "/spec/sources").iter();
-    let all =
-        several.chain(application.pointer("/spec/source")).filter(|it| it.get("chart").or(it.get("path")).is_some());
+    let all = several
+        .chain(application.pointer("/spec/source"))
+        .filter(|it| it.get("chart").or(it.get("path")).is_some());
     let namespace = text(application, "/spec/destination/namespace");
-    let destination =
-        first_set([text(application, "/spec/destination/name"), text(application, "/spec/destination/server")]);
+    let destination = first_set([
+        text(application, "/spec/destination/name"),
+        text(application, "/spec/destination/server"),
+    ]);
     let is_own =
         destination == "in-cluster" || destination.contains("kubernetes.default") || destination.contains("{{");
     let budget = &repository.files.budget;
@@ -63,19 +74,39 @@ fn of_application(
         let [name, version, url] = ["/chart", "/targetRevision", "/repoURL"].map(|it| text(source, it).to_owned());
         let chart = |chart| Target::Chart(Box::new(release(document, application, source, chart, repository)));
         let target = match url.strip_prefix("oci://").and_then(|it| it.rsplit_once('/')) {
-            _ if !name.is_empty() => chart(Chart { name, version, repository: url, directory: None }),
-            Some((registry, name)) => {
-                chart(Chart { name: name.to_owned(), version, repository: registry.to_owned(), directory: None })
-            }
+            _ if !name.is_empty() => chart(Chart {
+                name,
+                version,
+                repository: url,
+                directory: None,
+            }),
+            Some((registry, name)) => chart(Chart {
+                name: name.to_owned(),
+                version,
+                repository: registry.to_owned(),
+                directory: None,
+            }),
             None => match repository.find(&url, text(source, "/path")) {
                 Err(Unfollowed::Remote(_)) if source.get("helm").is_some() => {
-                    let name =
-                        text(source, "/path").trim_end_matches('/').rsplit('/').next().unwrap_or_default().to_owned();
-                    chart(Chart { name, version, ..Chart::default() })
+                    let name = text(source, "/path")
+                        .trim_end_matches('/')
+                        .rsplit('/')
+                        .next()
+                        .unwrap_or_default()
+                        .to_owned();
+                    chart(Chart {
+                        name,
+                        version,
+                        ..Chart::default()
+                    })
                 }
                 Ok(path) if Files::is_chart(&path) && repository.files.kustomization_in(&path).is_none() => {
                     let name = path.file_name().unwrap_or_default().display().to_string();
-                    chart(Chart { name, directory: Some(path), ..Chart::default() })
+                    chart(Chart {
+                        name,
+                        directory: Some(path),
+                        ..Chart::default()
+                    })
                 }
                 path => directory(source, path?, repository),
             },
@@ -84,7 +115,12 @@ fn of_application(
             target,
             namespace: (!namespace.contains("{{")).then(|| namespace.to_owned()),
             declaration: Some(document.clone()),
-            destination: if is_own { "" } else { destination.trim_start_matches("https://") }.to_owned(),
+            destination: if is_own {
+                ""
+            } else {
+                destination.trim_start_matches("https://")
+            }
+            .to_owned(),
         })
     });
     each.collect()
@@ -92,15 +128,33 @@ fn of_application(
 
 fn directory(source: &Value, path: PathBuf, repository: &Repository<'_>) -> Target {
     if repository.files.kustomization_in(&path).is_some() {
-        let fields = ["namespace", "namePrefix", "nameSuffix", "commonLabels", "components", "patches"].into_iter();
+        let fields = [
+            "namespace",
+            "namePrefix",
+            "nameSuffix",
+            "commonLabels",
+            "components",
+            "patches",
+        ]
+        .into_iter();
         let added = fields.filter_map(|name| Some((name.to_owned(), source.get("kustomize")?.get(name)?.clone())));
-        return Target::Directory { path, resources: Vec::new(), added: added.collect::<Map<_, _>>().into() };
+        return Target::Directory {
+            path,
+            resources: Vec::new(),
+            added: added.collect::<Map<_, _>>().into(),
+        };
     }
     let pattern = |name| {
         Some(
-            Glob::new(source.get("directory")?.get(name)?.as_str().filter(|it| !it.is_empty())?)
-                .ok()?
-                .compile_matcher(),
+            Glob::new(
+                source
+                    .get("directory")?
+                    .get(name)?
+                    .as_str()
+                    .filter(|it| !it.is_empty())?,
+            )
+            .ok()?
+            .compile_matcher(),
         )
     };
     let (include, exclude) = (pattern("include"), pattern("exclude"));
@@ -112,7 +166,11 @@ fn directory(source: &Value, path: PathBuf, repository: &Repository<'_>) -> Targ
     };
     let mut resources = repository.files.manifests_below(&path);
     resources.retain(|file| file.strip_prefix(&path).is_ok_and(is_wanted) && !Files::is_kustomization(file));
-    Target::Directory { path, resources, added: Value::Null }
+    Target::Directory {
+        path,
+        resources,
+        added: Value::Null,
+    }
 }
 
 fn release(
@@ -133,26 +191,44 @@ fn release(
             (_, Some(directory)) => files.resolve(directory, reference),
             (_, None) => continue,
         };
-        for found in path.iter().flat_map(|path| files.documents(path)).filter(|it| it.value().is_object()) {
+        for found in path
+            .iter()
+            .flat_map(|path| files.documents(path))
+            .filter(|it| it.value().is_object())
+        {
             merge_values(&mut values, found.value());
             files.budget.spend_objects(1);
             inputs.insert(0, found.file);
         }
     }
-    let inline = helm.get("valuesObject").cloned().or_else(|| parse_within(text(helm, "/values"), &files.budget));
-    inline.filter(Value::is_object).iter().for_each(|more| merge_values(&mut values, more));
+    let inline = helm
+        .get("valuesObject")
+        .cloned()
+        .or_else(|| parse_within(text(helm, "/values"), &files.budget));
+    inline
+        .filter(Value::is_object)
+        .iter()
+        .for_each(|more| merge_values(&mut values, more));
     for parameter in items(helm, "/parameters") {
         let written = text(parameter, "/value");
         let typed = parse_within(written, &files.budget)
             .filter(|it| (it.is_boolean() || it.is_i64()) && parameter.get("forceString").is_none());
-        set_value(&mut values, text(parameter, "/name"), typed.unwrap_or_else(|| written.into()), &files.budget);
+        set_value(
+            &mut values,
+            text(parameter, "/name"),
+            typed.unwrap_or_else(|| written.into()),
+            &files.budget,
+        );
     }
     let release = Release {
         name: first_set([text(helm, "/releaseName"), text(application, "/metadata/name")]).to_owned(),
-        namespace: Some(first_set([text(helm, "/namespace"), text(application, "/spec/destination/namespace")]))
-            .filter(|it| !it.contains("{{"))
-            .unwrap_or_default()
-            .to_owned(),
+        namespace: Some(first_set([
+            text(helm, "/namespace"),
+            text(application, "/spec/destination/namespace"),
+        ]))
+        .filter(|it| !it.contains("{{"))
+        .unwrap_or_default()
+        .to_owned(),
         chart,
         values,
         inputs,

@@ -42,7 +42,12 @@ pub(crate) enum Target {
 impl Source {
     /// `target`, which no tool's object deploys.
     pub(crate) const fn plain(target: Target) -> Self {
-        Self { target, namespace: Some(String::new()), declaration: None, destination: String::new() }
+        Self {
+            target,
+            namespace: Some(String::new()),
+            declaration: None,
+            destination: String::new(),
+        }
     }
 }
 
@@ -73,7 +78,12 @@ fn is_whole(path: &str) -> bool {
 
 /// The part of a repository's URL that is the same for HTTPS and SSH.
 fn identity(source: &str) -> String {
-    let parts: Vec<&str> = source.trim_end_matches('/').trim_end_matches(".git").rsplit(['/', ':']).take(2).collect();
+    let parts: Vec<&str> = source
+        .trim_end_matches('/')
+        .trim_end_matches(".git")
+        .rsplit(['/', ':'])
+        .take(2)
+        .collect();
     parts.join("/").to_lowercase()
 }
 
@@ -87,8 +97,10 @@ impl<'t> Repository<'t> {
                 .filter(move |(_, path)| !is_whole(path) && files.resolve(base, path.trim_start_matches('/')).is_ok())
         };
         let candidates = files.directory.ancestors().take_while(|it| it.starts_with(&files.root));
-        let best =
-            candidates.map(|base| (found(base).count(), base)).filter(|(count, _)| *count > 0).max_by_key(|it| it.0);
+        let best = candidates
+            .map(|base| (found(base).count(), base))
+            .filter(|(count, _)| *count > 0)
+            .max_by_key(|it| it.0);
         let base = best.map_or(files.directory.as_path(), |(_, base)| base);
         Self {
             files,
@@ -114,7 +126,9 @@ impl<'t> Repository<'t> {
             }
             Err(Unreadable::Missing) if is_own && !self.own.is_empty() => Err(Unfollowed::Missing(path.to_owned())),
             Err(why) if is_own => Err(Unfollowed::Unknown(format!("{path} isn't read, because {why}"))),
-            _ => Err(Unfollowed::Remote(format!("{path} of {source}").trim_start_matches(" of ").to_owned())),
+            _ => Err(Unfollowed::Remote(
+                format!("{path} of {source}").trim_start_matches(" of ").to_owned(),
+            )),
         }
     }
 

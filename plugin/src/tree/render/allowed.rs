@@ -29,16 +29,29 @@ const SELECTOR: Shape = Fields(&[TYPE, NAME, &[("labelSelector", Scalar), ("anno
 /// This `path` is that of a field in an object.
 const FIELD_SPECS: Shape = List(&Fields(&[TYPE, &[("path", Scalar), ("create", Scalar)]]));
 
-const IMAGE: Shape =
-    Fields(&[&[("name", Scalar), ("newName", Scalar), ("newTag", Scalar), ("tagSuffix", Scalar), ("digest", Scalar)]]);
+const IMAGE: Shape = Fields(&[&[
+    ("name", Scalar),
+    ("newName", Scalar),
+    ("newTag", Scalar),
+    ("tagSuffix", Scalar),
+    ("digest", Scalar),
+]]);
 const REPLICA: Shape = Fields(&[&[("name", Scalar), ("count", Scalar)]]);
 const PATCH: Group = &[("patch", Scalar), ("target", SELECTOR), ("options", Map)];
 
-const FIELD_OPTIONS: Shape =
-    Fields(&[&[("delimiter", Scalar), ("index", Scalar), ("encoding", Scalar), ("create", Scalar)]]);
+const FIELD_OPTIONS: Shape = Fields(&[&[
+    ("delimiter", Scalar),
+    ("index", Scalar),
+    ("encoding", Scalar),
+    ("create", Scalar),
+]]);
 const REPLACEMENT_SOURCE: Shape = Fields(&[TYPE, NAME, &[("fieldPath", Scalar), ("options", FIELD_OPTIONS)]]);
-const REPLACEMENT_TARGET: Shape =
-    Fields(&[&[("select", SELECTOR), ("reject", List(&SELECTOR)), ("fieldPaths", TEXTS), ("options", FIELD_OPTIONS)]]);
+const REPLACEMENT_TARGET: Shape = Fields(&[&[
+    ("select", SELECTOR),
+    ("reject", List(&SELECTOR)),
+    ("fieldPaths", TEXTS),
+    ("options", FIELD_OPTIONS),
+]]);
 const REPLACEMENTS: Shape = List(&Fields(&[&[
     ("source", REPLACEMENT_SOURCE),
     ("sourceValue", Scalar),
@@ -57,9 +70,17 @@ const VARIABLE: Shape = Fields(&[&[
     ("objref", Fields(&[TYPE, NAME, HEADER])),
     ("fieldref", Fields(&[&[("fieldPath", Scalar)]])),
 ]]);
-const GENERATOR_OPTIONS: Shape =
-    Fields(&[&[("labels", Map), ("annotations", Map), ("disableNameSuffixHash", Scalar), ("immutable", Scalar)]]);
-const VALUE_TARGET: Shape = Fields(&[&[("selector", SELECTOR), ("fieldPath", Scalar), ("filePathPosition", Scalar)]]);
+const GENERATOR_OPTIONS: Shape = Fields(&[&[
+    ("labels", Map),
+    ("annotations", Map),
+    ("disableNameSuffixHash", Scalar),
+    ("immutable", Scalar),
+]]);
+const VALUE_TARGET: Shape = Fields(&[&[
+    ("selector", SELECTOR),
+    ("fieldPath", Scalar),
+    ("filePathPosition", Scalar),
+]]);
 
 /// The fields of a ConfigMap or Secret generator that are copied as they are.
 const PLAIN_GENERATOR: Group = &[
@@ -120,31 +141,54 @@ const WITHHELD: [&str; 14] = [
 
 /// The fields of each built-in transformer, besides `apiVersion`, `kind` and `metadata`.
 const TRANSFORMERS: [(&str, Group); 14] = [
-    ("AnnotationsTransformer", &[("annotations", Map), ("fieldSpecs", FIELD_SPECS)]),
+    (
+        "AnnotationsTransformer",
+        &[("annotations", Map), ("fieldSpecs", FIELD_SPECS)],
+    ),
     ("HashTransformer", &[]),
-    ("ImageTagTransformer", &[("imageTag", IMAGE), ("fieldSpecs", FIELD_SPECS)]),
+    (
+        "ImageTagTransformer",
+        &[("imageTag", IMAGE), ("fieldSpecs", FIELD_SPECS)],
+    ),
     ("LabelTransformer", &[("labels", Map), ("fieldSpecs", FIELD_SPECS)]),
-    ("NamespaceTransformer", &[("fieldSpecs", FIELD_SPECS), ("unsetOnly", Scalar), ("setRoleBindingSubjects", Scalar)]),
+    (
+        "NamespaceTransformer",
+        &[
+            ("fieldSpecs", FIELD_SPECS),
+            ("unsetOnly", Scalar),
+            ("setRoleBindingSubjects", Scalar),
+        ],
+    ),
     ("PatchJson6902Transformer", &[("target", SELECTOR), ("jsonOp", Scalar)]),
     ("PatchStrategicMergeTransformer", &[("patches", Scalar)]),
     ("PatchTransformer", PATCH),
-    ("PrefixSuffixTransformer", &[("prefix", Scalar), ("suffix", Scalar), ("fieldSpecs", FIELD_SPECS)]),
+    (
+        "PrefixSuffixTransformer",
+        &[("prefix", Scalar), ("suffix", Scalar), ("fieldSpecs", FIELD_SPECS)],
+    ),
     ("PrefixTransformer", &[("prefix", Scalar), ("fieldSpecs", FIELD_SPECS)]),
     ("ReplacementTransformer", &[("replacements", REPLACEMENTS)]),
-    ("ReplicaCountTransformer", &[("replica", REPLICA), ("fieldSpecs", FIELD_SPECS)]),
+    (
+        "ReplicaCountTransformer",
+        &[("replica", REPLICA), ("fieldSpecs", FIELD_SPECS)],
+    ),
     ("SuffixTransformer", &[("suffix", Scalar), ("fieldSpecs", FIELD_SPECS)]),
-    ("ValueAddTransformer", &[("value", Scalar), ("targets", List(&VALUE_TARGET))]),
+    (
+        "ValueAddTransformer",
+        &[("value", Scalar), ("targets", List(&VALUE_TARGET))],
+    ),
 ];
 
 /// The path of the first part of `value` that `shape` doesn't allow. Kustomize reports scalars of the wrong type itself.
 fn first_unknown(value: &Value, shape: Shape, path: &str) -> Option<String> {
     match (value, shape) {
-        (Value::Array(items), List(item_shape)) => {
-            items.iter().enumerate().find_map(|(at, item)| first_unknown(item, *item_shape, &format!("{path}[{at}]")))
-        }
-        (Value::Object(fields), Map) => {
-            fields.iter().find_map(|(name, field)| first_unknown(field, Scalar, &child_path(path, name)))
-        }
+        (Value::Array(items), List(item_shape)) => items
+            .iter()
+            .enumerate()
+            .find_map(|(at, item)| first_unknown(item, *item_shape, &format!("{path}[{at}]"))),
+        (Value::Object(fields), Map) => fields
+            .iter()
+            .find_map(|(name, field)| first_unknown(field, Scalar, &child_path(path, name))),
         (Value::Object(fields), Fields(groups)) => first_unknown_field(fields, groups, path),
         (Value::Array(_) | Value::Object(_), _) => Some(path.to_owned()),
         _ => None,
@@ -155,7 +199,11 @@ fn first_unknown_field(fields: &serde_json::Map<String, Value>, groups: &[Group]
     for (name, field) in fields {
         let path = child_path(path, name);
         // Kustomize ignores the case of field names.
-        let Some((_, shape)) = groups.iter().copied().flatten().find(|(known, _)| known.eq_ignore_ascii_case(name))
+        let Some((_, shape)) = groups
+            .iter()
+            .copied()
+            .flatten()
+            .find(|(known, _)| known.eq_ignore_ascii_case(name))
         else {
             return Some(path);
         };
@@ -195,7 +243,9 @@ pub(super) fn transformer(written: &Value) -> Result<Value, String> {
     let mut copy = fields.clone();
     copy.shift_remove("metadata");
     if let Some(path) = first_unknown_field(&copy, &[HEADER, own], "") {
-        return Err(format!("the transformer isn't run, because its field `{path}` is unknown or names a file"));
+        return Err(format!(
+            "the transformer isn't run, because its field `{path}` is unknown or names a file"
+        ));
     }
     let name = text(written, "/metadata/name");
     if name.is_empty() {
@@ -225,7 +275,9 @@ pub(super) fn files_of_built_in(written: Value) -> Result<Vec<String>, String> {
             None => Vec::new(),
         };
         for entry in entries {
-            let entry = entry.as_str().ok_or_else(|| format!("its field `{name}` has the wrong type"))?;
+            let entry = entry
+                .as_str()
+                .ok_or_else(|| format!("its field `{name}` has the wrong type"))?;
             let file = match entry.split_once('=') {
                 Some((_key, file)) if name == "files" => file,
                 _ => entry,
@@ -245,7 +297,9 @@ pub(super) fn files_of_built_in(written: Value) -> Result<Vec<String>, String> {
     if is_generator {
         fields.shift_remove("metadata");
         if let Some(path) = first_unknown_field(&fields, &[HEADER, PLAIN_GENERATOR], "") {
-            return Err(format!("the generator isn't run, because its field `{path}` is unknown"));
+            return Err(format!(
+                "the generator isn't run, because its field `{path}` is unknown"
+            ));
         }
     } else {
         transformer(&Value::Object(fields))?;
@@ -268,7 +322,10 @@ impl Reference {
     pub(super) fn of(reference: &str) -> Self {
         let lower = reference.to_ascii_lowercase();
         let url = lower.strip_prefix("git::").unwrap_or(&lower);
-        if !["https://", "http://", "ssh://", "git@", "github.com/"].iter().any(|it| url.starts_with(it)) {
+        if !["https://", "http://", "ssh://", "git@", "github.com/"]
+            .iter()
+            .any(|it| url.starts_with(it))
+        {
             let looks_remote = lower.contains("://") || lower.starts_with("git::");
             return if looks_remote { Self::Refused } else { Self::Path };
         }
@@ -276,6 +333,10 @@ impl Reference {
         let leads_up = url.split(['/', '\\']).any(|step| step.trim_end() == "..");
         // It also passes the value of `?ref=` to `git fetch` as an argument.
         let has_option = url.contains("=-") || url.contains("=%2d");
-        if leads_up || has_option { Self::Refused } else { Self::Remote }
+        if leads_up || has_option {
+            Self::Refused
+        } else {
+            Self::Remote
+        }
     }
 }

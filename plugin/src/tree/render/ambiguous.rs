@@ -12,7 +12,9 @@ pub(super) fn first_ambiguity(text: &str) -> Option<&'static str> {
     }
     let mut is_first_key = false;
     for result in Parser::new_from_str(text) {
-        let Ok((event, _)) = result else { return Some("invalid YAML") };
+        let Ok((event, _)) = result else {
+            return Some("invalid YAML");
+        };
         if event.tag().is_some_and(|tag| !tag.is_yaml_core_schema_tag("str")) {
             return Some("a YAML tag");
         }

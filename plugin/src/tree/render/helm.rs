@@ -79,26 +79,44 @@ fn is_version(version: &str, wanted: &str) -> bool {
 
 /// Whether `path` is the archive that `helm pull` writes for `chart`.
 fn is_archive_of(path: &Path, chart: &Chart) -> bool {
-    let name = path.file_name().and_then(|it| it.to_str()).and_then(|it| it.strip_suffix(".tgz"));
+    let name = path
+        .file_name()
+        .and_then(|it| it.to_str())
+        .and_then(|it| it.strip_suffix(".tgz"));
     let version = name.and_then(|it| it.strip_prefix(&chart.name)?.strip_prefix('-'));
     version.is_some_and(|it| {
-        it.trim_start_matches('v').starts_with(|first: char| first.is_ascii_digit()) && is_version(it, &chart.version)
+        it.trim_start_matches('v')
+            .starts_with(|first: char| first.is_ascii_digit())
+            && is_version(it, &chart.version)
     })
 }
 
 impl<'t> Charts<'t> {
     pub(crate) fn new(files: &'t Files, stage: &'t Path, directories: &'t [PathBuf], may_download: bool) -> Self {
         let (staged, downloads, count) = Default::default();
-        Self { files, stage, directories, may_download, staged, downloads, count }
+        Self {
+            files,
+            stage,
+            directories,
+            may_download,
+            staged,
+            downloads,
+            count,
+        }
     }
 
     fn new_path(&self) -> PathBuf {
-        self.stage.join(format!("helm-{}", self.count.replace(self.count.get() + 1)))
+        self.stage
+            .join(format!("helm-{}", self.count.replace(self.count.get() + 1)))
     }
 
     /// The content of the YAML file `name` of the chart in `directory`.
     pub(crate) fn read(&self, directory: &Path, name: &str) -> Value {
-        self.files.documents(&directory.join(name)).first().map(|it| it.value().clone()).unwrap_or_default()
+        self.files
+            .documents(&directory.join(name))
+            .first()
+            .map(|it| it.value().clone())
+            .unwrap_or_default()
     }
 
     /// A local copy of `chart`: in `--chart-dir`, in the tree, or else a download.
@@ -107,12 +125,20 @@ impl<'t> Charts<'t> {
             return Ok(Copy::InTree(directory.clone()));
         }
         for directory in self.directories {
-            let mut entries: Vec<_> =
-                directory.read_dir().into_iter().flatten().flatten().map(|it| it.path()).collect();
+            let mut entries: Vec<_> = directory
+                .read_dir()
+                .into_iter()
+                .flatten()
+                .flatten()
+                .map(|it| it.path())
+                .collect();
             entries.sort();
             let is_unpacked =
                 |it: &&PathBuf| it.file_name().is_some_and(|it| *it == *chart.name) && Files::is_chart(it);
-            if let Some(path) = entries.iter().find(|it| is_archive_of(it, chart)).or(entries.iter().find(is_unpacked))
+            if let Some(path) = entries
+                .iter()
+                .find(|it| is_archive_of(it, chart))
+                .or(entries.iter().find(is_unpacked))
             {
                 // The user chose the directory. If that is in the tree, the tree chose what it has.
                 if self.is_in_tree(directory) && !self.stays_in_tree(path) {
@@ -121,11 +147,18 @@ impl<'t> Charts<'t> {
                 return Ok(Copy::Ready(path.clone()));
             }
         }
-        let directories = self.files.listed.iter().filter(|it| it.ends_with("Chart.yaml")).filter_map(|it| it.parent());
+        let directories = self
+            .files
+            .listed
+            .iter()
+            .filter(|it| it.ends_with("Chart.yaml"))
+            .filter_map(|it| it.parent());
         for directory in directories {
             let metadata = self.read(directory, "Chart.yaml");
             // A wrapper often has the name of the chart that it depends on.
-            let is_wrapper = items(&metadata, "/dependencies").iter().any(|it| text(it, "/name") == chart.name);
+            let is_wrapper = items(&metadata, "/dependencies")
+                .iter()
+                .any(|it| text(it, "/name") == chart.name);
             if text(&metadata, "/name") == chart.name
                 && is_version(text(&metadata, "/version"), &chart.version)
                 && !is_wrapper
@@ -137,7 +170,12 @@ impl<'t> Charts<'t> {
             return Err(Unrendered::Remote);
         }
         let key = [&chart.repository, &chart.name, &chart.version].map(String::clone);
-        self.downloads.borrow_mut().entry(key).or_insert_with(|| self.download(chart)).clone().map(Copy::Ready)
+        self.downloads
+            .borrow_mut()
+            .entry(key)
+            .or_insert_with(|| self.download(chart))
+            .clone()
+            .map(Copy::Ready)
     }
 
     /// Whether `directory`, or a link to it, is in the tree.
@@ -159,7 +197,15 @@ impl<'t> Charts<'t> {
         entries.all(|entry| self.stays_in_tree(&entry.path()))
     }
 
-    fn download(&self, Chart { name, version, repository, directory: _ }: &Chart) -> Result<PathBuf, Unrendered> {
+    fn download(
+        &self,
+        Chart {
+            name,
+            version,
+            repository,
+            directory: _,
+        }: &Chart,
+    ) -> Result<PathBuf, Unrendered> {
         let destination = self.new_path();
         std::fs::create_dir_all(&destination).map_err(failed)?;
         let source = match repository.split_once("://") {
@@ -173,7 +219,11 @@ impl<'t> Charts<'t> {
         };
         let version = (!version.is_empty()).then(|| format!("--version={version}"));
         helm(NetworkAccess::Allowed, &self.files.budget, |command| {
-            command.args(["pull", "--destination"]).arg(&destination).args(version).args(source)
+            command
+                .args(["pull", "--destination"])
+                .arg(&destination)
+                .args(version)
+                .args(source)
         })?;
         let archive = destination.read_dir().map_err(failed)?.flatten().next();
         let archive = archive.ok_or_else(|| failed("helm pull wrote no archive"))?.path();
@@ -200,7 +250,9 @@ impl<'t> Charts<'t> {
         budget.spend_bytes(FILE_BYTES);
         // Git usually ignores the archives of dependencies.
         for path in self.files.below(directory).into_iter().chain(vendored_entries.clone()) {
-            let (Ok(bytes), Ok(relative)) = (self.files.bytes(&path), path.strip_prefix(directory)) else { continue };
+            let (Ok(bytes), Ok(relative)) = (self.files.bytes(&path), path.strip_prefix(directory)) else {
+                continue;
+            };
             budget.spend_bytes(FILE_BYTES);
             let copy = target.join(relative);
             copy.parent().map(std::fs::create_dir_all).transpose()?;
@@ -219,8 +271,14 @@ impl<'t> Charts<'t> {
             }
             let local = chart.repository.strip_prefix("file://");
             chart.directory = local.and_then(|path| self.files.resolve(directory, path).ok());
-            let place = target.join("charts").join(self.new_path().file_name().unwrap_or_default());
-            let found = if dependents.len() < MAX_DEPTH { self.find(&chart).ok() } else { None };
+            let place = target
+                .join("charts")
+                .join(self.new_path().file_name().unwrap_or_default());
+            let found = if dependents.len() < MAX_DEPTH {
+                self.find(&chart).ok()
+            } else {
+                None
+            };
             match found {
                 Some(Copy::InTree(path)) => drop(self.copy(&path, &place, &chain)?),
                 Some(Copy::Ready(path)) if path.is_file() => {
@@ -249,7 +307,11 @@ impl<'t> Charts<'t> {
                 let (path, dependencies) = known.map_or_else(|| self.stage_chart(&directory), Ok)?;
                 let mut values = self.read(&directory, "values.yaml");
                 merge_values(&mut values, &release.values);
-                release.inputs.extend(self.files.read(&directory.join("values.yaml")).map(|it| Arc::clone(&it.source)));
+                release.inputs.extend(
+                    self.files
+                        .read(&directory.join("values.yaml"))
+                        .map(|it| Arc::clone(&it.source)),
+                );
                 release.chart.directory = Some(directory);
                 for dependency in dependencies.iter().take_while(|_| !budget.is_spent()) {
                     if let Some(unrendered) = dependency_release(&release, dependency, &values) {
@@ -262,9 +324,15 @@ impl<'t> Charts<'t> {
         });
         let paths = chart.and_then(|chart| {
             let values = self.new_path();
-            std::fs::write(&values, release.values.to_string()).map(|()| [chart, values]).map_err(failed)
+            std::fs::write(&values, release.values.to_string())
+                .map(|()| [chart, values])
+                .map_err(failed)
         });
-        HelmJob { release, paths, missing }
+        HelmJob {
+            release,
+            paths,
+            missing,
+        }
     }
 
     fn stage_chart(&self, directory: &Path) -> Result<(PathBuf, Vec<Value>), Unrendered> {
@@ -276,10 +344,19 @@ impl<'t> Charts<'t> {
 
     /// The objects in the `output` of `job`.
     pub(crate) fn finish(&self, job: HelmJob, output: Result<Vec<(String, Value)>, Unrendered>) -> Content {
-        let HelmJob { mut release, paths: _, missing } = job;
-        let mut content = Content { releases: missing, ..Content::default() };
+        let HelmJob {
+            mut release,
+            paths: _,
+            missing,
+        } = job;
+        let mut content = Content {
+            releases: missing,
+            ..Content::default()
+        };
         content.used.extend(release.chart.directory.clone());
-        content.used.extend(release.inputs.iter().filter_map(|file| file.path.clone()));
+        content
+            .used
+            .extend(release.inputs.iter().filter_map(|file| file.path.clone()));
         let inputs: Arc<[Arc<SourceFile>]> = release.inputs.clone().into();
         let budget = &self.files.budget;
         release.unrendered = output.as_ref().err().cloned();
@@ -294,13 +371,23 @@ impl<'t> Charts<'t> {
                     let kind = format!("kind: {}", text(&value, "/kind"));
                     (
                         &template.source,
-                        1 + template.source.text.lines().position(|it| it.trim_end() == kind).unwrap_or_default(),
+                        1 + template
+                            .source
+                            .text
+                            .lines()
+                            .position(|it| it.trim_end() == kind)
+                            .unwrap_or_default(),
                     )
                 }
                 None => (&release.declaration.file, release.declaration.file_and_line("").1),
             };
-            let document = Document { inputs: Arc::clone(&inputs), ..Document::generated(file, line, value) };
-            content.documents.push(document.with_default_namespace(&release.namespace, budget));
+            let document = Document {
+                inputs: Arc::clone(&inputs),
+                ..Document::generated(file, line, value)
+            };
+            content
+                .documents
+                .push(document.with_default_namespace(&release.namespace, budget));
         }
         content.releases.push(release);
         content
@@ -314,16 +401,30 @@ impl HelmJob {
         let Release { name, namespace, .. } = &self.release;
         let output = helm(NetworkAccess::Blocked, budget, |command| {
             // A schema can refer to any file or URL.
-            command.args(["template", "--skip-schema-validation", "--skip-tests", "--api-versions", API_VERSIONS]);
+            command.args([
+                "template",
+                "--skip-schema-validation",
+                "--skip-tests",
+                "--api-versions",
+                API_VERSIONS,
+            ]);
             command.arg(format!("--namespace={}", first_set([namespace, "default"])));
             command.arg("--values").arg(values).arg("--").arg(name).arg(chart)
         })?;
         let mut objects = Vec::new();
         for document in decode::documents(&output) {
-            if document.text.lines().any(|line| line == "kind: CustomResourceDefinition") {
+            if document
+                .text
+                .lines()
+                .any(|line| line == "kind: CustomResourceDefinition")
+            {
                 continue;
             }
-            let template = document.text.lines().find_map(|line| line.strip_prefix("# Source: ")).unwrap_or_default();
+            let template = document
+                .text
+                .lines()
+                .find_map(|line| line.strip_prefix("# Source: "))
+                .unwrap_or_default();
             if let Some(object) = parse_within(document.text, budget).filter(Value::is_object) {
                 budget.spend_objects(1);
                 objects.push((template.to_owned(), object));
@@ -335,7 +436,12 @@ impl HelmJob {
 
 fn dependency_chart(dependency: &Value) -> Chart {
     let [name, version, repository] = ["/name", "/version", "/repository"].map(|it| text(dependency, it).to_owned());
-    Chart { name, version, repository, directory: None }
+    Chart {
+        name,
+        version,
+        repository,
+        directory: None,
+    }
 }
 
 /// The part of `parent` that its `dependency` would render; `None` if the `values` disable it.

@@ -99,7 +99,10 @@ pub(crate) fn is_remote(reference: &str) -> bool {
 }
 
 fn pick(value: &Value, fields: &[&str]) -> Map<String, Value> {
-    fields.iter().filter_map(|name| Some(((*name).to_owned(), value.get(name)?.clone()))).collect()
+    fields
+        .iter()
+        .filter_map(|name| Some(((*name).to_owned(), value.get(name)?.clone())))
+        .collect()
 }
 
 fn strings<'v>(value: &'v Value, pointer: &str) -> impl Iterator<Item = &'v str> + use<'v> {
@@ -109,7 +112,17 @@ fn strings<'v>(value: &'v Value, pointer: &str) -> impl Iterator<Item = &'v str>
 impl<'t> Stage<'t> {
     pub(crate) fn new(files: &'t Files, charts: &'t Charts<'t>, root: &'t Path, may_download: bool) -> Self {
         let (origins, staged, open, sources) = Default::default();
-        Self { files, charts, root, may_download, is_check: false, origins, staged, open, sources }
+        Self {
+            files,
+            charts,
+            root,
+            may_download,
+            is_check: false,
+            origins,
+            staged,
+            open,
+            sources,
+        }
     }
 
     /// Checks that a copy of the kustomization in `directory` would leave nothing out. Runs no tool.
@@ -128,7 +141,11 @@ impl<'t> Stage<'t> {
         if content.has_unread_parts {
             return Err(Violation::NotAllowed("validators aren't run".to_owned()));
         }
-        if let Some(error) = content.findings.iter().find(|finding| finding.severity == Severity::Error) {
+        if let Some(error) = content
+            .findings
+            .iter()
+            .find(|finding| finding.severity == Severity::Error)
+        {
             return Err(Violation::NotAllowed(format!("{}: {}", error.object.name, error.cause)));
         }
         match content.remote.first() {
@@ -166,7 +183,9 @@ impl<'t> Stage<'t> {
         {
             job.leave_out(&self.files.name(path), &why);
         }
-        job.content.used.extend(path.into_iter().chain([directory.to_path_buf()]));
+        job.content
+            .used
+            .extend(path.into_iter().chain([directory.to_path_buf()]));
         job.patches.extend(job.file.clone());
         if written.is_some_and(|it| !it.value().is_object()) {
             job.problem(Severity::Error, "the kustomization isn't a YAML mapping".to_owned(), "");
@@ -182,10 +201,15 @@ impl<'t> Stage<'t> {
         self.open.pop();
         if let Some(first) = job.missing.first().cloned() {
             let verb = if job.missing.len() == 1 { "doesn't" } else { "don't" };
-            job.problem(Severity::Warning, format!("{} {verb} exist", list(&job.missing, "and")), &first);
+            job.problem(
+                Severity::Warning,
+                format!("{} {verb} exist", list(&job.missing, "and")),
+                &first,
+            );
         }
         if let Err(error) = written {
-            job.content.leave_unchecked(self.files.name(directory), format!("the copy failed: {error}"));
+            job.content
+                .leave_unchecked(self.files.name(directory), format!("the copy failed: {error}"));
         }
         job
     }
@@ -193,10 +217,13 @@ impl<'t> Stage<'t> {
     /// Notes the fields of `kustomization` that kustomize doesn't get.
     fn note_unread_fields(kustomization: &Value, job: &mut KustomizeJob) {
         job.content.has_unread_parts |= !items(kustomization, "/validators").is_empty();
-        let (Some(fields), Some(file)) = (kustomization.as_object(), &job.file) else { return };
+        let (Some(fields), Some(file)) = (kustomization.as_object(), &job.file) else {
+            return;
+        };
         for name in fields.keys().filter(|name| !allowed::is_kustomization_field(name)) {
             job.content.has_unread_parts = true;
-            job.content.leave_unchecked(format!("`{name}` of {}", file.name), "the field is unknown");
+            job.content
+                .leave_unchecked(format!("`{name}` of {}", file.name), "the field is unknown");
         }
     }
 
@@ -205,8 +232,10 @@ impl<'t> Stage<'t> {
         let Some(what) = first_ambiguity(text) else { return };
         job.content.has_unread_parts = true;
         if self.is_check {
-            job.content
-                .leave_unchecked(name.to_owned(), format!("it has {what}, which kustomize may read differently"));
+            job.content.leave_unchecked(
+                name.to_owned(),
+                format!("it has {what}, which kustomize may read differently"),
+            );
         }
     }
 
@@ -223,7 +252,11 @@ impl<'t> Stage<'t> {
         let mut documents = Vec::new();
         let (mut resources, mut components) = (Vec::new(), Vec::new());
         for pointer in RESOURCE_FIELDS {
-            let own = if pointer == "/components" { &mut components } else { &mut resources };
+            let own = if pointer == "/components" {
+                &mut components
+            } else {
+                &mut resources
+            };
             own.extend(strings(source, pointer).filter_map(|it| self.resource(base, it, &mut documents, job)));
         }
         for reference in strings(source, "/generators") {
@@ -233,7 +266,10 @@ impl<'t> Stage<'t> {
                 self.generator(base, reference, &mut documents, job);
             }
         }
-        for (chart, written) in items(source, "/helmCharts").iter().filter_map(|chart| Some((chart, written?))) {
+        for (chart, written) in items(source, "/helmCharts")
+            .iter()
+            .filter_map(|chart| Some((chart, written?)))
+        {
             // Kustomize itself refuses charts.
             if budget.is_spent() || self.is_check {
                 break;
@@ -250,13 +286,18 @@ impl<'t> Stage<'t> {
         resources.push(job.add_file(self.annotated(&documents))?);
         job.content.unchecked.extend(documents);
         for field in ["configMapGenerator", "secretGenerator"] {
-            let entries =
-                items(source, &format!("/{field}")).iter().map(|it| self.data_generator(base, field, it, job));
+            let entries = items(source, &format!("/{field}"))
+                .iter()
+                .map(|it| self.data_generator(base, field, it, job));
             result.insert(field.to_owned(), entries.collect::<std::io::Result<_>>()?);
         }
-        let configurations: Vec<_> =
-            strings(source, "/configurations").filter_map(|it| self.file(base, it, job)).collect();
-        let configurations = configurations.iter().map(|it| job.add_file(&it.text)).collect::<Result<Vec<_>, _>>()?;
+        let configurations: Vec<_> = strings(source, "/configurations")
+            .filter_map(|it| self.file(base, it, job))
+            .collect();
+        let configurations = configurations
+            .iter()
+            .map(|it| job.add_file(&it.text))
+            .collect::<Result<Vec<_>, _>>()?;
         let mut transformers = Vec::new();
         for reference in strings(source, "/transformers") {
             if self.is_check {
@@ -276,13 +317,21 @@ impl<'t> Stage<'t> {
         });
         result.extend(lists.as_object().cloned().unwrap_or_default());
         // Like the objects of a chart, its release is in the namespace of the outermost kustomization.
-        for release in job.content.releases.iter_mut().filter(|_| !text(source, "/namespace").is_empty()) {
+        for release in job
+            .content
+            .releases
+            .iter_mut()
+            .filter(|_| !text(source, "/namespace").is_empty())
+        {
             budget.spend_bytes(text(source, "/namespace").len());
             text(source, "/namespace").clone_into(&mut release.namespace);
         }
         let result = Value::Object(result);
         if let Some(path) = allowed::unknown_in_copy(&result) {
-            job.refusal = Some(format!("`{path}` in {} is unknown or has the wrong type", self.files.name(base)));
+            job.refusal = Some(format!(
+                "`{path}` in {} is unknown or has the wrong type",
+                self.files.name(base)
+            ));
             return Ok(());
         }
         std::fs::write(job.directory.join("kustomization.yaml"), result.to_string())
@@ -290,7 +339,10 @@ impl<'t> Stage<'t> {
 
     /// The file that `reference` names. If it can't be read, `job` says why.
     fn file(&self, base: &Path, reference: &str, job: &mut KustomizeJob) -> Option<Arc<SourceFile>> {
-        let file = self.files.resolve(base, reference).and_then(|path| self.files.read(&path));
+        let file = self
+            .files
+            .resolve(base, reference)
+            .and_then(|path| self.files.read(&path));
         let source = file.map_err(|why| job.leave_out(reference, &why)).ok()?.source.clone();
         job.content.used.extend(source.path.clone());
         // Each reference makes a copy.
@@ -327,7 +379,11 @@ impl<'t> Stage<'t> {
                 return None;
             }
         }
-        let path = self.files.resolve(base, reference).map_err(|why| job.leave_out(reference, &why)).ok()?;
+        let path = self
+            .files
+            .resolve(base, reference)
+            .map_err(|why| job.leave_out(reference, &why))
+            .ok()?;
         if !path.is_dir() {
             self.file(base, reference, job)?;
             for document in self.files.documents(&path) {
@@ -346,12 +402,23 @@ impl<'t> Stage<'t> {
             return None;
         }
         // In the original, the references of a linked directory start at the link's target.
-        let path = if self.is_check { path.canonicalize().unwrap_or(path) } else { path };
+        let path = if self.is_check {
+            path.canonicalize().unwrap_or(path)
+        } else {
+            path
+        };
         if self.open.contains(&path) || self.open.len() > MAX_DEPTH || self.files.kustomization_in(&path).is_none() {
-            job.leave_out(reference, &Unreadable::Invalid("it has no kustomization, or includes itself".to_owned()));
+            job.leave_out(
+                reference,
+                &Unreadable::Invalid("it has no kustomization, or includes itself".to_owned()),
+            );
             return None;
         }
-        let inner = self.staged.get(&path).cloned().unwrap_or_else(|| self.prepare(&path, &[], &Value::Null));
+        let inner = self
+            .staged
+            .get(&path)
+            .cloned()
+            .unwrap_or_else(|| self.prepare(&path, &[], &Value::Null));
         inner.content.spend_copy(budget);
         // Kustomize builds a base again for each reference, also one without objects.
         budget.spend_objects(inner.patches.len());
@@ -382,9 +449,13 @@ impl<'t> Stage<'t> {
         }
         for configuration in configurations.iter().filter(|it| it.kind == "ksops") {
             strings(configuration.value(), "/files").for_each(|it| drop(self.resource(base, it, documents, job)));
-            self.files.budget.spend_objects(items(configuration.value(), "/secretFrom").len());
+            self.files
+                .budget
+                .spend_objects(items(configuration.value(), "/secretFrom").len());
             self.files.budget.spend_value(configuration.value());
-            let secrets = items(configuration.value(), "/secretFrom").iter().filter_map(|it| it.get("metadata"));
+            let secrets = items(configuration.value(), "/secretFrom")
+                .iter()
+                .filter_map(|it| it.get("metadata"));
             let secrets = secrets.map(|it| json!({"apiVersion": "v1", "kind": "Secret", "metadata": it, "sops": {}}));
             documents
                 .extend(secrets.map(|secret| Document::generated(&configuration.file, configuration.line, secret)));
@@ -393,8 +464,11 @@ impl<'t> Stage<'t> {
 
     /// The text of the transformers in `reference`, if they are built in and have only allowed fields.
     fn transformer(&self, base: &Path, reference: &str, job: &mut KustomizeJob) -> Option<String> {
-        let written =
-            if reference.contains('\n') { reference.to_owned() } else { self.file(base, reference, job)?.text.clone() };
+        let written = if reference.contains('\n') {
+            reference.to_owned()
+        } else {
+            self.file(base, reference, job)?.text.clone()
+        };
         let mut copy = String::new();
         for document in decode::documents(&written) {
             let parsed = parse_within(document.text, &self.files.budget).ok_or_else(|| "it isn't YAML".to_owned());
@@ -414,7 +488,9 @@ impl<'t> Stage<'t> {
         let written = if reference.contains('\n') {
             reference.to_owned()
         } else {
-            let Some(file) = self.file(base, reference, job) else { return };
+            let Some(file) = self.file(base, reference, job) else {
+                return;
+            };
             file.text.clone()
         };
         let name = reference.lines().next().unwrap_or_default();
@@ -436,23 +512,42 @@ impl<'t> Stage<'t> {
     /// All patches, inline.
     fn patches(&self, base: &Path, source: &Value, job: &mut KustomizeJob) -> Vec<Value> {
         let legacy = strings(source, "/patchesStrategicMerge").chain(strings(source, "/patches"));
-        let legacy: Vec<_> =
-            legacy.map(|it| if it.contains('\n') { json!({"patch": it}) } else { json!({"path": it}) }).collect();
+        let legacy: Vec<_> = legacy
+            .map(|it| {
+                if it.contains('\n') {
+                    json!({"patch": it})
+                } else {
+                    json!({"path": it})
+                }
+            })
+            .collect();
         let mut all = Vec::new();
-        for entry in legacy.iter().chain(items(source, "/patches")).chain(items(source, "/patchesJson6902")) {
-            let file = entry.get("path").and_then(Value::as_str).and_then(|path| self.file(base, path, job));
+        for entry in legacy
+            .iter()
+            .chain(items(source, "/patches"))
+            .chain(items(source, "/patchesJson6902"))
+        {
+            let file = entry
+                .get("path")
+                .and_then(Value::as_str)
+                .and_then(|path| self.file(base, path, job));
             let patch = file.as_ref().map_or(text(entry, "/patch"), |file| &file.text);
             for document in decode::documents(patch) {
                 // Each document gets a copy of the entry's target.
-                self.files.budget.spend_bytes(VALUE_BYTES + entry.get("target").map_or(0, value_bytes));
-                self.files.budget.spend_bytes(entry.get("options").map_or(0, value_bytes));
+                self.files
+                    .budget
+                    .spend_bytes(VALUE_BYTES + entry.get("target").map_or(0, value_bytes));
+                self.files
+                    .budget
+                    .spend_bytes(entry.get("options").map_or(0, value_bytes));
                 if self.files.budget.is_spent() {
                     return all;
                 }
                 let mut inline = pick(entry, &["target", "options"]);
                 // Without a target, kustomize fails if the object is one of those that were left out.
-                if let Some(value) =
-                    (job.is_partial && !inline.contains_key("target")).then(|| parse(document.text)).flatten()
+                if let Some(value) = (job.is_partial && !inline.contains_key("target"))
+                    .then(|| parse(document.text))
+                    .flatten()
                 {
                     inline.insert(
                         "target".to_owned(),
@@ -480,7 +575,8 @@ impl<'t> Stage<'t> {
                 None => vec![entry.clone()],
             }
         });
-        each.map(|it| Value::Object(pick(&it, &["source", "sourceValue", "targets"]))).collect()
+        each.map(|it| Value::Object(pick(&it, &["source", "sourceValue", "targets"])))
+            .collect()
     }
 
     /// A ConfigMap or Secret generator. Git often ignores the files of a Secret, so its contents may be unknown.
@@ -493,7 +589,9 @@ impl<'t> Stage<'t> {
     ) -> std::io::Result<Value> {
         let (mut result, mut files, mut envs) =
             (pick(entry, &allowed::plain_generator_fields()), Vec::new(), Vec::new());
-        let of_envs = strings(entry, "/envs").chain(entry.get("env").and_then(Value::as_str)).map(|it| (None, it));
+        let of_envs = strings(entry, "/envs")
+            .chain(entry.get("env").and_then(Value::as_str))
+            .map(|it| (None, it));
         let of_files = strings(entry, "/files").map(|it| {
             let (key, reference) = it.split_once('=').unwrap_or((it.rsplit('/').next().unwrap_or(it), it));
             (Some(key), reference)
@@ -515,9 +613,17 @@ impl<'t> Stage<'t> {
             }
         }
         let name = text(entry, "/name");
-        let kind = if field == "secretGenerator" { "Secret" } else { "ConfigMap" };
+        let kind = if field == "secretGenerator" {
+            "Secret"
+        } else {
+            "ConfigMap"
+        };
         let exists = !job.generated.insert(name.to_owned())
-            || job.content.unchecked.iter().any(|it| it.kind == kind && it.name() == name);
+            || job
+                .content
+                .unchecked
+                .iter()
+                .any(|it| it.kind == kind && it.name() == name);
         // The object that it would merge with may be one of those that were left out.
         if job.is_partial && !exists {
             result.shift_remove("behavior");
@@ -525,7 +631,10 @@ impl<'t> Stage<'t> {
         result.extend([("files".to_owned(), files.into()), ("envs".to_owned(), envs.into())]);
         let mut result = Value::Object(result);
         if !is_known {
-            merge_values(&mut result, &json!({"options": {"annotations": {ORIGIN: format!("unknown {kind}")}}}));
+            merge_values(
+                &mut result,
+                &json!({"options": {"annotations": {ORIGIN: format!("unknown {kind}")}}}),
+            );
         }
         Ok(result)
     }
@@ -535,11 +644,22 @@ impl<'t> Stage<'t> {
         let [name, version, repository] = ["/name", "/version", "/repo"].map(|it| text(entry, it).to_owned());
         let home = first_set([text(source, "/helmGlobals/chartHome"), "charts"]);
         let places = [format!("{home}/{name}-{version}/{name}"), format!("{home}/{name}")];
-        let directory = places.iter().filter_map(|it| self.files.resolve(base, it).ok()).find(|it| Files::is_chart(it));
-        let files = [text(entry, "/valuesFile")].into_iter().chain(strings(entry, "/additionalValuesFiles"));
-        let files: Vec<_> = files.filter_map(|it| self.files.read(&self.files.resolve(base, it).ok()?).ok()).collect();
+        let directory = places
+            .iter()
+            .filter_map(|it| self.files.resolve(base, it).ok())
+            .find(|it| Files::is_chart(it));
+        let files = [text(entry, "/valuesFile")]
+            .into_iter()
+            .chain(strings(entry, "/additionalValuesFiles"));
+        let files: Vec<_> = files
+            .filter_map(|it| self.files.read(&self.files.resolve(base, it).ok()?).ok())
+            .collect();
         let mut values = json!({});
-        let all = files.iter().flat_map(|it| &it.documents).map(Document::value).chain(entry.get("valuesInline"));
+        let all = files
+            .iter()
+            .flat_map(|it| &it.documents)
+            .map(Document::value)
+            .chain(entry.get("valuesInline"));
         for more in all.filter(|more| more.is_object()) {
             if self.files.budget.is_spent() {
                 break;
@@ -549,9 +669,18 @@ impl<'t> Stage<'t> {
         Release {
             name: first_set([text(entry, "/releaseName"), &name]).to_owned(),
             namespace: first_set([text(entry, "/namespace"), text(source, "/namespace")]).to_owned(),
-            chart: Chart { name, version, repository, directory },
+            chart: Chart {
+                name,
+                version,
+                repository,
+                directory,
+            },
             values,
-            inputs: files.iter().map(|it| Arc::clone(&it.source)).chain([Arc::clone(&written.file)]).collect(),
+            inputs: files
+                .iter()
+                .map(|it| Arc::clone(&it.source))
+                .chain([Arc::clone(&written.file)])
+                .collect(),
             declaration: written.clone(),
             unrendered: None,
         }
@@ -564,8 +693,11 @@ impl<'t> Stage<'t> {
             if self.files.budget.is_spent() {
                 break;
             }
-            let listed =
-                document.value().get("items").and_then(Value::as_array).filter(|_| document.kind.ends_with("List"));
+            let listed = document
+                .value()
+                .get("items")
+                .and_then(Value::as_array)
+                .filter(|_| document.kind.ends_with("List"));
             for mut object in listed.cloned().unwrap_or_else(|| vec![document.value().clone()]) {
                 merge_values(
                     &mut object,
@@ -587,19 +719,28 @@ impl<'t> Stage<'t> {
         output: Result<Vec<Value>, ToolError>,
         declaration: Option<&Document>,
     ) -> Content {
-        let mut job = KustomizeJob { file: job.file.or_else(|| declaration.map(|it| Arc::clone(&it.file))), ..job };
+        let mut job = KustomizeJob {
+            file: job.file.or_else(|| declaration.map(|it| Arc::clone(&it.file))),
+            ..job
+        };
         let objects = match output {
             _ if self.files.budget.is_spent() => return Content::default(),
             Ok(objects) => objects,
             Err(error) => return self.failure(job, error),
         };
         job.content.unchecked.clear();
-        let inputs: Arc<[_]> = declaration.map(|it| Arc::clone(&it.file)).into_iter().chain(job.patches).collect();
+        let inputs: Arc<[_]> = declaration
+            .map(|it| Arc::clone(&it.file))
+            .into_iter()
+            .chain(job.patches)
+            .collect();
         for mut object in objects {
             if self.files.budget.is_spent() {
                 break;
             }
-            let annotations = object.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut);
+            let annotations = object
+                .pointer_mut("/metadata/annotations")
+                .and_then(Value::as_object_mut);
             let origin = annotations.and_then(|it| it.shift_remove(ORIGIN)).unwrap_or_default();
             let source = origin.as_str().map(str::parse::<usize>);
             if matches!(source, Some(Err(_))) {
@@ -613,7 +754,9 @@ impl<'t> Stage<'t> {
             let inputs = if document.inputs.is_empty() {
                 Arc::clone(&inputs)
             } else {
-                self.files.budget.spend_bytes(size_of_val(&*inputs) + size_of_val(&*document.inputs));
+                self.files
+                    .budget
+                    .spend_bytes(size_of_val(&*inputs) + size_of_val(&*document.inputs));
                 [&*inputs, &*document.inputs].concat().into()
             };
             job.content.documents.push(Document { inputs, ..document });
@@ -633,7 +776,9 @@ impl<'t> Stage<'t> {
             ToolError::Failed(message) => {
                 let in_tree = self.sources.iter().fold(message, |message, (staged, name)| {
                     let own = staged.file_name().unwrap_or_default().display().to_string();
-                    message.replace(&staged.display().to_string(), name).replace(&format!("../{own}"), name)
+                    message
+                        .replace(&staged.display().to_string(), name)
+                        .replace(&format!("../{own}"), name)
                 });
                 format!("kustomize fails: {in_tree}")
             }
@@ -658,18 +803,33 @@ impl KustomizeJob {
     /// Reports `cause` at the line of the kustomization that has `reference`.
     fn problem(&mut self, severity: Severity, cause: String, reference: &str) {
         let Some(file) = &self.file else { return };
-        let line = 1 + file.text.lines().position(|it| it.contains(reference)).unwrap_or_default();
+        let line = 1 + file
+            .text
+            .lines()
+            .position(|it| it.contains(reference))
+            .unwrap_or_default();
         let (kind, origin) = ("File".to_owned(), Some(format!("{}:{line}", file.name)));
-        let object =
-            ReportedObject { kind, namespace: String::new(), name: file.name.clone(), generation: None, origin };
-        self.content.findings.push(Finding { severity, ..BUILD_FAILS.found(object, cause).fix(BUILD_FAILS.fix) });
+        let object = ReportedObject {
+            kind,
+            namespace: String::new(),
+            name: file.name.clone(),
+            generation: None,
+            origin,
+        };
+        self.content.findings.push(Finding {
+            severity,
+            ..BUILD_FAILS.found(object, cause).fix(BUILD_FAILS.fix)
+        });
     }
 
     fn leave_out(&mut self, reference: &str, why: &Unreadable) {
         self.is_partial = true;
         self.content.leaves_tree |= *why == Unreadable::Outside;
         self.content.has_unread_parts |= matches!(why, Unreadable::Invalid(_) | Unreadable::Excluded);
-        let name = self.file.as_ref().map_or_else(String::new, |it| format!(" of {}", it.name));
+        let name = self
+            .file
+            .as_ref()
+            .map_or_else(String::new, |it| format!(" of {}", it.name));
         match why {
             Unreadable::Excluded => {}
             Unreadable::Missing => self.missing.push(reference.to_owned()),
@@ -685,6 +845,9 @@ impl KustomizeJob {
         let output = build(&self.directory, self.network, budget)?;
         let documents = decode::documents(&output);
         budget.spend_objects(documents.len());
-        Ok(documents.iter().filter_map(|document| parse_within(document.text, budget)).collect())
+        Ok(documents
+            .iter()
+            .filter_map(|document| parse_within(document.text, budget))
+            .collect())
     }
 }

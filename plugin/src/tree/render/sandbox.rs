@@ -34,7 +34,14 @@ pub(super) fn restrict_environment(command: &mut Command, network: NetworkAccess
         return;
     }
     command.env("GIT_ALLOW_PROTOCOL", "none");
-    for name in ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "http_proxy", "https_proxy", "all_proxy"] {
+    for name in [
+        "HTTP_PROXY",
+        "HTTPS_PROXY",
+        "ALL_PROXY",
+        "http_proxy",
+        "https_proxy",
+        "all_proxy",
+    ] {
         command.env(name, UNUSABLE_PROXY);
     }
     command.env_remove("NO_PROXY").env_remove("no_proxy");
@@ -50,7 +57,11 @@ pub(super) fn deny_sockets(command: &mut Command) {
     use libc::{BPF_ABS, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W, c_ulong};
 
     /// `AUDIT_ARCH_X86_64` or `AUDIT_ARCH_AARCH64`.
-    const ARCHITECTURE: u32 = if cfg!(target_arch = "x86_64") { 0xC000_003E } else { 0xC000_00B7 };
+    const ARCHITECTURE: u32 = if cfg!(target_arch = "x86_64") {
+        0xC000_003E
+    } else {
+        0xC000_00B7
+    };
     /// The system calls of the x32 ABI have their own numbers, from this one.
     const FIRST_OF_X32: u32 = 0x4000_0000;
     /// The offsets of two fields in `seccomp_data`.
@@ -60,7 +71,12 @@ pub(super) fn deny_sockets(command: &mut Command) {
     const ENABLED: c_ulong = 1;
 
     // A comparison skips `jt` instructions if it is true.
-    let instruction = |code: u32, k: u32, jt: u8| libc::sock_filter { code: code as u16, jt, jf: 0, k };
+    let instruction = |code: u32, k: u32, jt: u8| libc::sock_filter {
+        code: code as u16,
+        jt,
+        jf: 0,
+        k,
+    };
     let mut filter = [
         instruction(BPF_LD | BPF_W | BPF_ABS, ARCHITECTURE_FIELD, 0),
         instruction(BPF_JMP | BPF_JEQ, ARCHITECTURE, 1),
@@ -74,16 +90,27 @@ pub(super) fn deny_sockets(command: &mut Command) {
         instruction(BPF_RET, libc::SECCOMP_RET_ERRNO | libc::EACCES as u32, 0),
     ];
     let install = move || {
-        let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_mut_ptr() };
+        let program = libc::sock_fprog {
+            len: filter.len() as u16,
+            filter: filter.as_mut_ptr(),
+        };
         // SAFETY: the only pointer is to `program`, which the kernel copies with its filter during the call.
         let is_installed = unsafe {
             // The filter doesn't depend on this one.
             libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as c_ulong, UNUSED, UNUSED, UNUSED);
             libc::prctl(libc::PR_SET_NO_NEW_PRIVS, ENABLED, UNUSED, UNUSED, UNUSED) == 0
-                && libc::prctl(libc::PR_SET_SECCOMP, c_ulong::from(libc::SECCOMP_MODE_FILTER), &raw const program) == 0
+                && libc::prctl(
+                    libc::PR_SET_SECCOMP,
+                    c_ulong::from(libc::SECCOMP_MODE_FILTER),
+                    &raw const program,
+                ) == 0
         };
         // The kernel's own error can be EACCES, which would look like a tool that isn't installed.
-        if is_installed { Ok(()) } else { Err(std::io::Error::from_raw_os_error(libc::ENOSYS)) }
+        if is_installed {
+            Ok(())
+        } else {
+            Err(std::io::Error::from_raw_os_error(libc::ENOSYS))
+        }
     };
     // SAFETY: `install` only makes system calls. It neither allocates nor locks, so it may run between fork and exec.
     unsafe { command.pre_exec(install) };

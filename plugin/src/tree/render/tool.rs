@@ -61,13 +61,19 @@ pub(crate) fn render(command: &Command, network: NetworkAccess, budget: &RenderB
             output => output,
         },
     };
-    decode::text(&output?).map(Into::into).map_err(|(_, why)| ToolError::Failed(why))
+    decode::text(&output?)
+        .map(Into::into)
+        .map_err(|(_, why)| ToolError::Failed(why))
 }
 
 /// Runs `command`, and returns its output. It is killed as soon as `budget` is spent.
 pub(crate) fn run(command: &mut Command, budget: &RenderBudget) -> Result<Vec<u8>, ToolError> {
     within(budget)?;
-    let started = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+    let started = command
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn();
     let mut child = started.map_err(|error| match error.kind() {
         ErrorKind::NotFound | ErrorKind::PermissionDenied => ToolError::NotInstalled,
         _ => ToolError::Failed(format!("it can't be started: {error}")),
@@ -164,18 +170,29 @@ fn resident_bytes(child: &Child) -> Option<usize> {
 fn message_in(errors: &[u8]) -> String {
     let message = String::from_utf8_lossy(errors);
     // Some versions of kubectl print the error as a log line.
-    let logged =
-        message.split_once(" err=\"").map(|(_, error)| error.trim_end().trim_end_matches('"').replace("\\\"", "\""));
-    let block = message.split_once(" err=<").map(|(_, error)| error.trim_end().trim_end_matches('>').to_owned());
+    let logged = message
+        .split_once(" err=\"")
+        .map(|(_, error)| error.trim_end().trim_end_matches('"').replace("\\\"", "\""));
+    let block = message
+        .split_once(" err=<")
+        .map(|(_, error)| error.trim_end().trim_end_matches('>').to_owned());
     let message = logged.or(block).map_or(message, Into::into);
-    let mut lines = message.lines().map(str::trim).filter(|it| !it.is_empty() && !it.starts_with("# Warning"));
+    let mut lines = message
+        .lines()
+        .map(str::trim)
+        .filter(|it| !it.is_empty() && !it.starts_with("# Warning"));
     let start: Vec<&str> = lines.by_ref().take(4).collect();
     let message = match (start.as_slice(), lines.next_back()) {
         // The cause follows the configuration that kustomize quotes.
         ([first, second, ..], Some(last)) => format!("{first} {second} … {last}"),
         (all, _) => all.join(" "),
     };
-    message.trim_start_matches("error: ").trim_start_matches("Error: ").chars().take(MAX_MESSAGE).collect()
+    message
+        .trim_start_matches("error: ")
+        .trim_start_matches("Error: ")
+        .chars()
+        .take(MAX_MESSAGE)
+        .collect()
 }
 
 /// The results of `work` for each of `jobs`, in their order, computed on all cores.
@@ -189,8 +206,13 @@ pub(crate) fn in_parallel<J: Sync, R: Send>(jobs: &[J], work: impl Fn(&J) -> R +
             }
         }
     };
-    let threads =
-        if jobs.len() > 1 { std::thread::available_parallelism().map_or(1, usize::from).min(jobs.len()) } else { 1 };
+    let threads = if jobs.len() > 1 {
+        std::thread::available_parallelism()
+            .map_or(1, usize::from)
+            .min(jobs.len())
+    } else {
+        1
+    };
     std::thread::scope(|scope| {
         (1..threads).for_each(|_| drop(scope.spawn(worker)));
         worker();
@@ -215,7 +237,10 @@ mod tests {
         // A child writes the file. A descriptor of ours could be inherited by another thread's fork, and then the
         // kernel would refuse to run the file (ETXTBSY).
         let content = format!("#!/usr/bin/env bash\n{script}\n");
-        let written = Command::new("sh").args(["-c", r#"printf %s "$0" > "$1""#, &content]).arg(&tool).status();
+        let written = Command::new("sh")
+            .args(["-c", r#"printf %s "$0" > "$1""#, &content])
+            .arg(&tool)
+            .status();
         assert!(written.unwrap().success());
         std::fs::set_permissions(&tool, std::fs::Permissions::from_mode(0o700)).unwrap();
         let budget = RenderBudget::new(TIME);
@@ -229,13 +254,19 @@ mod tests {
         let port = server.local_addr().unwrap().port();
         let (output, warnings) = render_with(&format!(": <> /dev/tcp/127.0.0.1/{port} && echo built"));
         assert_eq!(output, Ok("built\n".to_owned()));
-        assert!(matches!(&warnings[..], [only] if only.contains("tool ran without the filter")), "{warnings:?}");
+        assert!(
+            matches!(&warnings[..], [only] if only.contains("tool ran without the filter")),
+            "{warnings:?}"
+        );
     }
 
     #[test]
     fn tool_that_starts_with_the_filter_gets_no_warning() {
         assert_eq!(render_with("echo built"), (Ok("built\n".to_owned()), Vec::new()));
         let failed = Err(ToolError::Failed("wrong".to_owned()));
-        assert_eq!(render_with("[ $1 = help ] || { echo wrong >&2; exit 1; }"), (failed, Vec::new()));
+        assert_eq!(
+            render_with("[ $1 = help ] || { echo wrong >&2; exit 1; }"),
+            (failed, Vec::new())
+        );
     }
 }

@@ -234,7 +234,10 @@ pub struct OutOfBandReporting {
     #[cfg_attr(feature = "crds", schemars(range(min = 1, max = 65535)))]
     pub port: Option<i32>,
     /// `:authority` of the report request. When absent, the endpoint's hostname, or else its address.
-    #[cfg_attr(feature = "crds", schemars(length(min = 1, max = 259), regex(pattern = r"^[^\x00\n\r]*$")))]
+    #[cfg_attr(
+        feature = "crds",
+        schemars(length(min = 1, max = 259), regex(pattern = r"^[^\x00\n\r]*$"))
+    )]
     pub authority: Option<String>,
 }
 

@@ -112,7 +112,10 @@ pub struct XForwardedForSettings {
 #[apply(crd_struct!)]
 pub struct CustomHeaderExtensionSettings {
     /// Name of the header, such as `X-Real-IP`.
-    #[cfg_attr(feature = "crds", schemars(length(min = 1, max = 255), regex(pattern = "^[A-Za-z0-9-]+$")))]
+    #[cfg_attr(
+        feature = "crds",
+        schemars(length(min = 1, max = 255), regex(pattern = "^[A-Za-z0-9-]+$"))
+    )]
     pub name: String,
     /// Rejects requests with 403 when the header holds no address. When absent or false, such requests use the source
     /// address of the connection.
@@ -134,10 +137,16 @@ pub struct CustomHeaderExtensionSettings {
 ])))]
 pub struct ForwardProtoConfig {
     /// Ports that stand for `https`, such as 443.
-    #[cfg_attr(feature = "crds", schemars(length(min = 1, max = 16), inner(range(min = 1, max = 65535))))]
+    #[cfg_attr(
+        feature = "crds",
+        schemars(length(min = 1, max = 16), inner(range(min = 1, max = 65535)))
+    )]
     pub https_destination_ports: Vec<u32>,
     /// Ports that stand for `http`, such as 80.
-    #[cfg_attr(feature = "crds", schemars(length(min = 1, max = 16), inner(range(min = 1, max = 65535))))]
+    #[cfg_attr(
+        feature = "crds",
+        schemars(length(min = 1, max = 16), inner(range(min = 1, max = 65535)))
+    )]
     pub http_destination_ports: Vec<u32>,
 }
 

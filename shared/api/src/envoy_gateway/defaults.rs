@@ -41,15 +41,20 @@ impl EnvoyGateway {
             custom: None,
         });
         provider.apply_defaults();
-        self.gateway
-            .get_or_insert_with(|| EnvoyGatewayController { controller_name: Some(CONTROLLER_NAME.to_owned()) });
+        self.gateway.get_or_insert_with(|| EnvoyGatewayController {
+            controller_name: Some(CONTROLLER_NAME.to_owned()),
+        });
         self.logging.get_or_insert_with(|| EnvoyGatewayLogging {
             level: BTreeMap::from([("default".to_owned(), LogLevel::Info)]),
             encoder: None,
         });
-        self.admin.get_or_insert_with(EnvoyGatewayAdmin::default).address.get_or_insert_with(|| {
-            EnvoyGatewayAdminAddress { port: Some(ADMIN_PORT), host: Some(ADMIN_HOST.to_owned()) }
-        });
+        self.admin
+            .get_or_insert_with(EnvoyGatewayAdmin::default)
+            .address
+            .get_or_insert_with(|| EnvoyGatewayAdminAddress {
+                port: Some(ADMIN_PORT),
+                host: Some(ADMIN_HOST.to_owned()),
+            });
         self.telemetry
             .get_or_insert_with(EnvoyGatewayTelemetry::default)
             .metrics
@@ -62,7 +67,10 @@ impl EnvoyGateway {
 
     /// The `controllerName` of the GatewayClasses that the agent manages.
     pub fn controller_name(&self) -> &str {
-        self.gateway.as_ref().and_then(|gateway| gateway.controller_name.as_deref()).unwrap_or(CONTROLLER_NAME)
+        self.gateway
+            .as_ref()
+            .and_then(|gateway| gateway.controller_name.as_deref())
+            .unwrap_or(CONTROLLER_NAME)
     }
 
     /// The Kubernetes provider settings.
@@ -85,24 +93,33 @@ impl EnvoyGateway {
     /// The watch settings, if their type is `watch_type`.
     fn watch(&self, watch_type: &str) -> Option<&KubernetesWatchMode> {
         let custom = self.custom_kubernetes().and_then(|custom| custom.watch.as_ref());
-        custom.or_else(|| self.kubernetes()?.watch.as_ref()).filter(|watch| watch.r#type.as_deref() == Some(watch_type))
+        custom
+            .or_else(|| self.kubernetes()?.watch.as_ref())
+            .filter(|watch| watch.r#type.as_deref() == Some(watch_type))
     }
 
     /// The leader election settings.
     pub fn leader_election(&self) -> Option<&LeaderElection> {
-        let custom = self.custom_kubernetes().and_then(|custom| custom.leader_election.as_ref());
+        let custom = self
+            .custom_kubernetes()
+            .and_then(|custom| custom.leader_election.as_ref());
         custom.or_else(|| self.kubernetes()?.leader_election.as_ref())
     }
 
     /// The settings of a `Custom` provider that reads objects from a cluster.
     fn custom_kubernetes(&self) -> Option<&EnvoyGatewayKubernetesCustomProvider> {
-        let provider = self.provider.as_ref().filter(|it| it.r#type == ProviderType::Custom && it.runs_on_kubernetes());
+        let provider = self
+            .provider
+            .as_ref()
+            .filter(|it| it.r#type == ProviderType::Custom && it.runs_on_kubernetes());
         provider?.custom.as_ref()?.resource.kubernetes.as_ref()
     }
 
     /// Whether fleets run in the namespace of their Gateway.
     pub fn gateway_namespace_mode(&self) -> bool {
-        self.kubernetes().and_then(|kubernetes| kubernetes.deploy.as_ref()).and_then(|deploy| deploy.r#type)
+        self.kubernetes()
+            .and_then(|kubernetes| kubernetes.deploy.as_ref())
+            .and_then(|deploy| deploy.r#type)
             == Some(KubernetesDeployModeType::GatewayNamespace)
     }
 
@@ -129,12 +146,18 @@ impl EnvoyGateway {
 
     /// The extension servers, from either `extensionManagers` or `extensionManager`.
     pub fn extension_managers(&self) -> &[ExtensionManager] {
-        if self.extension_managers.is_empty() { self.extension_manager.as_slice() } else { &self.extension_managers }
+        if self.extension_managers.is_empty() {
+            self.extension_manager.as_slice()
+        } else {
+            &self.extension_managers
+        }
     }
 
     /// Whether objects and infrastructure are in a cluster.
     pub fn runs_on_kubernetes(&self) -> bool {
-        self.provider.as_ref().is_none_or(EnvoyGatewayProvider::runs_on_kubernetes)
+        self.provider
+            .as_ref()
+            .is_none_or(EnvoyGatewayProvider::runs_on_kubernetes)
     }
 
     /// Whether the fleets run as processes on this host.
@@ -148,7 +171,10 @@ impl EnvoyGateway {
     }
 
     fn infrastructure_type(&self) -> Option<InfrastructureProviderType> {
-        let provider = self.provider.as_ref().filter(|provider| provider.r#type == ProviderType::Custom)?;
+        let provider = self
+            .provider
+            .as_ref()
+            .filter(|provider| provider.r#type == ProviderType::Custom)?;
         Some(provider.custom.as_ref()?.infrastructure.as_ref()?.r#type)
     }
 }
@@ -158,21 +184,26 @@ impl EnvoyGatewayProvider {
     pub fn runs_on_kubernetes(&self) -> bool {
         match self.r#type {
             ProviderType::Kubernetes => true,
-            ProviderType::Custom => {
-                self.custom.as_ref().is_some_and(|custom| custom.resource.r#type == ResourceProviderType::Kubernetes)
-            }
+            ProviderType::Custom => self
+                .custom
+                .as_ref()
+                .is_some_and(|custom| custom.resource.r#type == ResourceProviderType::Kubernetes),
         }
     }
 
     fn apply_defaults(&mut self) {
-        let kubernetes = self.kubernetes.get_or_insert_with(EnvoyGatewayKubernetesProvider::default);
+        let kubernetes = self
+            .kubernetes
+            .get_or_insert_with(EnvoyGatewayKubernetesProvider::default);
         kubernetes.leader_election.get_or_insert_with(leader_election);
         kubernetes.client.get_or_insert_with(kubernetes_client);
         if let Some(custom) = &mut self.custom
             && custom.resource.r#type == ResourceProviderType::Kubernetes
         {
-            let kubernetes =
-                custom.resource.kubernetes.get_or_insert_with(EnvoyGatewayKubernetesCustomProvider::default);
+            let kubernetes = custom
+                .resource
+                .kubernetes
+                .get_or_insert_with(EnvoyGatewayKubernetesCustomProvider::default);
             kubernetes.leader_election.get_or_insert_with(leader_election);
             kubernetes.client.get_or_insert_with(kubernetes_client);
         }
@@ -196,7 +227,12 @@ fn leader_election() -> LeaderElection {
 }
 
 fn kubernetes_client() -> KubernetesClient {
-    KubernetesClient { rate_limit: Some(KubernetesClientRateLimit { qps: Some(50), burst: Some(100) }) }
+    KubernetesClient {
+        rate_limit: Some(KubernetesClientRateLimit {
+            qps: Some(50),
+            burst: Some(100),
+        }),
+    }
 }
 
 #[cfg(test)]
@@ -209,9 +245,15 @@ mod tests {
         assert_eq!(config.controller_name(), CONTROLLER_NAME);
         assert!(config.runs_on_kubernetes() && !config.runs_on_host() && !config.gateway_namespace_mode());
         let address = config.admin.unwrap().address.unwrap();
-        assert_eq!((address.host.as_deref(), address.port), (Some("127.0.0.1"), Some(19000)));
+        assert_eq!(
+            (address.host.as_deref(), address.port),
+            (Some("127.0.0.1"), Some(19000))
+        );
         let kubernetes = config.provider.unwrap().kubernetes.unwrap();
-        assert_eq!(kubernetes.leader_election.unwrap().lease_duration, Some(Duration::from_secs(15)));
+        assert_eq!(
+            kubernetes.leader_election.unwrap().lease_duration,
+            Some(Duration::from_secs(15))
+        );
     }
 
     #[test]
@@ -231,7 +273,11 @@ mod tests {
 
     #[test]
     fn lua_is_disabled_unless_explicitly_enabled() {
-        let settings = |enable_lua, disable_lua| ExtensionApiSettings { enable_lua, disable_lua, ..Default::default() };
+        let settings = |enable_lua, disable_lua| ExtensionApiSettings {
+            enable_lua,
+            disable_lua,
+            ..Default::default()
+        };
         assert!(settings(false, None).lua_disabled());
         assert!(!settings(true, Some(true)).lua_disabled());
         assert!(!settings(false, Some(false)).lua_disabled());

@@ -196,7 +196,10 @@ mod tests {
             ("Mesh", "meshes"),
             ("GatewayClass", "gatewayclasses"),
         ] {
-            let kind = GroupVersionKind { kind: kind.to_owned(), ..GroupVersionKind::default() };
+            let kind = GroupVersionKind {
+                kind: kind.to_owned(),
+                ..GroupVersionKind::default()
+            };
             assert_eq!(kind.plural(), plural);
         }
     }

@@ -64,14 +64,19 @@ impl EnvoyVersion {
     /// Reads `1.40.2`, `v1.40` or `1.41.0-dev`.
     pub fn parse(text: &str) -> Option<Self> {
         let mut numbers = text.trim_start_matches('v').split(['.', '-']).map(str::parse);
-        Some(Self { major: numbers.next()?.ok()?, minor: numbers.next()?.ok()? })
+        Some(Self {
+            major: numbers.next()?.ok()?,
+            minor: numbers.next()?.ok()?,
+        })
     }
 
     /// The version in an image's tag, such as `distroless-v1.39.6`. A number that no recent Envoy has is taken for the
     /// version of a custom build.
     pub fn of_image(image: &str) -> Option<Self> {
         let (_, tag) = image.split('@').next()?.rsplit('/').next()?.split_once(':')?;
-        tag.split('-').filter_map(Self::parse).find(|version| version.major == 1 && version.minor >= 30)
+        tag.split('-')
+            .filter_map(Self::parse)
+            .find(|version| version.major == 1 && version.minor >= 30)
     }
 
     /// Whether this version has `feature`.
@@ -114,10 +119,23 @@ mod tests {
 
     #[test]
     fn image_has_a_version_only_if_its_tag_is_an_envoy_release() {
-        for image in ["envoy:distroless-v1.39.6@sha256:00", "mirror:5000/envoy:v1.39-latest", "envoy:1.39.1-fips"] {
-            assert_eq!(EnvoyVersion::of_image(image), Some(EnvoyVersion { major: 1, minor: 39 }), "{image}");
+        for image in [
+            "envoy:distroless-v1.39.6@sha256:00",
+            "mirror:5000/envoy:v1.39-latest",
+            "envoy:1.39.1-fips",
+        ] {
+            assert_eq!(
+                EnvoyVersion::of_image(image),
+                Some(EnvoyVersion { major: 1, minor: 39 }),
+                "{image}"
+            );
         }
-        for image in ["envoy:distroless-dev", "mirror:5000/envoy@sha256:00", "10.0.0.1:5000/envoy", "custom:v1.2.0"] {
+        for image in [
+            "envoy:distroless-dev",
+            "mirror:5000/envoy@sha256:00",
+            "10.0.0.1:5000/envoy",
+            "custom:v1.2.0",
+        ] {
             assert_eq!(EnvoyVersion::of_image(image), None, "{image}");
         }
     }

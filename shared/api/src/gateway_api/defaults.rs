@@ -119,7 +119,10 @@ impl ListenerTlsConfig {
 impl AllowedRoutes {
     /// Where Routes may come from; the namespace of the Gateway when absent.
     pub fn from(&self) -> &FromNamespaces {
-        self.namespaces.as_ref().and_then(|namespaces| namespaces.from.as_ref()).unwrap_or(&FromNamespaces::Same)
+        self.namespaces
+            .as_ref()
+            .and_then(|namespaces| namespaces.from.as_ref())
+            .unwrap_or(&FromNamespaces::Same)
     }
 }
 
@@ -132,11 +135,21 @@ mod tests {
         let backend: HttpBackendRef = serde_json::from_str(r#"{"name":"a"}"#).unwrap();
         assert_eq!((backend.group(), backend.kind(), backend.weight()), ("", "Service", 1));
         let parent: ParentReference = serde_json::from_str(r#"{"name":"a"}"#).unwrap();
-        assert_eq!((parent.group(), parent.kind()), ("gateway.networking.k8s.io", "Gateway"));
+        assert_eq!(
+            (parent.group(), parent.kind()),
+            ("gateway.networking.k8s.io", "Gateway")
+        );
         let path = HttpPathMatch::default();
         assert_eq!((path.match_type(), path.value()), (&PathMatchType::PathPrefix, "/"));
         assert_eq!(HttpRequestRedirectFilter::default().status_code(), 302);
-        assert_eq!(Fraction { numerator: 1, denominator: None }.denominator(), 100);
+        assert_eq!(
+            Fraction {
+                numerator: 1,
+                denominator: None
+            }
+            .denominator(),
+            100
+        );
         assert_eq!(ListenerTlsConfig::default().mode(), &TlsModeType::Terminate);
         assert_eq!(AllowedRoutes::default().from(), &FromNamespaces::Same);
     }

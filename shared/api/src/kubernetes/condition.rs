@@ -37,7 +37,10 @@ pub struct Condition {
     /// The reason for the status, as one CamelCase word.
     #[cfg_attr(
         feature = "crds",
-        schemars(length(min = 1, max = 1024), regex(pattern = "^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$"))
+        schemars(
+            length(min = 1, max = 1024),
+            regex(pattern = "^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$")
+        )
     )]
     pub reason: String,
     /// A human-readable explanation of the status.

@@ -46,24 +46,31 @@ string_enum! {
 impl LabelSelector {
     /// Whether these labels match. An unknown operator matches nothing, and [`LabelSelector::fault`] reports it.
     pub fn matches(&self, labels: &Labels) -> bool {
-        self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value.as_str()))
-            && self.match_expressions.iter().all(|requirement| requirement.matches(labels))
+        self.match_labels
+            .iter()
+            .all(|(key, value)| labels.get(key) == Some(value.as_str()))
+            && self
+                .match_expressions
+                .iter()
+                .all(|requirement| requirement.matches(labels))
     }
 
     /// Why this selector cannot be used, if so (rules of Kubernetes' `LabelSelectorAsSelector`).
     pub fn fault(&self) -> Option<String> {
-        self.match_expressions.iter().find_map(|LabelSelectorRequirement { key, operator, values }| match operator {
-            LabelSelectorOperator::In | LabelSelectorOperator::NotIn if values.is_empty() => {
-                Some(format!("{operator} on label {key} needs at least one value"))
-            }
-            LabelSelectorOperator::Exists | LabelSelectorOperator::DoesNotExist if !values.is_empty() => {
-                Some(format!("{operator} on label {key} must have no values"))
-            }
-            LabelSelectorOperator::Other(operator) => {
-                Some(format!("{operator:?} is not a valid operator; use In, NotIn, Exists or DoesNotExist"))
-            }
-            _ => None,
-        })
+        self.match_expressions
+            .iter()
+            .find_map(|LabelSelectorRequirement { key, operator, values }| match operator {
+                LabelSelectorOperator::In | LabelSelectorOperator::NotIn if values.is_empty() => {
+                    Some(format!("{operator} on label {key} needs at least one value"))
+                }
+                LabelSelectorOperator::Exists | LabelSelectorOperator::DoesNotExist if !values.is_empty() => {
+                    Some(format!("{operator} on label {key} must have no values"))
+                }
+                LabelSelectorOperator::Other(operator) => Some(format!(
+                    "{operator:?} is not a valid operator; use In, NotIn, Exists or DoesNotExist"
+                )),
+                _ => None,
+            })
     }
 }
 
@@ -102,13 +109,19 @@ mod tests {
             (r#"{"key":"env","operator":"DoesNotExist"}"#, false),
             (r#"{"key":"env","operator":"Near"}"#, false),
         ] {
-            assert_eq!(selector(&format!(r#"{{"matchExpressions":[{expression}]}}"#)).matches(&labels), selected);
+            assert_eq!(
+                selector(&format!(r#"{{"matchExpressions":[{expression}]}}"#)).matches(&labels),
+                selected
+            );
         }
     }
 
     #[test]
     fn in_operator_without_values_is_invalid() {
-        assert_eq!(selector(r#"{"matchExpressions":[{"key":"a","operator":"Exists"}]}"#).fault(), None);
+        assert_eq!(
+            selector(r#"{"matchExpressions":[{"key":"a","operator":"Exists"}]}"#).fault(),
+            None
+        );
         let fault = selector(r#"{"matchExpressions":[{"key":"a","operator":"In"}]}"#).fault();
         assert_eq!(fault.as_deref(), Some("In on label a needs at least one value"));
     }

@@ -12,7 +12,10 @@ pub struct Labels(Box<[(Box<str>, Box<str>)]>);
 impl Labels {
     /// The value of `name`.
     pub fn get(&self, name: &str) -> Option<&str> {
-        let at = self.0.binary_search_by(|(candidate, _)| candidate.as_ref().cmp(name)).ok()?;
+        let at = self
+            .0
+            .binary_search_by(|(candidate, _)| candidate.as_ref().cmp(name))
+            .ok()?;
         self.0.get(at).map(|(_, value)| &**value)
     }
 
@@ -30,8 +33,10 @@ impl Labels {
 impl<K: Into<Box<str>>, V: Into<Box<str>>> FromIterator<(K, V)> for Labels {
     /// If a name is repeated, the last value wins.
     fn from_iter<I: IntoIterator<Item = (K, V)>>(labels: I) -> Self {
-        let mut labels: Vec<(Box<str>, Box<str>)> =
-            labels.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
+        let mut labels: Vec<(Box<str>, Box<str>)> = labels
+            .into_iter()
+            .map(|(name, value)| (name.into(), value.into()))
+            .collect();
         labels.reverse();
         labels.sort_by(|(a, _), (b, _)| a.cmp(b));
         labels.dedup_by(|(later, _), (earlier, _)| later == earlier);
@@ -78,8 +83,14 @@ mod tests {
     fn labels_are_sorted_by_name_and_the_last_duplicate_wins() {
         let labels: Labels = [("b", "2"), ("a", "0"), ("c", "3"), ("a", "1")].into_iter().collect();
         assert_eq!(labels.iter().collect::<Vec<_>>(), [("a", "1"), ("b", "2"), ("c", "3")]);
-        assert_eq!((labels.get("a"), labels.get("c"), labels.get("d")), (Some("1"), Some("3"), None));
+        assert_eq!(
+            (labels.get("a"), labels.get("c"), labels.get("d")),
+            (Some("1"), Some("3"), None)
+        );
         assert_eq!(serde_json::to_string(&labels).unwrap(), r#"{"a":"1","b":"2","c":"3"}"#);
-        assert_eq!(serde_json::from_str::<Labels>(r#"{"c":"3","a":"1","b":"2"}"#).unwrap(), labels);
+        assert_eq!(
+            serde_json::from_str::<Labels>(r#"{"c":"3","a":"1","b":"2"}"#).unwrap(),
+            labels
+        );
     }
 }

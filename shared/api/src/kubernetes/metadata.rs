@@ -115,7 +115,9 @@ impl Timestamp {
 
     /// Creates a timestamp from Unix milliseconds; `None` outside the years RFC 3339 can represent.
     pub fn from_unix_milliseconds(milliseconds: i64) -> Option<Self> {
-        k8s_openapi::jiff::Timestamp::from_millisecond(milliseconds).ok().map(Self)
+        k8s_openapi::jiff::Timestamp::from_millisecond(milliseconds)
+            .ok()
+            .map(Self)
     }
 
     /// Milliseconds since 1970 (UTC), rounded towards zero.
@@ -191,8 +193,17 @@ impl ObjectKey {
     /// The key of an object in a namespace.
     pub fn new(namespace: &str, name: &str) -> Self {
         // The default is static. Every route looks up several keys with an empty part.
-        let shared = |text: &str| if text.is_empty() { Arc::default() } else { Arc::from(text) };
-        Self { namespace: shared(namespace), name: shared(name) }
+        let shared = |text: &str| {
+            if text.is_empty() {
+                Arc::default()
+            } else {
+                Arc::from(text)
+            }
+        };
+        Self {
+            namespace: shared(namespace),
+            name: shared(name),
+        }
     }
 
     /// The key of a cluster-scoped object.
@@ -203,7 +214,11 @@ impl ObjectKey {
 
 impl fmt::Display for ObjectKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.namespace.is_empty() { f.write_str(&self.name) } else { write!(f, "{}/{}", self.namespace, self.name) }
+        if self.namespace.is_empty() {
+            f.write_str(&self.name)
+        } else {
+            write!(f, "{}/{}", self.namespace, self.name)
+        }
     }
 }
 

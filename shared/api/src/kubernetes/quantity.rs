@@ -23,13 +23,15 @@ impl Quantity {
     /// The whole part and the remainder.
     fn parts(&self) -> Option<(i64, i128)> {
         let text = self.0.trim();
-        let number_end =
-            text.find(|c: char| !c.is_ascii_digit() && !matches!(c, '.' | '+' | '-')).unwrap_or(text.len());
+        let number_end = text
+            .find(|c: char| !c.is_ascii_digit() && !matches!(c, '.' | '+' | '-'))
+            .unwrap_or(text.len());
         let (number, suffix) = text.split_at(number_end);
         let (number, divisor) = match number.split_once('.') {
-            Some((whole, fraction)) => {
-                (format!("{whole}{fraction}"), 10_i128.checked_pow(u32::try_from(fraction.len()).ok()?)?)
-            }
+            Some((whole, fraction)) => (
+                format!("{whole}{fraction}"),
+                10_i128.checked_pow(u32::try_from(fraction.len()).ok()?)?,
+            ),
             None => (number.to_owned(), 1),
         };
         let number: i128 = number.parse().ok()?;
@@ -133,6 +135,9 @@ mod tests {
 
     #[test]
     fn bare_number_deserializes_as_a_quantity() {
-        assert_eq!(serde_json::from_str::<Quantity>("65536").unwrap(), Quantity("65536".to_owned()));
+        assert_eq!(
+            serde_json::from_str::<Quantity>("65536").unwrap(),
+            Quantity("65536".to_owned())
+        );
     }
 }

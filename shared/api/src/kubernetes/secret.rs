@@ -47,7 +47,10 @@ impl fmt::Debug for Secret {
         f.debug_struct("Secret")
             .field("metadata", &self.metadata.name)
             .field("type", &self.r#type)
-            .field("keys", &self.data.keys().chain(self.string_data.keys()).collect::<Vec<_>>())
+            .field(
+                "keys",
+                &self.data.keys().chain(self.string_data.keys()).collect::<Vec<_>>(),
+            )
             .finish_non_exhaustive()
     }
 }

@@ -98,6 +98,9 @@ impl Service {
 
     /// Its cluster IP. `None` if it is headless (`clusterIP: None`), or comes from a file that omits the address.
     pub fn cluster_ip(&self) -> Option<&str> {
-        self.spec.cluster_ip.as_deref().filter(|text| text.parse::<IpAddr>().is_ok())
+        self.spec
+            .cluster_ip
+            .as_deref()
+            .filter(|text| text.parse::<IpAddr>().is_ok())
     }
 }

@@ -13,7 +13,10 @@ pub(crate) struct Rule {
 
 /// A rule that fails with `message` unless `rule` holds.
 pub(crate) const fn rule(rule: &'static str, message: &'static str) -> Rule {
-    Rule { message: Cow::Borrowed(message), rule: Cow::Borrowed(rule) }
+    Rule {
+        message: Cow::Borrowed(message),
+        rule: Cow::Borrowed(rule),
+    }
 }
 
 /// `field` is set when `type` is `name`, and only then.
@@ -31,7 +34,11 @@ pub(crate) fn exactly_for(name: &str, field: &str) -> Rule {
 pub(crate) fn target_rules(kinds: &[&str], merged: &[&str], more: &[Rule]) -> Vec<Rule> {
     let (list, text) = (quoted(kinds), kinds.join(", "));
     let takes_backends = kinds.contains(&"Backend");
-    let group_text = if takes_backends { ", or the group of a backend's kind" } else { "" };
+    let group_text = if takes_backends {
+        ", or the group of a backend's kind"
+    } else {
+        ""
+    };
     let group = |target: &str| match takes_backends {
         true => format!(
             "{target}.group == ({target}.kind == 'Service' ? '' : ({target}.kind == 'ServiceImport' ? \
@@ -55,7 +62,11 @@ pub(crate) fn target_rules(kinds: &[&str], merged: &[&str], more: &[Rule]) -> Ve
             message: format!("targetRef.kind must be one of {text}").into(),
         },
         Rule {
-            rule: format!("has(self.targetRefs) ? self.targetRefs.all(ref, {}) : true", group("ref")).into(),
+            rule: format!(
+                "has(self.targetRefs) ? self.targetRefs.all(ref, {}) : true",
+                group("ref")
+            )
+            .into(),
             message: format!("the group of all targetRefs must be gateway.networking.k8s.io{group_text}").into(),
         },
         Rule {
@@ -81,12 +92,18 @@ pub(crate) fn target_rules(kinds: &[&str], merged: &[&str], more: &[Rule]) -> Ve
 }
 
 fn quoted(kinds: &[&str]) -> String {
-    kinds.iter().map(|kind| format!("'{kind}'")).collect::<Vec<_>>().join(", ")
+    kinds
+        .iter()
+        .map(|kind| format!("'{kind}'"))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// A reference to a Service needs a port; other backends define their own.
-pub(crate) const SERVICE_NEEDS_PORT: Rule =
-    rule("(size(self.group) == 0 && self.kind == 'Service') ? has(self.port) : true", "a Service needs a port");
+pub(crate) const SERVICE_NEEDS_PORT: Rule = rule(
+    "(size(self.group) == 0 && self.kind == 'Service') ? has(self.port) : true",
+    "a Service needs a port",
+);
 
 /// Rejects `backendRef`, which predates `backendRefs`.
 pub(crate) const ONLY_BACKEND_REFS: Rule =
@@ -159,12 +176,16 @@ pub(crate) const INLINE_OR_VALUE_REF: Rule = rule(
 );
 
 /// Rejects `Replace` as a policy's merge type: there is nothing for it to replace.
-pub(crate) const MERGED_NOT_REPLACED: Rule =
-    rule("self != 'Replace'", "a policy can be merged by StrategicMerge or JSONMerge, not by Replace");
+pub(crate) const MERGED_NOT_REPLACED: Rule = rule(
+    "self != 'Replace'",
+    "a policy can be merged by StrategicMerge or JSONMerge, not by Replace",
+);
 
 /// A fraction must not exceed 1.
-pub(crate) const PROPER_FRACTION: Rule =
-    rule("self.numerator <= self.denominator", "numerator must not be above denominator");
+pub(crate) const PROPER_FRACTION: Rule = rule(
+    "self.numerator <= self.denominator",
+    "numerator must not be above denominator",
+);
 
 /// Rejects `ciphers` when the minimum version is TLS 1.3, which has its own ciphers.
 pub(crate) const CIPHERS_BELOW_TLS_1_3: Rule = rule(

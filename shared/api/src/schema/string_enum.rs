@@ -108,13 +108,21 @@ pub struct UnknownValue {
 
 impl UnknownValue {
     pub(crate) fn new(value: &str, known: &'static [&'static str]) -> Self {
-        Self { value: value.to_owned(), known }
+        Self {
+            value: value.to_owned(),
+            known,
+        }
     }
 }
 
 impl std::fmt::Display for UnknownValue {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "unknown value {:?}, use one of {}", self.value, self.known.join(", "))
+        write!(
+            f,
+            "unknown value {:?}, use one of {}",
+            self.value,
+            self.known.join(", ")
+        )
     }
 }
 
@@ -153,14 +161,20 @@ mod tests {
     #[test]
     fn closed_enum_rejects_unknown_value_and_lists_the_valid_ones() {
         let error = serde_json::from_str::<Size>("\"huge\"").unwrap_err().to_string();
-        assert!(error.starts_with("unknown value \"huge\", use one of small, big"), "{error}");
+        assert!(
+            error.starts_with("unknown value \"huge\", use one of small, big"),
+            "{error}"
+        );
         assert_eq!(serde_json::to_string(&Size::Big).unwrap(), "\"big\"");
     }
 
     #[test]
     fn open_enum_round_trips_an_unknown_value() {
         let colour: Colour = serde_json::from_str("\"blue\"").unwrap();
-        assert_eq!((&colour, Colour::NAMES), (&Colour::Other("blue".into()), ["red"].as_slice()));
+        assert_eq!(
+            (&colour, Colour::NAMES),
+            (&Colour::Other("blue".into()), ["red"].as_slice())
+        );
         assert_eq!(serde_json::to_string(&colour).unwrap(), "\"blue\"");
     }
 }

@@ -68,7 +68,10 @@ pub struct JwtPrincipal {
     #[cfg_attr(feature = "crds", schemars(length(min = 1, max = 16)))]
     pub claims: Vec<JwtClaim>,
     /// Scopes the token must have in its claim `scope` or `scp`, all of them.
-    #[cfg_attr(feature = "crds", schemars(length(min = 1, max = 16), inner(length(min = 1, max = 253))))]
+    #[cfg_attr(
+        feature = "crds",
+        schemars(length(min = 1, max = 16), inner(length(min = 1, max = 253)))
+    )]
     pub scopes: Vec<String>,
 }
 
@@ -115,10 +118,16 @@ pub struct AuthorizationHeaderMatch {
 ])))]
 pub struct ClientIpGeoLocation {
     /// Two-letter country code (ISO 3166-1), such as `DE`.
-    #[cfg_attr(feature = "crds", schemars(length(min = 2, max = 2), regex(pattern = "^[A-Za-z]{2}$")))]
+    #[cfg_attr(
+        feature = "crds",
+        schemars(length(min = 2, max = 2), regex(pattern = "^[A-Za-z]{2}$"))
+    )]
     pub country: Option<String>,
     /// Code of the region within its country (ISO 3166-2), such as `BY` for Bavaria.
-    #[cfg_attr(feature = "crds", schemars(length(min = 1, max = 16), regex(pattern = "^[A-Za-z0-9-]+$")))]
+    #[cfg_attr(
+        feature = "crds",
+        schemars(length(min = 1, max = 16), regex(pattern = "^[A-Za-z0-9-]+$"))
+    )]
     pub region: Option<String>,
     /// English name of the city.
     #[cfg_attr(feature = "crds", schemars(length(min = 1, max = 128)))]

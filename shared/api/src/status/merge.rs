@@ -29,8 +29,16 @@ struct SharedList {
     max_entries: usize,
 }
 
-const PARENTS: SharedList = SharedList { name: "parents", reference: "parentRef", max_entries: 32 };
-const ANCESTORS: SharedList = SharedList { name: "ancestors", reference: "ancestorRef", max_entries: 16 };
+const PARENTS: SharedList = SharedList {
+    name: "parents",
+    reference: "parentRef",
+    max_entries: 32,
+};
+const ANCESTORS: SharedList = SharedList {
+    name: "ancestors",
+    reference: "ancestorRef",
+    max_entries: 16,
+};
 
 /// The CRDs' limit for a list of conditions.
 const MAX_CONDITIONS: usize = 8;
@@ -72,17 +80,28 @@ pub fn merge(
 /// the conditions that other controllers added.
 fn keep_transition_times(mut new: Value, old: Option<&Value>, now: &str) -> Value {
     for condition in elements(&mut new, "conditions") {
-        let earlier = list(old, "conditions").iter().find(|old| old.get("type") == condition.get("type"));
+        let earlier = list(old, "conditions")
+            .iter()
+            .find(|old| old.get("type") == condition.get("type"));
         let same = earlier.filter(|old| old.get("status") == condition.get("status"));
-        let time = same.and_then(|old| old.get("lastTransitionTime")).cloned().unwrap_or_else(|| json!(now));
+        let time = same
+            .and_then(|old| old.get("lastTransitionTime"))
+            .cloned()
+            .unwrap_or_else(|| json!(now));
         if let Some(condition) = condition.as_object_mut() {
             condition.insert("lastTransitionTime".to_owned(), time);
         }
     }
     if let Some(conditions) = new.get_mut("conditions").and_then(Value::as_array_mut) {
         let is_absent = |old: &&Value| conditions.iter().all(|ours| ours.get("type") != old.get("type"));
-        let foreign = list(old, "conditions").iter().filter(|old| has_foreign_domain(old)).filter(is_absent);
-        let foreign: Vec<Value> = foreign.take(MAX_CONDITIONS.saturating_sub(conditions.len())).cloned().collect();
+        let foreign = list(old, "conditions")
+            .iter()
+            .filter(|old| has_foreign_domain(old))
+            .filter(is_absent);
+        let foreign: Vec<Value> = foreign
+            .take(MAX_CONDITIONS.saturating_sub(conditions.len()))
+            .cloned()
+            .collect();
         conditions.extend(foreign);
     }
     for name in ["listeners", "ancestors"] {
@@ -101,13 +120,19 @@ fn keep_transition_times(mut new: Value, old: Option<&Value>, now: &str) -> Valu
 
 /// Whether the type of `condition` has the domain prefix of another controller.
 fn has_foreign_domain(condition: &Value) -> bool {
-    let domain = condition.get("type").and_then(Value::as_str).and_then(|name| name.split_once('/'));
+    let domain = condition
+        .get("type")
+        .and_then(Value::as_str)
+        .and_then(|name| name.split_once('/'));
     domain.is_some_and(|(domain, _)| domain != ENVOY_GATEWAY)
 }
 
 /// The listener name and the ancestor of an entry.
 fn entry_key(entry: &Value) -> (Option<&str>, Option<ReferenceIdentity<'_>>) {
-    (entry.get("name").and_then(Value::as_str), entry_identity(entry, "ancestorRef"))
+    (
+        entry.get("name").and_then(Value::as_str),
+        entry_identity(entry, "ancestorRef"),
+    )
 }
 
 /// Keeps the conditions of `current` that aren't ours, in their original positions.
@@ -155,19 +180,27 @@ fn with_our_entries(
             entries.push(old.clone());
             continue;
         }
-        let slot = ours.iter_mut().find(|ours| ours.as_ref().is_some_and(|ours| same(ours, old)));
+        let slot = ours
+            .iter_mut()
+            .find(|ours| ours.as_ref().is_some_and(|ours| same(ours, old)));
         if let Some(mut entry) = slot.and_then(Option::take) {
             // Keep the API server's form of the reference, with its defaults.
             if let (Some(new), Some(old)) = (entry.get_mut(shared.reference), old.get(shared.reference)) {
                 *new = old.clone();
             }
             entries.push(keep_transition_times(entry, Some(old), now));
-        } else if left_alone.iter().any(|left| entry_identity(old, shared.reference) == Some(reference_identity(left)))
+        } else if left_alone
+            .iter()
+            .any(|left| entry_identity(old, shared.reference) == Some(reference_identity(left)))
         {
             entries.push(old.clone());
         }
     }
-    entries.extend(ours.into_iter().flatten().map(|entry| keep_transition_times(entry, None, now)));
+    entries.extend(
+        ours.into_iter()
+            .flatten()
+            .map(|entry| keep_transition_times(entry, None, now)),
+    );
     let mut status = current.and_then(Value::as_object).cloned().unwrap_or_else(Map::new);
     status.insert(shared.name.to_owned(), Value::Array(entries));
     Some(Value::Object(status))
@@ -179,12 +212,17 @@ fn truncate(entries: &mut Vec<Option<Value>>, max_entries: usize) {
         return;
     }
     let is_good = |entry: &Option<Value>| {
-        list(entry.as_ref(), "conditions").iter().all(|condition| condition.get("status") != Some(&json!("False")))
+        list(entry.as_ref(), "conditions")
+            .iter()
+            .all(|condition| condition.get("status") != Some(&json!("False")))
     };
     entries.sort_by_key(is_good);
     entries.truncate(max_entries);
     let Some(Some(last)) = entries.last_mut() else { return };
-    let generation = list(Some(last), "conditions").first().and_then(|first| first.get("observedGeneration")).cloned();
+    let generation = list(Some(last), "conditions")
+        .first()
+        .and_then(|first| first.get("observedGeneration"))
+        .cloned();
     let mut conditions = take_list(last, "conditions");
     conditions.retain(|condition| condition.get("type") != Some(&json!("Aggregated")));
     let mut note = json!({
@@ -222,7 +260,10 @@ fn reference_identity(reference: &Value) -> ReferenceIdentity<'_> {
 }
 
 fn list<'a>(value: Option<&'a Value>, name: &str) -> &'a [Value] {
-    value.and_then(|value| value.get(name)).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    value
+        .and_then(|value| value.get(name))
+        .and_then(Value::as_array)
+        .map_or(&[], Vec::as_slice)
 }
 
 /// Mutable references to the elements of the named list.
@@ -232,7 +273,11 @@ fn elements<'a>(value: &'a mut Value, name: &str) -> impl Iterator<Item = &'a mu
 
 /// Takes the list of this name out.
 fn take_list(value: &mut Value, name: &str) -> Vec<Value> {
-    value.get_mut(name).and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default()
+    value
+        .get_mut(name)
+        .and_then(Value::as_array_mut)
+        .map(std::mem::take)
+        .unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -270,30 +315,53 @@ mod tests {
     }
 
     fn desired_status(status: Option<Value>) -> DesiredStatus {
-        DesiredStatus { status, left_alone: Vec::new() }
+        DesiredStatus {
+            status,
+            left_alone: Vec::new(),
+        }
     }
 
     fn merged(current: Option<Value>, desired: Option<Value>) -> Option<Value> {
-        merge(StatusOwnership::Parents, current.as_ref(), desired_status(desired), OUR_CONTROLLER, NOW)
+        merge(
+            StatusOwnership::Parents,
+            current.as_ref(),
+            desired_status(desired),
+            OUR_CONTROLLER,
+            NOW,
+        )
     }
 
     #[test]
     fn unchanged_status_is_not_written() {
         let current = parents(&[parent_with_defaults("g", OUR_CONTROLLER, &[accepted("True", THEN)])]);
-        assert_eq!(merged(Some(current), Some(parents(&[parent("g", OUR_CONTROLLER, &[accepted("True", "")])]))), None);
+        assert_eq!(
+            merged(
+                Some(current),
+                Some(parents(&[parent("g", OUR_CONTROLLER, &[accepted("True", "")])]))
+            ),
+            None
+        );
     }
 
     #[test]
     fn conditions_with_another_controllers_domain_are_kept() {
-        let (theirs, outdated) =
-            (condition("example.com/Checked", "True", "Yes", THEN), condition("Old", "True", "Yes", THEN));
+        let (theirs, outdated) = (
+            condition("example.com/Checked", "True", "Yes", THEN),
+            condition("Old", "True", "Yes", THEN),
+        );
         let status = |conditions: Value| json!({"conditions": conditions, "listeners": [{"name": "a", "conditions": conditions}]});
         let write = |current: &Value| {
-            let desired = DesiredStatus { status: Some(status(json!([accepted("True", "")]))), left_alone: Vec::new() };
+            let desired = DesiredStatus {
+                status: Some(status(json!([accepted("True", "")]))),
+                left_alone: Vec::new(),
+            };
             merge(StatusOwnership::All, Some(current), desired, OUR_CONTROLLER, NOW)
         };
         let wanted = status(json!([accepted("True", THEN), theirs]));
-        assert_eq!(write(&status(json!([theirs, outdated, accepted("True", THEN)]))).as_ref(), Some(&wanted));
+        assert_eq!(
+            write(&status(json!([theirs, outdated, accepted("True", THEN)]))).as_ref(),
+            Some(&wanted)
+        );
         assert_eq!(write(&wanted), None);
     }
 
@@ -302,17 +370,26 @@ mod tests {
         let current = parents(&[parent_with_defaults(
             "g",
             OUR_CONTROLLER,
-            &[accepted("True", THEN), condition("ResolvedRefs", "True", "ResolvedRefs", THEN)],
+            &[
+                accepted("True", THEN),
+                condition("ResolvedRefs", "True", "ResolvedRefs", THEN),
+            ],
         )]);
         let desired = parents(&[parent(
             "g",
             OUR_CONTROLLER,
-            &[accepted("False", ""), condition("ResolvedRefs", "True", "OtherReason", "")],
+            &[
+                accepted("False", ""),
+                condition("ResolvedRefs", "True", "OtherReason", ""),
+            ],
         )]);
         let wanted = parents(&[parent_with_defaults(
             "g",
             OUR_CONTROLLER,
-            &[accepted("False", NOW), condition("ResolvedRefs", "True", "OtherReason", THEN)],
+            &[
+                accepted("False", NOW),
+                condition("ResolvedRefs", "True", "OtherReason", THEN),
+            ],
         )]);
         assert_eq!(merged(Some(current), Some(desired)), Some(wanted));
     }
@@ -337,7 +414,10 @@ mod tests {
         ]);
         assert_eq!(merged(Some(current), Some(desired)), Some(wanted));
         let current = parents(&[theirs.clone(), parent_with_defaults("g", OUR_CONTROLLER, &[])]);
-        assert_eq!(merged(Some(current), None), Some(parents(std::slice::from_ref(&theirs))));
+        assert_eq!(
+            merged(Some(current), None),
+            Some(parents(std::slice::from_ref(&theirs)))
+        );
         assert_eq!(merged(Some(parents(&[theirs])), None), None);
     }
 
@@ -353,9 +433,19 @@ mod tests {
             parent_with_defaults("failed", OUR_CONTROLLER, &[accepted("True", THEN)]),
             parent_with_defaults("gone", OUR_CONTROLLER, &[]),
         ]);
-        let desired = DesiredStatus { status: None, left_alone: vec![json!({"name": "failed"})] };
-        let wanted = parents(&[parent_with_defaults("failed", OUR_CONTROLLER, &[accepted("True", THEN)])]);
-        assert_eq!(merge(StatusOwnership::Parents, Some(&current), desired, OUR_CONTROLLER, NOW), Some(wanted));
+        let desired = DesiredStatus {
+            status: None,
+            left_alone: vec![json!({"name": "failed"})],
+        };
+        let wanted = parents(&[parent_with_defaults(
+            "failed",
+            OUR_CONTROLLER,
+            &[accepted("True", THEN)],
+        )]);
+        assert_eq!(
+            merge(StatusOwnership::Parents, Some(&current), desired, OUR_CONTROLLER, NOW),
+            Some(wanted)
+        );
     }
 
     #[test]
@@ -372,10 +462,12 @@ mod tests {
 
     #[test]
     fn parent_limit_truncates_only_our_entries_and_keeps_failing_ones() {
-        let theirs: Vec<Value> =
-            (0..30).map(|n| parent_with_defaults(&format!("t{n}"), "example.com/them", &[])).collect();
-        let mut ours: Vec<Value> =
-            (0..4).map(|n| parent(&format!("o{n}"), OUR_CONTROLLER, &[accepted("True", "")])).collect();
+        let theirs: Vec<Value> = (0..30)
+            .map(|n| parent_with_defaults(&format!("t{n}"), "example.com/them", &[]))
+            .collect();
+        let mut ours: Vec<Value> = (0..4)
+            .map(|n| parent(&format!("o{n}"), OUR_CONTROLLER, &[accepted("True", "")]))
+            .collect();
         ours.push(parent("bad", OUR_CONTROLLER, &[accepted("False", "")]));
         let status = merged(Some(parents(&theirs)), Some(parents(&ours))).unwrap();
         let entries = status["parents"].as_array().unwrap();
@@ -384,7 +476,11 @@ mod tests {
         assert_eq!(entries[30]["parentRef"]["name"], "bad");
         assert_eq!(entries[31]["conditions"][1]["type"], "Aggregated");
         assert_eq!(entries[31]["conditions"][1]["observedGeneration"], 2);
-        assert_eq!(merged(Some(status), Some(parents(&ours))), None, "the next time it is the same");
+        assert_eq!(
+            merged(Some(status), Some(parents(&ours))),
+            None,
+            "the next time it is the same"
+        );
     }
 
     #[test]
@@ -398,15 +494,33 @@ mod tests {
         let desired = json!({"conditions": [accepted("True", "")], "listeners": [listener("b", "True", ""), listener("a", "False", "")]});
         let wanted = json!({"conditions": [accepted("True", THEN)], "listeners": [listener("b", "True", THEN), listener("a", "False", NOW)]});
         assert_eq!(
-            merge(StatusOwnership::All, Some(&current), desired_status(Some(desired.clone())), OUR_CONTROLLER, NOW),
+            merge(
+                StatusOwnership::All,
+                Some(&current),
+                desired_status(Some(desired.clone())),
+                OUR_CONTROLLER,
+                NOW
+            ),
             Some(wanted.clone())
         );
         assert_eq!(
-            merge(StatusOwnership::All, Some(&wanted), desired_status(Some(desired)), OUR_CONTROLLER, NOW),
+            merge(
+                StatusOwnership::All,
+                Some(&wanted),
+                desired_status(Some(desired)),
+                OUR_CONTROLLER,
+                NOW
+            ),
             None
         );
         assert_eq!(
-            merge(StatusOwnership::All, Some(&current), desired_status(None), OUR_CONTROLLER, NOW),
+            merge(
+                StatusOwnership::All,
+                Some(&current),
+                desired_status(None),
+                OUR_CONTROLLER,
+                NOW
+            ),
             None,
             "it is not ours any more"
         );
@@ -427,7 +541,13 @@ mod tests {
         .unwrap();
         assert_eq!(status["conditions"], json!([odd, accepted("True", NOW)]));
         assert_eq!(
-            merge(StatusOwnership::Conditions, Some(&status), desired_status(Some(desired)), OUR_CONTROLLER, NOW),
+            merge(
+                StatusOwnership::Conditions,
+                Some(&status),
+                desired_status(Some(desired)),
+                OUR_CONTROLLER,
+                NOW
+            ),
             None
         );
     }

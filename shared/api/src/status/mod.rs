@@ -78,18 +78,27 @@ mod tests {
     #[test]
     fn long_condition_message_is_truncated_at_a_character_boundary() {
         let cut = within_limit("ü".repeat(MESSAGE_LIMIT));
-        assert!(cut.len() <= MESSAGE_LIMIT && cut.ends_with("ü (cut short)"), "{}", cut.len());
+        assert!(
+            cut.len() <= MESSAGE_LIMIT && cut.ends_with("ü (cut short)"),
+            "{}",
+            cut.len()
+        );
         assert_eq!(within_limit("short".into()), "short");
     }
 
     #[test]
     fn set_replaces_the_condition_of_the_same_type() {
-        let mut conditions =
-            vec![true_condition("Accepted", "Accepted", "", 1), true_condition("Programmed", "Programmed", "", 1)];
+        let mut conditions = vec![
+            true_condition("Accepted", "Accepted", "", 1),
+            true_condition("Programmed", "Programmed", "", 1),
+        ];
         set(&mut conditions, false_condition("Accepted", "Invalid", "no", 2));
         assert_eq!(conditions.len(), 2);
         assert!(!is_true(&conditions, "Accepted"));
-        assert_eq!(find(&conditions, "Accepted").and_then(|condition| condition.observed_generation), Some(2));
+        assert_eq!(
+            find(&conditions, "Accepted").and_then(|condition| condition.observed_generation),
+            Some(2)
+        );
     }
 
     #[test]

@@ -74,12 +74,23 @@ pub struct StuckRollout {
 impl RolloutFailure {
     /// A failure that has only a cause.
     pub fn new(reason: FailureReason, cause: impl Into<String>) -> Self {
-        Self { reason, cause: cause.into(), message: None, pod: None, fields: Vec::new(), stuck: None }
+        Self {
+            reason,
+            cause: cause.into(),
+            message: None,
+            pod: None,
+            fields: Vec::new(),
+            stuck: None,
+        }
     }
 
     /// The first of the fields that is set in `manifest`, an EnvoyProxy.
     pub fn field_in(&self, manifest: &Value) -> Option<&str> {
-        let is_set = |path: &&str| path.split('.').try_fold(manifest, Value::get).is_some_and(|it| !it.is_null());
+        let is_set = |path: &&str| {
+            path.split('.')
+                .try_fold(manifest, Value::get)
+                .is_some_and(|it| !it.is_null())
+        };
         self.fields.iter().map(String::as_str).find(is_set)
     }
 }
@@ -88,7 +99,10 @@ impl RolloutFailure {
 impl fmt::Display for RolloutFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(StuckRollout { current, desired }) = self.stuck {
-            write!(f, "the rollout is stuck, {current} of {desired} proxies run the current template: ")?;
+            write!(
+                f,
+                "the rollout is stuck, {current} of {desired} proxies run the current template: "
+            )?;
         }
         f.write_str(&self.cause)
     }

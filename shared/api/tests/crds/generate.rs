@@ -46,9 +46,16 @@ struct Column {
     path: &'static str,
 }
 
-const AGE: Column = Column { name: "Age", kind: "date", path: ".metadata.creationTimestamp" };
-const BACKEND_STATUS: Column =
-    Column { name: "Status", kind: "string", path: r#".status.conditions[?(@.type=="Accepted")].reason"# };
+const AGE: Column = Column {
+    name: "Age",
+    kind: "date",
+    path: ".metadata.creationTimestamp",
+};
+const BACKEND_STATUS: Column = Column {
+    name: "Status",
+    kind: "string",
+    path: r#".status.conditions[?(@.type=="Accepted")].reason"#,
+};
 const ACCEPTED: Column = Column {
     name: "Accepted",
     kind: "string",
@@ -91,7 +98,10 @@ fn crd<T: Object + JsonSchema>(short_name: &str, categories: &[&str], status: St
         },
     });
     // The API server drops empty lists, so a second server-side apply, by Helm or Argo CD, would conflict on them.
-    for (parent, list) in [("/spec/names", "categories"), ("/spec/versions/0", "additionalPrinterColumns")] {
+    for (parent, list) in [
+        ("/spec/names", "categories"),
+        ("/spec/versions/0", "additionalPrinterColumns"),
+    ] {
         if let Some(Value::Object(fields)) = definition.pointer_mut(parent) {
             fields.retain(|name, value| name != list || *value != json!([]));
         }
@@ -102,11 +112,20 @@ fn crd<T: Object + JsonSchema>(short_name: &str, categories: &[&str], status: St
 /// The structural schema of a kind.
 fn schema<T: Object + JsonSchema>() -> Value {
     // Uses the serialization schema: a field that is always serialized is required, one skipped when empty isn't.
-    let root = SchemaSettings::draft2020_12().for_serialize().into_generator().into_root_schema_for::<T>();
+    let root = SchemaSettings::draft2020_12()
+        .for_serialize()
+        .into_generator()
+        .into_root_schema_for::<T>();
     let mut schema = structural::structural(root.to_value(), &kubernetes::complete);
     let mut properties = Map::from_iter([
-        ("apiVersion".to_owned(), json!({"type": "string", "description": "Group and version of the kind."})),
-        ("kind".to_owned(), json!({"type": "string", "description": "Kind of the object."})),
+        (
+            "apiVersion".to_owned(),
+            json!({"type": "string", "description": "Group and version of the kind."}),
+        ),
+        (
+            "kind".to_owned(),
+            json!({"type": "string", "description": "Kind of the object."}),
+        ),
     ]);
     if let Some(Value::Object(fields)) = schema.get_mut("properties").map(Value::take) {
         properties.extend(fields);

@@ -37,20 +37,29 @@ const ATOMIC_LISTS: &[(&str, &[&str])] = &[
     ("core.v1.CephFSVolumeSource", &["monitors"]),
     ("core.v1.ConfigMapProjection", &["items"]),
     ("core.v1.ConfigMapVolumeSource", &["items"]),
-    ("core.v1.Container", &["args", "command", "envFrom", "resizePolicy", "restartPolicyRules"]),
+    (
+        "core.v1.Container",
+        &["args", "command", "envFrom", "resizePolicy", "restartPolicyRules"],
+    ),
     ("core.v1.DownwardAPIProjection", &["items"]),
     ("core.v1.DownwardAPIVolumeSource", &["items"]),
     ("core.v1.ExecAction", &["command"]),
     ("core.v1.FCVolumeSource", &["targetWWNs", "wwids"]),
     ("core.v1.HTTPGetAction", &["httpHeaders"]),
     ("core.v1.ISCSIVolumeSource", &["portals"]),
-    ("core.v1.NodeAffinity", &["preferredDuringSchedulingIgnoredDuringExecution"]),
+    (
+        "core.v1.NodeAffinity",
+        &["preferredDuringSchedulingIgnoredDuringExecution"],
+    ),
     ("core.v1.NodeSelector", &["nodeSelectorTerms"]),
     ("core.v1.NodeSelectorRequirement", &["values"]),
     ("core.v1.NodeSelectorTerm", &["matchExpressions", "matchFields"]),
     ("core.v1.PersistentVolumeClaimSpec", &["accessModes"]),
     ("core.v1.PodAffinity", POD_AFFINITY),
-    ("core.v1.PodAffinityTerm", &["matchLabelKeys", "mismatchLabelKeys", "namespaces"]),
+    (
+        "core.v1.PodAffinityTerm",
+        &["matchLabelKeys", "mismatchLabelKeys", "namespaces"],
+    ),
     ("core.v1.PodAntiAffinity", POD_AFFINITY),
     ("core.v1.PodSecurityContext", &["supplementalGroups", "sysctls"]),
     ("core.v1.ProjectedVolumeSource", &["sources"]),
@@ -62,8 +71,10 @@ const ATOMIC_LISTS: &[(&str, &[&str])] = &[
     ("meta.v1.LabelSelectorRequirement", &["values"]),
 ];
 
-const POD_AFFINITY: &[&str] =
-    &["preferredDuringSchedulingIgnoredDuringExecution", "requiredDuringSchedulingIgnoredDuringExecution"];
+const POD_AFFINITY: &[&str] = &[
+    "preferredDuringSchedulingIgnoredDuringExecution",
+    "requiredDuringSchedulingIgnoredDuringExecution",
+];
 
 /// Lists of type `map`, with their key fields.
 const KEYED_LISTS: &[(&str, &str, &[&str])] = &[
@@ -99,12 +110,17 @@ const TEXT_DEFAULTS: &[(&str, &str, &str)] = &[
 ];
 
 /// Boolean fields that default to `false`.
-const OFF_BY_DEFAULT: &[(&str, &str)] =
-    &[("core.v1.AzureDiskVolumeSource", "readOnly"), ("core.v1.FileKeySelector", "optional")];
+const OFF_BY_DEFAULT: &[(&str, &str)] = &[
+    ("core.v1.AzureDiskVolumeSource", "readOnly"),
+    ("core.v1.FileKeySelector", "optional"),
+];
 
 /// Completes the definition `name`, if it is a Kubernetes type.
 pub(super) fn complete(name: &str, definition: &mut Value) {
-    let Some(name) = name.strip_prefix("io.k8s.api.").or_else(|| name.strip_prefix("io.k8s.apimachinery.pkg.")) else {
+    let Some(name) = name
+        .strip_prefix("io.k8s.api.")
+        .or_else(|| name.strip_prefix("io.k8s.apimachinery.pkg."))
+    else {
         return;
     };
     let name = name.strip_prefix("apis.").unwrap_or(name);
@@ -152,7 +168,10 @@ fn rows_for<'a, T>(table: &'a [(&'a str, T)], name: &'a str) -> impl Iterator<It
 
 /// Sets `keyword` in the schema of a field of a definition.
 fn set_keyword(definition: &mut Map<String, Value>, field: &str, keyword: &str, value: Value) {
-    if let Some(Value::Object(schema)) = definition.get_mut("properties").and_then(|fields| fields.get_mut(field)) {
+    if let Some(Value::Object(schema)) = definition
+        .get_mut("properties")
+        .and_then(|fields| fields.get_mut(field))
+    {
         schema.insert(keyword.to_owned(), value);
     }
 }
@@ -189,7 +208,10 @@ fn shorten_descriptions(definition: &mut Value) {
 /// The first sentence. It ends at a period followed by a capital letter, which rules out "e.g. ".
 fn first_sentence(text: &str) -> &str {
     let line = text.lines().next().unwrap_or_default();
-    let is_end = |at: usize| line.get(at + 2..).is_some_and(|rest| rest.starts_with(char::is_uppercase));
+    let is_end = |at: usize| {
+        line.get(at + 2..)
+            .is_some_and(|rest| rest.starts_with(char::is_uppercase))
+    };
     let end = line.match_indices(". ").map(|(at, _)| at).find(|at| is_end(*at));
     end.and_then(|at| line.get(..=at)).unwrap_or(line)
 }

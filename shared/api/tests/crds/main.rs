@@ -10,12 +10,18 @@ use std::path::Path;
 fn embedded_crd_files_equal_those_generated_from_the_types() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../resources/src/crds");
     for crd in generate::all() {
-        let path = folder.join(crd["spec"]["names"]["plural"].as_str().unwrap()).with_extension("json");
+        let path = folder
+            .join(crd["spec"]["names"]["plural"].as_str().unwrap())
+            .with_extension("json");
         let text = format!("{crd:#}\n");
         if std::env::var_os("BLESS").is_some() {
             std::fs::write(&path, &text).unwrap();
         }
         let current = std::fs::read_to_string(&path).unwrap_or_default();
-        assert!(current == text, "{} is out of date: run BLESS=1 make crds", path.display());
+        assert!(
+            current == text,
+            "{} is out of date: run BLESS=1 make crds",
+            path.display()
+        );
     }
 }

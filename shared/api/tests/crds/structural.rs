@@ -6,7 +6,16 @@
 use serde_json::{Map, Value, json};
 
 /// JSON Schema keywords that are removed.
-const DROPPED: &[&str] = &["$schema", "$defs", "$ref", "title", "examples", "deprecated", "writeOnly", "readOnly"];
+const DROPPED: &[&str] = &[
+    "$schema",
+    "$defs",
+    "$ref",
+    "title",
+    "examples",
+    "deprecated",
+    "writeOnly",
+    "readOnly",
+];
 
 /// The keyword of CEL validation rules.
 const RULES: &str = "x-kubernetes-validations";
@@ -36,7 +45,9 @@ impl StructuralConverter<'_> {
             _ => return json!({"x-kubernetes-preserve-unknown-fields": true}),
         };
         if let Some(base) = self.base(&mut schema) {
-            let Value::Object(mut base) = self.schema(base) else { return Value::Object(schema) };
+            let Value::Object(mut base) = self.schema(base) else {
+                return Value::Object(schema);
+            };
             refine(&mut base, schema);
             schema = base;
         }
@@ -75,8 +86,12 @@ impl StructuralConverter<'_> {
             return Some(definition);
         }
         let alternatives = schema.get("anyOf")?.as_array()?;
-        let mut real = alternatives.iter().filter(|alternative| alternative.get("type") != Some(&"null".into()));
-        let (Some(only), None) = (real.next(), real.next()) else { return None };
+        let mut real = alternatives
+            .iter()
+            .filter(|alternative| alternative.get("type") != Some(&"null".into()));
+        let (Some(only), None) = (real.next(), real.next()) else {
+            return None;
+        };
         let only = only.clone();
         schema.remove("anyOf");
         Some(only)

@@ -16,7 +16,11 @@ pub(crate) struct AddressRule {
 
 /// Whether `rules` admit `client`.
 pub(crate) fn admits(rules: &[AddressRule], client: IpAddr) -> bool {
-    let matches = |rule: &&AddressRule| rule.ranges.as_ref().is_none_or(|all| all.iter().any(|it| it.contains(client)));
+    let matches = |rule: &&AddressRule| {
+        rule.ranges
+            .as_ref()
+            .is_none_or(|all| all.iter().any(|it| it.contains(client)))
+    };
     rules.iter().find(matches).is_none_or(|rule| rule.allows)
 }
 
@@ -28,22 +32,40 @@ pub(super) fn blocked(annotations: &mut Annotations<'_>) -> Option<AddressRule> 
 
 /// The rules of the annotations, followed by those of the configuration snippet.
 pub(super) fn read(annotations: &mut Annotations<'_>, of_snippet: &[AddressRule]) -> Vec<AddressRule> {
-    let denied = annotations.take("denylist-source-range").map(|text| ("denylist-source-range", text));
+    let denied = annotations
+        .take("denylist-source-range")
+        .map(|text| ("denylist-source-range", text));
     let names = ["allowlist-source-range", "whitelist-source-range"];
-    let own: Vec<_> = names.into_iter().filter_map(|name| Some((name, annotations.take_own(name)?))).collect();
+    let own: Vec<_> = names
+        .into_iter()
+        .filter_map(|name| Some((name, annotations.take_own(name)?)))
+        .collect();
     if let [(_, first), (name, second)] = own.as_slice()
         && first != second
     {
         annotations.close(name, "it differs from allowlist-source-range; keep one of the two");
     }
-    let global = || names.into_iter().find_map(|name| Some((name, annotations.global(name)?)));
+    let global = || {
+        names
+            .into_iter()
+            .find_map(|name| Some((name, annotations.global(name)?)))
+    };
     let allowed = own.first().copied().or_else(global);
     let mut rules = Vec::from_iter(denied.and_then(|list| rule(annotations, false, list)));
     if let Some(allowing) = allowed.and_then(|list| rule(annotations, true, list)) {
-        rules.extend([allowing, AddressRule { allows: false, ranges: None }]);
+        rules.extend([
+            allowing,
+            AddressRule {
+                allows: false,
+                ranges: None,
+            },
+        ]);
     }
     if !rules.is_empty() && !of_snippet.is_empty() {
-        annotations.close("configuration-snippet", "it has allow or deny beside an address list; keep one of the two");
+        annotations.close(
+            "configuration-snippet",
+            "it has allow or deny beside an address list; keep one of the two",
+        );
     }
     rules.extend_from_slice(of_snippet);
     rules
@@ -54,7 +76,10 @@ fn rule(annotations: &mut Annotations<'_>, allows: bool, (name, text): (&str, &s
     match ranges(list(text)) {
         None => annotations.close(name, "it isn't a list of addresses and ranges; correct it"),
         Some(_) if annotations.controller.client_address == ClientAddress::Unconverted => {
-            annotations.close(name, "the source of the client's address in the ConfigMap isn't converted");
+            annotations.close(
+                name,
+                "the source of the client's address in the ConfigMap isn't converted",
+            );
         }
         ranges => {
             annotations.notes.converted(name);

@@ -33,7 +33,10 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Canary> {
     }
     let name = |text: &str| is_header_name(text).then(|| text.to_owned());
     let header = annotations.parsed("canary-by-header", name);
-    let value = match (annotations.take("canary-by-header-value"), annotations.take("canary-by-header-pattern")) {
+    let value = match (
+        annotations.take("canary-by-header-value"),
+        annotations.take("canary-by-header-pattern"),
+    ) {
         (Some(value), _) if is_header_value(value) => Some(HeaderValue::Exact(value.to_owned())),
         (Some(_), _) => {
             annotations.notes.not_converted("canary-by-header-value", ONLY_ASCII);
@@ -45,12 +48,24 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Canary> {
         }
         (None, None) => Some(HeaderValue::AlwaysOrNever),
         (None, Some(pattern)) => RegularExpression::new(pattern)
-            .inspect_err(|why| annotations.notes.not_converted("canary-by-header-pattern", &format!("RE2: {why}")))
+            .inspect_err(|why| {
+                annotations
+                    .notes
+                    .not_converted("canary-by-header-pattern", &format!("RE2: {why}"))
+            })
             .ok()
             .map(HeaderValue::Pattern),
     };
     // Gateway API allows weights up to a million.
-    let total = annotations.number("canary-weight-total").unwrap_or(100).clamp(1, 1_000_000);
+    let total = annotations
+        .number("canary-weight-total")
+        .unwrap_or(100)
+        .clamp(1, 1_000_000);
     let weight = annotations.number("canary-weight").unwrap_or(0).min(total);
-    Some(Canary { header: header.zip(value), cookie: annotations.parsed("canary-by-cookie", name), weight, total })
+    Some(Canary {
+        header: header.zip(value),
+        cookie: annotations.parsed("canary-by-cookie", name),
+        weight,
+        total,
+    })
 }

@@ -46,10 +46,15 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<C
     }
     if annotations.flag("auth-tls-pass-certificate-to-upstream", false) {
         let closest = "headers.xForwardedClientCert of a ClientTrafficPolicy sends it in another header";
-        annotations.notes.not_converted("auth-tls-pass-certificate-to-upstream", closest);
+        annotations
+            .notes
+            .not_converted("auth-tls-pass-certificate-to-upstream", closest);
     }
     for (name, difference) in [
-        ("auth-tls-error-page", "the TLS handshake fails, so the client gets no page"),
+        (
+            "auth-tls-error-page",
+            "the TLS handshake fails, so the client gets no page",
+        ),
         ("auth-tls-verify-depth", "Envoy accepts a chain of any length to the CA"),
     ] {
         if annotations.take(name).is_some() {
@@ -64,5 +69,8 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<C
         let unknown = format!("Secret {secret} isn't in the input; if it has ca.crl, add it and convert again");
         annotations.notes.approximated("auth-tls-secret", &unknown);
     }
-    Some(ClientCertificates { has_crl: data.is_some_and(|data| data.contains_key("ca.crl")), secret })
+    Some(ClientCertificates {
+        has_crl: data.is_some_and(|data| data.contains_key("ca.crl")),
+        secret,
+    })
 }

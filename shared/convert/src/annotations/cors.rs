@@ -16,20 +16,36 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Value> {
         return None;
     }
     let origins = |text: &str| {
-        let valid: Vec<String> = list(text).filter(|it| is_origin(it)).map(str::to_ascii_lowercase).collect();
+        let valid: Vec<String> = list(text)
+            .filter(|it| is_origin(it))
+            .map(str::to_ascii_lowercase)
+            .collect();
         Some(valid).filter(|valid| !valid.is_empty())
     };
-    let origins = annotations.parsed("cors-allow-origin", origins).unwrap_or_else(|| vec!["*".to_owned()]);
+    let origins = annotations
+        .parsed("cors-allow-origin", origins)
+        .unwrap_or_else(|| vec!["*".to_owned()]);
     let is_public = origins.iter().any(|origin| origin == "*");
     if origins.iter().any(|origin| origin.contains("*.")) {
-        annotations.notes.approximated("cors-allow-origin", "a wildcard covers any number of labels, not only one");
+        annotations.notes.approximated(
+            "cors-allow-origin",
+            "a wildcard covers any number of labels, not only one",
+        );
     }
     let mut names = |name, default| {
         let valid = |text: &str| list(text).all(|it| it == "*" || is_header_name(it));
-        list(annotations.parsed(name, |text| valid(text).then_some(text)).unwrap_or(default)).collect::<Vec<_>>()
+        list(
+            annotations
+                .parsed(name, |text| valid(text).then_some(text))
+                .unwrap_or(default),
+        )
+        .collect::<Vec<_>>()
     };
     let mut cors = Map::new();
-    cors.insert("allowOrigins".to_owned(), if is_public { json!(["*"]) } else { json!(origins) });
+    cors.insert(
+        "allowOrigins".to_owned(),
+        if is_public { json!(["*"]) } else { json!(origins) },
+    );
     for (field, values) in [
         ("allowMethods", names("cors-allow-methods", METHODS)),
         ("allowHeaders", names("cors-allow-headers", HEADERS)),
@@ -43,15 +59,22 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Value> {
     if annotations.flag("cors-allow-credentials", true) && !is_public {
         cors.insert("allowCredentials".to_owned(), true.into());
     } else if is_public && annotations.ingress.annotation("cors-allow-credentials").is_some() {
-        annotations.notes.not_needed("cors-allow-credentials", "browsers refuse credentials with the origin *");
+        annotations.notes.not_needed(
+            "cors-allow-credentials",
+            "browsers refuse credentials with the origin *",
+        );
     }
     Some(cors.into())
 }
 
 fn is_origin(text: &str) -> bool {
-    let Some((scheme, authority)) = text.split_once("://") else { return text == "*" };
+    let Some((scheme, authority)) = text.split_once("://") else {
+        return text == "*";
+    };
     let (host, port) = authority.split_once(':').unwrap_or((authority, "0"));
     let is_scheme = scheme.starts_with(char::is_alphabetic)
-        && scheme.chars().all(|it| it.is_ascii_alphanumeric() || "+.-".contains(it));
+        && scheme
+            .chars()
+            .all(|it| it.is_ascii_alphanumeric() || "+.-".contains(it));
     is_scheme && port.parse::<u16>().is_ok() && host.strip_prefix("*.").unwrap_or(host).split('.').all(is_header_name)
 }

@@ -17,7 +17,10 @@ const KNOWN_HEADERS: &[(&str, &[&str])] = &[
     ("x-forwarded-host", &["$host", "$http_host", "$best_http_host"]),
     ("x-forwarded-proto", &["$scheme", "$pass_access_scheme"]),
     ("x-forwarded-uri", &["$request_uri"]),
-    ("x-original-url", &["$scheme://$http_host$request_uri", "$scheme://$host$request_uri"]),
+    (
+        "x-original-url",
+        &["$scheme://$http_host$request_uri", "$scheme://$host$request_uri"],
+    ),
     ("x-forwarded-for", &["$remote_addr"]),
 ];
 
@@ -37,16 +40,38 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<F
     let own = annotations.take_own("auth-url");
     let is_global = annotations.flag("enable-global-auth", true) && own.is_none();
     let url = own.or_else(|| annotations.global("global-auth-url").filter(|_| is_global))?;
-    let subject = |name: &str| if is_global { format!("global-{name}") } else { name.to_owned() };
-    let mut take = |name: &str| if is_global { annotations.global(&subject(name)) } else { annotations.take_own(name) };
-    let [method, headers, sign_in, parameter, snippet, cache] =
-        ["method", "response-headers", "signin", "signin-redirect-param", "snippet", "cache-key"]
-            .map(|name| take(&format!("auth-{name}")));
+    let subject = |name: &str| {
+        if is_global {
+            format!("global-{name}")
+        } else {
+            name.to_owned()
+        }
+    };
+    let mut take = |name: &str| {
+        if is_global {
+            annotations.global(&subject(name))
+        } else {
+            annotations.take_own(name)
+        }
+    };
+    let [method, headers, sign_in, parameter, snippet, cache] = [
+        "method",
+        "response-headers",
+        "signin",
+        "signin-redirect-param",
+        "snippet",
+        "cache-key",
+    ]
+    .map(|name| take(&format!("auth-{name}")));
     if method.is_some() {
-        annotations.notes.approximated(&subject("auth-method"), "Envoy uses the method of the client's request");
+        annotations
+            .notes
+            .approximated(&subject("auth-method"), "Envoy uses the method of the client's request");
     }
     if cache.is_some() {
-        annotations.notes.approximated(&subject("auth-cache-key"), "Envoy asks the service for every request");
+        annotations
+            .notes
+            .approximated(&subject("auth-cache-key"), "Envoy asks the service for every request");
     }
     if annotations.take_own("auth-proxy-set-headers").is_some() {
         let why = "the service may decide by these headers; set them with headers.earlyRequestHeaders of a \
@@ -58,7 +83,10 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<F
     }
     let response_headers: Vec<String> = list(headers.unwrap_or_default()).map(str::to_owned).collect();
     if !response_headers.iter().all(|name| is_header_name(name)) {
-        annotations.close(&subject("auth-response-headers"), "it isn't a list of header names; correct it");
+        annotations.close(
+            &subject("auth-response-headers"),
+            "it isn't a list of header names; correct it",
+        );
         return None;
     }
     let sign_in = sign_in.map(|url| {
@@ -73,27 +101,46 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<F
         sign_in_location(url, parameter.unwrap_or("rd"))
     });
     let name = subject("auth-url");
-    let endpoint = endpoint(url, annotations, input).inspect_err(|why| annotations.close(&name, why)).ok()?;
+    let endpoint = endpoint(url, annotations, input)
+        .inspect_err(|why| annotations.close(&name, why))
+        .ok()?;
     let difference = "only 200 allows a request; the service gets the client's method and Host, and only the listed headers; \
                       its Set-Cookie doesn't reach an admitted client";
     annotations.notes.approximated(&name, difference);
-    if endpoint.path.split('?').next().is_some_and(|path| path.ends_with("/oauth2/auth")) {
+    if endpoint
+        .path
+        .split('?')
+        .next()
+        .is_some_and(|path| path.ends_with("/oauth2/auth"))
+    {
         let closest = "oauth2-proxy allows with 202, so signed-in users are refused; run it with --upstream=static://200 \
                        and set pathOverride to /, or use oidc of a SecurityPolicy";
         annotations.notes.not_converted(&name, closest);
     }
-    Some(ForwardAuth { response_headers, sign_in, ..endpoint })
+    Some(ForwardAuth {
+        response_headers,
+        sign_in,
+        ..endpoint
+    })
 }
 
 /// The Service behind `url`. Envoy sends the client's Host, so a server that selects by Host could admit everyone.
 fn endpoint(url: &str, annotations: &Annotations<'_>, input: &Input) -> Result<ForwardAuth, String> {
     let (ingress, has_global_auth) = (annotations.ingress, annotations.global("global-auth-url").is_some());
-    let Url { is_secure, host, port, rest } =
-        Url::parse(url).ok_or("it isn't a valid http:// or https:// URL; correct it")?;
+    let Url {
+        is_secure,
+        host,
+        port,
+        rest,
+    } = Url::parse(url).ok_or("it isn't a valid http:// or https:// URL; correct it")?;
     if rest.contains('$') {
         return Err("Envoy can't put variables in the path; use a fixed one".to_owned());
     }
-    let path = if rest.starts_with('/') { rest } else { format!("/{rest}") };
+    let path = if rest.starts_with('/') {
+        rest
+    } else {
+        format!("/{rest}")
+    };
     let in_cluster = match host.trim_end_matches('.').split('.').collect::<Vec<_>>().as_slice() {
         [name, namespace, "svc", ..] => ingress.reference(&format!("{namespace}/{name}")),
         [name, namespace] => Some(ObjectKey::new(namespace, name)).filter(|key| input.services.contains_key(key)),
@@ -103,11 +150,18 @@ fn endpoint(url: &str, annotations: &Annotations<'_>, input: &Input) -> Result<F
         Some(service) => (service, port.unwrap_or(if is_secure { 443 } else { 80 }), is_secure),
         None => {
             let is_own = ["$host", "$http_host", "$best_http_host"].contains(&host.as_str());
-            let hosts = if is_own { ingress.rules.iter().map(|rule| &rule.host).collect() } else { vec![&host] };
+            let hosts = if is_own {
+                ingress.rules.iter().map(|rule| &rule.host).collect()
+            } else {
+                vec![&host]
+            };
             let mut services = hosts.into_iter().map(|host| {
                 published_service(host, &path, has_global_auth, input).filter(|_| matches!(port, None | Some(80 | 443)))
             });
-            let first = services.next().flatten().filter(|first| services.all(|it| it.as_ref() == Some(first)));
+            let first = services
+                .next()
+                .flatten()
+                .filter(|first| services.all(|it| it.as_ref() == Some(first)));
             let (service, port) = first.ok_or_else(|| {
                 format!(
                     "Envoy can't send {host} as the Host; use the service's address in the cluster \
@@ -117,7 +171,14 @@ fn endpoint(url: &str, annotations: &Annotations<'_>, input: &Input) -> Result<F
             (service, port, false)
         }
     };
-    Ok(ForwardAuth { service, port, uses_tls, path, response_headers: Vec::new(), sign_in: None })
+    Ok(ForwardAuth {
+        service,
+        port,
+        uses_tls,
+        path,
+        response_headers: Vec::new(),
+        sign_in: None,
+    })
 }
 
 /// The Service that an Ingress publishes `path` of `host` with, if it passes the request on unchanged and unchecked.
@@ -125,7 +186,11 @@ fn published_service(host: &str, path: &str, has_global_auth: bool, input: &Inpu
     let path = path.split('?').next()?;
     let matches = |it: &Path| {
         let below = path.strip_prefix(it.path.trim_end_matches('/'));
-        if it.is_exact { it.path == path } else { below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) }
+        if it.is_exact {
+            it.path == path
+        } else {
+            below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        }
     };
     let of_host = input.ingresses.values().flat_map(|ingress| {
         let rules = ingress.rules.iter().filter(|rule| rule.host == host);
@@ -133,7 +198,10 @@ fn published_service(host: &str, path: &str, has_global_auth: bool, input: &Inpu
     });
     let all: Vec<_> = of_host.collect();
     let has_any = |ingress: &Ingress, names: &str| names.split(' ').any(|name| ingress.annotation(name).is_some());
-    if all.iter().any(|(it, _)| has_any(it, "use-regex rewrite-target server-snippet canary")) {
+    if all
+        .iter()
+        .any(|(it, _)| has_any(it, "use-regex rewrite-target server-snippet canary"))
+    {
         return None;
     }
     let rank = |path: &Path| (path.is_exact, path.path.len());
@@ -144,8 +212,12 @@ fn published_service(host: &str, path: &str, has_global_auth: bool, input: &Inpu
         return None;
     }
     let changes = "auth-url auth-type configuration-snippet upstream-vhost permanent-redirect temporal-redirect";
-    let is_plain = ingress.annotation("backend-protocol").is_none_or(|it| it.eq_ignore_ascii_case("http"));
-    input.resolve(&best.backend).filter(|_| is_plain && !has_any(ingress, changes))
+    let is_plain = ingress
+        .annotation("backend-protocol")
+        .is_none_or(|it| it.eq_ignore_ascii_case("http"));
+    input
+        .resolve(&best.backend)
+        .filter(|_| is_plain && !has_any(ingress, changes))
 }
 
 fn read_snippet(annotations: &mut Annotations<'_>, subject: &str, snippet: &str) {
@@ -154,15 +226,21 @@ fn read_snippet(annotations: &mut Annotations<'_>, subject: &str, snippet: &str)
     };
     for directive in directives {
         let is_known = |name: &str, value: &str| {
-            KNOWN_HEADERS.iter().any(|(known, values)| known.eq_ignore_ascii_case(name) && values.contains(&value))
+            KNOWN_HEADERS
+                .iter()
+                .any(|(known, values)| known.eq_ignore_ascii_case(name) && values.contains(&value))
         };
         match directive.words().as_slice() {
             ["proxy_set_header", name, value] if is_known(name, value) => annotations.notes.converted(subject),
             ["auth_request_set", variable, _] => {
-                annotations.notes.approximated(subject, &format!("{variable} is empty where it is used"));
+                annotations
+                    .notes
+                    .approximated(subject, &format!("{variable} is empty where it is used"));
             }
-            _ => annotations
-                .close(subject, &format!("`{directive}` may change the decision; see extAuth of a SecurityPolicy")),
+            _ => annotations.close(
+                subject,
+                &format!("`{directive}` may change the decision; see extAuth of a SecurityPolicy"),
+            ),
         }
     }
 }
@@ -174,5 +252,9 @@ fn sign_in_location(url: &str, parameter: &str) -> String {
     if query.is_some_and(|query| query.split('&').any(|it| it.split('=').next() == Some(parameter))) {
         return location;
     }
-    format!("{location}{}{}={ORIGINAL_URL}", if query.is_some() { '&' } else { '?' }, variables::literal(parameter))
+    format!(
+        "{location}{}{}={ORIGINAL_URL}",
+        if query.is_some() { '&' } else { '?' },
+        variables::literal(parameter)
+    )
 }

@@ -75,18 +75,35 @@ impl<'a> ConfiguredIngress<'a> {
     ) -> (Self, Notes) {
         let mut annotations = Annotations::new(ingress, controller, options.allow_unprotected.contains(&ingress.key));
         let settings = match canary::read(&mut annotations) {
-            Some(canary) => Settings { canary: Some(canary), ..Settings::default() },
+            Some(canary) => Settings {
+                canary: Some(canary),
+                ..Settings::default()
+            },
             None => settings(&mut annotations, input),
         };
         remaining::note(&mut annotations, settings.canary.is_some());
         let (notes, closure) = annotations.finish();
-        (Self { ingress, settings, closure }, notes)
+        (
+            Self {
+                ingress,
+                settings,
+                closure,
+            },
+            notes,
+        )
     }
 
     /// Whether it has a protection, converted or not.
     pub(crate) fn is_protected(&self) -> bool {
-        let Settings { blocked, addresses, basic_auth, forward_auth, client_certificates, snippet, .. } =
-            &self.settings;
+        let Settings {
+            blocked,
+            addresses,
+            basic_auth,
+            forward_auth,
+            client_certificates,
+            snippet,
+            ..
+        } = &self.settings;
         let authenticates = basic_auth.is_some() || forward_auth.is_some() || client_certificates.is_some();
         authenticates
             || blocked.is_some()
@@ -117,7 +134,11 @@ fn settings(annotations: &mut Annotations<'_>, input: &Input) -> Settings {
         traffic: Map::new(),
     };
     if annotations.take("satisfy").is_some_and(|it| it == "any") {
-        let kinds = [!settings.addresses.is_empty(), settings.basic_auth.is_some(), settings.forward_auth.is_some()];
+        let kinds = [
+            !settings.addresses.is_empty(),
+            settings.basic_auth.is_some(),
+            settings.forward_auth.is_some(),
+        ];
         if kinds.into_iter().filter(|is_set| *is_set).count() > 1 {
             let closest = "a request has to pass all checks; give the trusted clients a hostname of their own";
             annotations.notes.not_converted("satisfy", closest);

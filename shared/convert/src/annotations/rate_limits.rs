@@ -8,7 +8,11 @@ pub(super) fn read(annotations: &mut Annotations<'_>, traffic: &mut Map<String, 
     let mut limits = Vec::new();
     // nginx lets a burst of five times the limit pass. Envoy's burst is the limit, so a limit per second would be too low.
     for (name, factor) in [("limit-rps", 60), ("limit-rpm", 1)] {
-        let Some(per_minute) = annotations.number(name).filter(|it| *it > 0).map(|it| it.saturating_mul(factor)) else {
+        let Some(per_minute) = annotations
+            .number(name)
+            .filter(|it| *it > 0)
+            .map(|it| it.saturating_mul(factor))
+        else {
             continue;
         };
         let difference = format!(
@@ -17,12 +21,17 @@ pub(super) fn read(annotations: &mut Annotations<'_>, traffic: &mut Map<String, 
         annotations.notes.approximated(name, &difference);
         limits.push(per_minute);
     }
-    let Some(requests) = limits.into_iter().min() else { return };
+    let Some(requests) = limits.into_iter().min() else {
+        return;
+    };
     let rule = |range| {
         json!({
             "clientSelectors": [{"sourceCIDR": {"type": "Distinct", "value": range}}],
             "limit": {"requests": requests, "unit": "Minute"},
         })
     };
-    traffic.insert("rateLimit".to_owned(), json!({"local": {"rules": [rule("0.0.0.0/0"), rule("::/0")]}}));
+    traffic.insert(
+        "rateLimit".to_owned(),
+        json!({"local": {"rules": [rule("0.0.0.0/0"), rule("::/0")]}}),
+    );
 }

@@ -31,10 +31,19 @@ pub(crate) struct Annotations<'a> {
 
 impl<'a> Annotations<'a> {
     pub(super) fn new(ingress: &'a Ingress, controller: &'a Controller, may_be_unprotected: bool) -> Self {
-        let own =
-            ingress.annotations.iter().filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?, value.trim())));
+        let own = ingress
+            .annotations
+            .iter()
+            .filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?, value.trim())));
         let (notes, closure) = (Notes::default(), Closure::Nothing);
-        Self { ingress, controller, notes, unread: own.collect(), closure, may_be_unprotected }
+        Self {
+            ingress,
+            controller,
+            notes,
+            unread: own.collect(),
+            closure,
+            may_be_unprotected,
+        }
     }
 
     /// The value of the annotation `name`. Unless it gets another note, it counts as converted.
@@ -61,7 +70,8 @@ impl<'a> Annotations<'a> {
         let own = self.take_own(name).and_then(|text| {
             let value = parse(text);
             if value.is_none() {
-                self.notes.not_needed(name, &format!("ingress-nginx ignores the value {text:?}"));
+                self.notes
+                    .not_needed(name, &format!("ingress-nginx ignores the value {text:?}"));
             }
             value
         });
@@ -107,7 +117,12 @@ impl<'a> Annotations<'a> {
     }
 
     pub(super) fn finish(mut self) -> (Notes, Closure) {
-        for name in self.ingress.annotations.keys().filter_map(|name| name.strip_prefix(PREFIX)) {
+        for name in self
+            .ingress
+            .annotations
+            .keys()
+            .filter_map(|name| name.strip_prefix(PREFIX))
+        {
             if !self.notes.has(name) {
                 self.notes.converted(name);
             }

@@ -21,7 +21,10 @@ pub(crate) struct Redirects {
 }
 
 pub(super) fn read(annotations: &mut Annotations<'_>) -> Redirects {
-    let (temporal, permanent) = (fixed(annotations, "temporal", 302), fixed(annotations, "permanent", 301));
+    let (temporal, permanent) = (
+        fixed(annotations, "temporal", 302),
+        fixed(annotations, "permanent", 301),
+    );
     let is_path = |text: &&str| text.starts_with('/') && !text.starts_with("//") && !text.contains(['$', ' ']);
     let app_root = annotations.parsed("app-root", |text| Some(text).filter(is_path));
     if app_root.is_some() {
@@ -46,7 +49,10 @@ fn fixed(annotations: &mut Annotations<'_>, kind: &str, default: u16) -> Option<
     match &reply {
         Some(reply) if reply.adds_query() => annotations.notes.approximated(&name, KEEPS_QUERY),
         Some(_) => {}
-        None => annotations.notes.closed(&name, "the URL is invalid or has variables; use a RequestRedirect filter"),
+        None => annotations.notes.closed(
+            &name,
+            "the URL is invalid or has variables; use a RequestRedirect filter",
+        ),
     }
     Some(reply.unwrap_or(Reply::Closed))
 }
@@ -56,9 +62,10 @@ pub(super) fn aliases(annotations: &mut Annotations<'_>) -> Vec<String> {
     let names = list(annotations.take("server-alias").unwrap_or_default()).flat_map(str::split_whitespace);
     let (valid, others): (Vec<_>, Vec<_>) = names.map(str::to_ascii_lowercase).partition(|it| is_hostname(it));
     for name in others {
-        annotations
-            .notes
-            .not_converted("server-alias", &format!("{name} isn't a hostname; list the names that it matches"));
+        annotations.notes.not_converted(
+            "server-alias",
+            &format!("{name} isn't a hostname; list the names that it matches"),
+        );
     }
     valid
 }

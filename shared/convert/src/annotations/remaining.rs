@@ -17,9 +17,18 @@ const APPROXIMATED: &[(&str, &str)] = &[
         "the Gateway logs all routes; telemetry.accessLog.settings[].matches of an EnvoyProxy selects some",
     ),
     ("limit-burst-multiplier", "Envoy's burst is the limit for one minute"),
-    ("proxy-next-upstream", "Envoy tries twice more if a request wasn't sent; see retry of a BackendTrafficPolicy"),
-    ("service-upstream", "requests go to the pods; routingType: Service of a BackendTrafficPolicy uses the cluster IP"),
-    ("ssl-ciphers", "Envoy's default ciphers apply; see tls.ciphers of a ClientTrafficPolicy"),
+    (
+        "proxy-next-upstream",
+        "Envoy tries twice more if a request wasn't sent; see retry of a BackendTrafficPolicy",
+    ),
+    (
+        "service-upstream",
+        "requests go to the pods; routingType: Service of a BackendTrafficPolicy uses the cluster IP",
+    ),
+    (
+        "ssl-ciphers",
+        "Envoy's default ciphers apply; see tls.ciphers of a ClientTrafficPolicy",
+    ),
 ];
 
 /// The beginnings of annotations that aren't converted, and the closest option.
@@ -28,18 +37,36 @@ const CLOSEST: &[(&str, &str)] = &[
         "limit-connections",
         "connection.connectionLimit of a ClientTrafficPolicy counts all clients of a listener together",
     ),
-    ("limit-rate", "bandwidthLimit of a BackendTrafficPolicy is shared by all responses"),
+    (
+        "limit-rate",
+        "bandwidthLimit of a BackendTrafficPolicy is shared by all responses",
+    ),
     (
         "limit-whitelist limit-allowlist",
         "these clients are limited too; sourceCIDR.invert of a rate limit exempts one range",
     ),
-    ("custom-http-errors", "responseOverride of a BackendTrafficPolicy returns a fixed body"),
-    ("default-backend", "a Backend with `fallback: true` serves when no other endpoint is healthy"),
-    ("proxy-redirect- proxy-cookie-", "edit the response header with Lua in an EnvoyExtensionPolicy"),
+    (
+        "custom-http-errors",
+        "responseOverride of a BackendTrafficPolicy returns a fixed body",
+    ),
+    (
+        "default-backend",
+        "a Backend with `fallback: true` serves when no other endpoint is healthy",
+    ),
+    (
+        "proxy-redirect- proxy-cookie-",
+        "edit the response header with Lua in an EnvoyExtensionPolicy",
+    ),
     ("mirror-", "use a RequestMirror filter"),
     ("custom-headers", "use a ResponseHeaderModifier filter"),
-    ("enable-opentelemetry opentelemetry-", "set telemetry.tracing in an EnvoyProxy"),
-    ("auth-always-set-cookie auth-request-redirect", "extAuth of a SecurityPolicy has no such option"),
+    (
+        "enable-opentelemetry opentelemetry-",
+        "set telemetry.tracing in an EnvoyProxy",
+    ),
+    (
+        "auth-always-set-cookie auth-request-redirect",
+        "extAuth of a SecurityPolicy has no such option",
+    ),
     ("stream-snippet", "use a TCPRoute or a UDPRoute"),
     ("upstream-hash-by-subset", "Envoy hashes to one endpoint"),
     ("fastcgi-", "put an HTTP server in front of the backend"),
@@ -79,9 +106,15 @@ pub(super) fn note(annotations: &mut Annotations<'_>, is_canary: bool) {
                 "it is copied to the ListenerSet; cert-manager has to watch those before you delete the Ingress",
             );
         } else if prefix == "acme.cert-manager.io" {
-            notes.approximated(name, "an HTTP-01 issuer needs a gatewayHTTPRoute solver for the new Gateway");
+            notes.approximated(
+                name,
+                "an HTTP-01 issuer needs a gatewayHTTPRoute solver for the new Gateway",
+            );
         } else if prefix.starts_with("external-dns.") {
-            notes.approximated(name, "it isn't copied, so that the manifests don't move DNS; add it at the switch");
+            notes.approximated(
+                name,
+                "it isn't copied, so that the manifests don't move DNS; add it at the switch",
+            );
         } else {
             notes.not_needed(name, "ingress-nginx doesn't read it");
         }
@@ -95,12 +128,20 @@ fn note_firewall(annotations: &mut Annotations<'_>) {
     let snippet = annotations.take("modsecurity-snippet").map(str::to_ascii_lowercase);
     let is_off = annotations.ingress.annotation("enable-modsecurity").and_then(boolean) == Some(false);
     if !is_enabled && (is_off || snippet.is_none()) {
-        snippet.iter().for_each(|_| annotations.notes.not_needed("modsecurity-snippet", "ModSecurity is off"));
+        snippet.iter().for_each(|_| {
+            annotations
+                .notes
+                .not_needed("modsecurity-snippet", "ModSecurity is off")
+        });
         return annotations.ignore("enable-owasp-", "ModSecurity is off");
     }
     let words: Vec<&str> = snippet.iter().flat_map(|it| it.split_whitespace()).collect();
-    let only_logs = words.windows(2).any(|it| matches!(it, ["secruleengine", "off" | "detectiononly"]))
-        && !words.windows(2).any(|it| matches!(it, ["secruleengine", "on"] | ["include", _]));
+    let only_logs = words
+        .windows(2)
+        .any(|it| matches!(it, ["secruleengine", "off" | "detectiononly"]))
+        && !words
+            .windows(2)
+            .any(|it| matches!(it, ["secruleengine", "on"] | ["include", _]));
     match snippet {
         Some(_) if !only_logs => annotations.close("modsecurity-snippet", CLOSEST),
         Some(_) => annotations.notes.not_converted("modsecurity-snippet", CLOSEST),
@@ -117,7 +158,10 @@ fn note_firewall(annotations: &mut Annotations<'_>) {
 fn note_unread(annotations: &mut Annotations<'_>) {
     let mut unread = std::mem::take(&mut annotations.unread);
     for name in ["custom-http-errors", "limit-rate"] {
-        annotations.global(name).into_iter().for_each(|value| _ = unread.entry(name).or_insert(value));
+        annotations
+            .global(name)
+            .into_iter()
+            .for_each(|value| _ = unread.entry(name).or_insert(value));
     }
     for (name, value) in unread {
         let begins_with = |beginnings: &str| beginnings.split(' ').any(|it| name.starts_with(it));

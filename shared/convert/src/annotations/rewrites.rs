@@ -18,11 +18,17 @@ pub(crate) struct Rewrites {
 }
 
 pub(super) fn read(annotations: &mut Annotations<'_>) -> Rewrites {
-    let is_valid = |text: &&str| text.chars().all(|it| it.is_ascii_alphanumeric() || "-._~/:$".contains(it));
+    let is_valid = |text: &&str| {
+        text.chars()
+            .all(|it| it.is_ascii_alphanumeric() || "-._~/:$".contains(it))
+    };
     let target = annotations.parsed("rewrite-target", |text| Some(text).filter(is_valid));
     let reply = target.and_then(|target| {
         let reply = reply_of(target)?;
-        reply.inspect_err(|why| annotations.notes.closed("rewrite-target", why)).ok().or(Some(Reply::Closed))
+        reply
+            .inspect_err(|why| annotations.notes.closed("rewrite-target", why))
+            .ok()
+            .or(Some(Reply::Closed))
     });
     if target.is_none() {
         annotations.ignore("x-forwarded-prefix", "it has no effect without rewrite-target");
@@ -30,7 +36,9 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Rewrites {
     let host = annotations.take("upstream-vhost").and_then(|host| {
         let name = host.to_ascii_lowercase();
         if ["$host", "$http_host", "$best_http_host"].contains(&host) {
-            annotations.notes.not_needed("upstream-vhost", "the backend gets the client's Host anyway");
+            annotations
+                .notes
+                .not_needed("upstream-vhost", "the backend gets the client's Host anyway");
         } else if is_hostname(&name) && !name.starts_with('*') {
             return Some(name);
         } else {
@@ -66,7 +74,12 @@ fn reply_of(target: &str) -> Option<Result<Reply, &'static str>> {
         let why = "a RequestRedirect filter can't use groups; use its ReplacePrefixMatch with a PathPrefix match";
         return Some(Reply::redirect(302, target, Kept::Query).ok_or(why));
     }
-    let has_only_groups = target.split('$').skip(1).all(|rest| rest.starts_with(|it: char| ('1'..='9').contains(&it)));
+    let has_only_groups = target
+        .split('$')
+        .skip(1)
+        .all(|rest| rest.starts_with(|it: char| ('1'..='9').contains(&it)));
     let is_path = has_only_groups && target.starts_with(['/', '$']);
-    (!is_path).then_some(Err("it has variables or isn't a path; use replaceRegexMatch of an HTTPRouteFilter"))
+    (!is_path).then_some(Err(
+        "it has variables or isn't a path; use replaceRegexMatch of an HTTPRouteFilter",
+    ))
 }

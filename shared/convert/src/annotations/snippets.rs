@@ -21,7 +21,10 @@ const TUNING: &str = "proxy_buffer proxy_busy_buffers_size proxy_request_bufferi
 /// The beginnings of directives that can't restrict access, and the closest option.
 const HARMLESS: &[(&str, &str)] = &[
     ("gzip brotli", "set compressor in a BackendTrafficPolicy"),
-    ("proxy_cache proxy_no_cache proxy_ignore_headers expires", "Envoy has no cache"),
+    (
+        "proxy_cache proxy_no_cache proxy_ignore_headers expires",
+        "Envoy has no cache",
+    ),
     (
         "proxy_read_timeout proxy_send_timeout proxy_connect_timeout send_timeout grpc_read_timeout grpc_send_timeout \
          client_body_timeout",
@@ -29,7 +32,10 @@ const HARMLESS: &[(&str, &str)] = &[
     ),
     ("client_max_body_size", "set requestBuffer in a BackendTrafficPolicy"),
     ("proxy_ssl_name proxy_ssl_server_name", "set tls.sni of the Backend"),
-    ("proxy_redirect proxy_cookie_ sub_filter charset", "edit the response with Lua in an EnvoyExtensionPolicy"),
+    (
+        "proxy_redirect proxy_cookie_ sub_filter charset",
+        "edit the response with Lua in an EnvoyExtensionPolicy",
+    ),
     ("log_format", "set telemetry.accessLog in an EnvoyProxy"),
 ];
 
@@ -77,8 +83,13 @@ impl Snippet {
 impl SnippetPath {
     /// Whether it is an expression that matches `path`.
     pub(crate) fn is_regex_for(&self, path: &str) -> bool {
-        let Self::Regex { pattern, ignores_case } = self else { return false };
-        regex::RegexBuilder::new(pattern).case_insensitive(*ignores_case).build().is_ok_and(|it| it.is_match(path))
+        let Self::Regex { pattern, ignores_case } = self else {
+            return false;
+        };
+        regex::RegexBuilder::new(pattern)
+            .case_insensitive(*ignores_case)
+            .build()
+            .is_ok_and(|it| it.is_match(path))
     }
 }
 
@@ -86,25 +97,46 @@ impl SnippetPath {
 pub(super) fn read(annotations: &mut Annotations<'_>) -> (Snippet, Option<Snippet>) {
     for name in ["block-referers", "block-user-agents", "plugins"] {
         if annotations.global(name).is_some() {
-            annotations
-                .close(name, "this key of the ConfigMap restricts access; use authorization of a SecurityPolicy");
+            annotations.close(
+                name,
+                "this key of the ConfigMap restricts access; use authorization of a SecurityPolicy",
+            );
         }
     }
     let (mut of_paths, mut of_hosts) = (Snippet::default(), None);
     let sources = [
-        ("location-snippet", annotations.global("location-snippet"), Closure::Paths),
-        ("configuration-snippet", annotations.take_own("configuration-snippet"), Closure::Paths),
+        (
+            "location-snippet",
+            annotations.global("location-snippet"),
+            Closure::Paths,
+        ),
+        (
+            "configuration-snippet",
+            annotations.take_own("configuration-snippet"),
+            Closure::Paths,
+        ),
         ("http-snippet", annotations.global("http-snippet"), Closure::Hosts),
         ("server-snippet", annotations.global("server-snippet"), Closure::Hosts),
         ("server-snippet", annotations.take_own("server-snippet"), Closure::Hosts),
     ];
     for (subject, text, scope) in sources {
         let Some(text) = text else { continue };
-        let snippet = if scope == Closure::Paths { &mut of_paths } else { of_hosts.get_or_insert_default() };
-        let mut reader = SnippetReader { annotations, subject, scope, snippet };
+        let snippet = if scope == Closure::Paths {
+            &mut of_paths
+        } else {
+            of_hosts.get_or_insert_default()
+        };
+        let mut reader = SnippetReader {
+            annotations,
+            subject,
+            scope,
+            snippet,
+        };
         match directives::parse(text) {
             Some(directives) => directives.iter().for_each(|directive| reader.read(directive)),
-            None => reader.annotations.close_scope(scope, subject, "it isn't valid nginx configuration"),
+            None => reader
+                .annotations
+                .close_scope(scope, subject, "it isn't valid nginx configuration"),
         }
     }
     (of_paths, of_hosts)
@@ -121,8 +153,11 @@ struct SnippetReader<'r, 'a> {
 impl SnippetReader<'_, '_> {
     fn read(&mut self, directive: &Directive) {
         let words = directive.words();
-        let begins =
-            |beginnings: &str| beginnings.split(' ').any(|it| words.first().is_some_and(|name| name.starts_with(it)));
+        let begins = |beginnings: &str| {
+            beginnings
+                .split(' ')
+                .any(|it| words.first().is_some_and(|name| name.starts_with(it)))
+        };
         let (notes, subject) = (&mut self.annotations.notes, self.subject);
         let closest = HARMLESS.iter().find(|(beginnings, _)| begins(beginnings));
         match (words.as_slice(), closest) {
@@ -149,20 +184,31 @@ impl SnippetReader<'_, '_> {
             (["return", arguments @ ..], None) => {
                 let reply = Reply::of_return(arguments, None)?;
                 if reply.adds_query() {
-                    self.annotations.notes.approximated(self.subject, "the redirect keeps the request's query");
+                    self.annotations
+                        .notes
+                        .approximated(self.subject, "the redirect keeps the request's query");
                 }
                 self.snippet.reply.get_or_insert(reply);
             }
             ([action @ ("allow" | "deny"), range], None) => {
                 let knows_client = self.annotations.controller.client_address != ClientAddress::Unconverted;
-                let ranges =
-                    if *range == "all" { None } else { Some(ranges([*range].into_iter()).filter(|_| knows_client)?) };
-                self.snippet.addresses.push(AddressRule { allows: *action == "allow", ranges });
+                let ranges = if *range == "all" {
+                    None
+                } else {
+                    Some(ranges([*range].into_iter()).filter(|_| knows_client)?)
+                };
+                self.snippet.addresses.push(AddressRule {
+                    allows: *action == "allow",
+                    ranges,
+                });
             }
             (["proxy_set_header" | "grpc_set_header", name, value], None) => self.set_request_header(name, value)?,
             (["add_header", name, value] | ["add_header", name, value, "always"], None) if is_header_name(name) => {
                 let value = self.format(name, value);
-                self.snippet.response.add.extend(value.map(|value| ((*name).to_owned(), value)));
+                self.snippet
+                    .response
+                    .add
+                    .extend(value.map(|value| ((*name).to_owned(), value)));
             }
             (["more_set_headers", headers @ ..], None) if headers.iter().all(|it| !it.starts_with('-')) => {
                 for header in headers {
@@ -195,7 +241,9 @@ impl SnippetReader<'_, '_> {
         }
         if lowercase == "host" {
             if value != "$host" {
-                self.annotations.notes.not_converted(self.subject, "set the Host with hostname of a URLRewrite filter");
+                self.annotations
+                    .notes
+                    .not_converted(self.subject, "set the Host with hostname of a URLRewrite filter");
             }
             return Some(());
         }
@@ -204,7 +252,10 @@ impl SnippetReader<'_, '_> {
         if format.is_none() || value.contains("$http_") {
             self.snippet.request.remove.push(name.to_owned());
         }
-        self.snippet.request.set.extend(format.map(|format| (name.to_owned(), format)));
+        self.snippet
+            .request
+            .set
+            .extend(format.map(|format| (name.to_owned(), format)));
         Some(())
     }
 
@@ -225,9 +276,10 @@ fn snippet_path(words: &[&str]) -> Option<SnippetPath> {
     match words {
         ["=", path] if is_plain_path(path) => Some(SnippetPath::Exact((*path).to_owned())),
         [path] if is_plain_path(path) => Some(SnippetPath::Beginning((*path).to_owned())),
-        [modifier @ ("~" | "~*"), pattern] if RegularExpression::new(*pattern).is_ok() => {
-            Some(SnippetPath::Regex { pattern: (*pattern).to_owned(), ignores_case: *modifier == "~*" })
-        }
+        [modifier @ ("~" | "~*"), pattern] if RegularExpression::new(*pattern).is_ok() => Some(SnippetPath::Regex {
+            pattern: (*pattern).to_owned(),
+            ignores_case: *modifier == "~*",
+        }),
         _ => None,
     }
 }

@@ -20,33 +20,43 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input, traffic: &m
     match protocol.as_str() {
         "HTTP" | "HTTPS" => {}
         "GRPC" | "GRPCS" => {
-            annotations
-                .notes
-                .approximated(NAME, "the backend gets HTTP/2 only from clients that use it, as gRPC clients do");
+            annotations.notes.approximated(
+                NAME,
+                "the backend gets HTTP/2 only from clients that use it, as gRPC clients do",
+            );
             traffic.insert("useClientProtocol".to_owned(), true.into());
         }
-        "AUTO_HTTP" => annotations.notes.approximated(NAME, "the backend always gets plain HTTP"),
-        "FCGI" | "AJP" => annotations
+        "AUTO_HTTP" => annotations
             .notes
-            .not_converted(NAME, "Envoy lacks this protocol; put an HTTP server in front of the backend"),
+            .approximated(NAME, "the backend always gets plain HTTP"),
+        "FCGI" | "AJP" => annotations.notes.not_converted(
+            NAME,
+            "Envoy lacks this protocol; put an HTTP server in front of the backend",
+        ),
         _ => annotations.notes.not_needed(NAME, "ingress-nginx ignores this value"),
     }
     traffic.extend(timeout(annotations).map(|it| ("timeout".to_owned(), it)));
     traffic.extend(load_balancer(annotations).map(|it| ("loadBalancer".to_owned(), it)));
     let tls = matches!(protocol.as_str(), "HTTPS" | "GRPCS").then(|| tls(annotations, input));
-    annotations.ignore("proxy-ssl-", "it has no effect without TLS to the backend and proxy-ssl-secret");
+    annotations.ignore(
+        "proxy-ssl-",
+        "it has no effect without TLS to the backend and proxy-ssl-secret",
+    );
     Upstream { tls }
 }
 
 fn tls(annotations: &mut Annotations<'_>, input: &Input) -> Value {
     let unverified = json!({"insecureSkipVerify": true});
     let secret = annotations.secret("proxy-ssl-secret", Closure::Paths);
-    let name =
-        annotations.parsed("proxy-ssl-name", |text| Some(text).filter(|it| is_hostname(it) && !it.starts_with('*')));
+    let name = annotations.parsed("proxy-ssl-name", |text| {
+        Some(text).filter(|it| is_hostname(it) && !it.starts_with('*'))
+    });
     let sends_name = annotations.take("proxy-ssl-server-name") == Some("on");
     let verifies = secret.is_some() && annotations.take("proxy-ssl-verify") == Some("on");
     let reference = |secret: &ObjectKey| json!({"group": "", "kind": "Secret", "name": &*secret.name});
-    let local = secret.as_ref().filter(|secret| secret.namespace == annotations.ingress.key.namespace);
+    let local = secret
+        .as_ref()
+        .filter(|secret| secret.namespace == annotations.ingress.key.namespace);
     let mut tls = match (verifies, local, name) {
         (true, Some(secret), Some(name)) => json!({"caCertificateRefs": [reference(secret)], "sni": name}),
         (true, _, _) => {
@@ -68,7 +78,9 @@ fn tls(annotations: &mut Annotations<'_>, input: &Input) -> Value {
     }
     for name in ["proxy-ssl-ciphers", "proxy-ssl-protocols", "proxy-ssl-verify-depth"] {
         if annotations.take(name).is_some() {
-            annotations.notes.approximated(name, "Envoy's default applies; see tls of the Backend");
+            annotations
+                .notes
+                .approximated(name, "Envoy's default applies; see tls of the Backend");
         }
     }
     tls
@@ -79,10 +91,15 @@ fn timeout(annotations: &mut Annotations<'_>) -> Option<Value> {
     let controller = annotations.controller;
     let [connect, read, send] =
         ["connect", "read", "send"].map(|it| annotations.number(&format!("proxy-{it}-timeout")));
-    let idle = read.unwrap_or(controller.read_seconds).max(send.unwrap_or(controller.send_seconds));
+    let idle = read
+        .unwrap_or(controller.read_seconds)
+        .max(send.unwrap_or(controller.send_seconds));
     for (name, seconds) in [("proxy-read-timeout", read), ("proxy-send-timeout", send)] {
         if seconds.is_some_and(|seconds| seconds != idle) {
-            annotations.notes.approximated(name, &format!("Envoy has one idle timeout for both directions: {idle} s"));
+            annotations.notes.approximated(
+                name,
+                &format!("Envoy has one idle timeout for both directions: {idle} s"),
+            );
         }
     }
     let mut timeout = Map::new();
@@ -97,8 +114,9 @@ fn timeout(annotations: &mut Annotations<'_>) -> Option<Value> {
 
 fn load_balancer(annotations: &mut Annotations<'_>) -> Option<Value> {
     let consistent = |hash: Value| json!({"type": "ConsistentHash", "consistentHash": hash});
-    let by_cookie =
-        annotations.parsed("affinity", |it| (it == "cookie").then_some(())).map(|()| cookie_hash(annotations));
+    let by_cookie = annotations
+        .parsed("affinity", |it| (it == "cookie").then_some(()))
+        .map(|()| cookie_hash(annotations));
     annotations.ignore("session-cookie-", "it has no effect here");
     annotations.ignore("affinity-", "it has no effect here");
     let by_variable = annotations.take("upstream-hash-by").and_then(|text| {
@@ -112,14 +130,19 @@ fn load_balancer(annotations: &mut Annotations<'_>) -> Option<Value> {
         hash
     });
     let by_load = annotations.take("load-balance").filter(|it| *it == "ewma").map(|_| {
-        annotations.notes.approximated("load-balance", "Envoy prefers the endpoint with fewer open requests");
+        annotations
+            .notes
+            .approximated("load-balance", "Envoy prefers the endpoint with fewer open requests");
         json!({"type": "LeastRequest"})
     });
     by_cookie.or(by_variable).map(consistent).or(by_load)
 }
 
 fn cookie_hash(annotations: &mut Annotations<'_>) -> Value {
-    annotations.notes.approximated("affinity", "existing sessions can move to another pod once, at the switch");
+    annotations.notes.approximated(
+        "affinity",
+        "existing sessions can move to another pod once, at the switch",
+    );
     if annotations.take("affinity-mode") == Some("persistent") {
         annotations.notes.approximated(
             "affinity-mode",
@@ -127,13 +150,17 @@ fn cookie_hash(annotations: &mut Annotations<'_>) -> Value {
         );
     }
     let name = annotations.parsed("session-cookie-name", |text| Some(text).filter(|it| is_header_name(it)));
-    let (max_age, expires) =
-        (annotations.number("session-cookie-max-age"), annotations.number("session-cookie-expires"));
+    let (max_age, expires) = (
+        annotations.number("session-cookie-max-age"),
+        annotations.number("session-cookie-expires"),
+    );
     let mut attributes = Map::new();
     for (attribute, default) in [("Path", Some("/")), ("Domain", None), ("SameSite", None)] {
         let is_plain = |text: &&str| text.chars().all(|it| it.is_ascii_graphic() && it != ';');
         let name = format!("session-cookie-{}", attribute.to_ascii_lowercase());
-        let value = annotations.parsed(&name, |text| Some(text).filter(is_plain)).or(default);
+        let value = annotations
+            .parsed(&name, |text| Some(text).filter(is_plain))
+            .or(default);
         attributes.extend(value.map(|value| (attribute.to_owned(), value.into())));
     }
     if annotations.flag("session-cookie-secure", false) || !annotations.ingress.tls.is_empty() {

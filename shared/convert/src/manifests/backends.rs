@@ -11,7 +11,11 @@ use crate::summary::Summary;
 pub(super) fn reference(
     from: Kind,
     source: &ObjectKey,
-    Endpoint { service, port, external_name }: &Endpoint,
+    Endpoint {
+        service,
+        port,
+        external_name,
+    }: &Endpoint,
     tls: Option<&Value>,
     objects: &mut Objects,
     summary: &mut Summary,
@@ -21,20 +25,33 @@ pub(super) fn reference(
         reference.insert("port".to_owned(), (*port).into());
         return reference;
     }
-    let hostname =
-        external_name.clone().unwrap_or_else(|| format!("{}.{}.svc.cluster.local", service.name, service.namespace));
+    let hostname = external_name
+        .clone()
+        .unwrap_or_else(|| format!("{}.{}.svc.cluster.local", service.name, service.namespace));
     let spec = without_empty(json!({"endpoints": [{"fqdn": {"hostname": hostname, "port": port}}], "tls": tls}));
-    let name = objects.add(Kind::Backend, &ObjectKey::new(&source.namespace, &service.name), Some(source), spec);
-    objects.edit(Kind::Backend, &source.namespace, &name, |it| it.stands_for = Some(format!("{service}:{port}")));
+    let name = objects.add(
+        Kind::Backend,
+        &ObjectKey::new(&source.namespace, &service.name),
+        Some(source),
+        spec,
+    );
+    objects.edit(Kind::Backend, &source.namespace, &name, |it| {
+        it.stands_for = Some(format!("{service}:{port}"))
+    });
     summary
         .prerequisites
         .push("Backends need `extensionApis: {enableBackend: true}` in the control plane's configuration".to_owned());
     if external_name.is_none() {
         let difference =
             "a Backend connects to the Service's name in cluster.local, so Kubernetes picks the pod, not Envoy";
-        summary
-            .of(source)
-            .approximated(if from == Kind::SecurityPolicy { "auth-url" } else { "backend-protocol" }, difference);
+        summary.of(source).approximated(
+            if from == Kind::SecurityPolicy {
+                "auth-url"
+            } else {
+                "backend-protocol"
+            },
+            difference,
+        );
     }
     Kind::Backend.reference(&name).as_object().cloned().unwrap_or_default()
 }

@@ -45,7 +45,9 @@ impl Gateway {
     pub(super) fn tls_parent(&self, host: &str, namespace: &str) -> Option<Value> {
         match self.listeners.get(host) {
             Some((set, listener)) => Some(parent(Some("ListenerSet"), set, listener, namespace)),
-            None => self.has_default_listener.then(|| parent(None, &self.key, HTTPS, namespace)),
+            None => self
+                .has_default_listener
+                .then(|| parent(None, &self.key, HTTPS, namespace)),
         }
     }
 }
@@ -63,8 +65,12 @@ pub(super) fn write(
     objects: &mut Objects,
     summary: &mut Summary,
 ) -> Gateway {
-    let name = class.to_ascii_lowercase().replace(|it: char| !it.is_ascii_alphanumeric() && it != '.', "-");
-    let name = Some(name.trim_matches(['-', '.'])).filter(|it| !it.is_empty()).unwrap_or("nginx");
+    let name = class
+        .to_ascii_lowercase()
+        .replace(|it: char| !it.is_ascii_alphanumeric() && it != '.', "-");
+    let name = Some(name.trim_matches(['-', '.']))
+        .filter(|it| !it.is_empty())
+        .unwrap_or("nginx");
     let key = ObjectKey::new(&options.gateway_namespace, name);
     let default_certificate = default_certificate(servers, controller, options, summary);
     let class_name = options.gateway_class.clone().unwrap_or_else(|| {
@@ -82,15 +88,20 @@ pub(super) fn write(
     objects.edit(Kind::Gateway, &key.namespace, &key.name, |it| {
         it.comments.push(format!("For the Ingress class {class}"))
     });
-    let mut gateway = Gateway { key, has_default_listener: default_certificate.is_some(), listeners: BTreeMap::new() };
+    let mut gateway = Gateway {
+        key,
+        has_default_listener: default_certificate.is_some(),
+        listeners: BTreeMap::new(),
+    };
     let mut by_source: BTreeMap<&ObjectKey, (Source<'_>, Vec<_>)> = BTreeMap::new();
     for (host, server) in servers.iter().filter(|(host, _)| !host.is_empty()) {
         if host.starts_with('*') {
             let difference = "a wildcard covers any number of labels, not only one";
-            server
-                .sources
-                .iter()
-                .for_each(|it| summary.of(&it.ingress.key).approximated("spec.rules[].host", difference));
+            server.sources.iter().for_each(|it| {
+                summary
+                    .of(&it.ingress.key)
+                    .approximated("spec.rules[].host", difference)
+            });
         }
         let terminated = || match (&server.certificate, server.client_certificates()) {
             (Some((source, secret)), _) => Some((*source, Some(secret))),
@@ -101,19 +112,27 @@ pub(super) fn write(
             }
             (None, None) => None,
         };
-        if let Some((source, secret)) = server.passthrough().map(|(source, _)| (source, None)).or_else(terminated) {
-            by_source.entry(&source.ingress.key).or_insert((source, Vec::new())).1.push((
-                host.as_str(),
-                server,
-                secret,
-            ));
+        if let Some((source, secret)) = server
+            .passthrough()
+            .map(|(source, _)| (source, None))
+            .or_else(terminated)
+        {
+            by_source
+                .entry(&source.ingress.key)
+                .or_insert((source, Vec::new()))
+                .1
+                .push((host.as_str(), server, secret));
         }
     }
     for (source, hosts) in by_source.into_values() {
-        hosts.chunks(MAX_LISTENERS).for_each(|hosts| write_listener_set(&mut gateway, source, hosts, objects));
+        hosts
+            .chunks(MAX_LISTENERS)
+            .for_each(|hosts| write_listener_set(&mut gateway, source, hosts, objects));
     }
     if !gateway.listeners.is_empty() {
-        summary.prerequisites.push("ListenerSets need the CRDs of Gateway API 1.5 or newer".to_owned());
+        summary
+            .prerequisites
+            .push("ListenerSets need the CRDs of Gateway API 1.5 or newer".to_owned());
     }
     gateway
 }
@@ -130,7 +149,10 @@ fn default_certificate(
     }
     let placeholder = ObjectKey::new(&options.gateway_namespace, DEFAULT_CERTIFICATE);
     let mut is_needed = false;
-    for (host, server) in servers.iter().filter(|(_, it)| it.certificate.is_none() && it.passthrough().is_none()) {
+    for (host, server) in servers
+        .iter()
+        .filter(|(_, it)| it.certificate.is_none() && it.passthrough().is_none())
+    {
         // Behind a load balancer that terminates TLS, the redirect leads to that.
         let redirects =
             !controller.trusts_forwarded_headers && server.locations.iter().any(|it| server.redirects_to_tls(it));
@@ -140,7 +162,10 @@ fn default_certificate(
             let closest = format!(
                 "{host} needs the default certificate; pass --default-certificate, or create Secret {placeholder}"
             );
-            server.sources.iter().for_each(|it| summary.of(&it.ingress.key).not_converted("spec.tls", &closest));
+            server
+                .sources
+                .iter()
+                .for_each(|it| summary.of(&it.ingress.key).not_converted("spec.tls", &closest));
         } else {
             let difference = "hosts without spec.tls don't answer on port 443, unless you pass --default-certificate";
             summary.controller.approximated("default certificate", difference);
@@ -163,7 +188,11 @@ fn write_listener_set(
             Some(domain) => format!("wildcard-{domain}"),
             None => (*host).to_owned(),
         };
-        let name = if name.len() > 253 || names.contains(&name) { format!("host-{index}") } else { name };
+        let name = if name.len() > 253 || names.contains(&name) {
+            format!("host-{index}")
+        } else {
+            name
+        };
         let (protocol, tls) = match secret {
             Some(secret) => {
                 let reference = objects.refer(Kind::ListenerSet, &ingress.key, Some(&ingress.key), "Secret", secret);
@@ -171,7 +200,10 @@ fn write_listener_set(
             }
             None => ("TLS", json!({"mode": "Passthrough"})),
         };
-        let is_shared = server.sources.iter().any(|it| it.ingress.key.namespace != ingress.key.namespace);
+        let is_shared = server
+            .sources
+            .iter()
+            .any(|it| it.ingress.key.namespace != ingress.key.namespace);
         let allowed = is_shared.then(|| json!({"namespaces": {"from": "All"}}));
         let listener = json!({"name": name, "hostname": host, "protocol": protocol, "port": 443, "tls": tls, "allowedRoutes": allowed});
         listeners.push(without_empty(listener));
@@ -185,8 +217,9 @@ fn write_listener_set(
         json!({"parentRef": parent, "listeners": listeners}),
     );
     let of_cert_manager = ingress.annotations.iter().filter(|(name, _)| is_of_cert_manager(name));
-    let annotations: Map<String, Value> =
-        of_cert_manager.map(|(name, value)| (name.clone(), value.as_str().into())).collect();
+    let annotations: Map<String, Value> = of_cert_manager
+        .map(|(name, value)| (name.clone(), value.as_str().into()))
+        .collect();
     objects.edit(Kind::ListenerSet, &ingress.key.namespace, &name, |manifest| {
         let metadata = manifest.object.get_mut("metadata").and_then(Value::as_object_mut);
         if let Some(metadata) = metadata.filter(|_| !annotations.is_empty()) {
@@ -194,7 +227,10 @@ fn write_listener_set(
         }
     });
     let set = ObjectKey::new(&ingress.key.namespace, &name);
-    gateway
-        .listeners
-        .extend(hosts.iter().zip(names).map(|((host, _, _), name)| ((*host).to_owned(), (set.clone(), name))));
+    gateway.listeners.extend(
+        hosts
+            .iter()
+            .zip(names)
+            .map(|((host, _, _), name)| ((*host).to_owned(), (set.clone(), name))),
+    );
 }

@@ -13,8 +13,12 @@ use crate::syntax::duration;
 const MAX_PARALLEL: u32 = 65_536;
 
 /// The headers with which ingress-nginx describes a client certificate. A client must not be able to send them.
-const CERTIFICATE_HEADERS: [&str; 4] =
-    ["ssl-client-verify", "ssl-client-subject-dn", "ssl-client-issuer-dn", "ssl-client-cert"];
+const CERTIFICATE_HEADERS: [&str; 4] = [
+    "ssl-client-verify",
+    "ssl-client-subject-dn",
+    "ssl-client-issuer-dn",
+    "ssl-client-cert",
+];
 
 const DEFAULTS: &str = "The defaults of ingress-nginx";
 
@@ -37,32 +41,63 @@ pub(super) fn write(
         false => "backends get the path with merged slashes and without dot segments",
     };
     summary.controller.approximated("request path", difference);
-    let has_forward_auth = servers.values().flat_map(|it| &it.sources).any(|it| it.settings.forward_auth.is_some());
-    let client = ClientSettings { controller, has_paths, has_forward_auth };
+    let has_forward_auth = servers
+        .values()
+        .flat_map(|it| &it.sources)
+        .any(|it| it.settings.forward_auth.is_some());
+    let client = ClientSettings {
+        controller,
+        has_paths,
+        has_forward_auth,
+    };
     let (key, whole) = (&gateway.key, Kind::Gateway.reference(&gateway.key.name));
     let mut add = |kind, key: &_, spec| {
         let name = objects.add(kind, key, None, spec);
-        objects.edit(kind, &gateway.key.namespace, &name, |it| it.comments.push(DEFAULTS.to_owned()));
+        objects.edit(kind, &gateway.key.namespace, &name, |it| {
+            it.comments.push(DEFAULTS.to_owned())
+        });
     };
     add(Kind::ClientTrafficPolicy, key, client.spec(whole.clone(), true, None));
-    add(Kind::ClientTrafficPolicy, &suffixed(key, HTTP), client.spec(section(whole.clone(), HTTP), false, None));
+    add(
+        Kind::ClientTrafficPolicy,
+        &suffixed(key, HTTP),
+        client.spec(section(whole.clone(), HTTP), false, None),
+    );
     add(Kind::BackendTrafficPolicy, key, backend_spec(&whole, controller));
     for (host, (set, listener)) in &gateway.listeners {
-        let Some((source, certificates)) = servers.get(host).and_then(|it| it.client_certificates()) else { continue };
+        let Some((source, certificates)) = servers.get(host).and_then(|it| it.client_certificates()) else {
+            continue;
+        };
         // It is the source of the ListenerSet, so that it is printed and applied before that.
-        let secret = objects.refer(Kind::ClientTrafficPolicy, set, Some(set), "Secret", &certificates.secret);
+        let secret = objects.refer(
+            Kind::ClientTrafficPolicy,
+            set,
+            Some(set),
+            "Secret",
+            &certificates.secret,
+        );
         let crl = certificates.has_crl.then(|| json!({"refs": [secret]}));
         let validation = without_empty(json!({"caCertificateRefs": [secret], "crl": crl}));
-        let spec = client.spec(section(Kind::ListenerSet.reference(&set.name), listener), true, Some(validation));
+        let spec = client.spec(
+            section(Kind::ListenerSet.reference(&set.name), listener),
+            true,
+            Some(validation),
+        );
         let name = objects.add(Kind::ClientTrafficPolicy, set, Some(set), spec);
-        let comment =
-            format!("The client certificates of Ingress {}. It replaces the Gateway's policy.", source.ingress.key);
-        objects.edit(Kind::ClientTrafficPolicy, &set.namespace, &name, |it| it.comments.push(comment));
+        let comment = format!(
+            "The client certificates of Ingress {}. It replaces the Gateway's policy.",
+            source.ingress.key
+        );
+        objects.edit(Kind::ClientTrafficPolicy, &set.namespace, &name, |it| {
+            it.comments.push(comment)
+        });
     }
 }
 
 fn section(mut reference: Value, name: &str) -> Value {
-    reference.as_object_mut().map(|fields| fields.insert("sectionName".to_owned(), name.into()));
+    reference
+        .as_object_mut()
+        .map(|fields| fields.insert("sectionName".to_owned(), name.into()));
     reference
 }
 
@@ -117,8 +152,11 @@ impl ClientSettings<'_> {
         let controller = self.controller;
         let (own_scheme, port) = if is_secure { ("https", "443") } else { ("http", "80") };
         // Behind a load balancer that terminates TLS, only its header tells the scheme.
-        let scheme =
-            if controller.trusts_forwarded_headers && !is_secure { "%REQ(X-FORWARDED-PROTO)%" } else { own_scheme };
+        let scheme = if controller.trusts_forwarded_headers && !is_secure {
+            "%REQ(X-FORWARDED-PROTO)%"
+        } else {
+            own_scheme
+        };
         let url = format!("{scheme}://%REQ(:AUTHORITY)%%REQ(:PATH)%");
         let mut set = vec![
             ("X-Real-IP", "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"),
@@ -144,7 +182,10 @@ impl ClientSettings<'_> {
         );
         remove.extend(CERTIFICATE_HEADERS.into_iter().filter(|_| has_certificates));
         let pairs = |pairs: Vec<(&str, &str)>| {
-            pairs.into_iter().map(|(name, value)| json!({"name": name, "value": value})).collect::<Vec<_>>()
+            pairs
+                .into_iter()
+                .map(|(name, value)| json!({"name": name, "value": value}))
+                .collect::<Vec<_>>()
         };
         without_empty(json!({"set": pairs(set), "addIfAbsent": pairs(if_absent), "remove": remove}))
     }

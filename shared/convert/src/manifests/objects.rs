@@ -95,18 +95,33 @@ impl Objects {
             Some(entry) => entry.manifest.object.get(field) == Some(&spec),
             None => !is_route || !self.reserved.contains(key) || source == Some(key),
         };
-        let mut keys =
-            std::iter::once(base.to_owned()).chain(numbered).map(|name| ObjectKey::new(&wanted.namespace, &name));
+        let mut keys = std::iter::once(base.to_owned())
+            .chain(numbered)
+            .map(|name| ObjectKey::new(&wanted.namespace, &name));
         let key = keys.find(is_free).unwrap_or_else(|| wanted.clone());
         let metadata = match &*key.namespace {
             "" => json!({"name": &*key.name}),
             namespace => json!({"name": &*key.name, "namespace": namespace}),
         };
-        let api_version = if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") };
+        let api_version = if group.is_empty() {
+            version.to_owned()
+        } else {
+            format!("{group}/{version}")
+        };
         let object = json!({"apiVersion": api_version, "kind": kind_name, "metadata": metadata, field: spec});
-        let comments = source.map(|source| format!("From Ingress {source}")).into_iter().collect();
-        let manifest = Manifest { comments, object, stands_for: None };
-        self.entries.entry((kind, key.clone())).or_insert(Entry { source: source.cloned(), manifest });
+        let comments = source
+            .map(|source| format!("From Ingress {source}"))
+            .into_iter()
+            .collect();
+        let manifest = Manifest {
+            comments,
+            object,
+            stands_for: None,
+        };
+        self.entries.entry((kind, key.clone())).or_insert(Entry {
+            source: source.cloned(),
+            manifest,
+        });
         key.name.to_string()
     }
 
@@ -134,7 +149,12 @@ impl Objects {
                 "from": [{"group": group, "kind": kind, "namespace": &*referrer.namespace}],
                 "to": [{"group": "", "kind": target_kind, "name": &*target.name}],
             });
-            self.add(Kind::ReferenceGrant, &suffixed(target, &format!("for-{}", referrer.namespace)), source, spec);
+            self.add(
+                Kind::ReferenceGrant,
+                &suffixed(target, &format!("for-{}", referrer.namespace)),
+                source,
+                spec,
+            );
             reference.insert("namespace".to_owned(), (*target.namespace).into());
         }
         reference
@@ -155,7 +175,9 @@ pub(crate) fn suffixed(ingress: &ObjectKey, suffix: &str) -> ObjectKey {
 
 /// `fields` as an object, without those that are null or empty lists.
 pub(crate) fn without_empty(fields: Value) -> Value {
-    let Value::Object(mut fields) = fields else { return fields };
+    let Value::Object(mut fields) = fields else {
+        return fields;
+    };
     fields.retain(|_, value| !value.is_null() && value.as_array().is_none_or(|list| !list.is_empty()));
     fields.into()
 }

@@ -50,17 +50,26 @@ pub(super) fn matches<'s, 'a>(server: &'s Server<'a>) -> Vec<(PathMatch, Handler
     }
     let mut all = Vec::from_iter(escape_guard(server));
     all.extend(
-        server.app_root().map(|(source, reply)| (PathMatch::Exact("/".to_owned()), Handler::Reply(source, reply))),
+        server
+            .app_root()
+            .map(|(source, reply)| (PathMatch::Exact("/".to_owned()), Handler::Reply(source, reply))),
     );
     if let Some((source, snippet)) = server.snippet() {
         let of_location = |(path, reply): &(SnippetPath, Reply)| {
-            Some((of_snippet(path, server.is_regex)?, Handler::Reply(source, reply.clone())))
+            Some((
+                of_snippet(path, server.is_regex)?,
+                Handler::Reply(source, reply.clone()),
+            ))
         };
         let mut locations: Vec<_> = snippet.locations.iter().collect();
         // Expressions keep their order. Prefixes follow, the longest first.
-        locations.sort_by_key(
-            |(path, _)| if let SnippetPath::Beginning(it) = path { Some(Reverse(it.len())) } else { None },
-        );
+        locations.sort_by_key(|(path, _)| {
+            if let SnippetPath::Beginning(it) = path {
+                Some(Reverse(it.len()))
+            } else {
+                None
+            }
+        });
         all.extend(locations.into_iter().filter_map(of_location));
         // nginx also has an exact location for each prefix without a final slash, and that ranks above expressions.
         let is_hidden = |it: &&Location<'_>| {
@@ -78,9 +87,17 @@ pub(super) fn matches<'s, 'a>(server: &'s Server<'a>) -> Vec<(PathMatch, Handler
     }
     for (bare, location) in server.slash_redirects() {
         let reply = Reply::redirect(301, &location.path, Kept::Query).unwrap_or(Reply::Closed);
-        all.push((PathMatch::Exact(bare.to_owned()), Handler::Reply(location.source, reply)));
+        all.push((
+            PathMatch::Exact(bare.to_owned()),
+            Handler::Reply(location.source, reply),
+        ));
     }
-    all.extend(server.locations.iter().map(|location| (of_location(server, location), Handler::Location(location))));
+    all.extend(
+        server
+            .locations
+            .iter()
+            .map(|location| (of_location(server, location), Handler::Location(location))),
+    );
     let mut distinct: Vec<(PathMatch, Handler<'s, 'a>)> = Vec::new();
     for (path, handler) in all {
         if !distinct.iter().any(|(earlier, _)| *earlier == path) {
@@ -108,9 +125,11 @@ fn of_snippet(path: &SnippetPath, is_regex: bool) -> Option<PathMatch> {
         // The root's expression matches every path first.
         SnippetPath::Beginning(_) if is_regex => None,
         SnippetPath::Beginning(path) => Some(PathMatch::Regex(format!("{}.*", quoted(path)))),
-        SnippetPath::Regex { pattern, ignores_case } => {
-            Some(PathMatch::Regex(format!("{}{}", if *ignores_case { "(?i)" } else { "" }, whole(pattern))))
-        }
+        SnippetPath::Regex { pattern, ignores_case } => Some(PathMatch::Regex(format!(
+            "{}{}",
+            if *ignores_case { "(?i)" } else { "" },
+            whole(pattern)
+        ))),
     }
 }
 
@@ -123,7 +142,12 @@ fn pad(matches: &mut [(PathMatch, Handler<'_, '_>)]) {
         let competes = |(other, _, its): &&(String, usize, &Handler<'_, '_>)| {
             (other.starts_with(&beginning) || beginning.starts_with(other)) && !handles_alike(handler, its)
         };
-        let longest = later.iter().filter(competes).map(|(_, length, _)| *length).max().unwrap_or(0);
+        let longest = later
+            .iter()
+            .filter(competes)
+            .map(|(_, length, _)| *length)
+            .max()
+            .unwrap_or(0);
         while expression.len() <= longest {
             expression.push_str(PADDING);
         }
@@ -132,7 +156,9 @@ fn pad(matches: &mut [(PathMatch, Handler<'_, '_>)]) {
 }
 
 fn handles_alike(a: &Handler<'_, '_>, b: &Handler<'_, '_>) -> bool {
-    let (Handler::Location(a), Handler::Location(b)) = (a, b) else { return false };
+    let (Handler::Location(a), Handler::Location(b)) = (a, b) else {
+        return false;
+    };
     let is_plain = |it: &Location<'_>| it.source.settings.rewrites.target.is_none() && !it.is_acme_challenge();
     a.source.ingress.key == b.source.ingress.key && a.target == b.target && is_plain(a) && is_plain(b)
 }
@@ -144,28 +170,41 @@ fn escape_guard<'s, 'a>(server: &Server<'a>) -> Option<(PathMatch, Handler<'s, '
     let mut patterns = Vec::new();
     let mut source = None;
     for location in server.locations.iter().filter(|it| it.source.is_protected()) {
-        if location.regex.is_some() { &mut patterns } else { &mut literal }.push(location.path.as_str());
+        if location.regex.is_some() {
+            &mut patterns
+        } else {
+            &mut literal
+        }
+        .push(location.path.as_str());
         source = source.or(Some(location.source));
     }
     if let Some((owner, snippet)) = server.snippet() {
         for (path, _) in snippet.locations.iter().filter(|(_, reply)| reply.denies()) {
             match path {
                 SnippetPath::Exact(path) | SnippetPath::Beginning(path) => literal.push(path),
-                SnippetPath::Regex { pattern, ignores_case: _ } => patterns.push(pattern),
+                SnippetPath::Regex {
+                    pattern,
+                    ignores_case: _,
+                } => patterns.push(pattern),
             }
             source = source.or(Some(owner));
         }
     }
     let mut bytes: BTreeSet<u8> = literal.into_iter().flat_map(str::bytes).collect();
     for pattern in patterns {
-        regex_syntax::parse(pattern).iter().for_each(|hir| collect_literals(hir.kind(), &mut bytes));
+        regex_syntax::parse(pattern)
+            .iter()
+            .for_each(|hir| collect_literals(hir.kind(), &mut bytes));
     }
     let codes = bytes
         .into_iter()
         .filter(|it| !it.is_ascii_alphanumeric() && !b"/-._~".contains(it))
         .map(|it| format!("{it:02x}"));
     let codes = Some(codes.collect::<Vec<_>>().join("|")).filter(|codes| !codes.is_empty())?;
-    Some((PathMatch::Regex(format!("(?i).*%({codes}).*")), Handler::Reply(source?, Reply::status(400))))
+    Some((
+        PathMatch::Regex(format!("(?i).*%({codes}).*")),
+        Handler::Reply(source?, Reply::status(400)),
+    ))
 }
 
 fn collect_literals(kind: &HirKind, bytes: &mut BTreeSet<u8>) {
@@ -173,7 +212,11 @@ fn collect_literals(kind: &HirKind, bytes: &mut BTreeSet<u8>) {
         HirKind::Literal(literal) => bytes.extend(literal.0.iter()),
         // A class with `%` matches the escape itself.
         HirKind::Class(Class::Unicode(class)) => {
-            let has = |byte: &u8| class.iter().any(|range| (range.start()..=range.end()).contains(&char::from(*byte)));
+            let has = |byte: &u8| {
+                class
+                    .iter()
+                    .any(|range| (range.start()..=range.end()).contains(&char::from(*byte)))
+            };
             bytes.extend((b' '..=b'~').filter(|byte| has(byte) && !has(&b'%')));
         }
         other => other.subs().iter().for_each(|sub| collect_literals(sub.kind(), bytes)),

@@ -36,7 +36,14 @@ pub(super) fn of<'a>(
     let forward_auth = settings.forward_auth.as_ref().filter(|_| authenticates);
     let security = [
         ("authorization", authorization(&server.addresses(location))),
-        ("basicAuth", settings.basic_auth.as_ref().filter(|_| authenticates).map(|it| basic_auth(it, source, objects))),
+        (
+            "basicAuth",
+            settings
+                .basic_auth
+                .as_ref()
+                .filter(|_| authenticates)
+                .map(|it| basic_auth(it, source, objects)),
+        ),
         ("extAuth", forward_auth.map(|it| ext_auth(it, source, objects, summary))),
         ("cors", settings.cors.clone()),
     ];
@@ -46,7 +53,10 @@ pub(super) fn of<'a>(
         let sign_in = json!([{"match": {"statusCodes": [{"type": "Value", "value": 401}]}, "source": "Local", "response": response}]);
         traffic.insert("responseOverride".to_owned(), sign_in);
     }
-    let security = security.into_iter().filter_map(|(field, value)| Some((field.to_owned(), value?))).collect();
+    let security = security
+        .into_iter()
+        .filter_map(|(field, value)| Some((field.to_owned(), value?)))
+        .collect();
     RoutePolicies { security, traffic }
 }
 
@@ -67,16 +77,32 @@ fn authorization(rules: &[AddressRule]) -> Option<Value> {
 }
 
 fn basic_auth(BasicAuth { secret, new_users }: &BasicAuth, source: &ObjectKey, objects: &mut Objects) -> Value {
-    let created = new_users
-        .as_ref()
-        .map(|users| objects.add(Kind::Secret, secret, Some(source), json!({USERS_KEY: STANDARD.encode(users)})));
+    let created = new_users.as_ref().map(|users| {
+        objects.add(
+            Kind::Secret,
+            secret,
+            Some(source),
+            json!({USERS_KEY: STANDARD.encode(users)}),
+        )
+    });
     let secret = created.map_or_else(|| secret.clone(), |name| ObjectKey::new(&secret.namespace, &name));
     json!({"users": objects.refer(Kind::SecurityPolicy, source, Some(source), "Secret", &secret)})
 }
 
 fn ext_auth(auth: &ForwardAuth, source: &ObjectKey, objects: &mut Objects, summary: &mut Summary) -> Value {
-    let ForwardAuth { service, port, uses_tls, path, response_headers, sign_in: _ } = auth;
-    let endpoint = Endpoint { service: service.clone(), port: *port, external_name: None };
+    let ForwardAuth {
+        service,
+        port,
+        uses_tls,
+        path,
+        response_headers,
+        sign_in: _,
+    } = auth;
+    let endpoint = Endpoint {
+        service: service.clone(),
+        port: *port,
+        external_name: None,
+    };
     let tls = uses_tls.then(|| json!({"insecureSkipVerify": true}));
     let backend = backends::reference(Kind::SecurityPolicy, source, &endpoint, tls.as_ref(), objects, summary);
     if !response_headers.is_empty() {

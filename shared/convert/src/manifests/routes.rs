@@ -42,7 +42,12 @@ pub(super) fn write(
     let mut routes: BTreeMap<&ObjectKey, Vec<(RouteBody, Vec<&str>)>> = BTreeMap::new();
     let mut has_shared_redirect = false;
     for (host, server) in servers {
-        let mut rules = RuleWriter { controller, objects, summary }.rules(server);
+        let mut rules = RuleWriter {
+            controller,
+            objects,
+            summary,
+        }
+        .rules(server);
         if let Some((source, endpoint)) = server.passthrough().filter(|_| gateway.listeners.contains_key(host)) {
             let key = &source.ingress.key;
             let backend = backends::reference(Kind::TlsRoute, key, endpoint, None, objects, summary);
@@ -64,7 +69,10 @@ pub(super) fn write(
             let fits = |(other, hosts): &&mut (RouteBody, Vec<&str>)| {
                 *other == body
                     && hosts.len() < MAX_HOSTNAMES
-                    && !hosts.iter().chain([&host.as_str()]).any(|it| needs_own_route(it, servers))
+                    && !hosts
+                        .iter()
+                        .chain([&host.as_str()])
+                        .any(|it| needs_own_route(it, servers))
             };
             match of_source.iter_mut().find(fits) {
                 Some((_, hosts)) => hosts.push(host),
@@ -76,7 +84,9 @@ pub(super) fn write(
         let spec = json!({"parentRefs": [gateway.http_parent(&gateway.key.namespace)], "rules": [rules::redirect_to_tls(controller)]});
         let name = objects.add(Kind::HttpRoute, &suffixed(&gateway.key, "to-https"), None, spec);
         let comment = "Redirects the hosts that have no other route on port 80".to_owned();
-        objects.edit(Kind::HttpRoute, &gateway.key.namespace, &name, |it| it.comments.push(comment));
+        objects.edit(Kind::HttpRoute, &gateway.key.namespace, &name, |it| {
+            it.comments.push(comment)
+        });
     }
     for (source, mut routes) in routes {
         // The route with the backends gets the name of the Ingress.
@@ -88,7 +98,10 @@ pub(super) fn write(
 /// Whether `host` must not share a route. While its listener is invalid, another listener of that route would serve it,
 /// and not ask for a client certificate.
 fn needs_own_route(host: &str, servers: &Servers<'_>) -> bool {
-    host.is_empty() || servers.get(host).is_some_and(|server| server.client_certificates().is_some())
+    host.is_empty()
+        || servers
+            .get(host)
+            .is_some_and(|server| server.client_certificates().is_some())
 }
 
 /// Replaces the redirects of a host that does nothing else on port 80 by one, or by none if it `may_share` the
@@ -96,7 +109,9 @@ fn needs_own_route(host: &str, servers: &Servers<'_>) -> bool {
 fn simplify_redirects(rules: &mut Vec<Rule<'_>>, may_share: bool) -> bool {
     let is_redirect = |rule: &Rule<'_>| rule.purpose == Purpose::RedirectToTls && rule.matched.get("headers").is_none();
     let root = rules::matched(&PathMatch::root(), None);
-    let only_redirects = rules.iter().all(|rule| is_redirect(rule) || rule.schemes == Schemes::Https);
+    let only_redirects = rules
+        .iter()
+        .all(|rule| is_redirect(rule) || rule.schemes == Schemes::Https);
     if !only_redirects || !rules.iter().any(|rule| is_redirect(rule) && rule.matched == root) {
         return false;
     }
@@ -106,7 +121,15 @@ fn simplify_redirects(rules: &mut Vec<Rule<'_>>, may_share: bool) -> bool {
 
 fn bodies<'a>(rules: Vec<Rule<'a>>) -> Vec<(&'a ObjectKey, RouteBody)> {
     let mut bodies: Vec<(&ObjectKey, RouteBody)> = Vec::new();
-    for Rule { source, purpose, schemes, policies, matched, action } in rules {
+    for Rule {
+        source,
+        purpose,
+        schemes,
+        policies,
+        matched,
+        action,
+    } in rules
+    {
         let key = &source.ingress.key;
         let fits = |(other, body): &&mut (&ObjectKey, RouteBody)| {
             *other == key && body.schemes == schemes && body.policies == policies
@@ -114,7 +137,10 @@ fn bodies<'a>(rules: Vec<Rule<'a>>) -> Vec<(&'a ObjectKey, RouteBody)> {
         // Among equal matches the earlier rule wins, so only the last rule is extended.
         match bodies.iter_mut().rev().find(fits).map(|(_, body)| body) {
             Some(body)
-                if body.rules.last().is_some_and(|(matches, last)| *last == action && matches.len() < MAX_MATCHES) =>
+                if body
+                    .rules
+                    .last()
+                    .is_some_and(|(matches, last)| *last == action && matches.len() < MAX_MATCHES) =>
             {
                 if let Some((matches, _)) = body.rules.last_mut() {
                     matches.push(matched);
@@ -126,7 +152,12 @@ fn bodies<'a>(rules: Vec<Rule<'a>>) -> Vec<(&'a ObjectKey, RouteBody)> {
             }
             _ => bodies.push((
                 key,
-                RouteBody { schemes, policies, purposes: vec![purpose], rules: vec![(vec![matched], action)] },
+                RouteBody {
+                    schemes,
+                    policies,
+                    purposes: vec![purpose],
+                    rules: vec![(vec![matched], action)],
+                },
             )),
         }
     }
@@ -143,10 +174,21 @@ fn write_routes(
     let namespace = &*source.namespace;
     let mut policies: Vec<(Kind, Map<String, Value>, Vec<Value>)> = Vec::new();
     let forwards = routes.iter().any(|(body, _)| body.purposes.contains(&Purpose::Forward));
-    for (RouteBody { schemes, policies: RoutePolicies { security, traffic }, purposes, rules }, hosts) in routes {
+    for (
+        RouteBody {
+            schemes,
+            policies: RoutePolicies { security, traffic },
+            purposes,
+            rules,
+        },
+        hosts,
+    ) in routes
+    {
         let mut parents = Vec::from_iter((schemes != Schemes::Https).then(|| gateway.http_parent(namespace)));
-        for parent in
-            hosts.iter().filter(|_| schemes != Schemes::Http).filter_map(|host| gateway.tls_parent(host, namespace))
+        for parent in hosts
+            .iter()
+            .filter(|_| schemes != Schemes::Http)
+            .filter_map(|host| gateway.tls_parent(host, namespace))
         {
             if !parents.contains(&parent) {
                 parents.push(parent);
@@ -157,7 +199,12 @@ fn write_routes(
         }
         let rule = |(matches, action): (Vec<Value>, Value)| {
             let action = action.as_object().cloned().unwrap_or_default();
-            Value::Object([("matches".to_owned(), matches.into())].into_iter().chain(action).collect())
+            Value::Object(
+                [("matches".to_owned(), matches.into())]
+                    .into_iter()
+                    .chain(action)
+                    .collect(),
+            )
         };
         let hostnames: Vec<_> = hosts.into_iter().filter(|host| !host.is_empty()).collect();
         let spec = json!({"parentRefs": parents, "hostnames": hostnames, "rules": rules.into_iter().map(rule).collect::<Vec<_>>()});
@@ -169,8 +216,11 @@ fn write_routes(
         let name = objects.add(Kind::HttpRoute, &wanted, Some(source), without_empty(spec));
         if purposes.contains(&Purpose::Closed) {
             let causes = summary.of(source).0.iter().filter(|note| note.returns_500);
-            let lines = causes
-                .flat_map(|note| note.details.iter().map(|detail| format!("Returns 500: {}: {detail}", note.subject)));
+            let lines = causes.flat_map(|note| {
+                note.details
+                    .iter()
+                    .map(|detail| format!("Returns 500: {}: {detail}", note.subject))
+            });
             objects.edit(Kind::HttpRoute, namespace, &name, |it| it.comments.extend(lines));
         }
         for (kind, fields) in [(Kind::SecurityPolicy, security), (Kind::BackendTrafficPolicy, traffic)] {

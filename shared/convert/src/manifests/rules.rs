@@ -80,7 +80,11 @@ impl RuleWriter<'_> {
         let redirects = server.redirects_to_tls(location);
         // Behind a load balancer that terminates TLS, requests arrive over HTTP with X-Forwarded-Proto: https.
         let trusts_header = self.controller.trusts_forwarded_headers && server.client_certificates().is_none();
-        let schemes = if redirects && !trusts_header { Schemes::Https } else { Schemes::Both };
+        let schemes = if redirects && !trusts_header {
+            Schemes::Https
+        } else {
+            Schemes::Both
+        };
         let mut rules = match &location.target {
             Target::Service(main) => {
                 let policies = route_policies::of(server, location, self.objects, self.summary);
@@ -97,7 +101,10 @@ impl RuleWriter<'_> {
             }
             // Without any rule, the requests of the host would go to the rules of a wildcard.
             Target::NotFound | Target::Unconverted if is_only => {
-                vec![Rule { schemes, ..self.reply(source, path, &Reply::status(404)) }]
+                vec![Rule {
+                    schemes,
+                    ..self.reply(source, path, &Reply::status(404))
+                }]
             }
             Target::NotFound | Target::Unconverted => Vec::new(),
         };
@@ -107,7 +114,10 @@ impl RuleWriter<'_> {
                 purpose: Purpose::RedirectToTls,
                 schemes: Schemes::Http,
                 policies: RoutePolicies::default(),
-                matched: matched(path, trusts_header.then(|| json!({"name": "X-Forwarded-Proto", "value": "http"}))),
+                matched: matched(
+                    path,
+                    trusts_header.then(|| json!({"name": "X-Forwarded-Proto", "value": "http"})),
+                ),
                 action: redirect_to_tls(self.controller),
             });
         }
@@ -116,11 +126,23 @@ impl RuleWriter<'_> {
 
     /// The backends of a location, by the header match that selects them.
     fn backends(&mut self, location: &Location<'_>, main: &Endpoint) -> Vec<(Option<Value>, Vec<Value>)> {
-        let (source, tls) = (&location.source.ingress.key, location.source.settings.upstream.tls.as_ref());
+        let (source, tls) = (
+            &location.source.ingress.key,
+            location.source.settings.upstream.tls.as_ref(),
+        );
         let mut reference =
             |endpoint| backends::reference(Kind::HttpRoute, source, endpoint, tls, self.objects, self.summary);
         let main = reference(main);
-        let Some((Canary { header, cookie, weight, total }, endpoint)) = &location.canary else {
+        let Some((
+            Canary {
+                header,
+                cookie,
+                weight,
+                total,
+            },
+            endpoint,
+        )) = &location.canary
+        else {
             return vec![(None, vec![main.into()])];
         };
         let canary = reference(endpoint);
@@ -134,19 +156,26 @@ impl RuleWriter<'_> {
             Some((name, HeaderValue::Pattern(pattern))) => vec![(regex(name, whole(pattern.as_str())), &canary)],
             None => Vec::new(),
         };
-        for (name, (value, backend)) in
-            cookie.iter().flat_map(|name| [(name, ("always", &canary)), (name, ("never", &main))])
+        for (name, (value, backend)) in cookie
+            .iter()
+            .flat_map(|name| [(name, ("always", &canary)), (name, ("never", &main))])
         {
-            selected.push((regex("Cookie", format!(r"(.*;\s*)?{}={value}(;.*)?", quoted(name))), backend));
+            selected.push((
+                regex("Cookie", format!(r"(.*;\s*)?{}={value}(;.*)?", quoted(name))),
+                backend,
+            ));
         }
-        let shares =
-            [(&main, total.saturating_sub(*weight)), (&canary, *weight)].into_iter().filter(|(_, share)| *share > 0);
+        let shares = [(&main, total.saturating_sub(*weight)), (&canary, *weight)]
+            .into_iter()
+            .filter(|(_, share)| *share > 0);
         let weighted = shares.map(|(backend, share)| {
             let mut backend = backend.clone();
             backend.extend((share != *total).then(|| ("weight".to_owned(), share.into())));
             backend.into()
         });
-        let by_header = selected.into_iter().map(|(header, backend)| (Some(header), vec![backend.clone().into()]));
+        let by_header = selected
+            .into_iter()
+            .map(|(header, backend)| (Some(header), vec![backend.clone().into()]));
         by_header.chain([(None, weighted.collect())]).collect()
     }
 
@@ -154,9 +183,17 @@ impl RuleWriter<'_> {
         let (source, settings) = (&location.source.ingress.key, &location.source.settings);
         let target = location.rewrite_target();
         let mut request = settings.snippet.request.clone();
-        let prefix = settings.rewrites.forwarded_prefix.as_deref().filter(|_| target.is_some());
-        request.set.extend(prefix.map(|prefix| ("X-Forwarded-Prefix".to_owned(), prefix.to_owned())));
-        request.remove.extend(settings.basic_auth.iter().map(|_| "Authorization".to_owned()));
+        let prefix = settings
+            .rewrites
+            .forwarded_prefix
+            .as_deref()
+            .filter(|_| target.is_some());
+        request
+            .set
+            .extend(prefix.map(|prefix| ("X-Forwarded-Prefix".to_owned(), prefix.to_owned())));
+        request
+            .remove
+            .extend(settings.basic_auth.iter().map(|_| "Authorization".to_owned()));
         let mut response = settings.snippet.response.clone();
         if let Some((_, of_server)) = server.snippet() {
             let HeaderChanges { set, add, remove } = of_server.response.clone();
@@ -204,9 +241,20 @@ impl RuleWriter<'_> {
             }
             (Reply::Redirect { status, url, kept: _ }, None) => {
                 let header = json!({"set": [{"name": "Location", "value": variables::literal(url)}]});
-                self.extension(key, "redirect", json!({"directResponse": {"statusCode": status, "header": header}}))
+                self.extension(
+                    key,
+                    "redirect",
+                    json!({"directResponse": {"statusCode": status, "header": header}}),
+                )
             }
-            (Reply::Respond { status, body, content_type }, _) => {
+            (
+                Reply::Respond {
+                    status,
+                    body,
+                    content_type,
+                },
+                _,
+            ) => {
                 let body = body.as_ref().map(|body| json!({"type": "Inline", "inline": body}));
                 let response = without_empty(json!({"statusCode": status, "contentType": content_type, "body": body}));
                 self.extension(key, &status.to_string(), json!({"directResponse": response}))
@@ -215,7 +263,11 @@ impl RuleWriter<'_> {
         };
         Rule {
             source,
-            purpose: if *reply == Reply::Closed { Purpose::Closed } else { Purpose::Reply },
+            purpose: if *reply == Reply::Closed {
+                Purpose::Closed
+            } else {
+                Purpose::Reply
+            },
             schemes: Schemes::Both,
             policies: RoutePolicies::default(),
             matched: matched(path, None),
@@ -225,7 +277,9 @@ impl RuleWriter<'_> {
 
     /// Adds an HTTPRouteFilter, and returns the filter that refers to it.
     fn extension(&mut self, source: &ObjectKey, suffix: &str, spec: Value) -> Value {
-        let name = self.objects.add(Kind::HttpRouteFilter, &suffixed(source, suffix), Some(source), spec);
+        let name = self
+            .objects
+            .add(Kind::HttpRouteFilter, &suffixed(source, suffix), Some(source), spec);
         json!({"type": "ExtensionRef", "extensionRef": Kind::HttpRouteFilter.reference(&name)})
     }
 }
@@ -249,7 +303,11 @@ fn substitution(target: &str, groups: usize) -> String {
         }
         substitution.push_str(rest);
     }
-    if substitution.is_empty() { "/".to_owned() } else { substitution }
+    if substitution.is_empty() {
+        "/".to_owned()
+    } else {
+        substitution
+    }
 }
 
 /// The filter for `changes`. A name may occur only once in each list, so added values are joined.
@@ -257,12 +315,18 @@ fn header_modifier(HeaderChanges { set, add, mut remove }: HeaderChanges) -> Opt
     let merged = |pairs: Vec<(String, String)>, joins: bool| {
         let mut merged: Vec<(String, String)> = Vec::new();
         for (name, value) in pairs {
-            match merged.iter_mut().find(|(earlier, _)| earlier.eq_ignore_ascii_case(&name)) {
+            match merged
+                .iter_mut()
+                .find(|(earlier, _)| earlier.eq_ignore_ascii_case(&name))
+            {
                 Some((_, earlier)) => *earlier = if joins { format!("{earlier}, {value}") } else { value },
                 None => merged.push((name, value)),
             }
         }
-        merged.into_iter().map(|(name, value)| json!({"name": name, "value": value})).collect::<Vec<_>>()
+        merged
+            .into_iter()
+            .map(|(name, value)| json!({"name": name, "value": value}))
+            .collect::<Vec<_>>()
     };
     remove.sort_by_key(|name| name.to_ascii_lowercase());
     remove.dedup_by_key(|name| name.to_ascii_lowercase());

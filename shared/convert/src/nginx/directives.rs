@@ -24,8 +24,20 @@ impl Directive {
 impl fmt::Display for Directive {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = self.words.join(" ");
-        let shown: String = text.chars().take(40).map(|it| if it.is_control() { ' ' } else { it }).collect();
-        write!(f, "{shown}{}", if shown.len() < text.len() || self.block.is_some() { " ..." } else { "" })
+        let shown: String = text
+            .chars()
+            .take(40)
+            .map(|it| if it.is_control() { ' ' } else { it })
+            .collect();
+        write!(
+            f,
+            "{shown}{}",
+            if shown.len() < text.len() || self.block.is_some() {
+                " ..."
+            } else {
+                ""
+            }
+        )
     }
 }
 
@@ -42,8 +54,15 @@ fn block(text: &mut Peekable<Chars<'_>>, depth: usize) -> Option<Vec<Directive>>
             Some('}') => return (depth > 0 && words.is_empty()).then_some(directives),
             Some(';' | '{') if words.is_empty() || depth > MAX_DEPTH => return None,
             Some(end @ (';' | '{')) => {
-                let block = if end == '{' { Some(block(text, depth + 1)?) } else { None };
-                directives.push(Directive { words: std::mem::take(&mut words), block });
+                let block = if end == '{' {
+                    Some(block(text, depth + 1)?)
+                } else {
+                    None
+                };
+                directives.push(Directive {
+                    words: std::mem::take(&mut words),
+                    block,
+                });
             }
             Some('#') => while text.next_if(|it| *it != '\n').is_some() {},
             Some(quote @ ('"' | '\'')) => words.push(quoted(text, quote)?),
@@ -87,7 +106,14 @@ mod tests {
             parse("add_header A \"x; \\\"y\" ; # deny all;\nlocation = /a#b { return 200 '{}'; } set $a ${b}c;")
                 .unwrap();
         let words: Vec<_> = parsed.iter().map(Directive::words).collect();
-        assert_eq!(words, [["add_header", "A", "x; \"y"], ["location", "=", "/a#b"], ["set", "$a", "${b}c"]]);
+        assert_eq!(
+            words,
+            [
+                ["add_header", "A", "x; \"y"],
+                ["location", "=", "/a#b"],
+                ["set", "$a", "${b}c"]
+            ]
+        );
         assert_eq!(parsed[1].block.as_ref().unwrap()[0].words(), ["return", "200", "{}"]);
     }
 

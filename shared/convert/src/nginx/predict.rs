@@ -10,16 +10,26 @@ use crate::proof::outcome::{KnownDifference, Outcome, Prediction, Protections, T
 
 /// The server that takes `host`.
 pub(crate) fn server_of<'s, 'a>(servers: &'s Servers<'a>, host: &str) -> Option<&'s Server<'a>> {
-    servers.get(host).or_else(|| servers.get(&wildcard_of(host)?)).or_else(|| servers.get(""))
+    servers
+        .get(host)
+        .or_else(|| servers.get(&wildcard_of(host)?))
+        .or_else(|| servers.get(""))
 }
 
 pub(crate) fn predict(servers: &Servers<'_>, controller: &Controller, request: &TestRequest) -> Prediction {
-    let Some(server) = server_of(servers, &request.host) else { return Outcome::Status { status: 404 }.into() };
+    let Some(server) = server_of(servers, &request.host) else {
+        return Outcome::Status { status: 404 }.into();
+    };
     if let Some((_, endpoint)) = server.passthrough().filter(|_| request.is_secure) {
-        return Outcome::Passthrough { backend: name(endpoint) }.into();
+        return Outcome::Passthrough {
+            backend: name(endpoint),
+        }
+        .into();
     }
     let (raw_path, _) = request.path_and_query();
-    let Some(path) = normalize(raw_path) else { return Outcome::Status { status: 400 }.into() };
+    let Some(path) = normalize(raw_path) else {
+        return Outcome::Status { status: 400 }.into();
+    };
     if let Some((_, reply)) = server.reply().or_else(|| server.app_root().filter(|_| path == "/")) {
         return respond(&reply, request);
     }
@@ -49,7 +59,11 @@ fn normalize(path: &str) -> Option<String> {
         }
     }
     let is_directory = matches!(decoded.rsplit('/').next(), Some("" | "." | "..")) && !segments.is_empty();
-    Some(format!("/{}{}", segments.join("/"), if is_directory { "/" } else { "" }))
+    Some(format!(
+        "/{}{}",
+        segments.join("/"),
+        if is_directory { "/" } else { "" }
+    ))
 }
 
 enum Chosen<'s, 'a> {
@@ -73,21 +87,34 @@ fn choose<'s, 'a>(server: &'s Server<'a>, path: &str) -> Option<Chosen<'s, 'a>> 
         Reply::redirect(301, &location.path, Kept::Query).map(Chosen::Reply)
     };
     let longest = || {
-        let prefix = |it: &Location<'_>| if it.path.ends_with('/') { it.path.clone() } else { format!("{}/", it.path) };
+        let prefix = |it: &Location<'_>| {
+            if it.path.ends_with('/') {
+                it.path.clone()
+            } else {
+                format!("{}/", it.path)
+            }
+        };
         // Of `/a` and `/a/`, which have the same prefix, the second is earlier in the order, and wins.
-        let own = plain().rev().filter(|it| !it.is_exact).map(|it| (prefix(it), Chosen::Location(it)));
+        let own = plain()
+            .rev()
+            .filter(|it| !it.is_exact)
+            .map(|it| (prefix(it), Chosen::Location(it)));
         let beginnings = of_snippet().filter_map(|entry| match &entry.0 {
             SnippetPath::Beginning(beginning) => Some((beginning.clone(), reply(entry))),
             SnippetPath::Exact(_) | SnippetPath::Regex { .. } => None,
         });
-        own.chain(beginnings).filter(|(prefix, _)| path.starts_with(prefix)).max_by_key(|(prefix, _)| prefix.len())
+        own.chain(beginnings)
+            .filter(|(prefix, _)| path.starts_with(prefix))
+            .max_by_key(|(prefix, _)| prefix.len())
     };
-    (of_snippet().find(|(it, _)| matches!(it, SnippetPath::Exact(exact) if exact == path)).map(reply))
-        .or_else(|| plain().find(is_exactly).map(Chosen::Location))
-        .or_else(with_slash)
-        .or_else(|| of_snippet().find(|(it, _)| it.is_regex_for(path)).map(reply))
-        .or_else(|| server.locations.iter().find(matches).map(Chosen::Location))
-        .or_else(|| longest().map(|(_, chosen)| chosen))
+    (of_snippet()
+        .find(|(it, _)| matches!(it, SnippetPath::Exact(exact) if exact == path))
+        .map(reply))
+    .or_else(|| plain().find(is_exactly).map(Chosen::Location))
+    .or_else(with_slash)
+    .or_else(|| of_snippet().find(|(it, _)| it.is_regex_for(path)).map(reply))
+    .or_else(|| server.locations.iter().find(matches).map(Chosen::Location))
+    .or_else(|| longest().map(|(_, chosen)| chosen))
 }
 
 fn at_location<'a>(
@@ -104,14 +131,24 @@ fn at_location<'a>(
     let (raw_path, query) = request.path_and_query();
     let normalization = (raw_path != path).then_some(KnownDifference::NormalizedPath);
     if !request.is_secure && server.redirects_to_tls(location) {
-        let without_slash =
-            request.target.strip_suffix('/').filter(|it| !it.is_empty() && !settings.redirects.keeps_trailing_slash);
+        let without_slash = request
+            .target
+            .strip_suffix('/')
+            .filter(|it| !it.is_empty() && !settings.redirects.keeps_trailing_slash);
         let location = format!("https://{}{}", request.host, without_slash.unwrap_or(&request.target));
-        let outcome = Outcome::Redirect { status: controller.redirect_status, location };
+        let outcome = Outcome::Redirect {
+            status: controller.redirect_status,
+            location,
+        };
         let known_difference = normalization.or(without_slash.map(|_| KnownDifference::TrailingSlash));
-        return Prediction { outcome, known_difference };
+        return Prediction {
+            outcome,
+            known_difference,
+        };
     }
-    let Target::Service(main) = &location.target else { return Outcome::Status { status: 404 }.into() };
+    let Target::Service(main) = &location.target else {
+        return Outcome::Status { status: 404 }.into();
+    };
     if !admits(&server.addresses(location), request.client()) {
         return Outcome::Status { status: 403 }.into();
     }
@@ -124,13 +161,23 @@ fn at_location<'a>(
         client_certificate: request.is_secure && server.client_certificates().is_some(),
     };
     let mut backends = match &location.canary {
-        Some((canary, endpoint)) => canary_backends(canary, endpoint, main, request).into_iter().map(name).collect(),
+        Some((canary, endpoint)) => canary_backends(canary, endpoint, main, request)
+            .into_iter()
+            .map(name)
+            .collect(),
         None => vec![name(main)],
     };
     backends.sort();
     backends.dedup();
     let sent = rewrite(location, path).map_or_else(|| request.target.clone(), |path| format!("{path}{query}"));
-    Prediction { outcome: Outcome::Forward { backends, path: sent, protections }, known_difference: normalization }
+    Prediction {
+        outcome: Outcome::Forward {
+            backends,
+            path: sent,
+            protections,
+        },
+        known_difference: normalization,
+    }
 }
 
 fn rewrite(location: &Location<'_>, path: &str) -> Option<String> {
@@ -139,7 +186,11 @@ fn rewrite(location: &Location<'_>, path: &str) -> Option<String> {
     let mut rewritten = parts.next()?.to_owned();
     for part in parts {
         let (digit, rest) = part.split_at_checked(1)?;
-        rewritten.extend(groups.get(digit.parse().ok()?).map(|group| String::from_utf8_lossy(group.as_bytes())));
+        rewritten.extend(
+            groups
+                .get(digit.parse().ok()?)
+                .map(|group| String::from_utf8_lossy(group.as_bytes())),
+        );
         rewritten.push_str(rest);
     }
     Some(rewritten)
@@ -162,7 +213,11 @@ fn canary_backends<'e>(
         }
     });
     let by_cookie = || {
-        let mut cookies = request.headers.get("cookie")?.split(';').filter_map(|it| it.trim().split_once('='));
+        let mut cookies = request
+            .headers
+            .get("cookie")?
+            .split(';')
+            .filter_map(|it| it.trim().split_once('='));
         always_or_never(cookies.find(|(name, _)| canary.cookie.as_deref() == Some(name))?.1)
     };
     match by_header.or_else(by_cookie) {
@@ -180,7 +235,11 @@ fn respond(reply: &Reply, request: &TestRequest) -> Prediction {
         Reply::Redirect { status, url, kept } => (*status, url, kept),
     };
     let (path, query) = request.path_and_query();
-    let mut location = if url.starts_with('/') { format!("{}{url}", request.origin()) } else { url.clone() };
+    let mut location = if url.starts_with('/') {
+        format!("{}{url}", request.origin())
+    } else {
+        url.clone()
+    };
     if *kept != Kept::PathAndQuery && super::url::Url::parse(&location).is_some_and(|url| url.rest.is_empty()) {
         location.push('/');
     }
@@ -193,9 +252,18 @@ fn respond(reply: &Reply, request: &TestRequest) -> Prediction {
         Kept::PathAndQuery if normalize(path).as_deref() != Some(path) => Some(KnownDifference::NormalizedPath),
         _ => (reply.adds_query() && !query.is_empty()).then_some(KnownDifference::QueryInRedirect),
     };
-    Prediction { outcome: Outcome::Redirect { status, location }, known_difference }
+    Prediction {
+        outcome: Outcome::Redirect { status, location },
+        known_difference,
+    }
 }
 
-fn name(Endpoint { service, port, external_name: _ }: &Endpoint) -> String {
+fn name(
+    Endpoint {
+        service,
+        port,
+        external_name: _,
+    }: &Endpoint,
+) -> String {
     format!("{service}:{port}")
 }

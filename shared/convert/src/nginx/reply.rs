@@ -6,11 +6,7 @@ use crate::syntax::is_header_value;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Reply {
     /// `url` is absolute, or a path.
-    Redirect {
-        status: u16,
-        url: String,
-        kept: Kept,
-    },
+    Redirect { status: u16, url: String, kept: Kept },
     Respond {
         status: u16,
         body: Option<String>,
@@ -40,12 +36,20 @@ impl Reply {
     /// `None` if it can't be converted.
     pub(crate) fn redirect(status: u16, url: &str, kept: Kept) -> Option<Self> {
         let is_fixed = !url.contains('$') && url.len() <= 1024 && url.chars().all(|it| it.is_ascii_graphic());
-        let reply = Self::Redirect { status, url: url.to_owned(), kept };
+        let reply = Self::Redirect {
+            status,
+            url: url.to_owned(),
+            kept,
+        };
         (is_fixed && !url.is_empty() && (kept == Kept::Nothing || reply.filter_parts().is_some())).then_some(reply)
     }
 
     pub(crate) const fn status(status: u16) -> Self {
-        Self::Respond { status, body: None, content_type: None }
+        Self::Respond {
+            status,
+            body: None,
+            content_type: None,
+        }
     }
 
     /// The response of a `return` directive; `None` if it can't be converted.
@@ -77,7 +81,14 @@ impl Reply {
 
     /// The fields of the RequestRedirect filter for it; `None` if it needs a direct response.
     pub(crate) fn filter_parts(&self) -> Option<RedirectParts> {
-        let Self::Redirect { status: 301..=303 | 307 | 308, url, kept } = self else { return None };
+        let Self::Redirect {
+            status: 301..=303 | 307 | 308,
+            url,
+            kept,
+        } = self
+        else {
+            return None;
+        };
         let origin = Url::parse(url);
         let path = origin.as_ref().map_or(url, |origin| &origin.rest).clone();
         let path = match (kept, path.as_str()) {
@@ -86,7 +97,9 @@ impl Reply {
             (_, "") => Some("/".to_owned()),
             _ => Some(Some(path).filter(|path| is_plain_path(path))?),
         };
-        let has_name = origin.as_ref().is_none_or(|it| is_hostname(&it.host) && !it.host.starts_with('*'));
+        let has_name = origin
+            .as_ref()
+            .is_none_or(|it| is_hostname(&it.host) && !it.host.starts_with('*'));
         has_name.then_some(RedirectParts { origin, path })
     }
 
@@ -96,6 +109,12 @@ impl Reply {
 
     /// Whether Envoy appends the request's query, and nginx doesn't.
     pub(crate) fn adds_query(&self) -> bool {
-        matches!(self, Self::Redirect { kept: Kept::Nothing, .. }) && self.filter_parts().is_some()
+        matches!(
+            self,
+            Self::Redirect {
+                kept: Kept::Nothing,
+                ..
+            }
+        ) && self.filter_parts().is_some()
     }
 }

@@ -12,13 +12,20 @@ pub(crate) struct Url {
 
 impl Url {
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (scheme, rest) = text.split_once("://").filter(|_| text.chars().all(|it| it.is_ascii_graphic()))?;
+        let (scheme, rest) = text
+            .split_once("://")
+            .filter(|_| text.chars().all(|it| it.is_ascii_graphic()))?;
         let (authority, rest) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
         let (host, port) = match authority.split_once(':') {
             Some((host, port)) => (host, Some(port.parse().ok().filter(|port| *port > 0)?)),
             None => (authority, None),
         };
-        let url = Self { is_secure: scheme == "https", host: host.to_ascii_lowercase(), port, rest: rest.to_owned() };
+        let url = Self {
+            is_secure: scheme == "https",
+            host: host.to_ascii_lowercase(),
+            port,
+            rest: rest.to_owned(),
+        };
         (matches!(scheme, "http" | "https") && !host.is_empty()).then_some(url)
     }
 }
@@ -26,7 +33,9 @@ impl Url {
 /// Whether Gateway API accepts `name` as a hostname. It may begin with `*.`.
 pub(crate) fn is_hostname(name: &str) -> bool {
     let is_label = |label: &str| {
-        let is_plain = label.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '-');
+        let is_plain = label
+            .chars()
+            .all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '-');
         is_plain && !label.is_empty() && !label.starts_with('-') && !label.ends_with('-')
     };
     let is_address = name.parse::<std::net::Ipv4Addr>().is_ok();
@@ -36,6 +45,8 @@ pub(crate) fn is_hostname(name: &str) -> bool {
 /// Whether Gateway API accepts `path` in an Exact or PathPrefix match, and it means the same there.
 pub(crate) fn is_plain_path(path: &str) -> bool {
     let is_normal = !path.contains("//") && !path.split('/').any(|segment| segment == "." || segment == "..");
-    let is_plain = path.chars().all(|it| it.is_ascii_alphanumeric() || "-/._~!$&'()*+,;=:@".contains(it));
+    let is_plain = path
+        .chars()
+        .all(|it| it.is_ascii_alphanumeric() || "-/._~!$&'()*+,;=:@".contains(it));
     path.starts_with('/') && path.len() <= 1024 && is_normal && is_plain
 }

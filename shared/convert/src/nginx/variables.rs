@@ -26,9 +26,13 @@ fn translate(text: &str) -> (String, bool) {
     let mut parts = text.split('$');
     let (mut format, mut is_complete) = (literal(parts.next().unwrap_or_default()), true);
     for part in parts {
-        let end = part.find(|it: char| !it.is_ascii_alphanumeric() && it != '_').unwrap_or(part.len());
-        let (name, rest) =
-            part.strip_prefix('{').and_then(|it| it.split_once('}')).unwrap_or_else(|| part.split_at(end));
+        let end = part
+            .find(|it: char| !it.is_ascii_alphanumeric() && it != '_')
+            .unwrap_or(part.len());
+        let (name, rest) = part
+            .strip_prefix('{')
+            .and_then(|it| it.split_once('}'))
+            .unwrap_or_else(|| part.split_at(end));
         match command(name) {
             Some(command) => format.push_str(&format!("%{command}%")),
             None => is_complete = false,
@@ -46,7 +50,9 @@ fn command(variable: &str) -> Option<String> {
         "request_uri" | "escaped_request_uri" => ":PATH",
         "request_method" => ":METHOD",
         "req_id" | "request_id" => "X-REQUEST-ID",
-        other => other.strip_prefix("http_").filter(|name| super::url::is_hostname(&name.replace('_', "-")))?,
+        other => other
+            .strip_prefix("http_")
+            .filter(|name| super::url::is_hostname(&name.replace('_', "-")))?,
     };
     Some(format!("REQ({})", header.replace('_', "-")))
 }

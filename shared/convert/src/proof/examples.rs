@@ -10,7 +10,9 @@ const MAX_LENGTH: usize = 300;
 /// A shortest text for the first alternatives of `pattern`, and a longer one for its last. Assertions are ignored, so
 /// they may not match.
 pub(super) fn matching(pattern: &str) -> Vec<String> {
-    let Ok(hir) = regex_syntax::parse(pattern) else { return Vec::new() };
+    let Ok(hir) = regex_syntax::parse(pattern) else {
+        return Vec::new();
+    };
     let example = |is_longer| {
         let mut text = String::new();
         append(&hir, is_longer, &mut text).map(|()| text.replace("//", "/x/"))
@@ -24,7 +26,12 @@ fn append(hir: &Hir, is_longer: bool, text: &mut String) -> Option<()> {
         HirKind::Literal(literal) => text.push_str(str::from_utf8(&literal.0).ok()?),
         HirKind::Class(Class::Unicode(class)) => {
             let is_member = |it: &char| class.iter().any(|range| (range.start()..=range.end()).contains(it));
-            text.push(PREFERRED.chars().find(is_member).or_else(|| Some(class.iter().next()?.start()))?);
+            text.push(
+                PREFERRED
+                    .chars()
+                    .find(is_member)
+                    .or_else(|| Some(class.iter().next()?.start()))?,
+            );
         }
         HirKind::Class(Class::Bytes(class)) => text.push(class.iter().next()?.start().into()),
         HirKind::Repetition(repetition) => {
@@ -37,7 +44,11 @@ fn append(hir: &Hir, is_longer: bool, text: &mut String) -> Option<()> {
             // `(/|$)(.*)` continues only after its first alternative.
             let is_text = |it: &&Hir| !matches!(it.kind(), HirKind::Look(_));
             append(
-                if is_longer { options.iter().rfind(is_text).or(options.last()) } else { options.first() }?,
+                if is_longer {
+                    options.iter().rfind(is_text).or(options.last())
+                } else {
+                    options.first()
+                }?,
                 is_longer,
                 text,
             )?;

@@ -87,11 +87,21 @@ pub fn translate(conversion: &Conversion, certificate: &StandInCertificate) -> (
     for object in conversion.manifests.iter().map(|it| &it.object).chain(&stand_ins) {
         let decoded = decode::applied("output", &object.to_string());
         invalid.extend(decoded.errors.iter().chain(&decoded.warnings).map(ToString::to_string));
-        decoded.objects.into_iter().for_each(|decoded| resources.insert(decoded.object));
+        decoded
+            .objects
+            .into_iter()
+            .for_each(|decoded| resources.insert(decoded.object));
     }
     assumed::assume_ready_endpoints(&mut resources);
-    let config = Config { backend_enabled: true, input_lacks_control_plane: true, ..Config::default() };
-    (gateway_pipeline::run(&resources, &config, &mut Cache::default()), invalid)
+    let config = Config {
+        backend_enabled: true,
+        input_lacks_control_plane: true,
+        ..Config::default()
+    };
+    (
+        gateway_pipeline::run(&resources, &config, &mut Cache::default()),
+        invalid,
+    )
 }
 
 /// Traces every request of `conversion`.
@@ -102,17 +112,31 @@ pub fn prove(conversion: &Conversion, certificate: &StandInCertificate) -> Proof
     let services: BTreeMap<String, &str> = (conversion.manifests.iter())
         .filter_map(|it| {
             Some((
-                format!("{}/{}", text_at(&it.object, "/metadata/namespace"), text_at(&it.object, "/metadata/name")),
+                format!(
+                    "{}/{}",
+                    text_at(&it.object, "/metadata/namespace"),
+                    text_at(&it.object, "/metadata/name")
+                ),
                 it.stands_for.as_deref()?,
             ))
         })
         .collect();
-    let mut proof = Proof { requests: conversion.probes.len(), invalid, ..Proof::default() };
-    for probe @ Probe { gateway: _, request, prediction } in &conversion.probes {
+    let mut proof = Proof {
+        requests: conversion.probes.len(),
+        invalid,
+        ..Proof::default()
+    };
+    for probe @ Probe {
+        gateway: _,
+        request,
+        prediction,
+    } in &conversion.probes
+    {
         let trace = trace(&context, probe);
-        let actual = trace
-            .as_ref()
-            .map_or_else(|cause| Outcome::Unanswered { cause: cause.clone() }, |it| outcome(it, &services));
+        let actual = trace.as_ref().map_or_else(
+            |cause| Outcome::Unanswered { cause: cause.clone() },
+            |it| outcome(it, &services),
+        );
         let agrees = match (&prediction.outcome, &actual) {
             (Outcome::Closed, Outcome::Status { status: 500 }) => {
                 proof.closed += 1;
@@ -125,10 +149,19 @@ pub fn prove(conversion: &Conversion, certificate: &StandInCertificate) -> Proof
         let known = prediction.explanation(request, &actual).filter(|_| !agrees);
         if !agrees {
             let (ingress_nginx, converted) = (prediction.outcome.to_string(), actual.to_string());
-            proof.differences.push(Difference { request: request.to_string(), ingress_nginx, converted, known });
+            proof.differences.push(Difference {
+                request: request.to_string(),
+                ingress_nginx,
+                converted,
+                known,
+            });
         }
         if known.is_none() {
-            let traced = trace.iter().flat_map(|it| &it.backends).flat_map(|it| backend_names(&it.name)).next();
+            let traced = trace
+                .iter()
+                .flat_map(|it| &it.backends)
+                .flat_map(|it| backend_names(&it.name))
+                .next();
             proof.expectations.extend(expectation(
                 request,
                 if agrees { &actual } else { &prediction.outcome },
@@ -139,8 +172,19 @@ pub fn prove(conversion: &Conversion, certificate: &StandInCertificate) -> Proof
     proof
 }
 
-fn trace(context: &ExplainContext<'_>, Probe { gateway, request, prediction: _ }: &Probe) -> Result<Trace, String> {
-    let headers: Vec<String> = request.headers.iter().map(|(name, value)| format!("{name}: {value}")).collect();
+fn trace(
+    context: &ExplainContext<'_>,
+    Probe {
+        gateway,
+        request,
+        prediction: _,
+    }: &Probe,
+) -> Result<Trace, String> {
+    let headers: Vec<String> = request
+        .headers
+        .iter()
+        .map(|(name, value)| format!("{name}: {value}"))
+        .collect();
     let traced = Request::parse("GET", &request.url(), &headers, None)?.from(Some(request.client()));
     gateway_explain::trace::predict(context, &traced, Some(gateway)).map_err(|_| "several Gateways match".to_owned())
 }
@@ -153,24 +197,38 @@ fn backend_names(text: &str) -> impl Iterator<Item = &str> {
 /// The outcome of `trace`. `services` has the Service that each Backend stands for.
 fn outcome(trace: &Trace, services: &BTreeMap<String, &str>) -> Outcome {
     let names = trace.backends.iter().flat_map(|it| backend_names(&it.name));
-    let mut backends: Vec<String> = names.map(|name| (*services.get(name).unwrap_or(&name)).to_owned()).collect();
+    let mut backends: Vec<String> = names
+        .map(|name| (*services.get(name).unwrap_or(&name)).to_owned())
+        .collect();
     backends.sort();
     backends.dedup();
     let status = trace.answer.status.and_then(|status| u16::try_from(status).ok());
     match (status, &trace.answer.location, &trace.sent, backends.first()) {
-        (Some(status), Some(location), _, _) => Outcome::Redirect { status, location: location.clone() },
+        (Some(status), Some(location), _, _) => Outcome::Redirect {
+            status,
+            location: location.clone(),
+        },
         (Some(status), None, _, _) => Outcome::Status { status },
         (None, _, Some(sent), _) => {
             let protections = Protections {
                 forward_auth: trace.filters.iter().any(|it| it.filter.starts_with(EXT_AUTHZ_FILTER)),
-                client_certificate: trace.requires.iter().any(|it| it.kind == RequirementKind::ClientCertificate),
+                client_certificate: trace
+                    .requires
+                    .iter()
+                    .any(|it| it.kind == RequirementKind::ClientCertificate),
             };
-            Outcome::Forward { backends, path: sent.path.clone(), protections }
+            Outcome::Forward {
+                backends,
+                path: sent.path.clone(),
+                protections,
+            }
         }
-        (None, _, None, Some(backend)) => Outcome::Passthrough { backend: backend.clone() },
-        (None, _, None, None) => {
-            Outcome::Unanswered { cause: trace.cause.clone().unwrap_or_else(|| trace.answer.text.clone()) }
-        }
+        (None, _, None, Some(backend)) => Outcome::Passthrough {
+            backend: backend.clone(),
+        },
+        (None, _, None, None) => Outcome::Unanswered {
+            cause: trace.cause.clone().unwrap_or_else(|| trace.answer.text.clone()),
+        },
     }
 }
 
@@ -182,6 +240,13 @@ fn expectation(request: &TestRequest, outcome: &Outcome, traced_backend: Option<
         Outcome::Status { status } => (*status, None, None),
         Outcome::Closed | Outcome::Unanswered { .. } => return None,
     };
-    let backend = backend.and_then(|name| traced_backend.unwrap_or(name).split(':').next()).map(str::to_owned);
-    Some(Expectation { request: request.clone(), status, backend, location })
+    let backend = backend
+        .and_then(|name| traced_backend.unwrap_or(name).split(':').next())
+        .map(str::to_owned);
+    Some(Expectation {
+        request: request.clone(),
+        status,
+        backend,
+        location,
+    })
 }

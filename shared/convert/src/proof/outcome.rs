@@ -53,7 +53,9 @@ impl TestRequest {
 impl fmt::Display for TestRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.url())?;
-        self.headers.iter().try_for_each(|(name, value)| write!(f, " with {name}: {value}"))?;
+        self.headers
+            .iter()
+            .try_for_each(|(name, value)| write!(f, " with {name}: {value}"))?;
         self.from.iter().try_for_each(|client| write!(f, " from {client}"))
     }
 }
@@ -108,9 +110,25 @@ pub enum Outcome {
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Forward { backends, path, protections: Protections { forward_auth, client_certificate } } => {
-                let forward_auth = if *forward_auth { ", after forward authentication" } else { "" };
-                let certificate = if *client_certificate { ", with a client certificate" } else { "" };
+            Self::Forward {
+                backends,
+                path,
+                protections:
+                    Protections {
+                        forward_auth,
+                        client_certificate,
+                    },
+            } => {
+                let forward_auth = if *forward_auth {
+                    ", after forward authentication"
+                } else {
+                    ""
+                };
+                let certificate = if *client_certificate {
+                    ", with a client certificate"
+                } else {
+                    ""
+                };
                 write!(f, "{path} at {}{forward_auth}{certificate}", backends.join(" or "))
             }
             Self::Passthrough { backend } => write!(f, "TLS passthrough to {backend}"),
@@ -165,7 +183,10 @@ pub struct Prediction {
 
 impl From<Outcome> for Prediction {
     fn from(outcome: Outcome) -> Self {
-        Self { outcome, known_difference: None }
+        Self {
+            outcome,
+            known_difference: None,
+        }
     }
 }
 
@@ -182,12 +203,23 @@ impl Prediction {
             (
                 KnownDifference::TrailingSlash | KnownDifference::QueryInRedirect,
                 Outcome::Redirect { status, location },
-                Outcome::Redirect { status: actual_status, location: longer },
+                Outcome::Redirect {
+                    status: actual_status,
+                    location: longer,
+                },
             ) => status == actual_status && longer.starts_with(location),
             (
                 KnownDifference::NormalizedPath,
-                Outcome::Forward { backends, path: _, protections },
-                Outcome::Forward { backends: actual_backends, path: _, protections: actual_protections },
+                Outcome::Forward {
+                    backends,
+                    path: _,
+                    protections,
+                },
+                Outcome::Forward {
+                    backends: actual_backends,
+                    path: _,
+                    protections: actual_protections,
+                },
             ) => backends == actual_backends && protections == actual_protections,
             (
                 KnownDifference::NormalizedPath,

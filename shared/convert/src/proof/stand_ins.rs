@@ -40,7 +40,9 @@ pub fn stand_ins(manifests: &[Manifest], StandInCertificate { certificate, key }
         let ports: Vec<_> = ports.into_iter().map(|port| json!({"name": format!("port-{port}"), "port": port})).collect();
         json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata(id), "spec": {"selector": {"app": id.1}, "ports": ports}})
     });
-    let has_class = manifests.iter().any(|it| text_at(&it.object, "/kind") == "GatewayClass");
+    let has_class = manifests
+        .iter()
+        .any(|it| text_at(&it.object, "/kind") == "GatewayClass");
     let class = manifests.iter().find_map(|it| it.object.pointer("/spec/gatewayClassName")).filter(|_| !has_class).map(|name| {
         let spec = json!({"controllerName": Config::default().controller_name});
         json!({"apiVersion": "gateway.networking.k8s.io/v1", "kind": "GatewayClass", "metadata": {"name": name}, "spec": spec})
@@ -59,7 +61,10 @@ impl<'m> References<'m> {
     fn collect(&mut self, value: &'m Value, namespace: &'m str) {
         for (field, value) in value.as_object().into_iter().flatten() {
             for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
-                let id = (item.get("namespace").and_then(Value::as_str).unwrap_or(namespace), text_at(item, "/name"));
+                let id = (
+                    item.get("namespace").and_then(Value::as_str).unwrap_or(namespace),
+                    text_at(item, "/name"),
+                );
                 match (field.as_str(), item.get("port").and_then(Value::as_u64)) {
                     ("backendRefs", Some(port)) => _ = self.services.entry(id).or_default().insert(port),
                     ("certificateRefs" | "caCertificateRefs" | "clientCertificateRef" | "users", _) => {

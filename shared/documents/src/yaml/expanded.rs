@@ -13,9 +13,16 @@ pub(super) fn charge(text: &str, used: &mut Size, limit: Size) -> Result<(), Err
     if !may_have_aliases(text) {
         return Ok(());
     }
-    let bytes_per_number =
-        text.split(|character: char| !character.is_ascii_digit()).map(str::len).max().unwrap_or_default();
-    let mut meter = Meter { used: *used, limit, bytes_per_number };
+    let bytes_per_number = text
+        .split(|character: char| !character.is_ascii_digit())
+        .map(str::len)
+        .max()
+        .unwrap_or_default();
+    let mut meter = Meter {
+        used: *used,
+        limit,
+        bytes_per_number,
+    };
     let measured = serde_yaml::Deserializer::from_str(text).try_for_each(|document| meter.deserialize(document));
     match measured {
         _ if meter.used.bytes > limit.bytes => Err(Limit::ExpandedBytes(limit.bytes).into()),
@@ -33,7 +40,10 @@ pub(super) fn charge(text: &str, used: &mut Size, limit: Size) -> Result<(), Err
 pub(super) fn count_json_values(text: &str, limit: u64) -> (u64, bool) {
     let mut meter = Meter {
         used: Size { bytes: 0, values: 0 },
-        limit: Size { bytes: u64::MAX, values: limit },
+        limit: Size {
+            bytes: u64::MAX,
+            values: limit,
+        },
         bytes_per_number: 0,
     };
     let mut json = serde_json::Deserializer::from_str(text);
@@ -45,9 +55,15 @@ pub(super) fn count_json_values(text: &str, limit: u64) -> (u64, bool) {
 fn may_have_aliases(text: &str) -> bool {
     let names = |mark: char| {
         let name = |rest| {
-            str::split(rest, |character: char| !(character.is_ascii_alphanumeric() || "-_".contains(character))).next()
+            str::split(rest, |character: char| {
+                !(character.is_ascii_alphanumeric() || "-_".contains(character))
+            })
+            .next()
         };
-        text.split(mark).skip(1).filter_map(name).filter(|name| !name.is_empty())
+        text.split(mark)
+            .skip(1)
+            .filter_map(name)
+            .filter(|name| !name.is_empty())
     };
     let mut anchors = HashSet::new();
     for name in names('&') {
@@ -70,7 +86,10 @@ struct Meter {
 
 impl Meter {
     fn add<E: de::Error>(&mut self, bytes: usize) -> Result<(), E> {
-        self.used = Size { bytes: self.used.bytes.saturating_add(bytes as u64), values: self.used.values + 1 };
+        self.used = Size {
+            bytes: self.used.bytes.saturating_add(bytes as u64),
+            values: self.used.values + 1,
+        };
         let fits = self.used.bytes <= self.limit.bytes && self.used.values <= self.limit.values;
         if fits { Ok(()) } else { Err(E::custom("too large")) }
     }

@@ -57,21 +57,41 @@ impl fmt::Display for Limit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const FEWER: &str = "use fewer or smaller aliases";
         match self {
-            Self::FileBytes => write!(f, "the file is larger than the limit of {} MiB; split it", FILE_BYTES >> 20),
-            Self::Documents => write!(f, "the file has more documents than the limit of {MAX_DOCUMENTS}; split it"),
+            Self::FileBytes => write!(
+                f,
+                "the file is larger than the limit of {} MiB; split it",
+                FILE_BYTES >> 20
+            ),
+            Self::Documents => write!(
+                f,
+                "the file has more documents than the limit of {MAX_DOCUMENTS}; split it"
+            ),
             Self::Depth => write!(f, "the text is nested deeper than the limit of {MAX_DEPTH} levels"),
             Self::Brackets => {
-                write!(f, "it has more than {MAX_BRACKETS} brackets; indent its lists and objects instead")
+                write!(
+                    f,
+                    "it has more than {MAX_BRACKETS} brackets; indent its lists and objects instead"
+                )
             }
             Self::Values(most) => write!(f, "the text has more values than the limit of {most}"),
             Self::ExpandedBytes(most) => {
-                write!(f, "YAML aliases expand to more than the limit of {} MiB; {FEWER}", most >> 20)
+                write!(
+                    f,
+                    "YAML aliases expand to more than the limit of {} MiB; {FEWER}",
+                    most >> 20
+                )
             }
             Self::ExpandedValues(most) => {
-                write!(f, "YAML aliases expand to more than the limit of {most} values; {FEWER}")
+                write!(
+                    f,
+                    "YAML aliases expand to more than the limit of {most} values; {FEWER}"
+                )
             }
             Self::Repetitions => {
-                write!(f, "YAML aliases are repeated more than the limit of 100 times per written value; {FEWER}")
+                write!(
+                    f,
+                    "YAML aliases are repeated more than the limit of 100 times per written value; {FEWER}"
+                )
             }
             Self::TagDirective => f.write_str("%TAG directives are not supported; remove the directive"),
         }
@@ -112,11 +132,17 @@ pub struct Budget {
 impl Budget {
     /// The budget for files.
     pub const fn of_files() -> Self {
-        Self::new(Size { bytes: FILE_BYTES, values: 10_000_000 })
+        Self::new(Size {
+            bytes: FILE_BYTES,
+            values: 10_000_000,
+        })
     }
 
     const fn new(limit: Size) -> Self {
-        Self { limit, expanded: Size { bytes: 0, values: 0 } }
+        Self {
+            limit,
+            expanded: Size { bytes: 0, values: 0 },
+        }
     }
 
     /// Checks a file that is parsed document by document. Syntax errors are left to the parser.
@@ -169,7 +195,11 @@ pub fn embedded<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
     if unexpanded::count_brackets(text) > MAX_BRACKETS {
         return Err(Limit::Brackets.into());
     }
-    Budget::new(Size { bytes: 4 << 20, values: 200_000 }).admit_whole(text)?;
+    Budget::new(Size {
+        bytes: 4 << 20,
+        values: 200_000,
+    })
+    .admit_whole(text)?;
     serde_yaml::from_str(text).map_err(Error::Syntax)
 }
 
@@ -191,7 +221,10 @@ mod tests {
 
     use super::*;
 
-    const SMALL: Size = Size { bytes: 1000, values: 100 };
+    const SMALL: Size = Size {
+        bytes: 1000,
+        values: 100,
+    };
 
     fn admit_with_small_budget(documents: &[&str]) -> Result<(), (usize, Limit)> {
         Budget::new(SMALL).admit(documents)
@@ -205,7 +238,10 @@ mod tests {
     #[test]
     fn aliases_and_merge_keys_count_with_their_expanded_size() {
         let long = "x".repeat(100);
-        assert_eq!(admit_with_small_budget(&[&document_with_aliases(&long, "*a", 8)]), Ok(()));
+        assert_eq!(
+            admit_with_small_budget(&[&document_with_aliases(&long, "*a", 8)]),
+            Ok(())
+        );
         assert_eq!(
             admit_with_small_budget(&[&document_with_aliases(&long, "*a", 9)]),
             Err((0, Limit::ExpandedBytes(1000)))
@@ -223,25 +259,43 @@ mod tests {
             );
         }
         let nested = document_with_aliases("[[], [], [], [], [], [], [], [], []]", "*a", 9);
-        assert_eq!(admit_with_small_budget(&[&nested]), Err((0, Limit::ExpandedValues(100))));
+        assert_eq!(
+            admit_with_small_budget(&[&nested]),
+            Err((0, Limit::ExpandedValues(100)))
+        );
     }
 
     #[test]
     fn alias_budget_is_shared_across_documents_and_files() {
         let document = document_with_aliases(&"x".repeat(100), "*a", 3);
-        assert_eq!(admit_with_small_budget(&[&document, &document, &document]), Err((2, Limit::ExpandedBytes(1000))));
+        assert_eq!(
+            admit_with_small_budget(&[&document, &document, &document]),
+            Err((2, Limit::ExpandedBytes(1000)))
+        );
         let mut budget = Budget::new(SMALL);
-        assert_eq!([(); 3].map(|()| budget.admit(&[&document]).is_ok()), [true, true, false]);
+        assert_eq!(
+            [(); 3].map(|()| budget.admit(&[&document]).is_ok()),
+            [true, true, false]
+        );
     }
 
     #[test]
     fn values_are_counted_exactly_and_punctuation_in_strings_is_not() {
         let list = |items: usize| "- a\n".repeat(items);
         assert_eq!(admit_with_small_budget(&[&list(99)]), Ok(()));
-        assert_eq!(admit_with_small_budget(&[&list(50), &list(49)]), Err((1, Limit::Values(100))));
+        assert_eq!(
+            admit_with_small_budget(&[&list(50), &list(49)]),
+            Err((1, Limit::Values(100)))
+        );
         assert_eq!(admit_with_small_budget(&[&json!(vec![1; 99]).to_string()]), Ok(()));
-        assert_eq!(admit_with_small_budget(&[&json!(vec![1; 100]).to_string()]), Err((0, Limit::Values(100))));
-        assert_eq!(admit_with_small_budget(&[&format!("a: '{}'", "[,:-".repeat(3000))]), Ok(()));
+        assert_eq!(
+            admit_with_small_budget(&[&json!(vec![1; 100]).to_string()]),
+            Err((0, Limit::Values(100)))
+        );
+        assert_eq!(
+            admit_with_small_budget(&[&format!("a: '{}'", "[,:-".repeat(3000))]),
+            Ok(())
+        );
         assert_eq!(check_json("[1,1,1,1]", 5), Ok(()));
         assert_eq!(check_json("[1,1,1,1]", 4), Err(Limit::Values(4)));
     }
@@ -254,11 +308,23 @@ mod tests {
 
     #[test]
     fn limits_apply_after_text_that_yaml_parsers_read_differently() {
-        for start in ["#\u{85}", "#\u{2028}", "#\u{2029}", "[-, ", "[\"a\"#b\n, ", "[?\"a, \", ", "\u{feff}"] {
+        for start in [
+            "#\u{85}",
+            "#\u{2028}",
+            "#\u{2029}",
+            "[-, ",
+            "[\"a\"#b\n, ",
+            "[?\"a, \", ",
+            "\u{feff}",
+        ] {
             let deep = format!("{start}{}\"]", "[".repeat(3000));
             assert_eq!(Budget::of_files().admit(&[&deep]), Err((0, Limit::Depth)), "{start:?}");
             let wide = format!("{start}[{}\"]", "a, ".repeat(2000));
-            assert_eq!(admit_with_small_budget(&[&wide]), Err((0, Limit::Values(100))), "{start:?}");
+            assert_eq!(
+                admit_with_small_budget(&[&wide]),
+                Err((0, Limit::Values(100))),
+                "{start:?}"
+            );
         }
     }
 
@@ -277,9 +343,18 @@ mod tests {
         let wide = document_with_aliases(&"x".repeat(100_000), "*a", 50);
         assert_eq!(limit(&wide), Limit::ExpandedBytes(4 << 20));
         // A carriage return ends a comment too.
-        assert_eq!(limit(&format!("#\r{}", wide.replace('\n', "\r"))), Limit::ExpandedBytes(4 << 20));
-        assert_eq!(limit("%TAG !e! tag:example.com,2000:\n---\na: !e!b c"), Limit::TagDirective);
+        assert_eq!(
+            limit(&format!("#\r{}", wide.replace('\n', "\r"))),
+            Limit::ExpandedBytes(4 << 20)
+        );
+        assert_eq!(
+            limit("%TAG !e! tag:example.com,2000:\n---\na: !e!b c"),
+            Limit::TagDirective
+        );
         assert_eq!(limit(&"[".repeat(2001)), Limit::Brackets);
-        assert_eq!(embedded::<Value>("a: &a [1]\nb: *a").unwrap(), json!({"a": [1], "b": [1]}));
+        assert_eq!(
+            embedded::<Value>("a: &a [1]\nb: *a").unwrap(),
+            json!({"a": [1], "b": [1]})
+        );
     }
 }

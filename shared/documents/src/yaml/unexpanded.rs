@@ -45,13 +45,19 @@ pub(super) fn count_brackets(text: &str) -> usize {
 
 /// An upper bound of the values in `text`: each one needs an indicator, and an indicator makes at most three.
 fn max_possible_values(text: &str) -> u64 {
-    let indicators = text.bytes().filter(|byte| matches!(byte, b',' | b':' | b'-' | b'?' | b'[' | b'{')).count();
+    let indicators = text
+        .bytes()
+        .filter(|byte| matches!(byte, b',' | b':' | b'-' | b'?' | b'[' | b'{'))
+        .count();
     1 + 3 * indicators as u64
 }
 
 fn has_tag_directive(text: &str) -> bool {
     let starts_line = |before: &str| before.trim_start_matches('\u{feff}').is_empty() || before.ends_with(LINE_ENDS);
-    text.contains("%TAG") && text.match_indices("%TAG").any(|(at, _)| text.get(..at).is_some_and(starts_line))
+    text.contains("%TAG")
+        && text
+            .match_indices("%TAG")
+            .any(|(at, _)| text.get(..at).is_some_and(starts_line))
 }
 
 /// Counts the values up to the first syntax error, and stops once there are more than `max_values`.

@@ -43,7 +43,12 @@ pub struct ProxyLevels {
 impl LogLevelList {
     /// A list of these.
     pub fn new(items: Vec<ProxyLevels>, unknown: Vec<UnresponsiveProxy>) -> Self {
-        Self { api_version: API_VERSION.to_owned(), kind: "LogLevelList".to_owned(), items, unknown }
+        Self {
+            api_version: API_VERSION.to_owned(),
+            kind: "LogLevelList".to_owned(),
+            items,
+            unknown,
+        }
     }
 }
 
@@ -58,12 +63,17 @@ pub fn requests(levels: &BTreeMap<String, String>) -> Result<Vec<String>, String
             return Err(format!("invalid log level `{level}`; use one of {}", LEVELS.join(", ")));
         }
         if !is_name(name) {
-            return Err(format!("invalid Envoy logger `{name}`; examples are http, router and upstream"));
+            return Err(format!(
+                "invalid Envoy logger `{name}`; examples are http, router and upstream"
+            ));
         }
     }
     let all = levels.get("").map(|level| format!("/logging?level={level}"));
-    let some: Vec<String> =
-        levels.iter().filter(|(name, _)| !name.is_empty()).map(|(name, level)| format!("{name}:{level}")).collect();
+    let some: Vec<String> = levels
+        .iter()
+        .filter(|(name, _)| !name.is_empty())
+        .map(|(name, level)| format!("{name}:{level}"))
+        .collect();
     let some = (!some.is_empty()).then(|| format!("/logging?paths={}", some.join(",")));
     Ok(all.into_iter().chain(some).collect())
 }
@@ -74,16 +84,26 @@ pub fn configured(levels: &LogLevels) -> BTreeMap<String, String> {
     let components = components.split(',').filter_map(|pair| pair.split_once(':'));
     let all = std::iter::once(("", default.as_str()));
     let word = |level: &str| if level == "warn" { "warning" } else { level }.to_owned();
-    all.chain(components).map(|(name, level)| (name.to_owned(), word(level))).collect()
+    all.chain(components)
+        .map(|(name, level)| (name.to_owned(), word(level)))
+        .collect()
 }
 
 /// The loggers whose level differs from `configured`, parsed from Envoy's response to `/logging`.
 pub fn overridden_loggers(answer: &str, configured: &BTreeMap<String, String>) -> BTreeMap<String, String> {
-    let lines = answer.lines().filter_map(|line| line.strip_prefix("  ")?.split_once(": "));
+    let lines = answer
+        .lines()
+        .filter_map(|line| line.strip_prefix("  ")?.split_once(": "));
     let differs = |(name, level): &(&str, &str)| {
-        configured.get(*name).or_else(|| configured.get("")).is_none_or(|wanted| wanted != level.trim())
+        configured
+            .get(*name)
+            .or_else(|| configured.get(""))
+            .is_none_or(|wanted| wanted != level.trim())
     };
-    lines.filter(differs).map(|(name, level)| (name.to_owned(), level.trim().to_owned())).collect()
+    lines
+        .filter(differs)
+        .map(|(name, level)| (name.to_owned(), level.trim().to_owned()))
+        .collect()
 }
 
 #[cfg(test)]
@@ -91,21 +111,38 @@ mod tests {
     use super::*;
 
     fn levels(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
-        pairs.iter().map(|(name, level)| ((*name).to_owned(), (*level).to_owned())).collect()
+        pairs
+            .iter()
+            .map(|(name, level)| ((*name).to_owned(), (*level).to_owned()))
+            .collect()
     }
 
     #[test]
     fn global_log_level_is_set_before_single_loggers() {
         let paths = requests(&levels(&[("http", "debug"), ("", "info"), ("router", "off")])).unwrap();
         assert_eq!(paths, ["/logging?level=info", "/logging?paths=http:debug,router:off"]);
-        assert!(requests(&levels(&[("http", "loud")])).unwrap_err().contains("trace, debug"));
-        assert!(requests(&levels(&[("http&x", "info")])).unwrap_err().contains("invalid Envoy logger"));
+        assert!(
+            requests(&levels(&[("http", "loud")]))
+                .unwrap_err()
+                .contains("trace, debug")
+        );
+        assert!(
+            requests(&levels(&[("http&x", "info")]))
+                .unwrap_err()
+                .contains("invalid Envoy logger")
+        );
     }
 
     #[test]
     fn loggers_at_their_configured_level_are_not_listed() {
-        let configured = configured(&LogLevels { default: "warning".to_owned(), components: "misc:error".to_owned() });
+        let configured = configured(&LogLevels {
+            default: "warning".to_owned(),
+            components: "misc:error".to_owned(),
+        });
         let answer = "active loggers:\n  admin: warning\n  http: debug\n  misc: error\n  pool: error\n";
-        assert_eq!(overridden_loggers(answer, &configured), levels(&[("http", "debug"), ("pool", "error")]));
+        assert_eq!(
+            overridden_loggers(answer, &configured),
+            levels(&[("http", "debug"), ("pool", "error")])
+        );
     }
 }

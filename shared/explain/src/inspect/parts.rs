@@ -52,7 +52,10 @@ const BEFORE_NAMES: &str = " for ";
 impl ResourcePart {
     /// The description; for a leaf certificate only its names.
     pub fn short_description(&self) -> &str {
-        let names = self.what.strip_prefix(LEAF_CERTIFICATE).and_then(|rest| rest.strip_prefix(BEFORE_NAMES));
+        let names = self
+            .what
+            .strip_prefix(LEAF_CERTIFICATE)
+            .and_then(|rest| rest.strip_prefix(BEFORE_NAMES));
         names.unwrap_or(&self.what)
     }
 }
@@ -62,9 +65,15 @@ pub fn parts(context: &ExplainContext<'_>, kind: ResourceType, resource: &Resour
     let body = resource.body.as_ref();
     let mut parts = match kind {
         ResourceType::Listener => Listener::decode(body).map(|it| of_listener(&it)).unwrap_or_default(),
-        ResourceType::Route => RouteConfiguration::decode(body).map(|it| of_routes(&it)).unwrap_or_default(),
-        ResourceType::Cluster => Cluster::decode(body).map(|it| vec![of_cluster(&it)]).unwrap_or_default(),
-        ResourceType::Endpoints => ClusterLoadAssignment::decode(body).map(|it| of_endpoints(&it)).unwrap_or_default(),
+        ResourceType::Route => RouteConfiguration::decode(body)
+            .map(|it| of_routes(&it))
+            .unwrap_or_default(),
+        ResourceType::Cluster => Cluster::decode(body)
+            .map(|it| vec![of_cluster(&it)])
+            .unwrap_or_default(),
+        ResourceType::Endpoints => ClusterLoadAssignment::decode(body)
+            .map(|it| of_endpoints(&it))
+            .unwrap_or_default(),
         ResourceType::Secret => Secret::decode(body).map(|it| of_secret(&it)).unwrap_or_default(),
         ResourceType::Runtime => Vec::new(),
     };
@@ -77,27 +86,51 @@ pub fn parts(context: &ExplainContext<'_>, kind: ResourceType, resource: &Resour
 fn of_listener(listener: &Listener) -> Vec<ResourcePart> {
     let address = listener.address.as_ref().and_then(format_address).unwrap_or_default();
     let chain = |chain: &FilterChain| {
-        let routes: Vec<String> = route_configurations(chain).map(|name| plain_name(&name).to_owned()).collect();
+        let routes: Vec<String> = route_configurations(chain)
+            .map(|name| plain_name(&name).to_owned())
+            .collect();
         let protocol = match (routes.is_empty(), chain.transport_socket.is_some()) {
             (false, true) => "HTTPS",
             (false, false) => "HTTP",
             (true, true) => "TLS",
             (true, false) => "TCP",
         };
-        let names = chain.filter_chain_match.as_ref().map(|it| it.server_names.join(",")).unwrap_or_default();
-        let leads_to = if routes.is_empty() { chain.filters.iter().flat_map(tcp_clusters).collect() } else { routes };
+        let names = chain
+            .filter_chain_match
+            .as_ref()
+            .map(|it| it.server_names.join(","))
+            .unwrap_or_default();
+        let leads_to = if routes.is_empty() {
+            chain.filters.iter().flat_map(tcp_clusters).collect()
+        } else {
+            routes
+        };
         let what = format!("{address} {protocol} {names}").trim_end().to_owned();
-        ResourcePart { name: chain.name.clone(), what, leads_to, ..ResourcePart::default() }
+        ResourcePart {
+            name: chain.name.clone(),
+            what,
+            leads_to,
+            ..ResourcePart::default()
+        }
     };
-    let chains: Vec<ResourcePart> =
-        listener.filter_chains.iter().chain(&listener.default_filter_chain).map(chain).collect();
+    let chains: Vec<ResourcePart> = listener
+        .filter_chains
+        .iter()
+        .chain(&listener.default_filter_chain)
+        .map(chain)
+        .collect();
     if !chains.is_empty() {
         return chains;
     }
-    let filters = listener.listener_filters.iter().filter_map(|filter| match &filter.config_type {
-        Some(envoy_types::pb::envoy::config::listener::v3::listener_filter::ConfigType::TypedConfig(it)) => Some(it),
-        _ => None,
-    });
+    let filters = listener
+        .listener_filters
+        .iter()
+        .filter_map(|filter| match &filter.config_type {
+            Some(envoy_types::pb::envoy::config::listener::v3::listener_filter::ConfigType::TypedConfig(it)) => {
+                Some(it)
+            }
+            _ => None,
+        });
     vec![ResourcePart {
         what: format!("{address} UDP"),
         leads_to: filters.filter_map(udp_clusters).collect(),
@@ -110,7 +143,10 @@ fn of_routes(configuration: &RouteConfiguration) -> Vec<ResourcePart> {
     let routes = hosts.flat_map(|host| host.routes.iter().map(move |route| (host.domains.join(","), route)));
     let part = |(domains, route): (String, &Route)| ResourcePart {
         name: route.name.clone(),
-        what: format!("{domains} {}", route.r#match.as_ref().map(describe_match).unwrap_or_default()),
+        what: format!(
+            "{domains} {}",
+            route.r#match.as_ref().map(describe_match).unwrap_or_default()
+        ),
         leads_to: destinations(route),
         ..ResourcePart::default()
     };
@@ -143,15 +179,22 @@ fn of_cluster(cluster: &Cluster) -> ResourcePart {
         _ => "endpoints chosen per request",
     };
     // Envoy ignores `lb_policy` when `load_balancing_policy` is set.
-    let policy =
-        cluster.load_balancing_policy.as_ref().and_then(|it| it.policies.first()?.typed_extension_config.as_ref());
-    let balanced =
-        policy.and_then(|policy| policy.name.rsplit('.').next()).unwrap_or(cluster.lb_policy().as_str_name());
+    let policy = cluster
+        .load_balancing_policy
+        .as_ref()
+        .and_then(|it| it.policies.first()?.typed_extension_config.as_ref());
+    let balanced = policy
+        .and_then(|policy| policy.name.rsplit('.').next())
+        .unwrap_or(cluster.lb_policy().as_str_name());
     let balanced = balanced.to_lowercase().replace('_', " ");
     let known = cluster.load_assignment.as_ref().map(of_endpoints).unwrap_or_default();
     let mut leads_to: Vec<String> = known.into_iter().flat_map(|part| part.leads_to).collect();
     leads_to.dedup();
-    ResourcePart { what: format!("{found}, {balanced}"), leads_to, ..ResourcePart::default() }
+    ResourcePart {
+        what: format!("{found}, {balanced}"),
+        leads_to,
+        ..ResourcePart::default()
+    }
 }
 
 fn of_endpoints(assignment: &ClusterLoadAssignment) -> Vec<ResourcePart> {
@@ -161,7 +204,10 @@ fn of_endpoints(assignment: &ClusterLoadAssignment) -> Vec<ResourcePart> {
             Some(port) => format!("{object}:{port}"),
             None => object.to_string(),
         });
-        locality.lb_endpoints.iter().map(move |endpoint| (named.clone(), endpoint))
+        locality
+            .lb_endpoints
+            .iter()
+            .map(move |endpoint| (named.clone(), endpoint))
     });
     let part = |(named, endpoint): (Option<String>, &_)| {
         let endpoint: &envoy_types::pb::envoy::config::endpoint::v3::LbEndpoint = endpoint;
@@ -171,7 +217,11 @@ fn of_endpoints(assignment: &ClusterLoadAssignment) -> Vec<ResourcePart> {
             _ => " not ready",
         };
         let what = format!("{}{health}", address(endpoint).unwrap_or_default());
-        ResourcePart { what, leads_to: named.into_iter().collect(), ..ResourcePart::default() }
+        ResourcePart {
+            what,
+            leads_to: named.into_iter().collect(),
+            ..ResourcePart::default()
+        }
     };
     localities.map(part).collect()
 }
@@ -187,12 +237,23 @@ fn of_secret(secret: &Secret) -> Vec<ResourcePart> {
     let shown = if what == LEAF_CERTIFICATE { 1 } else { usize::MAX };
     let certificates: Vec<Certificate> = source.into_iter().flat_map(certificates).take(shown).collect();
     if certificates.is_empty() {
-        return vec![ResourcePart { what: what.to_owned(), ..ResourcePart::default() }];
+        return vec![ResourcePart {
+            what: what.to_owned(),
+            ..ResourcePart::default()
+        }];
     }
     let part = |certificate: Certificate| {
         let names = certificate.names.join(",");
-        let what = if names.is_empty() { what.to_owned() } else { format!("{what}{BEFORE_NAMES}{names}") };
-        ResourcePart { what, certificate: Some(certificate), ..ResourcePart::default() }
+        let what = if names.is_empty() {
+            what.to_owned()
+        } else {
+            format!("{what}{BEFORE_NAMES}{names}")
+        };
+        ResourcePart {
+            what,
+            certificate: Some(certificate),
+            ..ResourcePart::default()
+        }
     };
     certificates.into_iter().map(part).collect()
 }
@@ -219,19 +280,33 @@ mod tests {
         let key = KeyPair::generate().unwrap();
         let params = CertificateParams::new(vec!["shop.example.com".to_owned()]).unwrap();
         let certificate = params.self_signed(&key).unwrap();
-        let inline =
-            |text: String| Some(DataSource { specifier: Some(Specifier::InlineString(text)), ..DataSource::default() });
+        let inline = |text: String| {
+            Some(DataSource {
+                specifier: Some(Specifier::InlineString(text)),
+                ..DataSource::default()
+            })
+        };
         let pair = TlsCertificate {
             certificate_chain: inline(certificate.pem()),
             private_key: inline(key.serialize_pem()),
             ..TlsCertificate::default()
         };
-        let secret = Secret { name: "infra/cert".to_owned(), r#type: Some(Type::TlsCertificate(pair)) };
+        let secret = Secret {
+            name: "infra/cert".to_owned(),
+            r#type: Some(Type::TlsCertificate(pair)),
+        };
         let (outcome, sources) = (PipelineOutput::default(), Sources::default());
         let resource = Resource::new("infra/cert", secret.encode_to_vec());
-        let parts = parts(&ExplainContext::new(&outcome, &sources, None), ResourceType::Secret, &resource);
+        let parts = parts(
+            &ExplainContext::new(&outcome, &sources, None),
+            ResourceType::Secret,
+            &resource,
+        );
         let details = parts[0].certificate.as_ref().unwrap();
-        assert_eq!((details.names.as_slice(), details.fingerprint.len()), (&["shop.example.com".to_owned()][..], 95));
+        assert_eq!(
+            (details.names.as_slice(), details.fingerprint.len()),
+            (&["shop.example.com".to_owned()][..], 95)
+        );
         assert!(!serde_json::to_string(&parts).unwrap().contains("PRIVATE"));
     }
 }

@@ -128,7 +128,13 @@ impl ResourceList {
         unknown.sort();
         unknown.dedup();
         let (api_version, kind) = (API_VERSION.to_owned(), "ResourceList".to_owned());
-        Self { api_version, kind, items, unknown, hidden: Vec::new() }
+        Self {
+            api_version,
+            kind,
+            items,
+            unknown,
+            hidden: Vec::new(),
+        }
     }
 }
 
@@ -171,7 +177,11 @@ pub fn compare_with_proxies(
             item.updated = item.updated.into_iter().chain(proxy_resource.updated).min();
         }
         for resource in table.of(kind).iter().filter(|resource| !seen.contains(&*resource.name)) {
-            let key = (resource.name.to_string(), ResourceState::Missing, resource.version_info());
+            let key = (
+                resource.name.to_string(),
+                ResourceState::Missing,
+                resource.version_info(),
+            );
             let missing = || ResourceItem {
                 state: Some(ResourceState::Missing),
                 parts: parts(context, kind, resource),
@@ -191,8 +201,16 @@ fn compare_resource(
     kind: ResourceType,
     proxy_resource: &ProxyResource,
 ) -> ResourceItem {
-    let ProxyResource { name, version, updated, warming, error, as_served, content, parts: reported_parts } =
-        proxy_resource;
+    let ProxyResource {
+        name,
+        version,
+        updated,
+        warming,
+        error,
+        as_served,
+        content,
+        parts: reported_parts,
+    } = proxy_resource;
     let wanted = table.of(kind).get(name);
     let mut differences = Vec::new();
     let state = match (wanted, content) {
@@ -209,11 +227,19 @@ fn compare_resource(
         }
         (Some(wanted), Some(actual)) => {
             differences = differing_fields(kind, wanted, actual);
-            if differences.is_empty() { ResourceState::Current } else { ResourceState::Differs }
+            if differences.is_empty() {
+                ResourceState::Current
+            } else {
+                ResourceState::Differs
+            }
         }
         (Some(wanted), None) if kind == ResourceType::Endpoints => {
             differences = differing_parts(&parts(context, kind, wanted), reported_parts);
-            if differences.is_empty() { ResourceState::Current } else { ResourceState::Differs }
+            if differences.is_empty() {
+                ResourceState::Current
+            } else {
+                ResourceState::Differs
+            }
         }
         (Some(_), None) => {
             if *as_served {
@@ -266,10 +292,17 @@ fn item_without_contents(context: &ExplainContext<'_>, ir_key: &str, kind: Resou
 /// The object that needs a cluster that isn't named after one: a policy, a shared backend, or else the fleet's Gateway.
 fn cluster_owner(context: &ExplainContext<'_>, ir_key: &str, cluster: &str) -> Option<ReportedObject> {
     let uses = |(key, name): &(std::sync::Arc<str>, String)| **key == *ir_key && name == cluster;
-    let policy =
-        of_policies(context).iter().find(|(_, clusters)| clusters.iter().any(uses)).map(|(policy, _)| policy.clone());
+    let policy = of_policies(context)
+        .iter()
+        .find(|(_, clusters)| clusters.iter().any(uses))
+        .map(|(policy, _)| policy.clone());
     policy
-        .or_else(|| localities(context.table(ir_key).ok()?, cluster).into_iter().next().map(|it| it.object))
+        .or_else(|| {
+            localities(context.table(ir_key).ok()?, cluster)
+                .into_iter()
+                .next()
+                .map(|it| it.object)
+        })
         .or_else(|| gateway_of_listener(context, &format!("{ir_key}/")))
 }
 
@@ -279,7 +312,12 @@ fn gateway_of_listener(context: &ExplainContext<'_>, name: &str) -> Option<Repor
     let key = ObjectKey::new(steps.next()?, steps.next()?);
     // A listener name must follow.
     steps.next()?;
-    context.outcome.resources.gateways().get(&key).map(|_| context.subject("Gateway", &key))
+    context
+        .outcome
+        .resources
+        .gateways()
+        .get(&key)
+        .map(|_| context.subject("Gateway", &key))
 }
 
 /// The fields in which two resources differ, ignoring differences in encoding.
@@ -292,7 +330,10 @@ fn differing_fields(kind: ResourceType, wanted: &Resource, actual: &Resource) ->
     let (mut wanted, actual) = (fields(wanted), fields(actual));
     // Fields that Envoy redacts can't be compared, and our value isn't shown either.
     for (path, value) in &mut wanted {
-        if let Some(kept) = actual.get(path).filter(|actual| ENVOY_REDACTION_MARKERS.contains(&actual.as_str())) {
+        if let Some(kept) = actual
+            .get(path)
+            .filter(|actual| ENVOY_REDACTION_MARKERS.contains(&actual.as_str()))
+        {
             value.clone_from(kept);
         }
     }
@@ -301,9 +342,13 @@ fn differing_fields(kind: ResourceType, wanted: &Resource, actual: &Resource) ->
 
 fn differing_parts(wanted: &[ResourcePart], actual: &[ResourcePart]) -> Vec<Difference> {
     let addresses = |parts: &[ResourcePart]| {
-        let words = parts.iter().map(|part| part.what.split_once(' ').unwrap_or((&part.what, "")));
+        let words = parts
+            .iter()
+            .map(|part| part.what.split_once(' ').unwrap_or((&part.what, "")));
         // Health check results aren't part of the served configuration.
-        words.map(|(address, _)| (address.to_owned(), "there".to_owned())).collect()
+        words
+            .map(|(address, _)| (address.to_owned(), "there".to_owned()))
+            .collect()
     };
     diff_leaves(&addresses(wanted), &addresses(actual))
 }
@@ -311,21 +356,28 @@ fn differing_parts(wanted: &[ResourcePart], actual: &[ResourcePart]) -> Vec<Diff
 fn differing_certificates(wanted: &[ResourcePart], actual: &[ResourcePart]) -> Vec<Difference> {
     let fingerprints = |parts: &[ResourcePart]| {
         let certificates = parts.iter().filter_map(|part| part.certificate.as_ref()).enumerate();
-        certificates.map(|(index, it)| (format!("certificates[{index}].fingerprint"), it.fingerprint.clone())).collect()
+        certificates
+            .map(|(index, it)| (format!("certificates[{index}].fingerprint"), it.fingerprint.clone()))
+            .collect()
     };
     diff_leaves(&fingerprints(wanted), &fingerprints(actual))
 }
 
 fn diff_leaves(wanted: &BTreeMap<String, String>, actual: &BTreeMap<String, String>) -> Vec<Difference> {
-    let mut paths: Vec<&String> =
-        wanted.keys().chain(actual.keys().filter(|path| !wanted.contains_key(*path))).collect();
+    let mut paths: Vec<&String> = wanted
+        .keys()
+        .chain(actual.keys().filter(|path| !wanted.contains_key(*path)))
+        .collect();
     paths.sort();
     let value = |leaves: &BTreeMap<String, String>, path| leaves.get(path).cloned().unwrap_or_default();
-    let differences = paths.into_iter().filter(|path| wanted.get(*path) != actual.get(*path)).map(|path| Difference {
-        path: path.clone(),
-        intended: value(wanted, path),
-        actual: value(actual, path),
-    });
+    let differences = paths
+        .into_iter()
+        .filter(|path| wanted.get(*path) != actual.get(*path))
+        .map(|path| Difference {
+            path: path.clone(),
+            intended: value(wanted, path),
+            actual: value(actual, path),
+        });
     differences.take(MAX_DIFFERENCES).collect()
 }
 
@@ -340,7 +392,12 @@ pub fn leaves(document: &Value) -> BTreeMap<String, String> {
                 open.extend(fields.iter().map(|(name, value)| (format!("{path}{dot}{name}"), value)));
             }
             Value::Array(items) if !items.is_empty() => {
-                open.extend(items.iter().enumerate().map(|(index, item)| (format!("{path}[{index}]"), item)));
+                open.extend(
+                    items
+                        .iter()
+                        .enumerate()
+                        .map(|(index, item)| (format!("{path}[{index}]"), item)),
+                );
             }
             Value::String(text) => drop(found.insert(path, text.clone())),
             other => drop(found.insert(path, other.to_string())),
@@ -361,14 +418,24 @@ mod tests {
     use gateway_pipeline::PipelineOutput;
 
     fn cluster(name: &str, stat_name: &str) -> Resource {
-        let cluster = Cluster { name: name.to_owned(), alt_stat_name: stat_name.to_owned(), ..Cluster::default() };
+        let cluster = Cluster {
+            name: name.to_owned(),
+            alt_stat_name: stat_name.to_owned(),
+            ..Cluster::default()
+        };
         Resource::new(name, cluster.encode_to_vec())
     }
 
     fn proxy_resource_of(resource: &Resource, content: bool) -> ProxyResource {
         let (as_served, content) = (!content, content.then(|| resource.clone()));
         let (name, version) = (resource.name.to_string(), resource.version_info());
-        ProxyResource { name, version, as_served, content, ..ProxyResource::default() }
+        ProxyResource {
+            name,
+            version,
+            as_served,
+            content,
+            ..ProxyResource::default()
+        }
     }
 
     #[test]
@@ -403,12 +470,24 @@ mod tests {
             ResourceType::Cluster,
             &has,
         );
-        let lines: Vec<String> =
-            list.iter().map(|it| format!("{} {:?} {}", it.name, it.state.unwrap(), it.proxies.join(","))).collect();
-        let want =
-            ["a Current one,two", "b Differs one", "b Current two", "c Missing one", "c Current two", "x Left one"];
+        let lines: Vec<String> = list
+            .iter()
+            .map(|it| format!("{} {:?} {}", it.name, it.state.unwrap(), it.proxies.join(",")))
+            .collect();
+        let want = [
+            "a Current one,two",
+            "b Differs one",
+            "b Current two",
+            "c Missing one",
+            "c Current two",
+            "x Left one",
+        ];
         assert_eq!(lines, want);
-        let older = Difference { path: "altStatName".to_owned(), intended: String::new(), actual: "older".to_owned() };
+        let older = Difference {
+            path: "altStatName".to_owned(),
+            intended: String::new(),
+            actual: "older".to_owned(),
+        };
         assert_eq!(list[1].differences, [older]);
     }
 }

@@ -42,18 +42,32 @@ impl ClusterStatNames {
     pub fn of(table: &XdsResources) -> Self {
         let mut names = Self::default();
         for resource in table.of(ResourceType::Cluster).iter() {
-            let other = Cluster::decode(resource.body.as_ref()).map(|it| it.alt_stat_name).unwrap_or_default();
+            let other = Cluster::decode(resource.body.as_ref())
+                .map(|it| it.alt_stat_name)
+                .unwrap_or_default();
             names.chosen |= !other.is_empty();
-            let name = if other.is_empty() { resource.name.to_string() } else { other };
+            let name = if other.is_empty() {
+                resource.name.to_string()
+            } else {
+                other
+            };
             // Envoy replaces colons in stat names.
-            names.clusters.entry(name.replace(':', "_")).or_default().push(Arc::clone(&resource.name));
+            names
+                .clusters
+                .entry(name.replace(':', "_"))
+                .or_default()
+                .push(Arc::clone(&resource.name));
         }
         names
     }
 
     /// The clusters whose statistics in `stats` are ambiguous, because several backends share them.
     pub fn shared(&self, table: &XdsResources, stats: &EnvoyStats) -> BTreeSet<String> {
-        let used = stats.requests.keys().chain(stats.connections.keys()).filter_map(|name| self.clusters.get(name));
+        let used = stats
+            .requests
+            .keys()
+            .chain(stats.connections.keys())
+            .filter_map(|name| self.clusters.get(name));
         let several = used.filter(|clusters| {
             let by_region = backends(table, clusters);
             by_region.values().collect::<BTreeSet<_>>().len() > 1
@@ -69,7 +83,13 @@ impl ClusterStatNames {
         table: &XdsResources,
         stats: &EnvoyStats,
     ) -> Vec<Series> {
-        let EnvoyStats { requests, connections, datagrams, listeners, regions } = stats;
+        let EnvoyStats {
+            requests,
+            connections,
+            datagrams,
+            listeners,
+            regions,
+        } = stats;
         let mut found: BTreeMap<(TrafficPoint, Option<ReportedObject>), Counts> = BTreeMap::new();
         let mut add = |place: TrafficPoint, route: Option<ReportedObject>, counts: &Counts| {
             found.entry((place, route)).or_default().add(counts);
@@ -79,19 +99,38 @@ impl ClusterStatNames {
                 add(place, None, counts);
             }
         }
-        let units = [(Unit::Requests, requests), (Unit::Connections, connections), (Unit::Datagrams, datagrams)];
-        let all = units.iter().flat_map(|(unit, stats)| stats.iter().map(move |(name, counts)| (unit, name, counts)));
+        let units = [
+            (Unit::Requests, requests),
+            (Unit::Connections, connections),
+            (Unit::Datagrams, datagrams),
+        ];
+        let all = units
+            .iter()
+            .flat_map(|(unit, stats)| stats.iter().map(move |(name, counts)| (unit, name, counts)));
         for (unit, name, counts) in all {
-            let Some(clusters) = self.clusters.get(name) else { continue };
+            let Some(clusters) = self.clusters.get(name) else {
+                continue;
+            };
             let routes: BTreeSet<Option<ReportedObject>> =
                 clusters.iter().map(|name| route_of_cluster(context, name)).collect();
-            let route = if routes.len() == 1 { routes.into_iter().next().flatten() } else { None };
+            let route = if routes.len() == 1 {
+                routes.into_iter().next().flatten()
+            } else {
+                None
+            };
             // Use only the Route's own unit: the connections that carry requests are counted too.
             if *unit != route.as_ref().map_or(Unit::Requests, Unit::of) {
                 continue;
             }
             if let Some(route) = &route {
-                add(TrafficPoint { object: route.clone(), port: None }, None, counts);
+                add(
+                    TrafficPoint {
+                        object: route.clone(),
+                        port: None,
+                    },
+                    None,
+                    counts,
+                );
             }
             let by_region = backends(table, clusters);
             let places: BTreeSet<&TrafficPoint> = by_region.values().collect();
@@ -107,23 +146,36 @@ impl ClusterStatNames {
                 }
             }
         }
-        found.into_iter().map(|((place, route), counts)| Series { place, route, counts }).collect()
+        found
+            .into_iter()
+            .map(|((place, route), counts)| Series { place, route, counts })
+            .collect()
     }
 }
 
 /// The Route that a cluster is named after, without its generation, since counters continue across edits.
 fn route_of_cluster(context: &ExplainContext<'_>, cluster: &str) -> Option<ReportedObject> {
     let (object, _) = source_object(context, cluster)?;
-    Some(ReportedObject { generation: None, origin: None, ..object }).filter(|object| object.kind.ends_with("Route"))
+    Some(ReportedObject {
+        generation: None,
+        origin: None,
+        ..object
+    })
+    .filter(|object| object.kind.ends_with("Route"))
 }
 
 /// The backends of `clusters`, by cluster and region.
 pub fn backends(table: &XdsResources, clusters: &[Arc<str>]) -> BTreeMap<(Arc<str>, String), TrafficPoint> {
     let of = |name: &Arc<str>| {
         let name = Arc::clone(name);
-        localities(table, &name).into_iter().map(move |Locality { region, object, port, endpoints: _ }| {
-            ((Arc::clone(&name), region), TrafficPoint { object, port })
-        })
+        localities(table, &name).into_iter().map(
+            move |Locality {
+                      region,
+                      object,
+                      port,
+                      endpoints: _,
+                  }| { ((Arc::clone(&name), region), TrafficPoint { object, port }) },
+        )
     };
     clusters.iter().flat_map(of).collect()
 }
@@ -141,17 +193,19 @@ fn gateway_ports(context: &ExplainContext<'_>, ir_key: &str, name: &str) -> BTre
         name == format!("{scheme}-{port}") || name == format!("{scheme}-{external}")
     });
     let matching: BTreeSet<&str> = matching.map(|listener| listener.core.name.as_str()).collect();
-    let listeners = fleet.gateways.iter().flat_map(|gateway| gateway.listeners.iter().map(move |it| (gateway, it)));
-    let places =
-        listeners.filter(|(_, listener)| matching.contains(&*listener.ir_name)).map(|(gateway_context, listener)| {
-            TrafficPoint {
-                object: ReportedObject {
-                    generation: None,
-                    origin: None,
-                    ..context.subject("Gateway", &gateway_context.gateway.key())
-                },
-                port: Some(listener.listener.port.to_string()),
-            }
+    let listeners = fleet
+        .gateways
+        .iter()
+        .flat_map(|gateway| gateway.listeners.iter().map(move |it| (gateway, it)));
+    let places = listeners
+        .filter(|(_, listener)| matching.contains(&*listener.ir_name))
+        .map(|(gateway_context, listener)| TrafficPoint {
+            object: ReportedObject {
+                generation: None,
+                origin: None,
+                ..context.subject("Gateway", &gateway_context.gateway.key())
+            },
+            port: Some(listener.listener.port.to_string()),
         });
     places.collect()
 }
@@ -198,7 +252,10 @@ endpoints: [{{addresses: [{address}], conditions: {{ready: true}}}}]
     }
 
     fn counts(total: u64) -> Counts {
-        Counts { total, ..Counts::default() }
+        Counts {
+            total,
+            ..Counts::default()
+        }
     }
 
     #[test]
@@ -211,18 +268,33 @@ endpoints: [{{addresses: [{address}], conditions: {{ready: true}}}}]
             requests: [(both.to_owned(), counts(10)), (one.to_owned(), counts(5))].into(),
             // The connections that carry these requests are ignored.
             connections: [(both.to_owned(), counts(4))].into(),
-            listeners: [("http-10080".to_owned(), counts(17)), ("https-10080".to_owned(), counts(99))].into(),
+            listeners: [
+                ("http-10080".to_owned(), counts(17)),
+                ("https-10080".to_owned(), counts(99)),
+            ]
+            .into(),
             ..EnvoyStats::default()
         };
         let names = ClusterStatNames::of(table);
         assert!(!names.chosen);
         // A cluster with two backends needs the statistics of its endpoints.
         assert_eq!(names.shared(table, &stats), [both.to_owned()].into());
-        let regions = [(format!("{both}/backend/0"), counts(7)), (format!("{both}/backend/1"), counts(3))];
+        let regions = [
+            (format!("{both}/backend/0"), counts(7)),
+            (format!("{both}/backend/1"), counts(3)),
+        ];
         stats.regions = [(both.to_owned(), regions.into())].into();
         let sources = Sources::default();
-        let series = names.series(&ExplainContext::new(&outcome, &sources, None), "shop/edge", table, &stats);
-        let lines: Vec<String> = series.iter().map(|it| format!("{} {}", it.place, it.counts.total)).collect();
+        let series = names.series(
+            &ExplainContext::new(&outcome, &sources, None),
+            "shop/edge",
+            table,
+            &stats,
+        );
+        let lines: Vec<String> = series
+            .iter()
+            .map(|it| format!("{} {}", it.place, it.counts.total))
+            .collect();
         let want = [
             "Gateway shop/edge:80 17",
             "HTTPRoute shop/checkout 15",

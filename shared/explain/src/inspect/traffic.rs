@@ -77,7 +77,12 @@ pub struct Counts {
 impl Counts {
     /// Adds the counters of `other`.
     pub fn add(&mut self, other: &Self) {
-        let Self { total, refused, failed, times } = other;
+        let Self {
+            total,
+            refused,
+            failed,
+            times,
+        } = other;
         self.total = self.total.saturating_add(*total);
         self.refused = self.refused.saturating_add(*refused);
         self.failed = self.failed.saturating_add(*failed);
@@ -224,24 +229,40 @@ impl Traffic {
         let mut milliseconds = 0;
         let mut unknown = Vec::new();
         for proxy in &later.proxies {
-            let before = earlier.proxies.iter().find(|it| it.proxy == proxy.proxy && it.unknown.is_none());
+            let before = earlier
+                .proxies
+                .iter()
+                .find(|it| it.proxy == proxy.proxy && it.unknown.is_none());
             let why = match (&proxy.unknown, before) {
                 (Some(why), _) => Some(why.clone()),
                 (None, None) => Some("no earlier sample yet".to_owned()),
                 (None, Some(_)) => None,
             };
             if let Some(why) = why {
-                unknown.push(UnresponsiveProxy { proxy: proxy.proxy.clone(), why });
+                unknown.push(UnresponsiveProxy {
+                    proxy: proxy.proxy.clone(),
+                    why,
+                });
                 continue;
             }
             let Some(before) = before else { continue };
             milliseconds = milliseconds.max(proxy.at.saturating_sub(before.at));
-            let before: BTreeMap<_, _> = before.series.iter().map(|it| ((&it.place, &it.route), &it.counts)).collect();
+            let before: BTreeMap<_, _> = before
+                .series
+                .iter()
+                .map(|it| ((&it.place, &it.route), &it.counts))
+                .collect();
             for Series { place, route, counts } in &proxy.series {
                 // A series missing from the earlier sample had no traffic yet.
-                let counts = before.get(&(place, route)).map_or_else(|| counts.clone(), |before| counts.since(before));
+                let counts = before
+                    .get(&(place, route))
+                    .map_or_else(|| counts.clone(), |before| counts.since(before));
                 let unit = Unit::of(route.as_ref().unwrap_or(&place.object));
-                places.entry(place).or_insert_with(|| (unit, Counts::default())).1.add(&counts);
+                places
+                    .entry(place)
+                    .or_insert_with(|| (unit, Counts::default()))
+                    .1
+                    .add(&counts);
             }
         }
         let mut traffic = Self {
@@ -268,22 +289,47 @@ impl Traffic {
     pub fn add_states(&mut self, rows: &[StatusRow]) {
         let identity = |it: &ReportedObject| (it.kind.clone(), it.namespace.clone(), it.name.clone());
         let mut worst: BTreeMap<_, &StatusRow> = BTreeMap::new();
-        for row in rows.iter().filter(|row| row.object.kind == "Gateway" || row.object.kind.ends_with("Route")) {
+        for row in rows
+            .iter()
+            .filter(|row| row.object.kind == "Gateway" || row.object.kind.ends_with("Route"))
+        {
             let known = worst.entry(identity(&row.object)).or_insert(row);
             *known = std::cmp::min_by_key(*known, row, |it| it.state);
         }
         let counted: BTreeSet<_> = self.flows().map(|flow| identity(&flow.place.object)).collect();
         let has_problem = |row: &StatusRow| row.layer == Some(LayerName::Warming) && row.state <= ObjectState::Warning;
-        for (_, row) in worst.iter().filter(|(object, row)| !counted.contains(*object) && has_problem(row)) {
-            let place = TrafficPoint { object: ReportedObject { generation: None, ..row.object.clone() }, port: None };
-            let flows = if row.object.kind == "Gateway" { &mut self.gateways } else { &mut self.routes };
-            flows.push(Flow::new(place, Unit::of(&row.object), &Counts::default(), self.milliseconds));
+        for (_, row) in worst
+            .iter()
+            .filter(|(object, row)| !counted.contains(*object) && has_problem(row))
+        {
+            let place = TrafficPoint {
+                object: ReportedObject {
+                    generation: None,
+                    ..row.object.clone()
+                },
+                port: None,
+            };
+            let flows = if row.object.kind == "Gateway" {
+                &mut self.gateways
+            } else {
+                &mut self.routes
+            };
+            flows.push(Flow::new(
+                place,
+                Unit::of(&row.object),
+                &Counts::default(),
+                self.milliseconds,
+            ));
         }
         for flow in self.gateways.iter_mut().chain(&mut self.routes) {
-            let Some(row) = worst.get(&identity(&flow.place.object)) else { continue };
+            let Some(row) = worst.get(&identity(&flow.place.object)) else {
+                continue;
+            };
             let code = row.code.as_ref().map(|code| format!(" ({code})")).unwrap_or_default();
-            (flow.state, flow.why) =
-                (Some(row.state), (row.state <= ObjectState::Unknown).then(|| format!("{}{code}", row.why)));
+            (flow.state, flow.why) = (
+                Some(row.state),
+                (row.state <= ObjectState::Unknown).then(|| format!("{}{code}", row.why)),
+            );
         }
     }
 
@@ -326,7 +372,11 @@ impl std::fmt::Display for TrafficPoint {
 /// Formats a share as `2.1 %`; one below a tenth of a percent is shown as `< 0.1 %`, not as zero.
 pub fn share(part: u64, whole: u64) -> String {
     let permille = part.saturating_mul(1000) / whole.max(part).max(1);
-    if permille == 0 { "< 0.1 %".to_owned() } else { format!("{}.{} %", permille / 10, permille % 10) }
+    if permille == 0 {
+        "< 0.1 %".to_owned()
+    } else {
+        format!("{}.{} %", permille / 10, permille % 10)
+    }
 }
 
 #[cfg(test)]
@@ -344,16 +394,36 @@ mod tests {
     }
 
     fn series(total: u64, failed: u64, times: &[(u64, u64)]) -> Series {
-        let counts = Counts { total, refused: 0, failed, times: times.iter().copied().collect() };
-        Series { place: TrafficPoint { object: subject("HTTPRoute", "cart"), port: None }, route: None, counts }
+        let counts = Counts {
+            total,
+            refused: 0,
+            failed,
+            times: times.iter().copied().collect(),
+        };
+        Series {
+            place: TrafficPoint {
+                object: subject("HTTPRoute", "cart"),
+                port: None,
+            },
+            route: None,
+            counts,
+        }
     }
 
     fn proxy_sample(proxy: &str, at: u64, series: Vec<Series>) -> ProxySample {
-        ProxySample { proxy: proxy.to_owned(), at, unknown: None, series }
+        ProxySample {
+            proxy: proxy.to_owned(),
+            at,
+            unknown: None,
+            series,
+        }
     }
 
     fn sample(proxies: Vec<ProxySample>) -> Sample {
-        Sample { proxies, hidden: Vec::new() }
+        Sample {
+            proxies,
+            hidden: Vec::new(),
+        }
     }
 
     #[test]
@@ -377,8 +447,10 @@ mod tests {
 
     #[test]
     fn new_or_unresponsive_proxy_is_listed_as_unknown_and_not_counted() {
-        let silent =
-            ProxySample { unknown: Some("it didn't answer".to_owned()), ..proxy_sample("c", 6_000, Vec::new()) };
+        let silent = ProxySample {
+            unknown: Some("it didn't answer".to_owned()),
+            ..proxy_sample("c", 6_000, Vec::new())
+        };
         let later = sample(vec![proxy_sample("b", 6_000, vec![series(1_000, 0, &[])]), silent]);
         let traffic = Traffic::between(&sample(Vec::new()), &later);
         assert!(traffic.routes.is_empty());
@@ -389,7 +461,10 @@ mod tests {
     #[test]
     fn latency_percentiles_are_read_from_the_histogram() {
         let counts = series(100, 0, &[(1, 50), (10, 45), (900, 5)]).counts;
-        assert_eq!([50, 90, 99].map(|percent| counts.percentile(percent)), [Some(1), Some(10), Some(900)]);
+        assert_eq!(
+            [50, 90, 99].map(|percent| counts.percentile(percent)),
+            [Some(1), Some(10), Some(900)]
+        );
         assert_eq!(Counts::default().percentile(50), None);
     }
 }

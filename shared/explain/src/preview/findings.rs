@@ -21,14 +21,26 @@ pub(super) fn compare_findings(
     requests: &[RequestChange],
 ) -> Vec<PreviewFinding> {
     let (mut before, mut after) = (all_findings(current), all_findings(proposed));
-    for route in requests.iter().filter(|it| it.opens).filter_map(|it| it.after.route.clone()) {
+    for route in requests
+        .iter()
+        .filter(|it| it.opens)
+        .filter_map(|it| it.after.route.clone())
+    {
         let cause = "requests that require authentication or authorization will be allowed without it";
         let finding = LOSES_AUTHENTICATION.found(route, cause).fix(LOSES_AUTHENTICATION.fix);
         after.insert(finding_key(&finding), finding);
     }
     let of_after = after.into_iter().map(|(identity, finding)| {
-        let state = if before.remove(&identity).is_some() { FindingState::Unchanged } else { FindingState::New };
-        PreviewFinding { state, suppressed: annotation_suppression(proposed, &finding), finding }
+        let state = if before.remove(&identity).is_some() {
+            FindingState::Unchanged
+        } else {
+            FindingState::New
+        };
+        PreviewFinding {
+            state,
+            suppressed: annotation_suppression(proposed, &finding),
+            finding,
+        }
     });
     let mut judged: Vec<PreviewFinding> = of_after.collect();
     judged.extend(before.into_values().map(|finding| PreviewFinding {
@@ -45,7 +57,9 @@ fn all_findings(context: &ExplainContext<'_>) -> BTreeMap<FindingKey, Finding> {
     let objects = concern::objects(context, &Filter::default()).into_iter();
     // Faults of a referenced object are found through the objects that use it.
     let objects = objects.filter(|(kind, _)| !matches!(kind, ExplainKind::Used(_)));
-    let findings = objects.flat_map(|(kind, key)| layers(context, kind, &key)).flat_map(|layer| layer.findings);
+    let findings = objects
+        .flat_map(|(kind, key)| layers(context, kind, &key))
+        .flat_map(|layer| layer.findings);
     let of_interest = findings.filter(|finding| finding.severity != Severity::Info);
     // As in `status`, an object of another controller is no error.
     let of_interest = of_interest.filter(|finding| finding.code != FOREIGN_CLASS.code());
@@ -62,14 +76,36 @@ fn all_findings(context: &ExplainContext<'_>) -> BTreeMap<FindingKey, Finding> {
 }
 
 fn finding_key(finding: &Finding) -> FindingKey {
-    let Finding { code, severity: _, object, path, cause, evidence: _, fix: _, docs: _ } = finding;
-    (code.clone(), object.kind.clone(), object.key(), path.clone(), cause.clone())
+    let Finding {
+        code,
+        severity: _,
+        object,
+        path,
+        cause,
+        evidence: _,
+        fix: _,
+        docs: _,
+    } = finding;
+    (
+        code.clone(),
+        object.kind.clone(),
+        object.key(),
+        path.clone(),
+        cause.clone(),
+    )
 }
 
 /// Whether the object's annotation suppresses the finding.
 fn annotation_suppression(context: &ExplainContext<'_>, finding: &Finding) -> Option<Suppression> {
     let key = finding.object.object_key();
-    let codes = context.outcome.resources.metadata(&finding.object.kind, &key)?.annotations.get(SUPPRESS)?;
+    let codes = context
+        .outcome
+        .resources
+        .metadata(&finding.object.kind, &key)?
+        .annotations
+        .get(SUPPRESS)?;
     let mut codes = codes.split(',').map(str::trim);
-    codes.any(|code| code.eq_ignore_ascii_case(&finding.code)).then_some(Suppression::Annotation)
+    codes
+        .any(|code| code.eq_ignore_ascii_case(&finding.code))
+        .then_some(Suppression::Annotation)
 }

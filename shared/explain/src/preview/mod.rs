@@ -57,7 +57,11 @@ pub(crate) fn preview_from(
     nameable: &VisibleObjects,
     sources: &Sources,
 ) -> Preview {
-    let Overlay { resources, applied, mut assumed } = overlay::apply_manifests(before, objects);
+    let Overlay {
+        resources,
+        applied,
+        mut assumed,
+    } = overlay::apply_manifests(before, objects);
     let has_servers = !config.extension_servers.is_empty();
     if has_servers {
         assumed.push(WITHOUT_EXTENSION_SERVERS.to_owned());
@@ -98,7 +102,11 @@ pub fn with_assumed_fetches(outcome: &PipelineOutput, assumed: &mut Vec<String>)
     if unfetched.is_empty() {
         return None;
     }
-    assumed.extend(unfetched.iter().map(|url| format!("{url} responds when the agent fetches it")));
+    assumed.extend(
+        unfetched
+            .iter()
+            .map(|url| format!("{url} responds when the agent fetches it")),
+    );
     resources.set_externals(Arc::new(externals.clone().with_placeholders_for(wanted)));
     Some(resources)
 }

@@ -25,13 +25,21 @@ pub(super) struct Overlay {
 
 /// Applies `objects` on top of `before`. With duplicates the last one wins.
 pub(super) fn apply_manifests(before: &Resources, objects: &[AnyObject]) -> Overlay {
-    let last: BTreeMap<(ObjectKind, ObjectKey), &AnyObject> =
-        objects.iter().map(|object| ((object.row(), object.key()), object)).collect();
-    let mut overlay = Overlay { resources: before.clone(), applied: Vec::new(), assumed: Vec::new() };
+    let last: BTreeMap<(ObjectKind, ObjectKey), &AnyObject> = objects
+        .iter()
+        .map(|object| ((object.row(), object.key()), object))
+        .collect();
+    let mut overlay = Overlay {
+        resources: before.clone(),
+        applied: Vec::new(),
+        assumed: Vec::new(),
+    };
     for ((kind, key), object) in &last {
         let existing = before.get(object.kind(), key);
         let updated = stored_object(existing.as_ref(), object, before.now());
-        overlay.applied.push(describe_change(existing.as_ref(), &updated, *kind, key));
+        overlay
+            .applied
+            .push(describe_change(existing.as_ref(), &updated, *kind, key));
         overlay.resources.insert(updated);
     }
     let has_slices = last.keys().any(|(kind, _)| *kind == ObjectKind::EndpointSlice);
@@ -39,8 +47,12 @@ pub(super) fn apply_manifests(before: &Resources, objects: &[AnyObject]) -> Over
         let AnyObject::Service(service) = object else { continue };
         let is_new = before.services().get(key).is_none();
         if is_new && overlay.resources.slices_of(ServiceOwner::Service, key).is_empty() {
-            placeholder_endpoint_slice(service, key).into_iter().for_each(|slice| overlay.resources.insert(slice));
-            overlay.assumed.push(format!("the pods of the new Service {key} will be ready"));
+            placeholder_endpoint_slice(service, key)
+                .into_iter()
+                .for_each(|slice| overlay.resources.insert(slice));
+            overlay
+                .assumed
+                .push(format!("the pods of the new Service {key} will be ready"));
         }
     }
     overlay
@@ -49,7 +61,9 @@ pub(super) fn apply_manifests(before: &Resources, objects: &[AnyObject]) -> Over
 /// The object that a cluster stores when `written` is applied over the existing object `existing`.
 fn stored_object(existing: Option<&AnyObject>, written: &AnyObject, now: Option<Timestamp>) -> AnyObject {
     // All of these objects can be serialized and parsed again.
-    let Ok(Value::Object(mut object)) = written.manifest() else { return written.clone() };
+    let Ok(Value::Object(mut object)) = written.manifest() else {
+        return written.clone();
+    };
     match existing.and_then(|existing| existing.manifest().ok()) {
         Some(existing) => {
             let kept = |field: &str| existing.get(field).unwrap_or(&Value::Null);
@@ -69,7 +83,9 @@ fn stored_object(existing: Option<&AnyObject>, written: &AnyObject, now: Option<
             let metadata = object.get_mut("metadata").and_then(Value::as_object_mut);
             if let (Some(metadata), Some(now)) = (metadata, now) {
                 // The oldest object wins a conflict, and a new object is the youngest.
-                metadata.entry("creationTimestamp").or_insert_with(|| now.to_string().into());
+                metadata
+                    .entry("creationTimestamp")
+                    .or_insert_with(|| now.to_string().into());
             }
         }
     }
@@ -82,8 +98,9 @@ fn merge_keeping_omitted(existing: &Value, written: &Value) -> Value {
         (Value::Object(existing), Value::Object(written)) => {
             let mut all: Map<String, Value> = existing.clone();
             for (name, value) in written {
-                let value =
-                    existing.get(name).map_or_else(|| value.clone(), |existing| merge_keeping_omitted(existing, value));
+                let value = existing
+                    .get(name)
+                    .map_or_else(|| value.clone(), |existing| merge_keeping_omitted(existing, value));
                 all.insert(name.clone(), value);
             }
             Value::Object(all)
@@ -121,28 +138,49 @@ pub(super) fn describe_change(
         origin: None,
     };
     let Some(existing) = existing else {
-        return AppliedObject { object, change: ChangeKind::Created, fields: Vec::new() };
+        return AppliedObject {
+            object,
+            change: ChangeKind::Created,
+            fields: Vec::new(),
+        };
     };
     let fields = match (existing, updated) {
         (AnyObject::Secret(existing), AnyObject::Secret(updated)) => changed_secret_keys(existing, updated),
         _ => changed_fields(existing, updated),
     };
-    let change = if fields.is_empty() { ChangeKind::Unchanged } else { ChangeKind::Changed };
+    let change = if fields.is_empty() {
+        ChangeKind::Unchanged
+    } else {
+        ChangeKind::Changed
+    };
     AppliedObject { object, change, fields }
 }
 
 fn changed_fields(existing: &AnyObject, updated: &AnyObject) -> Vec<FieldChange> {
-    let (existing, updated) = (existing.manifest().unwrap_or_default(), updated.manifest().unwrap_or_default());
+    let (existing, updated) = (
+        existing.manifest().unwrap_or_default(),
+        updated.manifest().unwrap_or_default(),
+    );
     let changes = changes::changes(&existing, &updated).into_iter();
     // The agent drops the values of unused ConfigMaps.
     let is_forgotten =
         |change: &changes::FieldChange| change.path.starts_with("data.") && change.before.as_deref() == Some("");
-    changes.filter(|change| !is_forgotten(change)).map(FieldChange::from).collect()
+    changes
+        .filter(|change| !is_forgotten(change))
+        .map(FieldChange::from)
+        .collect()
 }
 
 /// The keys whose values differ; the values are never shown.
 fn changed_secret_keys(existing: &Secret, updated: &Secret) -> Vec<FieldChange> {
-    let keys = |secret: &Secret| secret.data.keys().chain(secret.string_data.keys()).cloned().collect::<Vec<_>>();
+    let keys = |secret: &Secret| {
+        secret
+            .data
+            .keys()
+            .chain(secret.string_data.keys())
+            .cloned()
+            .collect::<Vec<_>>()
+    };
     let mut all = [keys(existing), keys(updated)].concat();
     all.sort_unstable();
     all.dedup();
@@ -150,13 +188,21 @@ fn changed_secret_keys(existing: &Secret, updated: &Secret) -> Vec<FieldChange> 
     let shown = |value: Option<&[u8]>| value.map(|_| "a value".to_owned());
     let field = |key: String| {
         let after = updated.value(&key).map(|_| "another value".to_owned());
-        FieldChange { path: format!("data.{key}"), before: shown(existing.value(&key)), after }
+        FieldChange {
+            path: format!("data.{key}"),
+            before: shown(existing.value(&key)),
+            after,
+        }
     };
     differing.map(field).collect()
 }
 
 impl From<changes::FieldChange> for FieldChange {
-    fn from(changes::FieldChange { path, before, after, .. }: changes::FieldChange) -> Self {
+    fn from(
+        changes::FieldChange {
+            path, before, after, ..
+        }: changes::FieldChange,
+    ) -> Self {
         Self { path, before, after }
     }
 }
@@ -169,7 +215,10 @@ mod tests {
 
     #[test]
     fn reordered_service_ports_keep_their_fields_by_port_number() {
-        let (plain, grpc) = (json!({"port": 80, "protocol": "TCP"}), json!({"port": 81, "appProtocol": "grpc"}));
+        let (plain, grpc) = (
+            json!({"port": 80, "protocol": "TCP"}),
+            json!({"port": 81, "appProtocol": "grpc"}),
+        );
         let swapped = merge_keeping_omitted(&json!([plain, grpc]), &json!([{"port": 81}, {"port": 80}]));
         assert_eq!(swapped, json!([grpc, plain]));
     }

@@ -246,7 +246,9 @@ pub struct PreviewOutcome {
 pub(super) fn sort(findings: &mut [PreviewFinding]) {
     findings.sort_by(|a, b| {
         let rank = |it: &PreviewFinding| (it.state, it.finding.severity);
-        rank(a).cmp(&rank(b)).then_with(|| a.finding.object.cmp(&b.finding.object))
+        rank(a)
+            .cmp(&rank(b))
+            .then_with(|| a.finding.object.cmp(&b.finding.object))
     });
 }
 
@@ -285,7 +287,13 @@ impl Preview {
         all.not_checked = merged_lines(&previews, |it| &it.not_checked);
         for (name, preview) in previews {
             for found in preview.findings {
-                let Finding { code, object, path, cause, .. } = &found.finding;
+                let Finding {
+                    code,
+                    object,
+                    path,
+                    cause,
+                    ..
+                } = &found.finding;
                 let key = (found.state, code.clone(), object.clone(), path.clone(), cause.clone());
                 let place = *places.entry(key).or_insert(all.findings.len());
                 all.findings.extend((place == all.findings.len()).then_some(found));
@@ -307,8 +315,11 @@ impl Preview {
 
     /// Adds findings on the manifests themselves.
     pub fn add(&mut self, findings: Vec<Finding>) {
-        let judged =
-            findings.into_iter().map(|finding| PreviewFinding { state: FindingState::New, suppressed: None, finding });
+        let judged = findings.into_iter().map(|finding| PreviewFinding {
+            state: FindingState::New,
+            suppressed: None,
+            finding,
+        });
         self.findings.extend(judged);
         sort(&mut self.findings);
     }
@@ -335,10 +346,22 @@ impl Preview {
 /// The `lines` of all `previews`, each once. One that holds in some clusters only begins with their names.
 fn merged_lines(previews: &[(&str, Preview)], lines: impl Fn(&Preview) -> &Vec<String>) -> Vec<String> {
     let mut seen = BTreeSet::new();
-    let each = previews.iter().flat_map(|(_, it)| lines(it)).filter(|line| seen.insert(*line)).map(|line| {
-        let names: Vec<&str> = previews.iter().filter(|(_, it)| lines(it).contains(line)).map(|it| it.0).collect();
-        if names.len() == previews.len() { line.clone() } else { format!("in {}, {line}", list(names, "and")) }
-    });
+    let each = previews
+        .iter()
+        .flat_map(|(_, it)| lines(it))
+        .filter(|line| seen.insert(*line))
+        .map(|line| {
+            let names: Vec<&str> = previews
+                .iter()
+                .filter(|(_, it)| lines(it).contains(line))
+                .map(|it| it.0)
+                .collect();
+            if names.len() == previews.len() {
+                line.clone()
+            } else {
+                format!("in {}, {line}", list(names, "and"))
+            }
+        });
     each.collect()
 }
 

@@ -22,8 +22,14 @@ use crate::trace::request::Request;
 const MAX_TEST_REQUESTS: usize = 200;
 
 /// The filters that authenticate clients.
-const AUTHENTICATION_FILTERS: [&str; 6] =
-    ["api_key_auth", "basic_auth", "ext_authz", "external_auth", "jwt_authn", "oauth2"];
+const AUTHENTICATION_FILTERS: [&str; 6] = [
+    "api_key_auth",
+    "basic_auth",
+    "ext_authz",
+    "external_auth",
+    "jwt_authn",
+    "oauth2",
+];
 
 /// The requests whose response differs, and how many were skipped.
 pub(super) fn changes(current: &ExplainContext<'_>, proposed: &ExplainContext<'_>) -> (Vec<RequestChange>, usize) {
@@ -34,7 +40,9 @@ pub(super) fn changes(current: &ExplainContext<'_>, proposed: &ExplainContext<'_
     for (id, route) in &after.routes {
         let older = before.routes.get(id);
         if older.is_none_or(|older| !is_same(older, route)) {
-            older.into_iter().for_each(|older| test_requests.add_route(current, older));
+            older
+                .into_iter()
+                .for_each(|older| test_requests.add_route(current, older));
             test_requests.add_route(proposed, route);
         }
     }
@@ -58,7 +66,11 @@ pub(super) fn changes(current: &ExplainContext<'_>, proposed: &ExplainContext<'_
         .values()
         .filter(|route| is_on_changed(route))
         .for_each(|route| test_requests.add_route(proposed, route));
-    let TestRequests { requests, seen: _, untried } = test_requests;
+    let TestRequests {
+        requests,
+        seen: _,
+        untried,
+    } = test_requests;
     let tried = requests
         .into_iter()
         .filter_map(|(gateway, request, route)| trace_before_and_after(current, proposed, &gateway, request, route));
@@ -83,7 +95,15 @@ fn trace_before_and_after(
     };
     let opens = newer.sent.is_some() && (loses(&AUTHENTICATION_FILTERS) || loses(&["rbac"]));
     let (made_from, cluster) = (Some(route), String::new());
-    (before != after).then_some(RequestChange { request, made_from, gateway, cluster, before, after, opens })
+    (before != after).then_some(RequestChange {
+        request,
+        made_from,
+        gateway,
+        cluster,
+        before,
+        after,
+        opens,
+    })
 }
 
 impl PreviewOutcome {
@@ -92,7 +112,10 @@ impl PreviewOutcome {
         let winner = trace.winner();
         let route = winner.and_then(|route| route.object.clone()).map(|route| {
             // It is the same Route in every generation.
-            ReportedObject { generation: None, ..route }
+            ReportedObject {
+                generation: None,
+                ..route
+            }
         });
         let known = processing_steps(other);
         let differs = processing_steps(trace)
@@ -100,7 +123,13 @@ impl PreviewOutcome {
             .filter(|step| !known.contains(step) && !trace.answer.text.ends_with(step))
             .collect();
         let rule = winner.and_then(|route| route.rule);
-        Self { route, rule, answer: trace.answer.text.clone(), good: trace.succeeds(), differs }
+        Self {
+            route,
+            rule,
+            answer: trace.answer.text.clone(),
+            good: trace.succeeds(),
+            differs,
+        }
     }
 }
 
@@ -125,13 +154,21 @@ impl TestRequests {
     fn add_route(&mut self, context: &ExplainContext<'_>, route: &RouteFragment) {
         let subject = context.subject(route.kind.kind(), &route.key);
         for parent in &route.parents {
-            let ParentOutcome::Ours { gateway, .. } = &parent.outcome else { continue };
-            let Some(gateway_context) = context.outcome.translation.gateway(gateway) else { continue };
+            let ParentOutcome::Ours { gateway, .. } = &parent.outcome else {
+                continue;
+            };
+            let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
+                continue;
+            };
             for (listener, _, routes) in parent.attachments() {
                 let protocol = gateway_context
                     .listener(&listener.ir_name)
                     .map(|gateway_context| &gateway_context.listener.protocol);
-                let scheme = if protocol == Some(&ProtocolType::Https) { "https" } else { "http" };
+                let scheme = if protocol == Some(&ProtocolType::Https) {
+                    "https"
+                } else {
+                    "http"
+                };
                 for route in routes {
                     match matching_request(route, scheme, listener.port) {
                         Some(request) => self.add(gateway, request, &subject),
@@ -170,19 +207,41 @@ fn matching_request(route: &HttpRoute, scheme: &str, port: i32) -> Option<Reques
             name => headers.push(format!("{name}: {}", matching_value(header)?)),
         }
     }
-    let cookies =
-        route.cookie_matches.iter().map(|cookie| Some(format!("{}={}", cookie.name, matching_value(cookie)?)));
+    let cookies = route
+        .cookie_matches
+        .iter()
+        .map(|cookie| Some(format!("{}={}", cookie.name, matching_value(cookie)?)));
     let cookies: Vec<String> = cookies.collect::<Option<_>>()?;
     headers.extend((!cookies.is_empty()).then(|| format!("cookie: {}", cookies.join("; "))));
-    let query =
-        route.query_param_matches.iter().map(|query| Some(format!("{}={}", query.name, matching_value(query)?)));
+    let query = route
+        .query_param_matches
+        .iter()
+        .map(|query| Some(format!("{}={}", query.name, matching_value(query)?)));
     let query: Vec<String> = query.collect::<Option<_>>()?;
-    let query = if query.is_empty() { String::new() } else { format!("?{}", query.join("&")) };
-    Request::parse(method, &format!("{scheme}://{host}:{port}{path}{query}"), &headers, None).ok()
+    let query = if query.is_empty() {
+        String::new()
+    } else {
+        format!("?{}", query.join("&"))
+    };
+    Request::parse(
+        method,
+        &format!("{scheme}://{host}:{port}{path}{query}"),
+        &headers,
+        None,
+    )
+    .ok()
 }
 
 /// A string that satisfies the match; `None` for a regular expression.
 fn matching_value(wanted: &StringMatch) -> Option<&str> {
-    let StringMatch { name: _, exact, prefix, suffix, safe_regex: _, distinct: _, invert: _ } = wanted;
+    let StringMatch {
+        name: _,
+        exact,
+        prefix,
+        suffix,
+        safe_regex: _,
+        distinct: _,
+        invert: _,
+    } = wanted;
     exact.as_deref().or(prefix.as_deref()).or(suffix.as_deref())
 }

@@ -19,7 +19,10 @@ pub(super) fn changes(current: &PipelineOutput, proposed: &PipelineOutput) -> Ve
     let mut found = Vec::new();
     for fleet in fleets {
         let table = |outcome: &PipelineOutput| {
-            outcome.snapshots.get(fleet).map(|snapshot| XdsResources::clone(&snapshot.table))
+            outcome
+                .snapshots
+                .get(fleet)
+                .map(|snapshot| XdsResources::clone(&snapshot.table))
         };
         let (before, after) = (table(current).unwrap_or_default(), table(proposed).unwrap_or_default());
         for kind in ResourceType::ALL {
@@ -32,7 +35,13 @@ pub(super) fn changes(current: &PipelineOutput, proposed: &PipelineOutput) -> Ve
                     },
                 };
                 let (fleet, r#type, name) = (fleet.to_string(), kind.label().to_owned(), name.to_string());
-                found.push(ResourceChange { fleet, r#type, name, change, fields });
+                found.push(ResourceChange {
+                    fleet,
+                    r#type,
+                    name,
+                    change,
+                    fields,
+                });
             }
         }
     }
@@ -44,7 +53,12 @@ pub(super) fn changes(current: &PipelineOutput, proposed: &PipelineOutput) -> Ve
 fn without_equal_hosts(older: &Resource, newer: &Resource) -> [Resource; 2] {
     let known: FxHashSet<_> = hosts(&older.body).collect();
     let equal: FxHashSet<_> = hosts(&newer.body).filter(|host| known.contains(host)).skip(1).collect();
-    [older, newer].map(|it| Resource::new(Arc::clone(&it.name), with_hosts(&it.body, |host| !equal.contains(&host))))
+    [older, newer].map(|it| {
+        Resource::new(
+            Arc::clone(&it.name),
+            with_hosts(&it.body, |host| !equal.contains(&host)),
+        )
+    })
 }
 
 /// The fields in which two versions of a resource differ.
@@ -59,7 +73,10 @@ fn fields(kind: ResourceType, older: &Resource, newer: &Resource) -> Vec<FieldCh
         redaction::redact_secret_data(&mut document);
         document
     };
-    changes::changes(&shown(older), &shown(newer)).into_iter().map(FieldChange::from).collect()
+    changes::changes(&shown(older), &shown(newer))
+        .into_iter()
+        .map(FieldChange::from)
+        .collect()
 }
 
 #[cfg(test)]
@@ -72,12 +89,19 @@ mod tests {
     #[test]
     fn route_diff_lists_only_changed_and_new_virtual_hosts() {
         let of = |hosts: &[(&str, &str)]| {
-            let hosts: Vec<_> = hosts.iter().map(|(name, domain)| json!({"name": name, "domains": [domain]})).collect();
+            let hosts: Vec<_> = hosts
+                .iter()
+                .map(|(name, domain)| json!({"name": name, "domains": [domain]}))
+                .collect();
             from_json(ResourceType::Route, &json!({"name": "r", "virtualHosts": hosts})).unwrap()
         };
         let older = of(&[("a", "a"), ("b", "b")]);
-        let paths =
-            |newer| fields(ResourceType::Route, &older, &newer).into_iter().map(|it| it.path).collect::<Vec<_>>();
+        let paths = |newer| {
+            fields(ResourceType::Route, &older, &newer)
+                .into_iter()
+                .map(|it| it.path)
+                .collect::<Vec<_>>()
+        };
         assert_eq!(paths(of(&[("a", "a"), ("b", "x")])), ["virtualHosts[b].domains"]);
         assert_eq!(paths(of(&[("a", "a"), ("b", "b"), ("c", "c")])), ["virtualHosts[c]"]);
     }

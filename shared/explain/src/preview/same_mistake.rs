@@ -28,9 +28,17 @@ pub fn join(mut findings: Vec<PreviewFinding>) -> Vec<PreviewFinding> {
     let mut by_object: BTreeMap<_, Vec<(PreviewFinding, Vec<Finding>)>> = BTreeMap::new();
     for judged in findings {
         let object = &judged.finding.object;
-        let key = (judged.state, judged.suppressed.is_some(), object.kind.clone(), object.key());
+        let key = (
+            judged.state,
+            judged.suppressed.is_some(),
+            object.kind.clone(),
+            object.key(),
+        );
         let groups = by_object.entry(key).or_default();
-        match groups.iter_mut().find(|(first, _)| is_same_mistake(&first.finding, &judged.finding)) {
+        match groups
+            .iter_mut()
+            .find(|(first, _)| is_same_mistake(&first.finding, &judged.finding))
+        {
             Some((_, others)) => others.push(judged.finding),
             None => groups.push((judged, Vec::new())),
         }
@@ -48,7 +56,11 @@ fn is_same_mistake(first: &Finding, later: &Finding) -> bool {
     if first.path.is_none() || later.path.is_none() {
         return false;
     }
-    if first.path == later.path { is_consequence(first, later) } else { has_same_reference(first, later) }
+    if first.path == later.path {
+        is_consequence(first, later)
+    } else {
+        has_same_reference(first, later)
+    }
 }
 
 /// Whether `later` only repeats the error `first` about the same field, in a later layer or for the file.
@@ -67,7 +79,10 @@ fn has_same_reference(first: &Finding, later: &Finding) -> bool {
         return false;
     }
     // The cause of a listener's finding has the listener's name.
-    let is_of_listener = has_code(first, &[catalogue::NO_SUCH_CERTIFICATE, catalogue::CERTIFICATE_NOT_PERMITTED]);
+    let is_of_listener = has_code(
+        first,
+        &[catalogue::NO_SUCH_CERTIFICATE, catalogue::CERTIFICATE_NOT_PERMITTED],
+    );
     if is_of_listener {
         referent(first).is_some() && referent(first) == referent(later)
     } else {
@@ -91,7 +106,11 @@ fn absorb(first: &mut Finding, others: Vec<Finding>) {
             continue;
         }
         let field = field_of(&other);
-        let text = if other.cause == first.cause { field.to_owned() } else { format!("{field}: {}", other.cause) };
+        let text = if other.cause == first.cause {
+            field.to_owned()
+        } else {
+            format!("{field}: {}", other.cause)
+        };
         first.evidence.push(Fact::new(ALSO, text));
         at_other_fields.push(other);
     }
@@ -143,7 +162,10 @@ fn joined_fixes(first: &Finding, mut others: Vec<Finding>) -> Vec<Fix> {
 /// The position of the fix of `other` that is `fix`, or does at its reference what `fix` does at that of `first`.
 fn counterpart(fix: &Fix, first: &Finding, other: &Finding) -> Option<usize> {
     let moved = fix.text.replace(reference_of(first), reference_of(other));
-    other.fix.iter().position(|candidate| candidate == fix || candidate.text == moved)
+    other
+        .fix
+        .iter()
+        .position(|candidate| candidate == fix || candidate.text == moved)
 }
 
 /// The path of the reference that the finding's field is in.

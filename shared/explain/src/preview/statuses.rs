@@ -13,7 +13,10 @@ pub(super) fn changes(
     proposed: &ExplainContext<'_>,
     config: &Config,
 ) -> Vec<StatusChange> {
-    let (held, served) = (HeldFleets::new(), [current, proposed].map(|context| context.outcome.xds_build_report()));
+    let (held, served) = (
+        HeldFleets::new(),
+        [current, proposed].map(|context| context.outcome.xds_build_report()),
+    );
     let [served_before, served_after] = &served;
     // Conditions that depend on live state are left out.
     let [before, after] =
@@ -28,12 +31,16 @@ pub(super) fn changes(
     let mut found = Vec::new();
     for subject in after.changed_since(&before) {
         // Skip statuses that are created or deleted together with their object.
-        let (Some(current), Some(will_be)) = (&before.of(&subject), &after.of(&subject)) else { continue };
+        let (Some(current), Some(will_be)) = (&before.of(&subject), &after.of(&subject)) else {
+            continue;
+        };
         if current == will_be {
             continue;
         }
-        let (current, will_be) =
-            (flat_conditions(current, &config.controller_name), flat_conditions(will_be, &config.controller_name));
+        let (current, will_be) = (
+            flat_conditions(current, &config.controller_name),
+            flat_conditions(will_be, &config.controller_name),
+        );
         let object = proposed.subject(subject.kind.names().kind, &subject.key);
         let same = |a: &FlatCondition<'_>, b: &FlatCondition<'_>| (&a.place, a.about) == (&b.place, b.about);
         for now in &will_be {

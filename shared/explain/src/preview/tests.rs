@@ -55,15 +55,24 @@ fn preview_of(manifests: &str) -> Preview {
     let cold = preview(&before, &applied, &config, &VisibleObjects::Everything);
     // An agent's cache may be newer than the previewed objects.
     let mut cache = pipeline::Cache::default();
-    pipeline::run(&overlay::apply_manifests(&before, &applied).resources, &config, &mut cache);
-    assert_eq!(preview_with(cache, &before, &applied, &config, &VisibleObjects::Everything), cold);
+    pipeline::run(
+        &overlay::apply_manifests(&before, &applied).resources,
+        &config,
+        &mut cache,
+    );
+    assert_eq!(
+        preview_with(cache, &before, &applied, &config, &VisibleObjects::Everything),
+        cold
+    );
     cold
 }
 
 /// `GET http://…: before -> after`.
 fn response_changes(preview: &Preview) -> Vec<String> {
     let changes = preview.requests.iter();
-    changes.map(|it| format!("{}: {} -> {}", it.request, it.before.answer, it.after.answer)).collect()
+    changes
+        .map(|it| format!("{}: {} -> {}", it.request, it.before.answer, it.after.answer))
+        .collect()
 }
 
 fn route(name: &str, host: &str, more: &str, backend: &str) -> String {
@@ -76,10 +85,23 @@ fn route(name: &str, host: &str, more: &str, backend: &str) -> String {
 #[test]
 fn preview_of_an_unchanged_route_has_no_changes() {
     let preview = preview_of(&route("cart", "shop.example.com", "", "cart"));
-    assert_eq!(preview.objects[0].change, ChangeKind::Unchanged, "{:#?}", preview.objects);
+    assert_eq!(
+        preview.objects[0].change,
+        ChangeKind::Unchanged,
+        "{:#?}",
+        preview.objects
+    );
     assert_eq!(preview.objects[0].object.generation, Some(3));
-    assert_eq!((preview.statuses, preview.resources, preview.requests), (vec![], vec![], vec![]));
-    assert!(preview.findings.iter().all(|judged| judged.state == FindingState::Unchanged));
+    assert_eq!(
+        (preview.statuses, preview.resources, preview.requests),
+        (vec![], vec![], vec![])
+    );
+    assert!(
+        preview
+            .findings
+            .iter()
+            .all(|judged| judged.state == FindingState::Unchanged)
+    );
     assert!(!preview.findings.is_empty(), "that of the broken Route");
 }
 
@@ -87,12 +109,24 @@ fn preview_of_an_unchanged_route_has_no_changes() {
 fn missing_backend_shows_in_findings_statuses_requests_and_resources() {
     let preview = preview_of(&route("cart", "shop.example.com", "", "card"));
     assert!(preview.is_worse());
-    let [object] = preview.objects.as_slice() else { panic!("{:#?}", preview.objects) };
+    let [object] = preview.objects.as_slice() else {
+        panic!("{:#?}", preview.objects)
+    };
     let paths: Vec<&str> = object.fields.iter().map(|field| field.path.as_str()).collect();
-    assert_eq!(paths, ["spec.rules[0].backendRefs[cart]", "spec.rules[0].backendRefs[card]"]);
+    assert_eq!(
+        paths,
+        ["spec.rules[0].backendRefs[cart]", "spec.rules[0].backendRefs[card]"]
+    );
     let PreviewFinding { state, finding, .. } = preview.findings.first().unwrap();
-    assert_eq!((*state, &*finding.code, finding.object.name.as_str()), (FindingState::New, "EGX-2201", "cart"));
-    let status = preview.statuses.iter().find(|status| status.condition == "ResolvedRefs").unwrap();
+    assert_eq!(
+        (*state, &*finding.code, finding.object.name.as_str()),
+        (FindingState::New, "EGX-2201", "cart")
+    );
+    let status = preview
+        .statuses
+        .iter()
+        .find(|status| status.condition == "ResolvedRefs")
+        .unwrap();
     assert!(status.place.ends_with("edge"), "{status:?}");
     assert_eq!(status.after.as_deref(), Some("False (BackendNotFound)"));
     let [answer] = response_changes(&preview).try_into().unwrap();
@@ -101,7 +135,10 @@ fn missing_backend_shows_in_findings_statuses_requests_and_resources() {
         "{answer}"
     );
     let gone = preview.resources.iter().find(|it| it.r#type == "cluster").unwrap();
-    assert_eq!((gone.change, gone.name.as_str()), (ChangeKind::Removed, "httproute/shop/cart/rule/0"));
+    assert_eq!(
+        (gone.change, gone.name.as_str()),
+        (ChangeKind::Removed, "httproute/shop/cart/rule/0")
+    );
 }
 
 #[test]
@@ -126,17 +163,31 @@ fn new_route_takes_requests_only_if_its_match_is_more_specific() {
 #[test]
 fn corrected_finding_is_fixed_and_suppressed_finding_stays_listed() {
     let mut preview = preview_of(&route("broken", "b.example.com", "", "cart"));
-    assert!(preview.findings.iter().all(|it| it.state == FindingState::Fixed), "{:#?}", preview.findings);
+    assert!(
+        preview.findings.iter().all(|it| it.state == FindingState::Fixed),
+        "{:#?}",
+        preview.findings
+    );
     preview = preview_of(&route("cart", "shop.example.com", "", "card"));
     let count = preview.findings.len();
     preview.suppress(&["egx-2201".to_owned()]);
     assert_eq!(preview.findings.len(), count);
-    assert!(preview.findings.iter().filter(|it| it.finding.code == "EGX-2201").all(|it| it.suppressed.is_some()));
+    assert!(
+        preview
+            .findings
+            .iter()
+            .filter(|it| it.finding.code == "EGX-2201")
+            .all(|it| it.suppressed.is_some())
+    );
     let annotated = route("cart", "shop.example.com", "", "card").replace(
         "namespace: shop}",
         "namespace: shop, annotations: {explain.kubectl-gateway.io/suppress: 'EGX-1, EGX-2201'}}",
     );
-    let of_cart = preview_of(&annotated).findings.into_iter().find(|it| it.finding.object.name == "cart").unwrap();
+    let of_cart = preview_of(&annotated)
+        .findings
+        .into_iter()
+        .find(|it| it.finding.object.name == "cart")
+        .unwrap();
     assert_eq!(of_cart.suppressed, Some(report::Suppression::Annotation));
 }
 
@@ -160,8 +211,15 @@ fn preview_of_a_changed_secret_contains_no_secret_value() {
     let mut before: Resources = objects(BEFORE).into_iter().collect();
     let [old, new] =
         ["0DPiKuNIrrVmD8IUCuw1hQxNqZc=", "ZlzQ8fbFZCyEXeL5BnVHh0ZHNKA="].map(|hash| format!("joe:{{SHA}}{hash}"));
-    objects(&(secret(&old) + policy)).into_iter().for_each(|object| before.insert(object));
-    let preview = preview(&before, &objects(&secret(&new)), &Config::default(), &VisibleObjects::Everything);
+    objects(&(secret(&old) + policy))
+        .into_iter()
+        .for_each(|object| before.insert(object));
+    let preview = preview(
+        &before,
+        &objects(&secret(&new)),
+        &Config::default(),
+        &VisibleObjects::Everything,
+    );
     assert_eq!(preview.objects[0].change, ChangeKind::Changed);
     assert!(!preview.resources.is_empty());
     let json = serde_json::to_string(&preview).unwrap();

@@ -52,8 +52,10 @@ const REDACTED_MAPS: &str = "annotations attributes config configuration filterc
                              resourceattributes tags userannotations volumeattributes";
 
 /// The annotations that translation or the plugin reads, and whose values are kept.
-pub(super) const ANNOTATIONS: [&str; 2] =
-    ["service.kubernetes.io/topology-mode", "explain.kubectl-gateway.io/suppress"];
+pub(super) const ANNOTATIONS: [&str; 2] = [
+    "service.kubernetes.io/topology-mode",
+    "explain.kubectl-gateway.io/suppress",
+];
 
 /// The fields of `metadata` that are kept as they are.
 pub(super) const METADATA: &str = "creationTimestamp deletionGracePeriodSeconds deletionTimestamp finalizers generateName \
@@ -165,5 +167,9 @@ pub(super) fn is_in(list: &str, word: &str) -> bool {
 
 /// A field name as the lists have it.
 pub(super) fn normalize_field(field: &str) -> String {
-    field.chars().filter(|sign| *sign != '_').map(|sign| sign.to_ascii_lowercase()).collect()
+    field
+        .chars()
+        .filter(|sign| *sign != '_')
+        .map(|sign| sign.to_ascii_lowercase())
+        .collect()
 }

@@ -39,11 +39,19 @@ fn redacted_route_keeps_its_structure_and_equal_values_share_a_placeholder() {
         })
     };
     let suppress = "explain.kubectl-gateway.io/suppress";
-    let mut written =
-        route(json!({"ci/a": "one", super::LAST_APPLIED: "{}", suppress: "EGX-1"}), ["two", "three", "four"]);
+    let mut written = route(
+        json!({"ci/a": "one", super::LAST_APPLIED: "{}", suppress: "EGX-1"}),
+        ["two", "three", "four"],
+    );
     written["metadata"]["managedFields"] = json!([1]);
-    let wanted = route(json!({"ci/a": "redacted-1", suppress: "EGX-1"}), ["redacted-2", "redacted-3", "redacted-4"]);
-    assert_eq!(redacted(ObjectKind::HttpRoute, written, &mut Placeholders::default()), wanted);
+    let wanted = route(
+        json!({"ci/a": "redacted-1", suppress: "EGX-1"}),
+        ["redacted-2", "redacted-3", "redacted-4"],
+    );
+    assert_eq!(
+        redacted(ObjectKind::HttpRoute, written, &mut Placeholders::default()),
+        wanted
+    );
 }
 
 #[test]
@@ -54,16 +62,46 @@ fn free_text_is_redacted_and_stays_as_valid_as_it_was() {
             json!({"lua": [{"inline": script}]}),
             json!({"lua": [{"inline": "-- redacted-1\nfunction envoy_on_request(handle) end\n"}]}),
         ),
-        (json!({"lua": [{"inline": "hush hush"}]}), json!({"lua": [{"inline": "redacted-1"}]})),
-        (json!({"set": [{"name": "a", "value": "5% hush"}]}), json!({"set": [{"name": "a", "value": "redacted-1%"}]})),
-        (json!({"cel": "request.path == 'hush'"}), json!({"cel": "'redacted-1' != ''"})),
-        (json!({"config": {"name": "hush", "pin": 123_456}}), json!({"config": {"name": "redacted-1", "pin": 0}})),
-        (json!({"env": [{"name": "A", "value": "hush"}]}), json!({"env": [{"name": "A", "value": "redacted-1"}]})),
-        (json!({"args": ["--key", "hush", "--key=hush"]}), json!({"args": ["--key", "redacted-1", "redacted-2"]})),
-        (json!({"url": "https://u:a/b@h/m.wasm?sig=hush"}), json!({"url": "https://redacted-1@h/m.wasm?redacted-2"})),
-        (json!({"url": "oci://h:5000/m@sha256:ab"}), json!({"url": "oci://h:5000/m@sha256:ab"})),
-        (json!({"url": "u:hush@redis:6379"}), json!({"url": "redacted-1@redis:6379"})),
-        (json!({"credentials": [{"key": "hush"}]}), json!({"credentials": [{"key": "redacted-1"}]})),
+        (
+            json!({"lua": [{"inline": "hush hush"}]}),
+            json!({"lua": [{"inline": "redacted-1"}]}),
+        ),
+        (
+            json!({"set": [{"name": "a", "value": "5% hush"}]}),
+            json!({"set": [{"name": "a", "value": "redacted-1%"}]}),
+        ),
+        (
+            json!({"cel": "request.path == 'hush'"}),
+            json!({"cel": "'redacted-1' != ''"}),
+        ),
+        (
+            json!({"config": {"name": "hush", "pin": 123_456}}),
+            json!({"config": {"name": "redacted-1", "pin": 0}}),
+        ),
+        (
+            json!({"env": [{"name": "A", "value": "hush"}]}),
+            json!({"env": [{"name": "A", "value": "redacted-1"}]}),
+        ),
+        (
+            json!({"args": ["--key", "hush", "--key=hush"]}),
+            json!({"args": ["--key", "redacted-1", "redacted-2"]}),
+        ),
+        (
+            json!({"url": "https://u:a/b@h/m.wasm?sig=hush"}),
+            json!({"url": "https://redacted-1@h/m.wasm?redacted-2"}),
+        ),
+        (
+            json!({"url": "oci://h:5000/m@sha256:ab"}),
+            json!({"url": "oci://h:5000/m@sha256:ab"}),
+        ),
+        (
+            json!({"url": "u:hush@redis:6379"}),
+            json!({"url": "redacted-1@redis:6379"}),
+        ),
+        (
+            json!({"credentials": [{"key": "hush"}]}),
+            json!({"credentials": [{"key": "redacted-1"}]}),
+        ),
         (
             json!({"bootstrap": {"value": "node: {cluster: c}\nx: {inline_string: hush} # hush"}}),
             json!({"bootstrap": {"value": "node:\n  cluster: c\nx:\n  inline_string: redacted-1\n"}}),
@@ -93,7 +131,10 @@ fn a_config_map_keeps_only_certificates_and_public_keys() {
 #[test]
 fn a_secret_that_can_not_be_read_is_left_out() {
     let secret = json!({"kind": "Secret", "metadata": {"name": "s"}, "data": {"a": 7}});
-    assert_eq!(redacted(ObjectKind::Secret, secret, &mut Placeholders::default()), Value::Null);
+    assert_eq!(
+        redacted(ObjectKind::Secret, secret, &mut Placeholders::default()),
+        Value::Null
+    );
 }
 
 /// A redacted enum value or quantity would make its object unreadable.
@@ -115,7 +156,10 @@ fn every_enum_and_quantity_of_our_crds_is_kept() {
         }
     }
     let mut lost = Vec::new();
-    for schema in ObjectKind::ALL.iter().filter_map(|kind| gateway_resources::crds::schema_of(kind.names().kind)) {
+    for schema in ObjectKind::ALL
+        .iter()
+        .filter_map(|kind| gateway_resources::crds::schema_of(kind.names().kind))
+    {
         check(&schema["properties"]["spec"], "", "", &mut lost);
     }
     assert_eq!(lost, [""; 0]);
@@ -169,7 +213,10 @@ a format of its own: hush
     let log = r#"12:00 WARN rejected problem="header value \"hushhush\" is invalid"
 12:01 {"level":"WARN","message":"header value \"hushhush\" is invalid"}
 "#;
-    assert_eq!(logs::of_agent(log, &mut Placeholders::default()), log.replace("hushhush", "redacted"));
+    assert_eq!(
+        logs::of_agent(log, &mut Placeholders::default()),
+        log.replace("hushhush", "redacted")
+    );
 }
 
 #[test]
@@ -177,10 +224,18 @@ fn align_adopts_redacted_values_from_the_bundle_and_keeps_other_changes() {
     let route = |value: &str, path: &str| json!({"spec": {"headers": [{"name": "a", "value": value}], "path": {"value": path}}});
     for recorded in ["redacted-7", "redacted"] {
         let mut manifest = route("hush", "/new");
-        assert!(objects::align(ObjectKind::HttpRoute, &mut manifest, &route(recorded, "/old")));
+        assert!(objects::align(
+            ObjectKind::HttpRoute,
+            &mut manifest,
+            &route(recorded, "/old")
+        ));
         assert_eq!(manifest, route(recorded, "/new"));
     }
     let mut manifest = route("hush", "/new");
-    assert!(!objects::align(ObjectKind::HttpRoute, &mut manifest, &route("true", "/old")));
+    assert!(!objects::align(
+        ObjectKind::HttpRoute,
+        &mut manifest,
+        &route("true", "/old")
+    ));
     assert_eq!(manifest, route("hush", "/new"));
 }

@@ -33,7 +33,11 @@ pub fn redact(document: &mut Value, placeholders: &mut Placeholders) {
 }
 
 fn walk(value: &mut Value, place: FieldPosition<'_>, placeholders: &mut Placeholders) {
-    let treatment = || place.fixed.unwrap_or_else(|| allowed::treatment(place.parent, place.field, place.name));
+    let treatment = || {
+        place
+            .fixed
+            .unwrap_or_else(|| allowed::treatment(place.parent, place.field, place.name))
+    };
     match value {
         Value::Object(fields) => {
             let text = |field: &str| fields.get(field).and_then(Value::as_str);
@@ -41,15 +45,28 @@ fn walk(value: &mut Value, place: FieldPosition<'_>, placeholders: &mut Placehol
             let is_regex = text("type") == Some("RegularExpression");
             // The value of a JSON patch operation is treated as the field that it sets.
             let patched = text("op").and(text("path")).map(last_fields);
-            let fixed = place.fixed.or_else(|| allowed::map_treatment(place.parent, place.field));
+            let fixed = place
+                .fixed
+                .or_else(|| allowed::map_treatment(place.parent, place.field));
             for (field, value) in fields {
                 placeholders.keep(field);
                 let field = normalize_field(field);
                 let inner = match &patched {
-                    Some((parent, set, of_map)) if field == "value" => {
-                        FieldPosition { parent, field: set, name: "", fixed: fixed.or(*of_map), ..place }
-                    }
-                    _ => FieldPosition { parent: place.field, field: &field, name: &name, is_regex, fixed, ..place },
+                    Some((parent, set, of_map)) if field == "value" => FieldPosition {
+                        parent,
+                        field: set,
+                        name: "",
+                        fixed: fixed.or(*of_map),
+                        ..place
+                    },
+                    _ => FieldPosition {
+                        parent: place.field,
+                        field: &field,
+                        name: &name,
+                        is_regex,
+                        fixed,
+                        ..place
+                    },
                 };
                 walk(value, inner, placeholders);
             }
@@ -80,11 +97,15 @@ fn walk(value: &mut Value, place: FieldPosition<'_>, placeholders: &mut Placehol
 
 /// The last two field names of a JSON pointer, and the treatment of the map that it leads into.
 fn last_fields(pointer: &str) -> (String, String, Option<Treatment>) {
-    let steps = pointer.split('/').filter(|step| *step != "-" && step.parse::<usize>().is_err());
-    steps.map(normalize_field).fold(Default::default(), |(above, parent, fixed), field| {
-        let fixed = fixed.or_else(|| allowed::map_treatment(&above, &parent));
-        (parent, field, fixed)
-    })
+    let steps = pointer
+        .split('/')
+        .filter(|step| *step != "-" && step.parse::<usize>().is_err());
+    steps
+        .map(normalize_field)
+        .fold(Default::default(), |(above, parent, fixed), field| {
+            let fixed = fixed.or_else(|| allowed::map_treatment(&above, &parent));
+            (parent, field, fixed)
+        })
 }
 
 /// What the bundle has for `text`.
@@ -112,7 +133,10 @@ pub(super) fn apply_treatment(text: &str, treatment: Treatment, placeholders: &m
         Treatment::Cel if cel::check(text).is_ok() => format!("'{}' != ''", placeholders.assign(text)),
         Treatment::Cel => placeholders.assign(text) + "(",
         Treatment::Lua if lua_script::check(text, LuaCheck::Syntax).is_ok() => {
-            format!("-- {}\nfunction envoy_on_request(handle) end\n", placeholders.assign(text))
+            format!(
+                "-- {}\nfunction envoy_on_request(handle) end\n",
+                placeholders.assign(text)
+            )
         }
         Treatment::Regex if RegularExpression::new(text.to_owned()).is_err() => placeholders.assign(text) + "(",
         Treatment::Format if SubstitutionFormat::new(text).is_err() => placeholders.assign(text) + "%",
@@ -123,18 +147,25 @@ pub(super) fn apply_treatment(text: &str, treatment: Treatment, placeholders: &m
 
 /// `text`, a URL or a path, without credentials and query.
 fn redact_url(text: &str, placeholders: &mut Placeholders) -> String {
-    let (scheme, rest) = text.split_once("://").map_or((String::new(), text), |(it, rest)| (format!("{it}://"), rest));
+    let (scheme, rest) = text
+        .split_once("://")
+        .map_or((String::new(), text), |(it, rest)| (format!("{it}://"), rest));
     // An `@` behind the first `/` belongs to the path, unless the text before that `/` is no `host:port`.
     let is_login = |before: &str| {
         before.split_once('/').is_none_or(|(host, _)| {
-            host.contains('@') || host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_err())
+            host.contains('@')
+                || host
+                    .rsplit_once(':')
+                    .is_some_and(|(_, port)| port.parse::<u16>().is_err())
         })
     };
-    let (login, rest) =
-        match rest.rsplit_once('@').filter(|(before, after)| is_login(before) && !after.starts_with("sha256:")) {
-            Some((login, rest)) => (placeholders.assign(login) + "@", rest),
-            None => (String::new(), rest),
-        };
+    let (login, rest) = match rest
+        .rsplit_once('@')
+        .filter(|(before, after)| is_login(before) && !after.starts_with("sha256:"))
+    {
+        Some((login, rest)) => (placeholders.assign(login) + "@", rest),
+        None => (String::new(), rest),
+    };
     let (rest, query) = match rest.split_once('?').filter(|(_, query)| !query.is_empty()) {
         Some((rest, query)) => (rest, format!("?{}", placeholders.assign(query))),
         None => (rest, String::new()),
@@ -146,15 +177,26 @@ fn redact_url(text: &str, placeholders: &mut Placeholders) -> String {
 /// A bootstrap in YAML with the allow-list applied; `None` if it is none.
 fn redact_bootstrap(text: &str, placeholders: &mut Placeholders) -> Option<String> {
     let mut document = yaml::embedded::<Value>(text).ok().filter(Value::is_object)?;
-    walk(&mut document, FieldPosition { is_embedded: true, ..FieldPosition::default() }, placeholders);
+    walk(
+        &mut document,
+        FieldPosition {
+            is_embedded: true,
+            ..FieldPosition::default()
+        },
+        placeholders,
+    );
     serde_yaml::to_string(&document).ok()
 }
 
 /// The public members of a JSON Web Key Set; `None` if `text` is none.
 pub(super) fn redact_jwks(text: &str, placeholders: &mut Placeholders) -> Option<String> {
     let set: Value = serde_json::from_str(text).ok()?;
-    let mut keys =
-        set.get("keys")?.as_array()?.iter().map(|key| key.as_object().cloned()).collect::<Option<Vec<_>>>()?;
+    let mut keys = set
+        .get("keys")?
+        .as_array()?
+        .iter()
+        .map(|key| key.as_object().cloned())
+        .collect::<Option<Vec<_>>>()?;
     for key in &mut keys {
         let is_symmetric = key.contains_key("k");
         key.retain(|member, value| {

@@ -29,12 +29,18 @@ pub fn of_proxy(log: &str, placeholders: &Placeholders) -> String {
         if let Some(request) = REQUEST.as_ref().and_then(|request| request.find(line)) {
             return Some(without_queries(request.as_str()));
         }
-        let mut parts = line.strip_prefix('[').into_iter().flat_map(|rest| rest.split("][")).skip(2);
+        let mut parts = line
+            .strip_prefix('[')
+            .into_iter()
+            .flat_map(|rest| rest.split("]["))
+            .skip(2);
         let is_message = matches!(parts.next(), Some("info" | "warning" | "error" | "critical"));
         // Scripts and modules log whatever they like.
-        let is_foreign = parts
-            .next()
-            .is_some_and(|rest| ["lua]", "wasm]", "dynamic_modules]", "golang]"].iter().any(|it| rest.starts_with(it)));
+        let is_foreign = parts.next().is_some_and(|rest| {
+            ["lua]", "wasm]", "dynamic_modules]", "golang]"]
+                .iter()
+                .any(|it| rest.starts_with(it))
+        });
         let is_kept = (is_message && !is_foreign) || line.starts_with("guard: ");
         is_kept.then(|| message(&without_queries(line), placeholders))
     };
@@ -54,7 +60,11 @@ pub fn of_agent(log: &str, placeholders: &mut Placeholders) -> String {
         }
     };
     // A private key spans lines.
-    let log = if log.contains("PRIVATE KEY-----") { text(log) } else { log.to_owned() };
+    let log = if log.contains("PRIVATE KEY-----") {
+        text(log)
+    } else {
+        log.to_owned()
+    };
     log.lines().map(line).collect()
 }
 

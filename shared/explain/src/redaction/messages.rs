@@ -21,11 +21,15 @@ pub fn redact(document: &mut Value, placeholders: &mut Placeholders) {
 /// Applies the allow-list to the parts of objects that a response contains.
 fn redact_embedded_objects(value: &mut Value, placeholders: &mut Placeholders) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(|item| redact_embedded_objects(item, placeholders)),
+        Value::Array(items) => items
+            .iter_mut()
+            .for_each(|item| redact_embedded_objects(item, placeholders)),
         Value::Object(parts) => {
             // A fix must not write a placeholder, so it is only described.
             for action in ["patch", "create"] {
-                let Some(whole) = parts.get(action).filter(|_| parts.contains_key("text")) else { continue };
+                let Some(whole) = parts.get(action).filter(|_| parts.contains_key("text")) else {
+                    continue;
+                };
                 let mut redacted = whole.clone();
                 fields::redact(&mut redacted, placeholders);
                 if redacted != *whole {
@@ -49,13 +53,19 @@ fn redact_embedded_objects(value: &mut Value, placeholders: &mut Placeholders) {
 fn redact_route_match(what: &str, placeholders: &mut Placeholders) -> String {
     static CONDITION: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(r", (header|query|cookie) ([^ ,]+)(?: ~)? ?|, (method) ").ok());
-    let Some(condition) = CONDITION.as_ref() else { return REDACTED.to_owned() };
+    let Some(condition) = CONDITION.as_ref() else {
+        return REDACTED.to_owned();
+    };
     let mut values = condition.split(what);
     let mut redacted = values.next().unwrap_or_default().to_owned();
     for (found, value) in condition.captures_iter(what).zip(values) {
         let group = |index| found.get(index).map_or("", |group| group.as_str());
         let is_kept = group(3) == "method" || (group(1) == "header" && is_kept_header(group(2)));
-        let treatment = if is_kept { Treatment::Kept } else { Treatment::HeaderValue };
+        let treatment = if is_kept {
+            Treatment::Kept
+        } else {
+            Treatment::HeaderValue
+        };
         redacted.extend([group(0), &fields::apply_treatment(value, treatment, placeholders)]);
     }
     redacted
@@ -64,9 +74,14 @@ fn redact_route_match(what: &str, placeholders: &mut Placeholders) -> String {
 /// Redacts every string that has a space: the others are names and enum values.
 fn redact_sentences(value: &mut Value, is_fix: bool, placeholders: &Placeholders) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(|item| redact_sentences(item, is_fix, placeholders)),
+        Value::Array(items) => items
+            .iter_mut()
+            .for_each(|item| redact_sentences(item, is_fix, placeholders)),
         Value::Object(parts) => {
-            for (name, part) in parts.iter_mut().filter(|(name, _)| !matches!(name.as_str(), "settings" | "what")) {
+            for (name, part) in parts
+                .iter_mut()
+                .filter(|(name, _)| !matches!(name.as_str(), "settings" | "what"))
+            {
                 redact_sentences(part, is_fix || name == "fix", placeholders);
             }
         }
@@ -94,13 +109,17 @@ pub fn message(sentence: &str, placeholders: &Placeholders) -> String {
 fn without_quotes(sentence: &str, placeholders: &Placeholders) -> String {
     static QUOTED: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(r#"(=?)"((?:[^"\\]|\\.)*)"|near '(.*)'"#).ok());
-    let Some(quoted) = QUOTED.as_ref() else { return REDACTED.to_owned() };
+    let Some(quoted) = QUOTED.as_ref() else {
+        return REDACTED.to_owned();
+    };
     let shown = |quote: &str| {
         let is_known = |(_, word): (usize, &str)| {
             word.parse::<u16>().is_ok() || is_in(OWN_WORDS, word) || placeholders.is_kept(word)
         };
-        let is_envoy_name =
-            !quote.contains(' ') && ["envoy.", "type.googleapis.com/"].iter().any(|it| quote.starts_with(it));
+        let is_envoy_name = !quote.contains(' ')
+            && ["envoy.", "type.googleapis.com/"]
+                .iter()
+                .any(|it| quote.starts_with(it));
         let is_public = words(quote).all(|(_, word)| placeholders.is_kept(word));
         match placeholders.lookup(quote) {
             Some(placeholder) if !is_public && !is_placeholder(quote) => placeholder,

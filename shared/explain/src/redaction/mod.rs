@@ -22,8 +22,16 @@ pub const REDACTED: &str = "redacted";
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Substrings that mark the name of a header, variable or field as sensitive.
-const SENSITIVE_NAME_PARTS: [&str; 8] =
-    ["authorization", "cookie", "token", "secret", "password", "passwd", "api-key", "apikey"];
+const SENSITIVE_NAME_PARTS: [&str; 8] = [
+    "authorization",
+    "cookie",
+    "token",
+    "secret",
+    "password",
+    "passwd",
+    "api-key",
+    "apikey",
+];
 
 /// Fields that are always sensitive, wherever they appear.
 const SENSITIVE_FIELDS: [&str; 4] = ["password", "token", "apiKey", "api_key"];
@@ -84,8 +92,11 @@ pub fn redact_sensitive_values(value: &mut Value) {
         Value::Object(fields) => {
             // Manifests use `name`, Envoy's messages `key`.
             let has_value = fields.keys().any(|field| VALUE_FIELDS.contains(&field.as_str()));
-            let is_secret =
-                has_value && ["name", "key"].iter().filter_map(|field| fields.get(*field)?.as_str()).any(is_secret);
+            let is_secret = has_value
+                && ["name", "key"]
+                    .iter()
+                    .filter_map(|field| fields.get(*field)?.as_str())
+                    .any(is_secret);
             for (name, value) in fields.iter_mut() {
                 let is_covered =
                     is_secret && VALUE_FIELDS.contains(&name.as_str()) || SENSITIVE_FIELDS.contains(&name.as_str());
@@ -115,7 +126,11 @@ pub fn text(text: &str) -> String {
     for line in text.split_inclusive('\n') {
         if line.contains("PRIVATE KEY-----") {
             in_key = line.contains("-----BEGIN ") && !line.contains("-----END ");
-            redacted.push_str(if line.contains("-----BEGIN ") { "redacted private key\n" } else { "" });
+            redacted.push_str(if line.contains("-----BEGIN ") {
+                "redacted private key\n"
+            } else {
+                ""
+            });
         } else if !in_key {
             redacted.push_str(&redact_line(line));
         }
@@ -126,7 +141,12 @@ pub fn text(text: &str) -> String {
 /// A JSON web key set without the private parts of its keys; `None` if `text` is none.
 fn without_private_keys(text: &str) -> Option<String> {
     let mut set: Value = text.contains("\"keys\"").then(|| serde_json::from_str(text).ok())??;
-    for key in set.get_mut("keys")?.as_array_mut()?.iter_mut().filter_map(Value::as_object_mut) {
+    for key in set
+        .get_mut("keys")?
+        .as_array_mut()?
+        .iter_mut()
+        .filter_map(Value::as_object_mut)
+    {
         for (name, value) in key.iter_mut().filter(|(name, _)| PRIVATE_JWK.contains(&name.as_str())) {
             // "redacted" in base64url, so that the key still parses.
             *value = if name == "k" { "cmVkYWN0ZWQ".into() } else { Value::Null };
@@ -148,14 +168,19 @@ fn redact_line(line: &str) -> String {
     // Matches a route match as we print it, `header x-api-key VALUE`, and a YAML or JSON field. Both may be inside a JSON
     // string. The value of a match has no end marker, so the rest of that string is redacted too.
     static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
-        let (names, fields) = (SENSITIVE_NAME_PARTS.join("|").replace('-', "[-_]"), SENSITIVE_FIELDS.join("|"));
+        let (names, fields) = (
+            SENSITIVE_NAME_PARTS.join("|").replace('-', "[-_]"),
+            SENSITIVE_FIELDS.join("|"),
+        );
         let of_match = format!(r"((?:header|query|cookie) (?i-u:[\w-]*(?:{names})[\w-]*) )");
         Regex::new(&format!(
             r#"{of_match}(?:[^"\\\n]|\\.)+|((?:{fields})(?:: (?:\\?"|')?|\\?": ?\\?"))[^\s,"'\\{{}}|>]+"#
         ))
         .ok()
     });
-    let line = NAMED.as_ref().map_or(line.into(), |named| named.replace_all(line, format!("${{1}}${{2}}{REDACTED}")));
+    let line = NAMED.as_ref().map_or(line.into(), |named| {
+        named.replace_all(line, format!("${{1}}${{2}}{REDACTED}"))
+    });
     let line = redact_after(&line, "Bearer ", |rest| {
         rest.find(|sign: char| !(sign.is_ascii_alphanumeric() || "-._~+/=".contains(sign)))
     });
@@ -215,7 +240,10 @@ mod tests {
         let pem = "a\n-----BEGIN RSA PRIVATE KEY-----\nhush\n-----END RSA PRIVATE KEY-----\nb\n";
         assert_eq!(text(pem), "a\nredacted private key\nb\n");
         let keys = text(r#"{"keys": [{"kty": "RSA", "n": "1", "d": "hush"}, {"kty": "oct", "k": "hush"}]}"#);
-        assert_eq!(keys, r#"{"keys":[{"kty":"RSA","n":"1"},{"kty":"oct","k":"cmVkYWN0ZWQ"}]}"#);
+        assert_eq!(
+            keys,
+            r#"{"keys":[{"kty":"RSA","n":"1"},{"kty":"oct","k":"cmVkYWN0ZWQ"}]}"#
+        );
     }
 
     #[test]
@@ -230,7 +258,10 @@ mod tests {
         redact_sensitive_values(&mut written);
         assert!(!written.to_string().contains("HUSH"), "{written}");
         assert_eq!(written[2], "redis: {password: \"redacted\", port: 1}\n");
-        assert_eq!(written[3], r#"["PathPrefix /, header x-user ann, header x-api-key redacted", "next"]"#);
+        assert_eq!(
+            written[3],
+            r#"["PathPrefix /, header x-user ann, header x-api-key redacted", "next"]"#
+        );
     }
 
     #[test]

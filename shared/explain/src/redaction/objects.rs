@@ -22,16 +22,25 @@ pub fn referenced(
     configuration: &Value,
     namespace: &str,
 ) -> BTreeSet<ObjectKey> {
-    let by_objects = objects.iter().flat_map(|(of, object)| referenced_by_manifest(*of, object, kind));
-    by_objects.chain(referenced_by_value(configuration, namespace, kind)).collect()
+    let by_objects = objects
+        .iter()
+        .flat_map(|(of, object)| referenced_by_manifest(*of, object, kind));
+    by_objects
+        .chain(referenced_by_value(configuration, namespace, kind))
+        .collect()
 }
 
 /// Redacts manifests. One that can't be redacted is removed.
 pub fn redact(objects: &mut Vec<(ObjectKind, Value)>, placeholders: &mut Placeholders) {
-    objects.iter_mut().for_each(|(kind, manifest)| redact_object(*kind, manifest, placeholders));
+    objects
+        .iter_mut()
+        .for_each(|(kind, manifest)| redact_object(*kind, manifest, placeholders));
     objects.retain(|(_, manifest)| !manifest.is_null());
     // A condition may quote a value of any object.
-    for status in objects.iter_mut().filter_map(|(_, manifest)| manifest.get_mut("status")) {
+    for status in objects
+        .iter_mut()
+        .filter_map(|(_, manifest)| manifest.get_mut("status"))
+    {
         messages::redact(status, placeholders);
     }
 }
@@ -55,13 +64,19 @@ fn redact_object(kind: ObjectKind, manifest: &mut Value, placeholders: &mut Plac
             ("status", ..) => {}
             (.., value) if is_plain => placeholders.keep(&value.to_string()),
             ("data", ObjectKind::ConfigMap, Value::Object(entries)) => {
-                entries.values_mut().for_each(|value| redact_config_map_value(value, placeholders));
+                entries
+                    .values_mut()
+                    .for_each(|value| redact_config_map_value(value, placeholders));
             }
             ("binaryData", ObjectKind::ConfigMap, Value::Object(entries)) => {
-                entries.values_mut().for_each(|value| *value = format!("{REDACTED_BASE64}=").into());
+                entries
+                    .values_mut()
+                    .for_each(|value| *value = format!("{REDACTED_BASE64}=").into());
             }
             ("spec", ObjectKind::ClusterTrustBundle, Value::Object(spec)) => {
-                spec.get_mut("trustBundle").into_iter().for_each(|value| redact_config_map_value(value, placeholders));
+                spec.get_mut("trustBundle")
+                    .into_iter()
+                    .for_each(|value| redact_config_map_value(value, placeholders));
             }
             (.., value) => fields::redact(value, placeholders),
         }
@@ -76,7 +91,10 @@ fn redact_metadata(fields: &mut Map<String, Value>, placeholders: &mut Placehold
             continue;
         };
         annotations.shift_remove(LAST_APPLIED);
-        for (_, value) in annotations.iter_mut().filter(|(name, _)| !ANNOTATIONS.contains(&name.as_str())) {
+        for (_, value) in annotations
+            .iter_mut()
+            .filter(|(name, _)| !ANNOTATIONS.contains(&name.as_str()))
+        {
             *value = apply_treatment(value.as_str().unwrap_or(REDACTED), Treatment::Redacted, placeholders).into();
         }
     }
@@ -87,13 +105,18 @@ fn redact_config_map_value(value: &mut Value, placeholders: &mut Placeholders) {
     let text = value.as_str().unwrap_or(REDACTED);
     let is_script = text.contains("envoy_on_request") || text.contains("envoy_on_response");
     let treatment = if is_script { Treatment::Lua } else { Treatment::KeySet };
-    *value = public_blocks(text.as_bytes()).unwrap_or_else(|| apply_treatment(text, treatment, placeholders)).into();
+    *value = public_blocks(text.as_bytes())
+        .unwrap_or_else(|| apply_treatment(text, treatment, placeholders))
+        .into();
 }
 
 /// Prepares `manifest` for comparison with `recorded`, the same object in a bundle. A value that the bundle has only
 /// redacted is assumed to be unchanged. Returns whether there was any.
 pub fn align(kind: ObjectKind, manifest: &mut Value, recorded: &Value) -> bool {
-    if let Some(annotations) = manifest.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) {
+    if let Some(annotations) = manifest
+        .pointer_mut("/metadata/annotations")
+        .and_then(Value::as_object_mut)
+    {
         annotations.shift_remove(LAST_APPLIED);
     }
     // An object from a file may have been recorded without its default namespace.

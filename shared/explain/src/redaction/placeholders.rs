@@ -31,12 +31,21 @@ impl Placeholders {
         }
         let number = self.numbers.len() + 1;
         self.numbers.insert(value.to_owned(), number);
-        if let Some((at, word)) =
-            words(value).max_by_key(|(_, word)| word.len()).filter(|_| value.len() >= MIN_SEARCHED_LENGTH)
+        if let Some((at, word)) = words(value)
+            .max_by_key(|(_, word)| word.len())
+            .filter(|_| value.len() >= MIN_SEARCHED_LENGTH)
         {
-            self.shapes.entry(word.to_owned()).or_default().insert((at, value.len()));
+            self.shapes
+                .entry(word.to_owned())
+                .or_default()
+                .insert((at, value.len()));
         }
-        self.unusual.extend(words(value).map(|(_, word)| word).filter(|word| is_unusual(word)).map(str::to_owned));
+        self.unusual.extend(
+            words(value)
+                .map(|(_, word)| word)
+                .filter(|word| is_unusual(word))
+                .map(str::to_owned),
+        );
         format!("{REDACTED}-{number}")
     }
 
@@ -63,13 +72,19 @@ impl Placeholders {
                 let start = at.checked_sub(offset).filter(|start| *start >= done)?;
                 let value = text.get(start..start + length)?;
                 let placeholder = self.lookup(value)?;
-                words(value).any(|(_, word)| !self.is_kept(word)).then_some((start, start + length, placeholder))
+                words(value)
+                    .any(|(_, word)| !self.is_kept(word))
+                    .then_some((start, start + length, placeholder))
             };
             let part = || {
                 let is_it = at >= done && self.unusual.contains(word) && !self.is_kept(word);
                 is_it.then(|| (at, at + word.len(), REDACTED.to_owned()))
             };
-            let found = self.shapes.get(word).and_then(|shapes| shapes.iter().rev().find_map(whole)).or_else(part);
+            let found = self
+                .shapes
+                .get(word)
+                .and_then(|shapes| shapes.iter().rev().find_map(whole))
+                .or_else(part);
             if let Some((start, end, placeholder)) = found {
                 replaced.extend([text.get(done..start).unwrap_or_default(), &placeholder]);
                 done = end;
@@ -89,17 +104,21 @@ pub fn is_placeholder(text: &str) -> bool {
 pub(super) fn without_numbers(text: &str) -> String {
     let mut parts = text.split("redacted-");
     let first = parts.next().unwrap_or_default().to_owned();
-    parts.fold(first, |text, part| text + REDACTED + part.trim_start_matches(|sign: char| sign.is_ascii_digit()))
+    parts.fold(first, |text, part| {
+        text + REDACTED + part.trim_start_matches(|sign: char| sign.is_ascii_digit())
+    })
 }
 
 /// The runs of letters and digits in `text`, with their offsets.
 pub(super) fn words(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let mut next = 0;
-    let all = text.split_inclusive(|sign: char| !sign.is_alphanumeric()).map(move |part| {
-        let at = next;
-        next += part.len();
-        (at, part.trim_end_matches(|sign: char| !sign.is_alphanumeric()))
-    });
+    let all = text
+        .split_inclusive(|sign: char| !sign.is_alphanumeric())
+        .map(move |part| {
+            let at = next;
+            next += part.len();
+            (at, part.trim_end_matches(|sign: char| !sign.is_alphanumeric()))
+        });
     all.filter(|(_, word)| !word.is_empty())
 }
 

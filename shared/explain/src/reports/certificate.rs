@@ -21,13 +21,17 @@ pub struct Certificate {
 
 /// The certificates among the blocks of a PEM file; those that can't be read are left out.
 pub fn in_pem(text: &[u8]) -> Vec<Certificate> {
-    let blocks = Pem::iter_from_buffer(text).filter_map(Result::ok).filter(|block| block.label == "CERTIFICATE");
+    let blocks = Pem::iter_from_buffer(text)
+        .filter_map(Result::ok)
+        .filter(|block| block.label == "CERTIFICATE");
     blocks.filter_map(|block| certificate(&block.contents)).collect()
 }
 
 /// Whether the first certificate of a PEM file is its own issuer.
 pub fn is_self_signed(text: &[u8]) -> bool {
-    let first = Pem::iter_from_buffer(text).filter_map(Result::ok).find(|block| block.label == "CERTIFICATE");
+    let first = Pem::iter_from_buffer(text)
+        .filter_map(Result::ok)
+        .find(|block| block.label == "CERTIFICATE");
     first.is_some_and(|block| block.parse_x509().is_ok_and(|it| it.subject() == it.issuer()))
 }
 
@@ -35,7 +39,9 @@ pub fn is_self_signed(text: &[u8]) -> bool {
 pub fn certificate(der: &[u8]) -> Option<Certificate> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
     let names = certificate.subject_alternative_name().ok().flatten();
-    let names = names.map(|names| names.value.general_names.as_slice()).unwrap_or_default();
+    let names = names
+        .map(|names| names.value.general_names.as_slice())
+        .unwrap_or_default();
     let mut names: Vec<String> = names
         .iter()
         .filter_map(|name| match name {
@@ -44,10 +50,24 @@ pub fn certificate(der: &[u8]) -> Option<Certificate> {
         })
         .collect();
     if names.is_empty() {
-        names.extend(certificate.subject().iter_common_name().filter_map(|name| name.as_str().ok()).map(str::to_owned));
+        names.extend(
+            certificate
+                .subject()
+                .iter_common_name()
+                .filter_map(|name| name.as_str().ok())
+                .map(str::to_owned),
+        );
     }
-    let time = |seconds: i64| Timestamp::from_unix_seconds(seconds).map(|time| time.to_string()).unwrap_or_default();
-    let fingerprint: Vec<String> = digest(&SHA256, der).as_ref().iter().map(|byte| format!("{byte:02X}")).collect();
+    let time = |seconds: i64| {
+        Timestamp::from_unix_seconds(seconds)
+            .map(|time| time.to_string())
+            .unwrap_or_default()
+    };
+    let fingerprint: Vec<String> = digest(&SHA256, der)
+        .as_ref()
+        .iter()
+        .map(|byte| format!("{byte:02X}"))
+        .collect();
     Some(Certificate {
         names,
         issuer: certificate.issuer().to_string(),

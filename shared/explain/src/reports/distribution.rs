@@ -76,7 +76,10 @@ impl Distribution {
     /// `120 connections`, or `about 9000 requests`.
     pub fn arrived(&self) -> String {
         let about = if self.estimated { "about " } else { "" };
-        format!("{about}{}", count(usize::try_from(self.total).unwrap_or(usize::MAX), &self.unit))
+        format!(
+            "{about}{}",
+            count(usize::try_from(self.total).unwrap_or(usize::MAX), &self.unit)
+        )
     }
 
     /// The word for those that didn't stop.

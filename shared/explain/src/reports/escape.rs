@@ -43,7 +43,10 @@ fn escaped(text: &str, escape: impl Fn(char) -> String) -> Cow<'_, str> {
     }
     let mut safe = String::with_capacity(text.len());
     for (index, character) in text.char_indices() {
-        let starts_command = || text.get(index..).is_some_and(|rest| CI_COMMANDS.iter().any(|it| rest.starts_with(it)));
+        let starts_command = || {
+            text.get(index..)
+                .is_some_and(|rest| CI_COMMANDS.iter().any(|it| rest.starts_with(it)))
+        };
         if is_unprintable(character) || (character == '#' && starts_command()) {
             safe.push_str(&escape(character));
         } else {

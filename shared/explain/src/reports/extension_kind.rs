@@ -25,7 +25,9 @@ pub fn parse_type_and_name(word: &str, name: Option<&str>) -> (ExplainKind, Opti
 /// The inverse of [`parse_type_and_name`]: the type and name as the user typed them.
 pub fn as_typed(kind: ExplainKind, name: Option<&str>) -> (&str, Option<&str>) {
     let apart = name.filter(|_| kind == EXTENSION).and_then(|name| name.split_once('/'));
-    apart.map_or((kind.kind(), name), |(word, name)| (word, Some(name).filter(|name| !name.is_empty())))
+    apart.map_or((kind.kind(), name), |(word, name)| {
+        (word, Some(name).filter(|name| !name.is_empty()))
+    })
 }
 
 /// Whether the object name `name` matches the query `query`.
@@ -37,27 +39,45 @@ pub(super) fn name_matches(query: &str, name: &str) -> bool {
 pub(super) fn resolve_extension_name(typed: &str, kinds: &[GroupVersionKind]) -> Result<String, String> {
     let (word, name) = typed.split_once('/').unwrap_or((typed, ""));
     let found = kinds.iter().find(|kind| kind_matches(kind, word));
-    found.map(|GroupVersionKind { group, version: _, kind }| format!("{kind}.{group}/{name}")).ok_or_else(|| {
-        let ours = ExplainKind::every().map(|kind| kind.kind().to_lowercase());
-        let all: Vec<String> = ours.chain(kinds.iter().map(|kind| kind.kind.to_lowercase())).collect();
-        let near = similar(&word.to_lowercase(), all.iter().map(String::as_str));
-        let near = near.first().map(|near| format!("; did you mean {near}?")).unwrap_or_default();
-        format!("unknown resource type `{word}`; use one of {}{near}", all.join(", "))
-    })
+    found
+        .map(
+            |GroupVersionKind {
+                 group,
+                 version: _,
+                 kind,
+             }| format!("{kind}.{group}/{name}"),
+        )
+        .ok_or_else(|| {
+            let ours = ExplainKind::every().map(|kind| kind.kind().to_lowercase());
+            let all: Vec<String> = ours.chain(kinds.iter().map(|kind| kind.kind.to_lowercase())).collect();
+            let near = similar(&word.to_lowercase(), all.iter().map(String::as_str));
+            let near = near
+                .first()
+                .map(|near| format!("; did you mean {near}?"))
+                .unwrap_or_default();
+            format!("unknown resource type `{word}`; use one of {}{near}", all.join(", "))
+        })
 }
 
 /// Whether `word` is the kind or its plural in any case, with or without `.version` and `.group`.
 fn kind_matches(kind: &GroupVersionKind, word: &str) -> bool {
     let word = word.to_ascii_lowercase();
-    let (bare, place) = word.split_once('.').map_or((word.as_str(), None), |(bare, place)| (bare, Some(place)));
+    let (bare, place) = word
+        .split_once('.')
+        .map_or((word.as_str(), None), |(bare, place)| (bare, Some(place)));
     let is_of = |place: &str| place == kind.group || place == format!("{}.{}", kind.version, kind.group);
     (bare == kind.kind.to_ascii_lowercase() || bare == kind.plural()) && place.is_none_or(is_of)
 }
 
 /// Whether the input `query` refers to `name` of this kind, or to the whole kind, ignoring the group.
 pub fn query_matches(query: &str, kind: &str, name: &str) -> bool {
-    let Some((word, query)) = query.split_once('/') else { return false };
-    let kind = GroupVersionKind { kind: kind.to_owned(), ..GroupVersionKind::default() };
+    let Some((word, query)) = query.split_once('/') else {
+        return false;
+    };
+    let kind = GroupVersionKind {
+        kind: kind.to_owned(),
+        ..GroupVersionKind::default()
+    };
     (query.is_empty() || query == name) && kind_matches(&kind, word.split('.').next().unwrap_or_default())
 }
 
@@ -71,7 +91,10 @@ impl ExplainQuery {
             return Ok(self);
         }
         let name = resolve_extension_name(&self.key.name, kinds)?;
-        Ok(Self { key: ObjectKey::new(&self.key.namespace, &name), ..self })
+        Ok(Self {
+            key: ObjectKey::new(&self.key.namespace, &name),
+            ..self
+        })
     }
 }
 
@@ -80,9 +103,17 @@ mod tests {
     use super::*;
 
     fn kinds() -> Vec<GroupVersionKind> {
-        [("example.com", "WidgetPolicy"), ("example.com", "Mark"), ("example.org", "Mark")]
-            .map(|(group, kind)| GroupVersionKind { group: group.into(), version: "v1".into(), kind: kind.into() })
-            .into()
+        [
+            ("example.com", "WidgetPolicy"),
+            ("example.com", "Mark"),
+            ("example.org", "Mark"),
+        ]
+        .map(|(group, kind)| GroupVersionKind {
+            group: group.into(),
+            version: "v1".into(),
+            kind: kind.into(),
+        })
+        .into()
     }
 
     #[test]
@@ -96,7 +127,11 @@ mod tests {
             ("mark.example.org/x", "Mark.example.org/x"),
             ("Mark.example.org/x", "Mark.example.org/x"),
         ] {
-            assert_eq!(resolve_extension_name(typed, &kinds()).as_deref(), Ok(wanted), "{typed}");
+            assert_eq!(
+                resolve_extension_name(typed, &kinds()).as_deref(),
+                Ok(wanted),
+                "{typed}"
+            );
         }
         for (typed, meant) in [
             ("pod/x", ""),
@@ -107,7 +142,11 @@ mod tests {
         ] {
             let error = resolve_extension_name(typed, &kinds()).unwrap_err();
             assert!(error.contains("unknown resource type"), "{error}");
-            assert_eq!(error.rsplit("widgetpolicy, mark, mark").next(), Some(meant), "{typed}: {error}");
+            assert_eq!(
+                error.rsplit("widgetpolicy, mark, mark").next(),
+                Some(meant),
+                "{typed}: {error}"
+            );
         }
     }
 

@@ -24,10 +24,15 @@ impl Filter {
     /// The requested kinds whose objects serve no traffic by themselves.
     pub(in crate::reports) fn referenced_kinds(&self) -> impl Iterator<Item = ObjectKind> {
         let unasked = ExplainKind::every().filter(|kind| self.objects.is_empty() && kind.is_listed());
-        let kinds = self.objects.iter().map(|(kind, _)| *kind).chain(unasked).filter_map(|kind| match kind {
-            ExplainKind::Used(kind) => Some(kind),
-            _ => None,
-        });
+        let kinds = self
+            .objects
+            .iter()
+            .map(|(kind, _)| *kind)
+            .chain(unasked)
+            .filter_map(|kind| match kind {
+                ExplainKind::Used(kind) => Some(kind),
+                _ => None,
+            });
         kinds.collect::<BTreeSet<_>>().into_iter()
     }
 
@@ -100,7 +105,9 @@ impl LabelTerm {
             if text.chars().all(known) {
                 Ok(text.to_owned())
             } else {
-                Err(format!("invalid label selector `{term}`; use key=value, key!=value, key or !key"))
+                Err(format!(
+                    "invalid label selector `{term}`; use key=value, key!=value, key or !key"
+                ))
             }
         };
         if let Some((key, value)) = term.split_once("!=") {

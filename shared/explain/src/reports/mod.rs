@@ -65,12 +65,20 @@ pub fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) 
 /// The names of the Envoy resources generated from a Route.
 fn generated_names(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<GeneratedNames> {
     let Some(kind) = kind.route() else { return Vec::new() };
-    let route = context.outcome.translation.routes.get(&RouteId { kind, key: key.clone() });
+    let route = context
+        .outcome
+        .translation
+        .routes
+        .get(&RouteId { kind, key: key.clone() });
     let is_known = |parent: &&ParentDecision| match &parent.outcome {
         ParentOutcome::Ours { gateway, .. } => !context.is_stand_in(ExplainKind::Gateway.row(), gateway),
         _ => true,
     };
-    let parents: Vec<&ParentDecision> = route.into_iter().flat_map(|route| &route.parents).filter(is_known).collect();
+    let parents: Vec<&ParentDecision> = route
+        .into_iter()
+        .flat_map(|route| &route.parents)
+        .filter(is_known)
+        .collect();
     facts::provenance::for_report(&facts::provenance::of_route(context, &parents))
 }
 
@@ -81,8 +89,11 @@ pub fn resolve(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey)
     }
     let in_default = ObjectKey::new("default", &key.name);
     let resources = &context.outcome.resources;
-    let namesakes: Vec<ObjectKey> =
-        resources.keys(kind.kind()).into_iter().filter(|other| other.name == key.name).collect();
+    let namesakes: Vec<ObjectKey> = resources
+        .keys(kind.kind())
+        .into_iter()
+        .filter(|other| other.name == key.name)
+        .collect();
     match namesakes.as_slice() {
         [only] => only.clone(),
         _ => in_default,
@@ -109,13 +120,19 @@ mod tests {
 
     /// Holds the schema of `T` to the file that documents it; `BLESS=1` writes it.
     fn assert_schema<T: JsonSchema>(name: &str) {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/schema").join(name);
+        let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("../../docs/schema")
+            .join(name);
         let schema = serde_json::to_string_pretty(&schema_for!(T)).unwrap() + "\n";
         if std::env::var_os("BLESS").is_some() {
             std::fs::write(&path, &schema).unwrap();
         }
         let written = std::fs::read_to_string(&path).unwrap_or_default();
-        assert!(written == schema, "{} isn't what the types say; BLESS=1 writes it", path.display());
+        assert!(
+            written == schema,
+            "{} isn't what the types say; BLESS=1 writes it",
+            path.display()
+        );
     }
 
     #[test]

@@ -111,7 +111,10 @@ pub struct ServedType {
 /// The proxies of these fleets, by IR key.
 pub fn proxies(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> ProxyList {
     let mut items = Vec::new();
-    for (ir_key, gateways) in fleets(context).into_iter().filter(|(ir_key, _)| ir_keys.contains(ir_key)) {
+    for (ir_key, gateways) in fleets(context)
+        .into_iter()
+        .filter(|(ir_key, _)| ir_keys.contains(ir_key))
+    {
         let gateways: Vec<String> = gateways.iter().map(ToString::to_string).collect();
         let start = items.len();
         match (delivery::proxies(context, &ir_key), context.table(&ir_key)) {
@@ -127,14 +130,22 @@ pub fn proxies(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> ProxyList 
             of_fleet.sort_by(|a, b| (a.state, &a.name).cmp(&(b.state, &b.name)));
         }
     }
-    ProxyList { api_version: API_VERSION.to_owned(), kind: "ProxyList".to_owned(), items, hidden: Vec::new() }
+    ProxyList {
+        api_version: API_VERSION.to_owned(),
+        kind: "ProxyList".to_owned(),
+        items,
+        hidden: Vec::new(),
+    }
 }
 
 /// All fleets, with their Gateways.
 pub fn fleets(context: &ExplainContext<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
     let all = context.outcome.translation.fleets.values().map(|fleet| {
-        let gateways: Vec<ObjectKey> =
-            fleet.gateways.iter().map(|gateway_context| gateway_context.gateway.key()).collect();
+        let gateways: Vec<ObjectKey> = fleet
+            .gateways
+            .iter()
+            .map(|gateway_context| gateway_context.gateway.key())
+            .collect();
         (Arc::clone(&fleet.ir_key), gateways)
     });
     all.collect()
@@ -156,7 +167,10 @@ impl GatewaySelector {
     /// When the selector can't be parsed.
     pub fn read(gateway: &str, selector: &str) -> Result<Self, String> {
         let (namespace, name) = gateway.split_once('/').unwrap_or_default();
-        Ok(Self { key: ObjectKey::new(namespace, name), labels: LabelTerm::parse_all(selector)? })
+        Ok(Self {
+            key: ObjectKey::new(namespace, name),
+            labels: LabelTerm::parse_all(selector)?,
+        })
     }
 
     /// The Gateway's key, if one is selected by name.
@@ -167,11 +181,18 @@ impl GatewaySelector {
     /// Whether a Gateway is selected. The selector sees its own labels plus the owning-Gateway labels of its proxies.
     pub fn has(&self, key: &ObjectKey, resources: &Resources) -> bool {
         let gateway = resources.gateways().get(key);
-        let own = gateway
-            .into_iter()
-            .flat_map(|it| it.metadata.labels.iter().chain([(OWNING_GATEWAY_CLASS, &*it.spec.gateway_class_name)]));
-        let labels =
-            own.chain([(OWNING_GATEWAY_NAMESPACE, &*key.namespace), (OWNING_GATEWAY_NAME, &*key.name)]).collect();
+        let own = gateway.into_iter().flat_map(|it| {
+            it.metadata
+                .labels
+                .iter()
+                .chain([(OWNING_GATEWAY_CLASS, &*it.spec.gateway_class_name)])
+        });
+        let labels = own
+            .chain([
+                (OWNING_GATEWAY_NAMESPACE, &*key.namespace),
+                (OWNING_GATEWAY_NAME, &*key.name),
+            ])
+            .collect();
         let fits = |wanted: &str, found: &str| wanted.is_empty() || wanted == found;
         fits(&self.key.namespace, &key.namespace)
             && fits(&self.key.name, &key.name)
@@ -201,7 +222,11 @@ fn placeholder_row(gateways: &[String], state: ProxyState, why: String) -> Proxy
 
 /// A row for the proxies that a stuck rollout doesn't start.
 fn stuck_rollout_row(context: &ExplainContext<'_>, ir_key: &str, gateways: &[String]) -> Option<ProxyRow> {
-    let failure = context.infra(ir_key)?.rollout.as_ref().filter(|failure| failure.stuck.is_some())?;
+    let failure = context
+        .infra(ir_key)?
+        .rollout
+        .as_ref()
+        .filter(|failure| failure.stuck.is_some())?;
     Some(placeholder_row(gateways, ProxyState::Behind, failure.to_string()))
 }
 
@@ -213,8 +238,16 @@ fn missing_proxies_row(
     connected: usize,
 ) -> Option<ProxyRow> {
     let (wanted, trouble) = match context.infra(ir_key) {
-        Some(InfraFacts { wanted, trouble, remedy, .. }) => {
-            let remedy = remedy.as_ref().map(|command| format!("; run `{command}` to fix it")).unwrap_or_default();
+        Some(InfraFacts {
+            wanted,
+            trouble,
+            remedy,
+            ..
+        }) => {
+            let remedy = remedy
+                .as_ref()
+                .map(|command| format!("; run `{command}` to fix it"))
+                .unwrap_or_default();
             (*wanted, trouble.as_ref().map(|trouble| format!("{trouble}{remedy}")))
         }
         // Assume that at least one proxy is desired.
@@ -229,12 +262,19 @@ fn missing_proxies_row(
     let short = wanted.checked_sub(connected).filter(|short| *short > 0)?;
     let are = if short == 1 { "isn't" } else { "aren't" };
     let trouble = trouble.map(|trouble| format!(": {trouble}")).unwrap_or_default();
-    Some(placeholder_row(gateways, ProxyState::Missing, format!("{short} of {wanted} {are} connected{trouble}")))
+    Some(placeholder_row(
+        gateways,
+        ProxyState::Missing,
+        format!("{short} of {wanted} {are} connected{trouble}"),
+    ))
 }
 
 /// The state and a one-line summary of the worst of a proxy's `types`; `None` if all are current.
 pub fn worst_type(types: &[ServedType]) -> Option<(ProxyState, String)> {
-    let worst = types.iter().min_by_key(|it| it.state).filter(|it| it.state != ProxyState::Current)?;
+    let worst = types
+        .iter()
+        .min_by_key(|it| it.state)
+        .filter(|it| it.state != ProxyState::Current)?;
     Some((worst.state, format!("{}: {}", worst.name, worst.why)))
 }
 
@@ -245,18 +285,29 @@ fn proxy_row(
     proxy: &ProxyFacts,
     table: &XdsResources,
 ) -> ProxyRow {
-    let ProxyFacts { node, agent, envoy, connected_seconds, admin, .. } = proxy;
+    let ProxyFacts {
+        node,
+        agent,
+        envoy,
+        connected_seconds,
+        admin,
+        ..
+    } = proxy;
     let kinds = ResourceType::ALL.into_iter().filter(|kind| !table.of(*kind).is_empty());
-    let types: Vec<ServedType> = kinds.map(|kind| served_type(context, ir_key, kind, proxy, table)).collect();
+    let types: Vec<ServedType> = kinds
+        .map(|kind| served_type(context, ir_key, kind, proxy, table))
+        .collect();
     let skew = envoy.as_ref().filter(|version| !is_supported_envoy(version));
     let (state, why) = match (worst_type(&types), admin, skew) {
         (Some(worst), ..) => worst,
-        (None, Some(MaybeKnown::Unknown(why)), _) => {
-            (ProxyState::Unknown, format!("can't verify that its configuration is active: {why}"))
-        }
-        (None, _, Some(version)) => {
-            (ProxyState::Current, format!("Envoy {version} gets configuration built for {ENVOY_VERSION}"))
-        }
+        (None, Some(MaybeKnown::Unknown(why)), _) => (
+            ProxyState::Unknown,
+            format!("can't verify that its configuration is active: {why}"),
+        ),
+        (None, _, Some(version)) => (
+            ProxyState::Current,
+            format!("Envoy {version} gets configuration built for {ENVOY_VERSION}"),
+        ),
         (None, _, None) => (ProxyState::Current, String::new()),
     };
     ProxyRow {
@@ -283,20 +334,32 @@ fn warming<'p>(
     proxy: &'p ProxyFacts,
     kind: ResourceType,
 ) -> Option<(&'p str, String)> {
-    let Some(MaybeKnown::Is(admin)) = &proxy.admin else { return None };
+    let Some(MaybeKnown::Is(admin)) = &proxy.admin else {
+        return None;
+    };
     let (names, what) = match kind {
-        ResourceType::Cluster => (&admin.warming_clusters, "endpoints, a certificate or its first health check"),
+        ResourceType::Cluster => (
+            &admin.warming_clusters,
+            "endpoints, a certificate or its first health check",
+        ),
         ResourceType::Listener => (&admin.warming_listeners, "routes or a certificate"),
         ResourceType::Endpoints | ResourceType::Secret | ResourceType::Route | ResourceType::Runtime => return None,
     };
     let usual = || Some((names.first()?.as_str(), what.to_owned()));
     let (name, what) = super::traffic::waiting::first_warming(context, table, admin, kind).or_else(usual)?;
-    Some((name, format!("{name}{} waits for {what}", and_more(names.len() - 1, kind.label()))))
+    Some((
+        name,
+        format!("{name}{} waits for {what}", and_more(names.len() - 1, kind.label())),
+    ))
 }
 
 /// ` (and 2 clusters more)`.
 fn and_more(number: usize, one: &str) -> String {
-    if number == 0 { String::new() } else { format!(" (and {} more)", count(number, one)) }
+    if number == 0 {
+        String::new()
+    } else {
+        format!(" (and {} more)", count(number, one))
+    }
 }
 
 fn served_type(
@@ -319,17 +382,42 @@ fn served_type(
         effect: String::new(),
         risk: String::new(),
     };
-    let Some(row) = proxy.deliveries.iter().find(|row| row.kind == kind) else { return nothing };
-    let Delivery { kind: _, sent, acked, acked_seconds, rejected, held, passages: _ } = row;
-    let known =
-        ServedType { has: acked.as_deref().map(short_version), acknowledged_seconds: *acked_seconds, ..nothing };
-    if let Some(ProxyRejection { version: _, error, seconds_ago, resources }) = rejected {
+    let Some(row) = proxy.deliveries.iter().find(|row| row.kind == kind) else {
+        return nothing;
+    };
+    let Delivery {
+        kind: _,
+        sent,
+        acked,
+        acked_seconds,
+        rejected,
+        held,
+        passages: _,
+    } = row;
+    let known = ServedType {
+        has: acked.as_deref().map(short_version),
+        acknowledged_seconds: *acked_seconds,
+        ..nothing
+    };
+    if let Some(ProxyRejection {
+        version: _,
+        error,
+        seconds_ago,
+        resources,
+    }) = rejected
+    {
         let error = resources.first().map_or(error, |resource| &resource.error);
         let blame = nack::culprit(context, ir_key, error);
         return ServedType {
             state: ProxyState::Rejecting,
             why: format!("rejected {} ago: {}", age(*seconds_ago), error.trim()),
-            blame: blame.map(|Culprit { object, path: _, proven: _ }| object),
+            blame: blame.map(
+                |Culprit {
+                     object,
+                     path: _,
+                     proven: _,
+                 }| object,
+            ),
             effect: nack_effect(kind, acked.is_some()).to_owned(),
             risk: "a new or restarted proxy won't get this configuration".to_owned(),
             ..known
@@ -338,19 +426,36 @@ fn served_type(
     let object = |names: &str| names.split(' ').find_map(|name| Some(source_object(context, name)?.0));
     // Envoy ACKs no clusters while one is warming, so warming is more informative than the missing ACK.
     if let Some((name, why)) = warming(context, table, proxy, kind) {
-        return ServedType { state: ProxyState::Warming, why, blame: object(name), ..known };
+        return ServedType {
+            state: ProxyState::Warming,
+            why,
+            blame: object(name),
+            ..known
+        };
     }
     if acked.as_ref() == Some(&wants) {
-        return ServedType { state: ProxyState::Current, why: String::new(), ..known };
+        return ServedType {
+            state: ProxyState::Current,
+            why: String::new(),
+            ..known
+        };
     }
     let why = match held.first() {
         Some(PendingUpdate { name, because }) => {
-            format!("{} is pending: {because}{}", plain_name(name), and_more(held.len().saturating_sub(1), "change"))
+            format!(
+                "{} is pending: {because}{}",
+                plain_name(name),
+                and_more(held.len().saturating_sub(1), "change")
+            )
         }
         None if sent.as_ref() == Some(&wants) => "update sent, not acknowledged yet".to_owned(),
         None => "update not sent yet".to_owned(),
     };
-    ServedType { blame: held.first().and_then(|_| object(&why)), why, ..known }
+    ServedType {
+        blame: held.first().and_then(|_| object(&why)),
+        why,
+        ..known
+    }
 }
 
 /// The effect of a NACK of `kind` on traffic; `keeps` is whether the proxy has an older version.
@@ -382,7 +487,9 @@ mod tests {
 
     fn table() -> XdsResources {
         let mut table = XdsResources::default();
-        table.of_mut(ResourceType::Route).insert(Arc::new(gateway_xds::table::Resource::new("http", &b"r"[..])));
+        table
+            .of_mut(ResourceType::Route)
+            .insert(Arc::new(gateway_xds::table::Resource::new("http", &b"r"[..])));
         table
     }
 
@@ -399,14 +506,30 @@ mod tests {
     }
 
     fn proxy(proxy: &ProxyFacts, table: &XdsResources) -> ProxyRow {
-        let (outcome, sources) =
-            (gateway_pipeline::PipelineOutput::default(), crate::reports::facts::sources::Sources::default());
-        proxy_row(&ExplainContext::new(&outcome, &sources, None), "infra/edge", &[], proxy, table)
+        let (outcome, sources) = (
+            gateway_pipeline::PipelineOutput::default(),
+            crate::reports::facts::sources::Sources::default(),
+        );
+        proxy_row(
+            &ExplainContext::new(&outcome, &sources, None),
+            "infra/edge",
+            &[],
+            proxy,
+            table,
+        )
     }
 
     fn served_type_of(row: Option<Delivery>) -> ServedType {
         let deliveries = row.into_iter().collect();
-        proxy(&ProxyFacts { deliveries, ..ProxyFacts::default() }, &table()).types.remove(0)
+        proxy(
+            &ProxyFacts {
+                deliveries,
+                ..ProxyFacts::default()
+            },
+            &table(),
+        )
+        .types
+        .remove(0)
     }
 
     #[test]
@@ -414,7 +537,10 @@ mod tests {
         let latest = table().of(ResourceType::Route).version_info();
         assert_eq!(served_type_of(Some(delivery(Some(&latest)))).state, ProxyState::Current);
         let behind = served_type_of(Some(delivery(Some("0011223344"))));
-        assert_eq!((behind.state, behind.has.as_deref()), (ProxyState::Behind, Some("00112233")));
+        assert_eq!(
+            (behind.state, behind.has.as_deref()),
+            (ProxyState::Behind, Some("00112233"))
+        );
         assert_eq!(served_type_of(None).why, "never requested");
     }
 
@@ -427,7 +553,10 @@ mod tests {
                 seconds_ago: 14,
                 resources: Vec::new(),
             };
-            served_type_of(Some(Delivery { rejected: Some(rejected), ..delivery(acked) }))
+            served_type_of(Some(Delivery {
+                rejected: Some(rejected),
+                ..delivery(acked)
+            }))
         };
         let kept = rejected(Some("1"));
         assert_eq!(kept.why, "rejected 14 s ago: missing closing ): a(");
@@ -439,28 +568,66 @@ mod tests {
     fn warming_or_pending_resource_is_listed_with_what_it_waits_for() {
         let cart = "httproute/shop/cart/rule/0";
         let mut table = XdsResources::default();
-        table.of_mut(ResourceType::Cluster).insert(Arc::new(gateway_xds::table::Resource::new(cart, &b"c"[..])));
+        table
+            .of_mut(ResourceType::Cluster)
+            .insert(Arc::new(gateway_xds::table::Resource::new(cart, &b"c"[..])));
         let latest = table.of(ResourceType::Cluster).version_info();
-        let row = Delivery { kind: ResourceType::Cluster, ..delivery(Some(&latest)) };
-        let admin =
-            AdminFacts { warming_clusters: [cart.to_owned(), "other".to_owned()].into(), ..AdminFacts::default() };
-        let cold = ProxyFacts { deliveries: vec![row], admin: Some(MaybeKnown::Is(admin)), ..ProxyFacts::default() };
+        let row = Delivery {
+            kind: ResourceType::Cluster,
+            ..delivery(Some(&latest))
+        };
+        let admin = AdminFacts {
+            warming_clusters: [cart.to_owned(), "other".to_owned()].into(),
+            ..AdminFacts::default()
+        };
+        let cold = ProxyFacts {
+            deliveries: vec![row],
+            admin: Some(MaybeKnown::Is(admin)),
+            ..ProxyFacts::default()
+        };
         let listed = proxy(&cold, &table);
         let why = "cluster: httproute/shop/cart/rule/0 (and 1 cluster more) waits for endpoints, a certificate or its \
                    first health check";
         assert_eq!((listed.state, listed.why.as_str()), (ProxyState::Warming, why));
-        assert_eq!(listed.types[0].blame.as_ref().map(ReportedObject::key).as_deref(), Some("shop/cart"));
-        let warm = ProxyFacts { admin: Some(MaybeKnown::Is(AdminFacts::default())), ..cold.clone() };
-        assert_eq!((proxy(&warm, &table).state, proxy(&warm, &table).why.as_str()), (ProxyState::Current, ""));
-        let silent = ProxyFacts { admin: Some(MaybeKnown::unknown("it gave no answer")), ..cold };
+        assert_eq!(
+            listed.types[0].blame.as_ref().map(ReportedObject::key).as_deref(),
+            Some("shop/cart")
+        );
+        let warm = ProxyFacts {
+            admin: Some(MaybeKnown::Is(AdminFacts::default())),
+            ..cold.clone()
+        };
+        assert_eq!(
+            (proxy(&warm, &table).state, proxy(&warm, &table).why.as_str()),
+            (ProxyState::Current, "")
+        );
+        let silent = ProxyFacts {
+            admin: Some(MaybeKnown::unknown("it gave no answer")),
+            ..cold
+        };
         assert_eq!(proxy(&silent, &table).state, ProxyState::Unknown);
-        assert_eq!(proxy(&silent, &table).why, "can't verify that its configuration is active: it gave no answer");
+        assert_eq!(
+            proxy(&silent, &table).why,
+            "can't verify that its configuration is active: it gave no answer"
+        );
 
         let because = format!("cluster {cart} is not acknowledged yet");
-        let held = PendingUpdate { name: "infra/edge/http".to_owned(), because: because.clone() };
-        let behind = served_type_of(Some(Delivery { held: vec![held], ..delivery(Some("1")) }));
-        assert_eq!((behind.state, behind.why), (ProxyState::Behind, format!("infra/edge/http is pending: {because}")));
-        assert_eq!(behind.blame.as_ref().map(ReportedObject::key).as_deref(), Some("shop/cart"));
+        let held = PendingUpdate {
+            name: "infra/edge/http".to_owned(),
+            because: because.clone(),
+        };
+        let behind = served_type_of(Some(Delivery {
+            held: vec![held],
+            ..delivery(Some("1"))
+        }));
+        assert_eq!(
+            (behind.state, behind.why),
+            (ProxyState::Behind, format!("infra/edge/http is pending: {because}"))
+        );
+        assert_eq!(
+            behind.blame.as_ref().map(ReportedObject::key).as_deref(),
+            Some("shop/cart")
+        );
     }
 
     #[test]
@@ -468,7 +635,14 @@ mod tests {
         let latest = table().of(ResourceType::Route).version_info();
         let of = |version: &str| {
             let deliveries = vec![delivery(Some(&latest))];
-            proxy(&ProxyFacts { envoy: Some(version.to_owned()), deliveries, ..ProxyFacts::default() }, &table())
+            proxy(
+                &ProxyFacts {
+                    envoy: Some(version.to_owned()),
+                    deliveries,
+                    ..ProxyFacts::default()
+                },
+                &table(),
+            )
         };
         let older = of("1.12.3");
         let why = format!("Envoy 1.12.3 gets configuration built for {ENVOY_VERSION}");

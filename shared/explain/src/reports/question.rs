@@ -27,7 +27,10 @@ impl ExplainKind {
     pub fn all() -> impl Iterator<Item = Self> {
         let routes = RouteKind::ALL.into_iter().map(Self::Route);
         let written = RawKind::ALL.iter().copied().map(Self::Raw);
-        [Self::GatewayClass, Self::Gateway, Self::ListenerSet].into_iter().chain(routes).chain(written)
+        [Self::GatewayClass, Self::Gateway, Self::ListenerSet]
+            .into_iter()
+            .chain(routes)
+            .chain(written)
     }
 
     /// Every kind that can be queried, in order.
@@ -94,7 +97,9 @@ impl ExplainKind {
     /// The kind that `word` means: a kind, plural or short name in any case, with or without `.version` and `.group`.
     pub fn parse(word: &str) -> Option<Self> {
         let word = word.to_ascii_lowercase();
-        let (bare, group) = word.split_once('.').map_or((word.as_str(), None), |(bare, group)| (bare, Some(group)));
+        let (bare, group) = word
+            .split_once('.')
+            .map_or((word.as_str(), None), |(bare, group)| (bare, Some(group)));
         let is_of = |kind: &Self, group: &str| {
             group == kind.group() || group.split_once('.').is_some_and(|(_, group)| group == kind.group())
         };
@@ -124,7 +129,11 @@ mod tests {
 
     #[test]
     fn every_kind_can_be_explained_except_namespaces_and_endpoint_slices() {
-        let without: Vec<_> = ObjectKind::ALL.iter().copied().filter(|kind| ExplainKind::of(*kind).is_none()).collect();
+        let without: Vec<_> = ObjectKind::ALL
+            .iter()
+            .copied()
+            .filter(|kind| ExplainKind::of(*kind).is_none())
+            .collect();
         assert_eq!(without, [ObjectKind::Namespace, ObjectKind::EndpointSlice]);
     }
 
@@ -136,7 +145,11 @@ mod tests {
             "httproutes.gateway.networking.k8s.io",
             "httproute.v1.gateway.networking.k8s.io",
         ] {
-            assert_eq!(ExplainKind::parse(word), Some(ExplainKind::Route(RouteKind::Http)), "{word}");
+            assert_eq!(
+                ExplainKind::parse(word),
+                Some(ExplainKind::Route(RouteKind::Http)),
+                "{word}"
+            );
         }
         assert_eq!(
             ExplainKind::parse("tcproutes.v1.gateway.networking.k8s.io"),

@@ -110,7 +110,13 @@ pub enum LayerName {
 
 impl LayerName {
     /// Every layer, in order.
-    pub const ALL: [Self; 5] = [Self::Attachment, Self::Ir, Self::Snapshot, Self::Delivery, Self::Warming];
+    pub const ALL: [Self; 5] = [
+        Self::Attachment,
+        Self::Ir,
+        Self::Snapshot,
+        Self::Delivery,
+        Self::Warming,
+    ];
 
     /// The display name.
     pub const fn label(self) -> &'static str {
@@ -181,36 +187,59 @@ impl Layer {
 
     /// The attachment layer of an object that nothing refers to.
     pub(super) fn unused() -> Self {
-        Self { code: Some(LayerCode::Unused), ..Self::yes(LayerName::Attachment, "no served object refers to it") }
+        Self {
+            code: Some(LayerCode::Unused),
+            ..Self::yes(LayerName::Attachment, "no served object refers to it")
+        }
     }
 
     /// A layer where all is well.
     pub fn yes(name: LayerName, summary: impl Into<String>) -> Self {
         let (evidence, findings, stages) = Default::default();
-        Self { name, verdict: Verdict::Yes, summary: summary.into(), evidence, findings, stages, code: None }
+        Self {
+            name,
+            verdict: Verdict::Yes,
+            summary: summary.into(),
+            evidence,
+            findings,
+            stages,
+            code: None,
+        }
     }
 
     /// A layer that is broken.
     pub fn no(name: LayerName, summary: impl Into<String>, findings: Vec<Finding>) -> Self {
-        Self { verdict: Verdict::No, findings, ..Self::yes(name, summary) }
+        Self {
+            verdict: Verdict::No,
+            findings,
+            ..Self::yes(name, summary)
+        }
     }
 
     /// A layer whose verdict is unknown because of `reason`.
     pub fn unknown(name: LayerName, reason: &str) -> Self {
         let summary = format!("{UNKNOWN_PREFIX}{reason}");
-        Self { verdict: Verdict::Unknown, ..Self::yes(name, summary) }
+        Self {
+            verdict: Verdict::Unknown,
+            ..Self::yes(name, summary)
+        }
     }
 
     /// The layers after the attachment, for an object that has no effect.
     pub(crate) fn without_configuration() -> impl Iterator<Item = Self> {
-        let layer =
-            |name| Self { code: Some(LayerCode::NoConfiguration), ..Self::unknown(name, Self::NO_CONFIGURATION) };
+        let layer = |name| Self {
+            code: Some(LayerCode::NoConfiguration),
+            ..Self::unknown(name, Self::NO_CONFIGURATION)
+        };
         LayerName::ALL.into_iter().skip(1).map(layer)
     }
 
     /// Five layers that are unknown because of `reason`.
     pub fn all_unknown(reason: &str) -> Vec<Self> {
-        LayerName::ALL.into_iter().map(|name| Self::unknown(name, reason)).collect()
+        LayerName::ALL
+            .into_iter()
+            .map(|name| Self::unknown(name, reason))
+            .collect()
     }
 
     /// The summary, without the words that begin an unknown one.
@@ -221,7 +250,10 @@ impl Layer {
     /// A layer that follows a broken one.
     pub fn not_reached(name: LayerName) -> Self {
         let summary = "not reached (use --all)".to_owned();
-        Self { verdict: Verdict::NotReached, ..Self::yes(name, summary) }
+        Self {
+            verdict: Verdict::NotReached,
+            ..Self::yes(name, summary)
+        }
     }
 
     /// Whether its verdict is `yes` but it has a warning.
@@ -243,7 +275,10 @@ pub struct Fact {
 impl Fact {
     /// A fact.
     pub fn new(label: impl Into<String>, text: impl Into<String>) -> Self {
-        Self { label: label.into(), text: text.into() }
+        Self {
+            label: label.into(),
+            text: text.into(),
+        }
     }
 }
 
@@ -318,12 +353,18 @@ impl Report {
     pub fn fix(&self) -> Option<&Fix> {
         let mut findings: Vec<&Finding> = self.layers.iter().flat_map(|layer| &layer.findings).collect();
         findings.sort_by_key(|finding| finding.severity);
-        findings.into_iter().flat_map(|finding| &finding.fix).find(|fix| fix.action.is_some())
+        findings
+            .into_iter()
+            .flat_map(|finding| &finding.fix)
+            .find(|fix| fix.action.is_some())
     }
 
     /// Whether there is any error or warning.
     pub fn has_findings(&self) -> bool {
-        self.layers.iter().flat_map(|layer| &layer.findings).any(|finding| finding.severity != Severity::Info)
+        self.layers
+            .iter()
+            .flat_map(|layer| &layer.findings)
+            .any(|finding| finding.severity != Severity::Info)
     }
 
     /// The first broken layer.
@@ -383,7 +424,10 @@ mod tests {
     use super::*;
 
     fn subject() -> ReportedObject {
-        ReportedObject { generation: Some(7), ..checkout_route() }
+        ReportedObject {
+            generation: Some(7),
+            ..checkout_route()
+        }
     }
 
     fn layers() -> Vec<Layer> {
@@ -398,15 +442,28 @@ mod tests {
     #[test]
     fn layers_after_a_broken_one_are_not_reached_unless_all_is_set() {
         let verdicts = |all| -> Vec<Verdict> {
-            Report::new(subject(), layers(), all).layers.iter().map(|layer| layer.verdict).collect()
+            Report::new(subject(), layers(), all)
+                .layers
+                .iter()
+                .map(|layer| layer.verdict)
+                .collect()
         };
-        assert_eq!(verdicts(false), [Verdict::Yes, Verdict::No, Verdict::NotReached, Verdict::NotReached]);
-        assert_eq!(verdicts(true), [Verdict::Yes, Verdict::No, Verdict::Yes, Verdict::Unknown]);
+        assert_eq!(
+            verdicts(false),
+            [Verdict::Yes, Verdict::No, Verdict::NotReached, Verdict::NotReached]
+        );
+        assert_eq!(
+            verdicts(true),
+            [Verdict::Yes, Verdict::No, Verdict::Yes, Verdict::Unknown]
+        );
     }
 
     #[test]
     fn layer_code_does_not_depend_on_the_summary() {
-        let reworded = Layer { summary: "other words".to_owned(), ..Layer::unused() };
+        let reworded = Layer {
+            summary: "other words".to_owned(),
+            ..Layer::unused()
+        };
         let received: Layer = serde_json::from_value(serde_json::to_value(reworded).unwrap()).unwrap();
         assert!(received.is_unused());
     }
@@ -414,8 +471,10 @@ mod tests {
     #[test]
     fn layer_of_an_older_or_newer_agent_is_understood() {
         let layer = |summary: &str, more: &str| -> Layer {
-            serde_json::from_str(&format!(r#"{{"name": "IR", "verdict": "unknown", "summary": "{summary}"{more}}}"#))
-                .unwrap()
+            serde_json::from_str(&format!(
+                r#"{{"name": "IR", "verdict": "unknown", "summary": "{summary}"{more}}}"#
+            ))
+            .unwrap()
         };
         assert!(layer("unknown, because only files were read", "").has_code(LayerCode::FilesOnly));
         assert!(layer("unknown, because it produced no configuration", "").has_code(LayerCode::NoConfiguration));
@@ -426,8 +485,10 @@ mod tests {
 
     #[test]
     fn one_unknown_layer_makes_the_report_unknown() {
-        let layers =
-            vec![Layer::yes(LayerName::Attachment, ""), Layer::unknown(LayerName::Delivery, "nobody was asked")];
+        let layers = vec![
+            Layer::yes(LayerName::Attachment, ""),
+            Layer::unknown(LayerName::Delivery, "nobody was asked"),
+        ];
         assert_eq!(Report::new(subject(), layers, false).verdict, Verdict::Unknown);
     }
 }

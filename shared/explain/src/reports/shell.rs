@@ -16,12 +16,18 @@ pub struct ShellCommand {
 impl ShellCommand {
     /// A command that starts with `words`, which are not quoted.
     pub fn new(words: &'static str) -> Self {
-        Self { words: Vec::new(), after_flags: Vec::new() }.words(words)
+        Self {
+            words: Vec::new(),
+            after_flags: Vec::new(),
+        }
+        .words(words)
     }
 
     /// `kubectl gateway explain` for one object.
     pub fn explain(kind: &str, namespace: &str, name: &str) -> Self {
-        Self::new("kubectl gateway explain").object(kind, name).namespace(namespace)
+        Self::new("kubectl gateway explain")
+            .object(kind, name)
+            .namespace(namespace)
     }
 
     /// Adds `words`, which are not quoted.
@@ -33,7 +39,12 @@ impl ShellCommand {
     /// Adds a positional argument.
     pub fn argument(mut self, value: &str) -> Self {
         let is_last = value.starts_with('-') || !self.after_flags.is_empty();
-        if is_last { &mut self.after_flags } else { &mut self.words }.push(quoted(value));
+        if is_last {
+            &mut self.after_flags
+        } else {
+            &mut self.words
+        }
+        .push(quoted(value));
         self
     }
 
@@ -67,14 +78,22 @@ impl ShellCommand {
 
     /// Adds `-n`, unless `namespace` is empty.
     pub fn namespace(self, namespace: &str) -> Self {
-        if namespace.is_empty() { self } else { self.option("-n", namespace) }
+        if namespace.is_empty() {
+            self
+        } else {
+            self.option("-n", namespace)
+        }
     }
 }
 
 impl fmt::Display for ShellCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.words.join(" "))?;
-        if self.after_flags.is_empty() { Ok(()) } else { write!(f, " -- {}", self.after_flags.join(" ")) }
+        if self.after_flags.is_empty() {
+            Ok(())
+        } else {
+            write!(f, " -- {}", self.after_flags.join(" "))
+        }
     }
 }
 
@@ -105,7 +124,11 @@ mod tests {
 
     #[test]
     fn value_that_starts_with_a_dash_is_no_flag() {
-        let command = ShellCommand::new("kubectl logs").argument("--all").argument("b").namespace("-A").words("-f");
+        let command = ShellCommand::new("kubectl logs")
+            .argument("--all")
+            .argument("b")
+            .namespace("-A")
+            .words("-f");
         assert_eq!(command.to_string(), "kubectl logs -n=-A -f -- --all b");
     }
 }

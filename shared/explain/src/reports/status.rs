@@ -129,7 +129,9 @@ impl StatusList {
     #[must_use]
     pub fn only(mut self, filter: &Filter, resources: &Resources) -> Self {
         self.items.retain(|row| {
-            let ReportedObject { kind, namespace, name, .. } = &row.object;
+            let ReportedObject {
+                kind, namespace, name, ..
+            } = &row.object;
             let Some(kind) = ExplainKind::parse(kind) else {
                 let mut queried = filter.objects.iter().filter(|(of, _)| *of == EXTENSION);
                 let is_queried =
@@ -158,37 +160,64 @@ pub fn status(context: &ExplainContext<'_>, filter: &Filter) -> StatusList {
         row(subject, parent, &layers, context.live.is_some())
     };
     let resources = &context.outcome.resources;
-    for class in
-        resources.gateway_classes().iter().filter(|class| filter.matches(ExplainKind::GatewayClass, &class.metadata))
+    for class in resources
+        .gateway_classes()
+        .iter()
+        .filter(|class| filter.matches(ExplainKind::GatewayClass, &class.metadata))
     {
         let subject = context.subject_of(ExplainKind::GatewayClass, &class.key());
         items.push(row(subject, String::new(), gateway_class::layers(context, class)));
     }
-    for gateway in resources.gateways().iter().filter(|gateway| filter.matches(ExplainKind::Gateway, &gateway.metadata))
+    for gateway in resources
+        .gateways()
+        .iter()
+        .filter(|gateway| filter.matches(ExplainKind::Gateway, &gateway.metadata))
     {
         let subject = context.subject_of(ExplainKind::Gateway, &gateway.key());
-        items.push(row(subject, gateway.spec.gateway_class_name.clone(), gateway::layers(context, gateway)));
+        items.push(row(
+            subject,
+            gateway.spec.gateway_class_name.clone(),
+            gateway::layers(context, gateway),
+        ));
     }
-    for set in resources.listener_sets().iter().filter(|set| filter.matches(ExplainKind::ListenerSet, &set.metadata)) {
+    for set in resources
+        .listener_sets()
+        .iter()
+        .filter(|set| filter.matches(ExplainKind::ListenerSet, &set.metadata))
+    {
         let subject = context.subject_of(ExplainKind::ListenerSet, &set.key());
         let parent = words::parent(&set.spec.parent_ref, &set.key().namespace);
         items.push(row(subject, parent, listener_set::layers(context, set)));
     }
     for (id, fragment) in &context.outcome.translation.routes {
         let kind = ExplainKind::Route(id.kind);
-        let Some(metadata) = context.route_metadata(id.kind, &id.key) else { continue };
+        let Some(metadata) = context.route_metadata(id.kind, &id.key) else {
+            continue;
+        };
         if !filter.matches(kind, metadata) {
             continue;
         }
         let subject = context.subject_of(kind, &id.key);
         if fragment.parents.is_empty() {
-            items.push(row(subject.clone(), String::new(), route::layers(context, fragment, &[])));
+            items.push(row(
+                subject.clone(),
+                String::new(),
+                route::layers(context, fragment, &[]),
+            ));
         }
         for parent in &fragment.parents {
             let parent_name = words::parent(&parent.parent, &id.key.namespace);
-            let judged = row(subject.clone(), parent_name, route::layers(context, fragment, &[parent]));
+            let judged = row(
+                subject.clone(),
+                parent_name,
+                route::layers(context, fragment, &[parent]),
+            );
             items.push(match route::served_elsewhere(context, fragment, parent) {
-                Some(why) => StatusRow { state: ObjectState::Foreign, why, ..judged },
+                Some(why) => StatusRow {
+                    state: ObjectState::Foreign,
+                    why,
+                    ..judged
+                },
                 None => judged,
             });
         }
@@ -207,14 +236,19 @@ pub fn status(context: &ExplainContext<'_>, filter: &Filter) -> StatusList {
     for kind in filter.referenced_kinds() {
         let name = kind.names().kind;
         for key in resources.keys(name) {
-            let is_wanted =
-                resources.metadata(name, &key).is_some_and(|it| filter.matches(ExplainKind::Used(kind), it));
+            let is_wanted = resources
+                .metadata(name, &key)
+                .is_some_and(|it| filter.matches(ExplainKind::Used(kind), it));
             let layers = is_wanted.then(|| referenced::layers(context, kind, &key)).flatten();
             items.extend(layers.map(|layers| row(context.subject(name, &key), String::new(), layers)));
         }
     }
     items.extend(unparsable_object_rows(context, filter));
-    for (kind, key) in context.cluster_read().into_iter().flat_map(|reading| &reading.stand_ins) {
+    for (kind, key) in context
+        .cluster_read()
+        .into_iter()
+        .flat_map(|reading| &reading.stand_ins)
+    {
         let made_up = context.subject(kind.names().kind, key);
         items.retain(|row| row.object != made_up);
     }
@@ -236,12 +270,25 @@ fn unparsable_object_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<
     }
     let row = |fault: &Remark| {
         let object = subject_of_remark(fault);
-        let ReportedObject { kind, namespace, name, generation: _, origin: _ } = &object;
-        let is_known = context.outcome.resources.get(kind, &ObjectKey::new(namespace, name)).is_some();
+        let ReportedObject {
+            kind,
+            namespace,
+            name,
+            generation: _,
+            origin: _,
+        } = &object;
+        let is_known = context
+            .outcome
+            .resources
+            .get(kind, &ObjectKey::new(namespace, name))
+            .is_some();
         let is_it = |(of, called): &(ExplainKind, Option<String>)| {
             of.kind() == kind && called.as_ref().is_none_or(|it| it == name)
         };
-        let is_meant = filter.namespace.as_ref().is_none_or(|wanted| namespace.is_empty() || wanted == namespace)
+        let is_meant = filter
+            .namespace
+            .as_ref()
+            .is_none_or(|wanted| namespace.is_empty() || wanted == namespace)
             && (filter.objects.is_empty() || filter.objects.iter().any(is_it));
         let layer = Layer::no(
             LayerName::Attachment,
@@ -255,7 +302,11 @@ fn unparsable_object_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<
 
 /// Whether this broken layer only says that the object belongs to another controller.
 fn is_foreign(layer: &Layer) -> bool {
-    let mut errors = layer.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();
+    let mut errors = layer
+        .findings
+        .iter()
+        .filter(|finding| finding.severity == Severity::Error)
+        .peekable();
     errors.peek().is_some()
         && errors.all(|finding| finding.code == catalogue::FOREIGN_CLASS.code())
         && !layer.has_code(LayerCode::PartlyAttached)
@@ -267,9 +318,23 @@ fn is_foreign(layer: &Layer) -> bool {
 /// so unknown layers are expected and come last.
 pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>) {
     let first = |verdict| layers.iter().find(|layer| layer.verdict == verdict);
-    let (warned, unused) = (layers.iter().find(|it| it.has_warning()), layers.first().filter(|it| it.is_unused()));
-    match (first(Verdict::No), first(Verdict::Unknown).filter(|_| unused.is_none()), warned) {
-        (Some(layer), ..) => (if is_foreign(layer) { ObjectState::Foreign } else { ObjectState::Broken }, Some(layer)),
+    let (warned, unused) = (
+        layers.iter().find(|it| it.has_warning()),
+        layers.first().filter(|it| it.is_unused()),
+    );
+    match (
+        first(Verdict::No),
+        first(Verdict::Unknown).filter(|_| unused.is_none()),
+        warned,
+    ) {
+        (Some(layer), ..) => (
+            if is_foreign(layer) {
+                ObjectState::Foreign
+            } else {
+                ObjectState::Broken
+            },
+            Some(layer),
+        ),
         // No evidence could decide the layers of an object that has no effect.
         (None, Some(layer), _) if is_live && !layer.has_code(LayerCode::NoConfiguration) => {
             (ObjectState::Unknown, Some(layer))
@@ -277,7 +342,14 @@ pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>
         (None, _, Some(layer)) => (ObjectState::Warning, Some(layer)),
         (None, Some(layer), None) if layer.has_code(LayerCode::FilesOnly) => (ObjectState::Valid, Some(layer)),
         (None, Some(layer), None) => (ObjectState::Unknown, Some(layer)),
-        (None, None, None) => (if unused.is_some() { ObjectState::Unused } else { ObjectState::Serving }, unused),
+        (None, None, None) => (
+            if unused.is_some() {
+                ObjectState::Unused
+            } else {
+                ObjectState::Serving
+            },
+            unused,
+        ),
     }
 }
 
@@ -285,7 +357,10 @@ pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>
 pub(super) fn row(object: ReportedObject, parent: String, layers: &[Layer], is_live: bool) -> StatusRow {
     let (state, layer) = state_of(layers, is_live);
     let finding = layer.and_then(first_problem);
-    let warning = layers.iter().find(|it| state == ObjectState::Unknown && it.has_warning()).and_then(first_problem);
+    let warning = layers
+        .iter()
+        .find(|it| state == ObjectState::Unknown && it.has_warning())
+        .and_then(first_problem);
     let why = match (state, layer, finding, warning) {
         (ObjectState::Warning, _, Some(finding), _) => finding.cause.clone(),
         (ObjectState::Valid, ..) => "based on files only".to_owned(),
@@ -294,7 +369,14 @@ pub(super) fn row(object: ReportedObject, parent: String, layers: &[Layer], is_l
         _ => String::new(),
     };
     let code = finding.or(warning).map(|finding| finding.code.clone());
-    StatusRow { object, parent, state, layer: layer.map(|layer| layer.name), why, code }
+    StatusRow {
+        object,
+        parent,
+        state,
+        layer: layer.map(|layer| layer.name),
+        why,
+        code,
+    }
 }
 
 fn first_problem(layer: &Layer) -> Option<&Finding> {
@@ -315,21 +397,41 @@ mod tests {
             generation: None,
             origin: None,
         };
-        let layers =
-            [Layer::unknown(LayerName::Delivery, "nobody answers"), Layer::no(LayerName::Warming, "cold", Vec::new())];
+        let layers = [
+            Layer::unknown(LayerName::Delivery, "nobody answers"),
+            Layer::no(LayerName::Warming, "cold", Vec::new()),
+        ];
         let broken = row(subject.clone(), String::new(), &layers, true);
         assert_eq!(
             (broken.state, broken.layer, broken.why.as_str()),
             (ObjectState::Broken, Some(LayerName::Warming), "cold")
         );
         let finding = catalogue::FOREIGN_CLASS.found(subject.clone(), "of another controller");
-        let foreign =
-            row(subject.clone(), String::new(), &[Layer::no(LayerName::Attachment, "not ours", vec![finding])], true);
-        assert_eq!((foreign.state, foreign.code.as_deref()), (ObjectState::Foreign, Some("EGX-1104")));
-        assert!(ObjectState::Serving < ObjectState::Foreign, "an object that serves at one parent serves");
+        let foreign = row(
+            subject.clone(),
+            String::new(),
+            &[Layer::no(LayerName::Attachment, "not ours", vec![finding])],
+            true,
+        );
+        assert_eq!(
+            (foreign.state, foreign.code.as_deref()),
+            (ObjectState::Foreign, Some("EGX-1104"))
+        );
+        assert!(
+            ObjectState::Serving < ObjectState::Foreign,
+            "an object that serves at one parent serves"
+        );
         let unknown = row(subject, String::new(), &layers[..1], true);
-        assert_eq!((unknown.state, unknown.why.as_str()), (ObjectState::Unknown, "nobody answers"));
-        let valid = row(unknown.object, String::new(), &[files_only_layer(LayerName::Delivery)], false);
+        assert_eq!(
+            (unknown.state, unknown.why.as_str()),
+            (ObjectState::Unknown, "nobody answers")
+        );
+        let valid = row(
+            unknown.object,
+            String::new(),
+            &[files_only_layer(LayerName::Delivery)],
+            false,
+        );
         assert_eq!(valid.state, ObjectState::Valid);
     }
 
@@ -337,10 +439,18 @@ mod tests {
     fn warning_outranks_an_unknown_layer_only_without_live_evidence() {
         let subject = crate::reports::report::checkout_route();
         let findings = vec![catalogue::NO_ADDRESS.found(subject.clone(), "it has no address")];
-        let layers =
-            [Layer::unknown(LayerName::Delivery, "1 of 2"), Layer { findings, ..Layer::yes(LayerName::Warming, "") }];
+        let layers = [
+            Layer::unknown(LayerName::Delivery, "1 of 2"),
+            Layer {
+                findings,
+                ..Layer::yes(LayerName::Warming, "")
+            },
+        ];
         let live = row(subject, String::new(), &layers, true);
-        assert_eq!((live.state, live.why.as_str()), (ObjectState::Unknown, "1 of 2; warning: it has no address"));
+        assert_eq!(
+            (live.state, live.why.as_str()),
+            (ObjectState::Unknown, "1 of 2; warning: it has no address")
+        );
         assert_eq!(state_of(&layers, false).0, ObjectState::Warning);
     }
 }

@@ -28,7 +28,11 @@ pub struct ReportedObject {
 impl ReportedObject {
     /// `namespace/name`, or the bare name of a cluster-scoped object.
     pub fn key(&self) -> String {
-        if self.namespace.is_empty() { self.name.clone() } else { format!("{}/{}", self.namespace, self.name) }
+        if self.namespace.is_empty() {
+            self.name.clone()
+        } else {
+            format!("{}/{}", self.namespace, self.name)
+        }
     }
 
     /// The key under which it is stored.
@@ -38,7 +42,10 @@ impl ReportedObject {
 
     /// `kind/name -n namespace`, as commands take it.
     pub fn as_arguments(&self) -> String {
-        ShellCommand::new("").object(&self.kind, &self.name).namespace(&self.namespace).into()
+        ShellCommand::new("")
+            .object(&self.kind, &self.name)
+            .namespace(&self.namespace)
+            .into()
     }
 
     /// The command that explains the object.

@@ -4,12 +4,20 @@ use gateway_api::gateway_api::references::ParentReference;
 
 /// `1 route`, `2 routes`.
 pub(crate) fn count(number: usize, one: &str) -> String {
-    if number == 1 { format!("1 {one}") } else { format!("{number} {one}s") }
+    if number == 1 {
+        format!("1 {one}")
+    } else {
+        format!("{number} {one}s")
+    }
 }
 
 /// `1 proxy`, `2 proxies`.
 pub fn proxies(number: usize) -> String {
-    if number == 1 { "1 proxy".to_owned() } else { format!("{number} proxies") }
+    if number == 1 {
+        "1 proxy".to_owned()
+    } else {
+        format!("{number} proxies")
+    }
 }
 
 /// `a`, `a and b`, `a, b and c`; the tail of a long list is only counted.
@@ -42,7 +50,12 @@ pub fn without_ages(text: &str) -> Vec<&str> {
     const UNITS: [&str; 4] = ["s", "min", "h", "d"];
     let words: Vec<&str> = text.split([' ', ',', ':', ';']).collect();
     let is_age = |index: usize| words.get(index + 1).is_some_and(|next| UNITS.contains(next));
-    words.iter().enumerate().filter(|(index, _)| !is_age(*index)).map(|(_, word)| *word).collect()
+    words
+        .iter()
+        .enumerate()
+        .filter(|(index, _)| !is_age(*index))
+        .map(|(_, word)| *word)
+        .collect()
 }
 
 /// `infra/edge:https:443`.
@@ -73,6 +86,9 @@ mod tests {
 
     #[test]
     fn age_is_formatted_in_a_single_unit() {
-        assert_eq!([age(14), age(180), age(7200), age(900_000)], ["14 s", "3 min", "2 h", "10 d"]);
+        assert_eq!(
+            [age(14), age(180), age(7200), age(900_000)],
+            ["14 s", "3 min", "2 h", "10 d"]
+        );
     }
 }

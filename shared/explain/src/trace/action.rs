@@ -70,7 +70,12 @@ impl ClusterShare {
             to_response: &cluster.response_headers_to_add,
             from_response: &cluster.response_headers_to_remove,
         });
-        Self { name: cluster.name.clone(), weight: cluster.weight.map_or(0, |it| it.value), changes, host }
+        Self {
+            name: cluster.name.clone(),
+            weight: cluster.weight.map_or(0, |it| it.value),
+            changes,
+            host,
+        }
     }
 }
 
@@ -79,11 +84,10 @@ pub(super) fn evaluate(route: &Route, request: &Request) -> ActionOutcome {
     match &route.action {
         Some(Action::DirectResponse(response)) => ActionOutcome::DirectResponse(response.status),
         Some(Action::Redirect(action)) => ActionOutcome::Redirect(status_of(action), location(route, action, request)),
-        Some(Action::Route(RouteAction { cluster_specifier: Some(ClusterSpecifier::Cluster(name)), .. }))
-            if name == MISSING_CLUSTER =>
-        {
-            ActionOutcome::DirectResponse(503)
-        }
+        Some(Action::Route(RouteAction {
+            cluster_specifier: Some(ClusterSpecifier::Cluster(name)),
+            ..
+        })) if name == MISSING_CLUSTER => ActionOutcome::DirectResponse(503),
         Some(Action::Route(action)) => {
             forward(route, action, request).map_or(ActionOutcome::Unknown, ActionOutcome::Forward)
         }
@@ -94,11 +98,18 @@ pub(super) fn evaluate(route: &Route, request: &Request) -> ActionOutcome {
 fn forward(route: &Route, action: &RouteAction, request: &Request) -> Option<Forward> {
     let clusters = match action.cluster_specifier.as_ref()? {
         ClusterSpecifier::Cluster(name) => {
-            vec![ClusterShare { name: name.clone(), weight: 1, ..ClusterShare::default() }]
+            vec![ClusterShare {
+                name: name.clone(),
+                weight: 1,
+                ..ClusterShare::default()
+            }]
         }
-        ClusterSpecifier::WeightedClusters(weighted) => {
-            weighted.clusters.iter().map(ClusterShare::of).filter(|share| share.weight > 0).collect()
-        }
+        ClusterSpecifier::WeightedClusters(weighted) => weighted
+            .clusters
+            .iter()
+            .map(ClusterShare::of)
+            .filter(|share| share.weight > 0)
+            .collect(),
         _ => return None,
     };
     let not_found = match action.cluster_not_found_response_code() {
@@ -110,9 +121,9 @@ fn forward(route: &Route, action: &RouteAction, request: &Request) -> Option<For
     let host = match &action.host_rewrite_specifier {
         Some(HostRewriteSpecifier::HostRewriteLiteral(host)) => Some(host.clone()),
         Some(HostRewriteSpecifier::HostRewriteHeader(name)) => request.header(name).or(own),
-        Some(HostRewriteSpecifier::HostRewritePathRegex(rewrite)) => {
-            regex_replace(rewrite, request.bare_path()).filter(|host| !host.is_empty()).or(own)
-        }
+        Some(HostRewriteSpecifier::HostRewritePathRegex(rewrite)) => regex_replace(rewrite, request.bare_path())
+            .filter(|host| !host.is_empty())
+            .or(own),
         Some(HostRewriteSpecifier::AutoHostRewrite(auto)) if auto.value => None,
         _ => own,
     };
@@ -125,14 +136,21 @@ fn forward(route: &Route, action: &RouteAction, request: &Request) -> Option<For
         Some(new + query_suffix(request))
     };
     let path = with_prefix(route, request, &action.prefix_rewrite).or_else(by_expression);
-    Some(Forward { clusters, not_found, host, path: path.unwrap_or_else(|| request.path.clone()), paths_differ: false })
+    Some(Forward {
+        clusters,
+        not_found,
+        host,
+        path: path.unwrap_or_else(|| request.path.clone()),
+        paths_differ: false,
+    })
 }
 
 /// The weighted clusters of `route`.
 pub(super) fn weighted_clusters(route: &Route) -> &[weighted_cluster::ClusterWeight] {
     match &route.action {
         Some(Action::Route(RouteAction {
-            cluster_specifier: Some(ClusterSpecifier::WeightedClusters(all)), ..
+            cluster_specifier: Some(ClusterSpecifier::WeightedClusters(all)),
+            ..
         })) => &all.clusters,
         _ => &[],
     }
@@ -146,7 +164,10 @@ pub(super) fn is_backend_route(route: &Route, next: &Route) -> bool {
 
 /// The routes of `host` that take a share of the requests of `route`.
 pub(super) fn backend_routes<'h>(host: &'h VirtualHost, route: &Route) -> Vec<&'h Route> {
-    host.routes.iter().filter(|other| is_backend_route(other, route)).collect()
+    host.routes
+        .iter()
+        .filter(|other| is_backend_route(other, route))
+        .collect()
 }
 
 /// `route`, with the clusters of its `backend_routes` too.
@@ -155,7 +176,8 @@ pub(super) fn with_all_clusters(route: &Route, backend_routes: &[&Route]) -> Rou
     if let Some(Action::Route(action)) = &mut joined.action
         && let Some(ClusterSpecifier::WeightedClusters(all)) = &mut action.cluster_specifier
     {
-        all.clusters.extend(backend_routes.iter().flat_map(|it| weighted_clusters(it)).cloned());
+        all.clusters
+            .extend(backend_routes.iter().flat_map(|it| weighted_clusters(it)).cloned());
     }
     joined
 }
@@ -166,24 +188,49 @@ pub(super) fn with_backend_routes(last: Forward, backend_routes: &[&Route], requ
         ActionOutcome::Forward(forward) => Some(forward),
         _ => None,
     };
-    let all: Vec<Forward> = backend_routes.iter().filter_map(of_route).chain([last.clone()]).collect();
+    let all: Vec<Forward> = backend_routes
+        .iter()
+        .filter_map(of_route)
+        .chain([last.clone()])
+        .collect();
     let paths_differ = all.iter().any(|it| it.path != last.path);
     let hosts_differ = all.iter().any(|it| it.host != last.host);
-    let largest = all.iter().max_by_key(|it| it.clusters.iter().map(|share| u64::from(share.weight)).sum::<u64>());
+    let largest = all
+        .iter()
+        .max_by_key(|it| it.clusters.iter().map(|share| u64::from(share.weight)).sum::<u64>());
     let path = largest.map_or(last.path, |it| it.path.clone());
     let mut clusters = Vec::new();
-    for Forward { clusters: shares, not_found: _, host, path, paths_differ: _ } in all {
+    for Forward {
+        clusters: shares,
+        not_found: _,
+        host,
+        path,
+        paths_differ: _,
+    } in all
+    {
         let path = (paths_differ && path != request.path).then(|| format!("rewrites the path to {path}"));
         let host = host.filter(|host| hosts_differ && *host != request.authority);
-        let rewrites: Vec<String> =
-            path.into_iter().chain(host.map(|it| format!("rewrites the host to {it}"))).collect();
+        let rewrites: Vec<String> = path
+            .into_iter()
+            .chain(host.map(|it| format!("rewrites the host to {it}")))
+            .collect();
         for mut share in shares {
             share.changes.extend(rewrites.iter().cloned());
             clusters.push(share);
         }
     }
-    let host = if hosts_differ { Some(request.authority.clone()) } else { last.host };
-    Forward { clusters, not_found: last.not_found, host, path, paths_differ }
+    let host = if hosts_differ {
+        Some(request.authority.clone())
+    } else {
+        last.host
+    };
+    Forward {
+        clusters,
+        not_found: last.not_found,
+        host,
+        path,
+        paths_differ,
+    }
 }
 
 /// The query string that follows the path.
@@ -221,10 +268,18 @@ fn location(route: &Route, action: &RedirectAction, request: &Request) -> String
         Some(SchemeRewriteSpecifier::HttpsRedirect(true)) => "https",
         _ => old_scheme,
     };
-    let port = if action.port_redirect == 0 { String::new() } else { format!(":{}", action.port_redirect) };
+    let port = if action.port_redirect == 0 {
+        String::new()
+    } else {
+        format!(":{}", action.port_redirect)
+    };
     let usual = if request.secure { ":443" } else { ":80" };
     let own = request.authority.as_str();
-    let without_usual = if scheme == old_scheme { own } else { own.strip_suffix(usual).unwrap_or(own) };
+    let without_usual = if scheme == old_scheme {
+        own
+    } else {
+        own.strip_suffix(usual).unwrap_or(own)
+    };
     let host = match action.host_redirect.as_str() {
         "" if port.is_empty() => without_usual,
         "" => request.host(),
@@ -278,8 +333,12 @@ fn header_changes(headers: &HeaderChanges<'_>) -> Vec<String> {
         };
         headers.map(words).collect::<Vec<_>>()
     };
-    let removed =
-        |what: &str, names: &[String]| names.iter().map(|name| format!("removes {name}{what}")).collect::<Vec<_>>();
+    let removed = |what: &str, names: &[String]| {
+        names
+            .iter()
+            .map(|name| format!("removes {name}{what}"))
+            .collect::<Vec<_>>()
+    };
     [
         added("", headers.to_request),
         removed("", headers.from_request),
@@ -293,12 +352,29 @@ fn header_changes(headers: &HeaderChanges<'_>) -> Vec<String> {
 /// and to the protocols that `manager` lists.
 pub(super) fn refused_upgrade(manager: &HttpConnectionManager, route: &Route, request: &Request) -> Option<String> {
     let connection = request.header("connection")?;
-    connection.split(',').find(|word| word.trim().eq_ignore_ascii_case("upgrade"))?;
-    let ignored = || manager.http_protocol_options.iter().flat_map(|it| &it.ignore_http_11_upgrade);
+    connection
+        .split(',')
+        .find(|word| word.trim().eq_ignore_ascii_case("upgrade"))?;
+    let ignored = || {
+        manager
+            .http_protocol_options
+            .iter()
+            .flat_map(|it| &it.ignore_http_11_upgrade)
+    };
     let is_kept = |protocol: &&str| !ignored().any(|matcher| string_matches(matcher, protocol) == Some(true));
-    let wanted = request.header("upgrade")?.split(',').map(str::trim).filter(is_kept).collect::<Vec<_>>().join(",");
+    let wanted = request
+        .header("upgrade")?
+        .split(',')
+        .map(str::trim)
+        .filter(is_kept)
+        .collect::<Vec<_>>()
+        .join(",");
     let wanted = Some(wanted).filter(|it| !it.is_empty() && !it.eq_ignore_ascii_case("h2c"))?;
-    let allowed = if let Some(Action::Route(action)) = &route.action { action.upgrade_configs.as_slice() } else { &[] };
+    let allowed = if let Some(Action::Route(action)) = &route.action {
+        action.upgrade_configs.as_slice()
+    } else {
+        &[]
+    };
     let is_it =
         |it: &UpgradeConfig| it.upgrade_type.eq_ignore_ascii_case(&wanted) && it.enabled.is_none_or(|it| it.value);
     (!allowed.iter().any(is_it)).then_some(wanted)
@@ -316,8 +392,15 @@ mod tests {
 
     fn route(prefix: &str, action: Action) -> Route {
         let specifier = Some(PathSpecifier::PathSeparatedPrefix(prefix.to_owned()));
-        let r#match = Some(RouteMatch { path_specifier: specifier, ..RouteMatch::default() });
-        Route { r#match, action: Some(action), ..Route::default() }
+        let r#match = Some(RouteMatch {
+            path_specifier: specifier,
+            ..RouteMatch::default()
+        });
+        Route {
+            r#match,
+            action: Some(action),
+            ..Route::default()
+        }
     }
 
     #[test]
@@ -328,10 +411,22 @@ mod tests {
                 other => format!("{other:?}"),
             };
         let https = || Some(SchemeRewriteSpecifier::SchemeRedirect("https".to_owned()));
-        let secure = RedirectAction { scheme_rewrite_specifier: https(), ..RedirectAction::default() };
+        let secure = RedirectAction {
+            scheme_rewrite_specifier: https(),
+            ..RedirectAction::default()
+        };
         assert_eq!(to("http://h/a?b", secure.clone()), "301 https://h/a?b");
         assert_eq!(to("http://h:8080/a", secure.clone()), "301 https://h:8080/a");
-        assert_eq!(to("http://h:8080/a", RedirectAction { port_redirect: 8443, ..secure }), "301 https://h:8443/a");
+        assert_eq!(
+            to(
+                "http://h:8080/a",
+                RedirectAction {
+                    port_redirect: 8443,
+                    ..secure
+                }
+            ),
+            "301 https://h:8443/a"
+        );
         let moved = RedirectAction {
             path_rewrite_specifier: Some(PathRewriteSpecifier::PrefixRewrite("/new".to_owned())),
             host_redirect: "other".to_owned(),
@@ -352,6 +447,9 @@ mod tests {
         let ActionOutcome::Forward(forward) = evaluate(&route("/a", Action::Route(action)), &request("h/a/x?y")) else {
             panic!()
         };
-        assert_eq!((forward.path.as_str(), forward.host.as_deref(), forward.not_found), ("/b/x?y", Some("in"), 503));
+        assert_eq!(
+            (forward.path.as_str(), forward.host.as_deref(), forward.not_found),
+            ("/b/x?y", Some("in"), 503)
+        );
     }
 }

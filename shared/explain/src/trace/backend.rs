@@ -39,7 +39,10 @@ pub(super) fn backends(
     };
     let cluster = table.of(ResourceType::Cluster).get(name);
     let Some(cluster) = cluster.and_then(|resource| Cluster::decode(resource.body.as_ref()).ok()) else {
-        return vec![TracedBackend { trouble: Some("its backend doesn't exist or can't be used".to_owned()), ..bare }];
+        return vec![TracedBackend {
+            trouble: Some("its backend doesn't exist or can't be used".to_owned()),
+            ..bare
+        }];
     };
     let sent = table.of(ResourceType::Endpoints).get(name);
     let sent = sent.and_then(|resource| ClusterLoadAssignment::decode(resource.body.as_ref()).ok());
@@ -53,19 +56,35 @@ pub(super) fn backends(
     let mut all = localities.iter().flat_map(|locality| &locality.lb_endpoints).peekable();
     let panics = threshold > 0.0 && all.peek().is_some() && !all.any(gets_requests);
     let endpoints = |locality: &LocalityLbEndpoints| {
-        locality.lb_endpoints.iter().filter(|it| panics || gets_requests(it)).filter_map(address).collect::<Vec<_>>()
+        locality
+            .lb_endpoints
+            .iter()
+            .filter(|it| panics || gets_requests(it))
+            .filter_map(address)
+            .collect::<Vec<_>>()
     };
     // Group by object, since each zone may be its own locality. An object without endpoints leaves its share to the
     // others.
     let mut found: Vec<(String, u32, Vec<String>)> = Vec::new();
     // Only the first priority with endpoints gets requests while those are healthy.
-    let first = localities.iter().filter(|it| !endpoints(it).is_empty()).map(|it| it.priority).min();
+    let first = localities
+        .iter()
+        .filter(|it| !endpoints(it).is_empty())
+        .map(|it| it.priority)
+        .min();
     for locality in localities {
-        let name = locality.metadata.as_ref().and_then(backend_name).unwrap_or_else(|| name.to_owned());
+        let name = locality
+            .metadata
+            .as_ref()
+            .and_then(backend_name)
+            .unwrap_or_else(|| name.to_owned());
         let endpoints = endpoints(locality);
         let weight = if panics {
             // Envoy ignores priorities and the weights of localities.
-            let weights = locality.lb_endpoints.iter().map(|it| it.load_balancing_weight.map_or(1, |it| it.value));
+            let weights = locality
+                .lb_endpoints
+                .iter()
+                .map(|it| it.load_balancing_weight.map_or(1, |it| it.value));
             weights.fold(0, u32::saturating_add)
         } else if endpoints.is_empty() || Some(locality.priority) != first {
             0
@@ -83,7 +102,11 @@ pub(super) fn backends(
     let total: u32 = found.iter().map(|(_, weight, _)| weight).sum();
     let addresses = found.iter().flat_map(|(.., endpoints)| endpoints);
     // From EDS, Envoy keeps one endpoint for each address.
-    let count = if uses_eds { addresses.collect::<BTreeSet<_>>().len() } else { addresses.count() };
+    let count = if uses_eds {
+        addresses.collect::<BTreeSet<_>>().len()
+    } else {
+        addresses.count()
+    };
     let admins = admins(context, ir_key);
     let trouble = match count {
         0 => Some("no endpoint is ready".to_owned()),
@@ -91,15 +114,31 @@ pub(super) fn backends(
     };
     // If every request fails, notes on single endpoints add nothing.
     let seen = if trouble.is_none() {
-        let has_fallback = localities.iter().any(|it| !endpoints(it).is_empty() && Some(it.priority) != first);
+        let has_fallback = localities
+            .iter()
+            .any(|it| !endpoints(it).is_empty() && Some(it.priority) != first);
         EndpointObservations::new(&admins, name, count, threshold, has_fallback)
     } else {
         EndpointObservations::default()
     };
     let unready = "no endpoint is ready, so Envoy is in panic mode and sends to the unready endpoints anyway; \
                    `healthCheck.panicThreshold: 0` in a BackendTrafficPolicy turns this off";
-    let seen = if panics { EndpointObservations { unhealthy: Some(unready.to_owned()), ..seen } } else { seen };
-    let seen = if use_counters { seen } else { EndpointObservations { failing: BTreeMap::new(), ..seen } };
+    let seen = if panics {
+        EndpointObservations {
+            unhealthy: Some(unready.to_owned()),
+            ..seen
+        }
+    } else {
+        seen
+    };
+    let seen = if use_counters {
+        seen
+    } else {
+        EndpointObservations {
+            failing: BTreeMap::new(),
+            ..seen
+        }
+    };
     if found.is_empty() {
         return vec![TracedBackend { trouble, ..bare }];
     }
@@ -110,18 +149,31 @@ pub(super) fn backends(
             .into_iter()
             .filter(|it| it.split(':').next() != Some(ASSUMED_ADDRESS) || context.live.is_some())
             .collect();
-        TracedBackend { name, percent, endpoints, trouble: trouble.clone(), panic_mode: panics, notes, ..bare.clone() }
+        TracedBackend {
+            name,
+            percent,
+            endpoints,
+            trouble: trouble.clone(),
+            panic_mode: panics,
+            notes,
+            ..bare.clone()
+        }
     };
     found.into_iter().map(backend).collect()
 }
 
 fn gets_requests(endpoint: &LbEndpoint) -> bool {
-    matches!(endpoint.health_status(), HealthStatus::Unknown | HealthStatus::Healthy | HealthStatus::Degraded)
+    matches!(
+        endpoint.health_status(),
+        HealthStatus::Unknown | HealthStatus::Healthy | HealthStatus::Degraded
+    )
 }
 
 /// Where an endpoint listens.
 pub(crate) fn address(endpoint: &LbEndpoint) -> Option<String> {
-    let HostIdentifier::Endpoint(endpoint) = endpoint.host_identifier.as_ref()? else { return None };
+    let HostIdentifier::Endpoint(endpoint) = endpoint.host_identifier.as_ref()? else {
+        return None;
+    };
     format_address(endpoint.address.as_ref()?)
 }
 
@@ -143,12 +195,17 @@ pub(crate) fn format_address(address: &Socket) -> Option<String> {
 /// `Service shop/cart:80`.
 fn backend_name(metadata: &Metadata) -> Option<String> {
     let (object, port) = object_in_metadata(metadata)?;
-    Some(format!("{object}{}", port.map(|port| format!(":{port}")).unwrap_or_default()))
+    Some(format!(
+        "{object}{}",
+        port.map(|port| format!(":{port}")).unwrap_or_default()
+    ))
 }
 
 /// The admin interface data of a fleet's proxies, for the ones that were queried.
 fn admins<'a>(context: &ExplainContext<'a>, ir_key: &str) -> Vec<&'a AdminFacts> {
-    let Ok(MaybeKnown::Is(proxies)) = context.fleet(ir_key).map(|fleet| &fleet.proxies) else { return Vec::new() };
+    let Ok(MaybeKnown::Is(proxies)) = context.fleet(ir_key).map(|fleet| &fleet.proxies) else {
+        return Vec::new();
+    };
     let queried = proxies.iter().filter_map(|proxy| match &proxy.admin {
         Some(MaybeKnown::Is(admin)) => Some(admin),
         _ => None,
@@ -165,7 +222,11 @@ fn all_refuse_message(admins: &[&AdminFacts], cluster: &str, endpoints: usize) -
         });
         let failed: Vec<u64> = failed.collect();
         let attempts: u64 = failed.iter().sum();
-        let last = if attempts == 1 { "the last attempt".to_owned() } else { format!("the last {attempts} attempts") };
+        let last = if attempts == 1 {
+            "the last attempt".to_owned()
+        } else {
+            format!("the last {attempts} attempts")
+        };
         (failed.len() >= endpoints).then(|| format!("no endpoint accepts connections: {last} failed"))
     })
 }
@@ -182,9 +243,15 @@ struct EndpointObservations<'a> {
 impl<'a> EndpointObservations<'a> {
     /// `endpoints` is the number of ready ones, since Envoy leaves the others out of the share that is healthy.
     fn new(admins: &[&'a AdminFacts], cluster: &'a str, endpoints: usize, threshold: f64, has_fallback: bool) -> Self {
-        let found =
-            admins.iter().flat_map(|admin| failing_endpoints(admin, cluster)).map(|it| (it.address.as_str(), it));
-        let healthy = admins.iter().filter_map(|admin| admin.endpoints.get(cluster)).map(|count| count.healthy).min();
+        let found = admins
+            .iter()
+            .flat_map(|admin| failing_endpoints(admin, cluster))
+            .map(|it| (it.address.as_str(), it));
+        let healthy = admins
+            .iter()
+            .filter_map(|admin| admin.endpoints.get(cluster))
+            .map(|count| count.healthy)
+            .min();
         let unhealthy = healthy.filter(|healthy| *healthy < endpoints).map(|healthy| {
             let why = "based on health checks and earlier errors";
             // A healthy fallback prevents panic mode, and the count doesn't say which priority is healthy.
@@ -198,13 +265,21 @@ impl<'a> EndpointObservations<'a> {
             };
             format!("{healthy} of {endpoints} endpoints are healthy, {why}{panic}")
         });
-        Self { failing: found.collect(), unhealthy }
+        Self {
+            failing: found.collect(),
+            unhealthy,
+        }
     }
 
     /// The notes for a backend with these endpoints.
     fn notes_for(&self, endpoints: &[String]) -> Vec<String> {
-        let ailing = endpoints.iter().filter_map(|address| self.failing.get(address.as_str()));
-        ailing.map(|it| describe_failure(it)).chain(self.unhealthy.clone()).collect()
+        let ailing = endpoints
+            .iter()
+            .filter_map(|address| self.failing.get(address.as_str()));
+        ailing
+            .map(|it| describe_failure(it))
+            .chain(self.unhealthy.clone())
+            .collect()
     }
 }
 
@@ -230,9 +305,17 @@ mod tests {
             port_specifier: Some(PortSpecifier::PortValue(80)),
             ..SocketAddress::default()
         };
-        let address = Some(Socket { address: Some(Address::SocketAddress(socket)) });
-        let endpoint = Endpoint { address, ..Endpoint::default() };
-        LbEndpoint { host_identifier: Some(HostIdentifier::Endpoint(endpoint)), ..LbEndpoint::default() }
+        let address = Some(Socket {
+            address: Some(Address::SocketAddress(socket)),
+        });
+        let endpoint = Endpoint {
+            address,
+            ..Endpoint::default()
+        };
+        LbEndpoint {
+            host_identifier: Some(HostIdentifier::Endpoint(endpoint)),
+            ..LbEndpoint::default()
+        }
     }
 
     /// The backend `cart` when a proxy reports `healthy` endpoints and the `ailing` ones.
@@ -241,10 +324,18 @@ mod tests {
             lb_endpoints: ADDRESSES.into_iter().map(endpoint).collect(),
             ..LocalityLbEndpoints::default()
         };
-        let assignment = ClusterLoadAssignment { endpoints: vec![localities], ..ClusterLoadAssignment::default() };
-        let cluster = Cluster { load_assignment: Some(assignment), ..Cluster::default() };
+        let assignment = ClusterLoadAssignment {
+            endpoints: vec![localities],
+            ..ClusterLoadAssignment::default()
+        };
+        let cluster = Cluster {
+            load_assignment: Some(assignment),
+            ..Cluster::default()
+        };
         let mut table = XdsResources::default();
-        table.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new("cart", cluster.encode_to_vec())));
+        table
+            .of_mut(ResourceType::Cluster)
+            .insert(Arc::new(Resource::new("cart", cluster.encode_to_vec())));
         let ailing = ailing.iter().map(|(address, what)| FailingEndpoint {
             cluster: "cart".to_owned(),
             address: (*address).to_owned(),
@@ -258,13 +349,26 @@ mod tests {
         };
         let fleet = FleetEvidence {
             snapshot: MaybeKnown::unknown("nobody asked"),
-            proxies: MaybeKnown::Is(vec![ProxyFacts { admin: Some(MaybeKnown::Is(admin)), ..ProxyFacts::default() }]),
+            proxies: MaybeKnown::Is(vec![ProxyFacts {
+                admin: Some(MaybeKnown::Is(admin)),
+                ..ProxyFacts::default()
+            }]),
             infra: MaybeKnown::unknown("nobody asked"),
         };
-        let live = LiveEvidence { fleets: [(Arc::from("infra/edge"), fleet)].into(), ..LiveEvidence::default() };
+        let live = LiveEvidence {
+            fleets: [(Arc::from("infra/edge"), fleet)].into(),
+            ..LiveEvidence::default()
+        };
         let (outcome, sources) = (PipelineOutput::default(), Sources::default());
-        backends(&ExplainContext::new(&outcome, &sources, Some(&live)), "infra/edge", &table, "cart", 100, true)
-            .remove(0)
+        backends(
+            &ExplainContext::new(&outcome, &sources, Some(&live)),
+            "infra/edge",
+            &table,
+            "cart",
+            100,
+            true,
+        )
+        .remove(0)
     }
 
     #[test]
@@ -273,9 +377,17 @@ mod tests {
         assert_eq!((well.trouble, well.notes), (None, Vec::new()));
         assert_eq!(well.endpoints, ["10.1.0.1:80", "10.1.0.2:80", "[fd00::3]:80"]);
 
-        let refuses = EndpointFailure::Refuses { attempts: 12, seconds: Some(40) };
-        let one =
-            traced_backend(3, &[("[fd00::3]:80", refuses), ("10.1.0.1:80", EndpointFailure::Fails { requests: 7 })]);
+        let refuses = EndpointFailure::Refuses {
+            attempts: 12,
+            seconds: Some(40),
+        };
+        let one = traced_backend(
+            3,
+            &[
+                ("[fd00::3]:80", refuses),
+                ("10.1.0.1:80", EndpointFailure::Fails { requests: 7 }),
+            ],
+        );
         let notes = [
             "10.1.0.1:80: all of its 7 requests failed",
             "[fd00::3]:80, for at least 40 s: 12 attempts failed, none succeeded",
@@ -290,9 +402,22 @@ mod tests {
 
     #[test]
     fn backend_fails_if_all_endpoints_refuse_connections() {
-        let refuses = EndpointFailure::Refuses { attempts: 2, seconds: None };
-        let dead = traced_backend(3, &[("10.1.0.1:80", refuses), ("10.1.0.2:80", refuses), ("[fd00::3]:80", refuses)]);
-        assert_eq!(dead.trouble.as_deref(), Some("no endpoint accepts connections: the last 6 attempts failed"));
+        let refuses = EndpointFailure::Refuses {
+            attempts: 2,
+            seconds: None,
+        };
+        let dead = traced_backend(
+            3,
+            &[
+                ("10.1.0.1:80", refuses),
+                ("10.1.0.2:80", refuses),
+                ("[fd00::3]:80", refuses),
+            ],
+        );
+        assert_eq!(
+            dead.trouble.as_deref(),
+            Some("no endpoint accepts connections: the last 6 attempts failed")
+        );
         assert_eq!(dead.notes, Vec::<String>::new());
     }
 }

@@ -17,13 +17,20 @@ use crate::reports::traffic::rule::ServedRule;
 
 /// `trace` with the cause and the fixes of `finding`.
 pub(super) fn with_cause(finding: &Finding, trace: Trace) -> Trace {
-    Trace { cause: Some(format!("{} ({})", finding.cause, finding.code)), fix: finding.fix.clone(), ..trace }
+    Trace {
+        cause: Some(format!("{} ({})", finding.cause, finding.code)),
+        fix: finding.fix.clone(),
+        ..trace
+    }
 }
 
 /// Whether `finding` may be about the rule with this index.
 fn is_about_rule(finding: &Finding, route: &str, index: usize) -> bool {
     let own = format!("spec.rules[{index}]");
-    let field = finding.path.as_deref().filter(|path| finding.object.kind == route && path.starts_with("spec.rules["));
+    let field = finding
+        .path
+        .as_deref()
+        .filter(|path| finding.object.kind == route && path.starts_with("spec.rules["));
     field.is_none_or(|path| path.starts_with(&own))
 }
 
@@ -49,18 +56,25 @@ fn listener(trace: &Trace) -> Option<(ObjectKey, String)> {
 fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<Layer>> {
     let winner = trace.winner()?;
     let (object, index) = (winner.object.as_ref()?, winner.rule.unwrap_or_default());
-    let id = RouteId { kind: ExplainKind::parse(&object.kind)?.route()?, key: key(object) };
+    let id = RouteId {
+        kind: ExplainKind::parse(&object.kind)?.route()?,
+        key: key(object),
+    };
     let route = context.outcome.translation.routes.get(&id)?;
     let mut layers = traced_layers::of_rule(context, route, index, &trace.fleet, &listener(trace)?.1);
     layers.iter_mut().for_each(|layer| {
-        layer.findings.retain(|it| is_about_rule(it, &object.kind, index) && !is_overruled(it, trace))
+        layer
+            .findings
+            .retain(|it| is_about_rule(it, &object.kind, index) && !is_overruled(it, trace))
     });
     Some(layers)
 }
 
 /// The first error, with its layer.
 fn first_error(layers: &[Layer]) -> Option<(LayerName, &Finding)> {
-    let mut findings = layers.iter().flat_map(|layer| layer.findings.iter().map(|finding| (layer.name, finding)));
+    let mut findings = layers
+        .iter()
+        .flat_map(|layer| layer.findings.iter().map(|finding| (layer.name, finding)));
     findings.find(|(_, finding)| finding.severity == Severity::Error)
 }
 
@@ -68,7 +82,10 @@ fn first_error(layers: &[Layer]) -> Option<(LayerName, &Finding)> {
 pub(super) fn of_configuration(context: &ExplainContext<'_>, trace: Trace) -> Trace {
     match first_error(&rule_layers(context, &trace).unwrap_or_default()) {
         Some((_, finding)) => with_cause(finding, trace),
-        None => Trace { cause: Some(trace.answer.text.clone()), ..trace },
+        None => Trace {
+            cause: Some(trace.answer.text.clone()),
+            ..trace
+        },
     }
 }
 
@@ -80,11 +97,20 @@ pub(super) fn with_verdict(context: &ExplainContext<'_>, trace: Trace) -> Trace 
         return trace;
     }
     let Some((layer, error)) = first_error(&layers) else {
-        let unknown = layers.iter().find(|layer| layer.verdict == Verdict::Unknown).filter(|_| context.live.is_some());
-        trace.unknown = unknown.filter(|_| trace.succeeds()).map(|layer| layer.reason().to_owned());
+        let unknown = layers
+            .iter()
+            .find(|layer| layer.verdict == Verdict::Unknown)
+            .filter(|_| context.live.is_some());
+        trace.unknown = unknown
+            .filter(|_| trace.succeeds())
+            .map(|layer| layer.reason().to_owned());
         return trace;
     };
-    let without_status = |text: &str| ExpectedResponse { status: None, text: text.to_owned(), location: None };
+    let without_status = |text: &str| ExpectedResponse {
+        status: None,
+        text: text.to_owned(),
+        location: None,
+    };
     match layer {
         _ if error.code == LISTENER_WARMING.code() => {
             (trace.answer, trace.sent) = (without_status("no connection"), None)
@@ -105,12 +131,18 @@ pub(super) fn with_verdict(context: &ExplainContext<'_>, trace: Trace) -> Trace 
 /// Adds the findings for a request that was just sent and succeeded. That disproves an error, or reduces it to a warning.
 pub(super) fn after_success(context: &ExplainContext<'_>, trace: Trace) -> Trace {
     let (mut trace, layers) = with_findings(context, trace);
-    let of_traffic = layers.iter().filter(|layer| layer.name == LayerName::Warming).flat_map(|layer| &layer.findings);
-    let disproved: Vec<&Finding> =
-        of_traffic.filter(|it| it.severity == Severity::Error || it.code == NOT_RECOVERED.code()).collect();
+    let of_traffic = layers
+        .iter()
+        .filter(|layer| layer.name == LayerName::Warming)
+        .flat_map(|layer| &layer.findings);
+    let disproved: Vec<&Finding> = of_traffic
+        .filter(|it| it.severity == Severity::Error || it.code == NOT_RECOVERED.code())
+        .collect();
     for findings in [&mut trace.findings, &mut trace.listener_findings] {
         findings.retain(|finding| !disproved.contains(&finding));
-        findings.iter_mut().for_each(|finding| finding.severity = Severity::Warning);
+        findings
+            .iter_mut()
+            .for_each(|finding| finding.severity = Severity::Warning);
     }
     trace
 }
@@ -141,7 +173,10 @@ fn with_findings(context: &ExplainContext<'_>, mut trace: Trace) -> (Trace, Vec<
 
 /// Adds the cause for a request whose redirects don't end.
 pub(super) fn of_redirect_loop(context: &ExplainContext<'_>, cause: &str, trace: Trace) -> Trace {
-    let mut findings = rule_layers(context, &trace).into_iter().flatten().flat_map(|layer| layer.findings);
+    let mut findings = rule_layers(context, &trace)
+        .into_iter()
+        .flatten()
+        .flat_map(|layer| layer.findings);
     match findings.find(|finding| finding.code == USELESS_REDIRECT.code()) {
         Some(finding) => with_cause(&finding, trace),
         None => {
@@ -157,24 +192,37 @@ pub(super) fn of_redirect_loop(context: &ExplainContext<'_>, cause: &str, trace:
 
 /// Adds what recent requests and the health of endpoints show about a request that is forwarded.
 pub(super) fn of_traffic(ir_key: &Arc<str>, rule: &ServedRule<'_>, mut trace: Trace) -> Trace {
-    let route = RouteId { kind: rule.route.kind, key: rule.route.key.clone() };
+    let route = RouteId {
+        kind: rule.route.kind,
+        key: rule.route.key.clone(),
+    };
     let all = rule_findings(rule.context).get(&route).into_iter().flatten();
     let own = all.filter(|it| it.ir_key == *ir_key && it.rule == rule.index);
-    let own: Vec<&RuleFinding> = own.filter(|it| it.status.is_some() || !is_overruled(&it.finding, &trace)).collect();
+    let own: Vec<&RuleFinding> = own
+        .filter(|it| it.status.is_some() || !is_overruled(&it.finding, &trace))
+        .collect();
     let stopping = own.iter().find(|it| it.stops_rule);
     for rule_finding in stopping.map_or(own.as_slice(), std::slice::from_ref) {
         let name = rule_finding.backend.as_ref().map(ToString::to_string);
-        let is_it = |backend: &str| name.as_ref().is_some_and(|name| backend.split(':').next() == Some(name));
+        let is_it = |backend: &str| {
+            name.as_ref()
+                .is_some_and(|name| backend.split(':').next() == Some(name))
+        };
         let has_own = trace.backends.iter().any(|it| is_it(&it.name));
         for backend in trace.backends.iter_mut().filter(|it| is_it(&it.name) || !has_own) {
             if !rule_finding.stops_rule {
-                backend.notes.push(format!("{} ({})", rule_finding.finding.cause, rule_finding.finding.code));
+                backend.notes.push(format!(
+                    "{} ({})",
+                    rule_finding.finding.cause, rule_finding.finding.code
+                ));
             } else if has_own {
                 backend.trouble = Some("requests fail".to_owned());
             }
         }
     }
-    let Some(RuleFinding { status, finding, .. }) = stopping else { return trace };
+    let Some(RuleFinding { status, finding, .. }) = stopping else {
+        return trace;
+    };
     (trace.answer.status, trace.answer.text) = match (*status, &trace.backends) {
         (Some(0), _) => (None, "no response, based on recent requests".to_owned()),
         (Some(status), _) => (Some(status.into()), format!("{status}, based on recent requests")),

@@ -57,24 +57,38 @@ pub(super) fn prepare_request(
     let mut request = request.clone();
     apply_early_mutations(manager, &mut request);
     let detection = Detection::of(manager);
-    let given = if detection.trust == ClientTrust::NoProxy { None } else { request.header(FORWARDED_PROTO) };
+    let given = if detection.trust == ClientTrust::NoProxy {
+        None
+    } else {
+        request.header(FORWARDED_PROTO)
+    };
     let proto = given.unwrap_or_else(|| connection_protocol(manager, &request).to_owned());
     request.secure = match proto.to_ascii_lowercase().as_str() {
         "https" => true,
         "http" => false,
         _ => request.secure,
     };
-    let replaced = request.header(FORWARDED_PROTO).filter(|given| !given.eq_ignore_ascii_case(&proto));
+    let replaced = request
+        .header(FORWARDED_PROTO)
+        .filter(|given| !given.eq_ignore_ascii_case(&proto));
     let changes = replaced.map(|given| format!("replaces {FORWARDED_PROTO} {given} with {proto}, because {UNTRUSTED}"));
     set(&mut request, FORWARDED_PROTO, proto);
-    let DetectedClient { description: client, address } = detect_client(&detection, &request)?;
+    let DetectedClient {
+        description: client,
+        address,
+    } = detect_client(&detection, &request)?;
     if detection.appends_peer {
         append_client(&mut request);
     }
     if uses_remote_address(manager) {
         set_external_address(&mut request, address);
     }
-    Ok(PreparedRequest { request, client, address, changes: changes.into_iter().collect() })
+    Ok(PreparedRequest {
+        request,
+        client,
+        address,
+        changes: changes.into_iter().collect(),
+    })
 }
 
 /// `request` as filters see it. If Envoy doesn't set `x-envoy-external-address` before routing, a filter does.
@@ -120,8 +134,14 @@ fn connection_protocol(manager: &HttpConnectionManager, request: &Request) -> &'
 
 /// Checks the size of the headers. Envoy also counts a few bytes that depend on the HTTP version.
 pub(super) fn within_header_limit(manager: &HttpConnectionManager, request: &Request) -> Result<(), LocalRejection> {
-    let limit = manager.max_request_headers_kb.map_or(DEFAULT_HEADER_LIMIT_KIB, |it| it.value);
-    let headers: usize = request.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
+    let limit = manager
+        .max_request_headers_kb
+        .map_or(DEFAULT_HEADER_LIMIT_KIB, |it| it.value);
+    let headers: usize = request
+        .headers
+        .iter()
+        .map(|(name, value)| name.len() + value.len())
+        .sum();
     let bytes = headers + request.path.len() + request.authority.len();
     if u32::try_from(bytes.div_ceil(1024)).is_ok_and(|kibibytes| kibibytes <= limit) {
         return Ok(());
@@ -140,7 +160,10 @@ pub(super) fn without_underscores(
 ) -> Result<(), LocalRejection> {
     let options = manager.common_http_protocol_options.as_ref();
     let odd = |(name, _): &(String, String)| name.contains('_');
-    match options.map(|it| it.headers_with_underscores_action()).unwrap_or_default() {
+    match options
+        .map(|it| it.headers_with_underscores_action())
+        .unwrap_or_default()
+    {
         Underscores::Allow => {}
         Underscores::DropHeader => request.headers.retain(|header| !odd(header)),
         Underscores::RejectRequest => {
@@ -164,7 +187,10 @@ fn append_client(request: &mut Request) {
             request.hidden.push(FORWARDED_FOR.to_owned());
         }
         Some(from) => {
-            let before = request.header(FORWARDED_FOR).map(|before| before + ",").unwrap_or_default();
+            let before = request
+                .header(FORWARDED_FOR)
+                .map(|before| before + ",")
+                .unwrap_or_default();
             set(request, FORWARDED_FOR, format!("{before}{from}"));
         }
     }
@@ -181,28 +207,47 @@ struct Detection {
 
 impl Detection {
     fn of(manager: &HttpConnectionManager) -> Self {
-        let new = |trust, appends_peer| Self { trust, appends_peer, rejection_status: 403 };
+        let new = |trust, appends_peer| Self {
+            trust,
+            appends_peer,
+            rejection_status: 403,
+        };
         if uses_remote_address(manager) {
-            return new(ClientTrust::of_hops(manager.xff_num_trusted_hops), !manager.skip_xff_append);
+            return new(
+                ClientTrust::of_hops(manager.xff_num_trusted_hops),
+                !manager.skip_xff_append,
+            );
         }
         // Without `use_remote_address`, Envoy's count of hops doesn't include the peer.
         let with_peer = |hops: u32| ClientTrust::of_hops(hops.saturating_add(1));
-        let Some(config) = manager.original_ip_detection_extensions.first().and_then(|it| it.typed_config.as_ref())
+        let Some(config) = manager
+            .original_ip_detection_extensions
+            .first()
+            .and_then(|it| it.typed_config.as_ref())
         else {
             return new(with_peer(manager.xff_num_trusted_hops), false);
         };
         if config.type_url.ends_with(".CustomHeaderConfig") {
-            let CustomHeaderConfig { header_name, reject_with_status, .. } =
-                CustomHeaderConfig::decode(&*config.value).unwrap_or_default();
+            let CustomHeaderConfig {
+                header_name,
+                reject_with_status,
+                ..
+            } = CustomHeaderConfig::decode(&*config.value).unwrap_or_default();
             let status = reject_with_status.and_then(|status| u32::try_from(status.code).ok());
             return Self {
-                trust: ClientTrust::Header { name: header_name, is_required: status.is_some() },
+                trust: ClientTrust::Header {
+                    name: header_name,
+                    is_required: status.is_some(),
+                },
                 appends_peer: false,
                 rejection_status: status.unwrap_or(403),
             };
         }
-        let XffConfig { xff_num_trusted_hops, skip_xff_append, xff_trusted_cidrs } =
-            XffConfig::decode(&*config.value).unwrap_or_default();
+        let XffConfig {
+            xff_num_trusted_hops,
+            skip_xff_append,
+            xff_trusted_cidrs,
+        } = XffConfig::decode(&*config.value).unwrap_or_default();
         let trust = match xff_trusted_cidrs {
             Some(trusted) => ClientTrust::Ranges(trusted.cidrs.iter().filter_map(address_range).collect()),
             None => with_peer(xff_num_trusted_hops),
@@ -228,9 +273,17 @@ fn detect_client(detection: &Detection, request: &Request) -> Result<DetectedCli
             address: request.from,
         });
     };
-    let detected = |description, address| Ok(DetectedClient { description: Some(description), address });
+    let detected = |description, address| {
+        Ok(DetectedClient {
+            description: Some(description),
+            address,
+        })
+    };
     if request.hidden.iter().any(|it| it.eq_ignore_ascii_case(header)) {
-        return detected(format!("depends on the value that `earlyRequestHeaders` writes to {header}"), None);
+        return detected(
+            format!("depends on the value that `earlyRequestHeaders` writes to {header}"),
+            None,
+        );
     }
     if matches!(trust, ClientTrust::Ranges(_)) && request.from.is_none() {
         return detected("depends on the source address: set it with --client".to_owned(), None);
@@ -255,20 +308,31 @@ pub(super) fn cidr_contains(range: &CidrRange, address: IpAddr) -> bool {
 
 fn address_range(range: &CidrRange) -> Option<AddressRange> {
     let length = u8::try_from(range.prefix_len.map_or(0, |it| it.value)).ok()?;
-    Some(AddressRange { address: range.address_prefix.parse().ok()?, length })
+    Some(AddressRange {
+        address: range.address_prefix.parse().ok()?,
+        length,
+    })
 }
 
 /// Applies the listener's early header mutations, which run before Envoy detects the client and sets its own headers.
 fn apply_early_mutations(manager: &HttpConnectionManager, request: &mut Request) {
-    let configs = manager.early_header_mutation_extensions.iter().filter_map(|it| it.typed_config.as_ref());
-    let mutations =
-        configs.filter_map(|config| HeaderMutation::decode(&*config.value).ok()).flat_map(|it| it.mutations);
+    let configs = manager
+        .early_header_mutation_extensions
+        .iter()
+        .filter_map(|it| it.typed_config.as_ref());
+    let mutations = configs
+        .filter_map(|config| HeaderMutation::decode(&*config.value).ok())
+        .flat_map(|it| it.mutations);
     for action in mutations.filter_map(|mutation| mutation.action) {
         match action {
             Action::Remove(name) => remove(request, |other| other.eq_ignore_ascii_case(&name)),
             Action::RemoveOnMatch(matched) => {
-                let matches =
-                    |name: &str| matched.key_matcher.as_ref().is_some_and(|it| string_matches(it, name) == Some(true));
+                let matches = |name: &str| {
+                    matched
+                        .key_matcher
+                        .as_ref()
+                        .is_some_and(|it| string_matches(it, name) == Some(true))
+                };
                 remove(request, matches);
             }
             Action::Append(option) => append_header(request, &option),
@@ -296,7 +360,9 @@ fn append_header(request: &mut Request, option: &HeaderValueOption) {
     if value.is_none() {
         request.hidden.push(name.clone());
     }
-    request.headers.push((name, value.unwrap_or_else(|| header.value.clone())));
+    request
+        .headers
+        .push((name, value.unwrap_or_else(|| header.value.clone())));
 }
 
 /// The value that `format` gives, if it is plain text or a copy of one header. Only Envoy can evaluate other command
@@ -330,7 +396,9 @@ mod tests {
 
     fn request_from(headers: &[&str], from: Option<&str>) -> Request {
         let headers: Vec<String> = headers.iter().map(|&header| header.to_owned()).collect();
-        Request::parse("GET", "h", &headers, None).unwrap().from(from.map(|from| from.parse().unwrap()))
+        Request::parse("GET", "h", &headers, None)
+            .unwrap()
+            .from(from.map(|from| from.parse().unwrap()))
     }
 
     #[test]
@@ -339,15 +407,24 @@ mod tests {
             use_remote_address: Some(BoolValue { value: true }),
             ..HttpConnectionManager::default()
         };
-        let headers = ["X-Forwarded-For: 9.9.9.9", "X-Forwarded-Proto: https", "X-Envoy-External-Address: 9.9.9.9"];
+        let headers = [
+            "X-Forwarded-For: 9.9.9.9",
+            "X-Forwarded-Proto: https",
+            "X-Envoy-External-Address: 9.9.9.9",
+        ];
         let seen = |from: Option<&str>| {
-            let request = prepare_request(&manager, &request_from(&headers, from)).unwrap().request;
+            let request = prepare_request(&manager, &request_from(&headers, from))
+                .unwrap()
+                .request;
             let is_hidden = |name: &str| request.hidden.iter().any(|hidden| hidden == name);
             let text = |name: &str| if is_hidden(name) { None } else { request.header(name) };
             [FORWARDED_FOR, FORWARDED_PROTO, EXTERNAL_ADDRESS].map(text)
         };
         let some = |text: &str| Some(text.to_owned());
-        assert_eq!(seen(Some("203.0.113.7")), [some("9.9.9.9,203.0.113.7"), some("http"), some("203.0.113.7")]);
+        assert_eq!(
+            seen(Some("203.0.113.7")),
+            [some("9.9.9.9,203.0.113.7"), some("http"), some("203.0.113.7")]
+        );
         assert_eq!(seen(Some("127.0.0.1")), [None, some("http"), some("127.0.0.1")]);
         assert_eq!(seen(None), [None, some("http"), None]);
     }
@@ -355,22 +432,39 @@ mod tests {
     #[test]
     fn xff_detection_skips_trusted_hops_and_cidrs() {
         let found = |config: XffConfig, headers: &[&str], from: Option<&str>| {
-            let config = Any { type_url: "t/x.XffConfig".to_owned(), value: config.encode_to_vec() };
-            let extension = TypedExtensionConfig { typed_config: Some(config), ..TypedExtensionConfig::default() };
+            let config = Any {
+                type_url: "t/x.XffConfig".to_owned(),
+                value: config.encode_to_vec(),
+            };
+            let extension = TypedExtensionConfig {
+                typed_config: Some(config),
+                ..TypedExtensionConfig::default()
+            };
             let manager = HttpConnectionManager {
                 original_ip_detection_extensions: vec![extension],
                 ..HttpConnectionManager::default()
             };
-            prepare_request(&manager, &request_from(headers, from)).unwrap().client.unwrap()
+            prepare_request(&manager, &request_from(headers, from))
+                .unwrap()
+                .client
+                .unwrap()
         };
-        let hops = |xff_num_trusted_hops| XffConfig { xff_num_trusted_hops, ..XffConfig::default() };
+        let hops = |xff_num_trusted_hops| XffConfig {
+            xff_num_trusted_hops,
+            ..XffConfig::default()
+        };
         let header = ["X-Forwarded-For: 1.1.1.1, 10.0.0.2"];
         assert!(found(hops(0), &header, None).starts_with("10.0.0.2, from the header"));
         assert!(found(hops(1), &header, None).starts_with("1.1.1.1, from the header"));
         assert!(found(hops(2), &header, Some("10.0.0.3")).starts_with("10.0.0.3, the source address"));
-        let ten = CidrRange { address_prefix: "10.0.0.0".to_owned(), prefix_len: Some(UInt32Value { value: 8 }) };
+        let ten = CidrRange {
+            address_prefix: "10.0.0.0".to_owned(),
+            prefix_len: Some(UInt32Value { value: 8 }),
+        };
         let trusted = || XffConfig {
-            xff_trusted_cidrs: Some(XffTrustedCidrs { cidrs: vec![ten.clone()] }),
+            xff_trusted_cidrs: Some(XffTrustedCidrs {
+                cidrs: vec![ten.clone()],
+            }),
             ..XffConfig::default()
         };
         assert!(found(trusted(), &header, Some("10.0.0.3")).starts_with("1.1.1.1, from the header"));

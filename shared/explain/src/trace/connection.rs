@@ -77,8 +77,16 @@ pub(super) fn match_listener(
     }
     if is_udp {
         let clusters = listener_filters(&listener).filter_map(udp_clusters).collect();
-        let handler = Handler::Forward { chain: String::new(), clusters, terminates_tls: false };
-        return Ok(MatchedListener { listener: listener.name, requires: Vec::new(), handler });
+        let handler = Handler::Forward {
+            chain: String::new(),
+            clusters,
+            terminates_tls: false,
+        };
+        return Ok(MatchedListener {
+            listener: listener.name,
+            requires: Vec::new(),
+            handler,
+        });
     }
     let inspects_tls = listener_filters(&listener).any(|config| config.type_url.ends_with(".TlsInspector"));
     let Some(chain) = chain(&listener, request.sni()) else {
@@ -100,21 +108,37 @@ pub(super) fn match_listener(
         }
         None => {
             let clusters = chain.filters.iter().flat_map(tcp_clusters).collect();
-            Handler::Forward { chain: chain.name.clone(), clusters, terminates_tls }
+            Handler::Forward {
+                chain: chain.name.clone(),
+                clusters,
+                terminates_tls,
+            }
         }
     };
     let needs_proxy_header = proxy_protocol.is_some_and(|config| !config.allow_requests_without_proxy_protocol);
     let requires = requirements(chain, needs_proxy_header, request);
-    Ok(MatchedListener { listener: listener.name.clone(), requires, handler })
+    Ok(MatchedListener {
+        listener: listener.name.clone(),
+        requires,
+        handler,
+    })
 }
 
 /// What a connection needs to get through `chain`, in the order in which Envoy checks it.
 fn requirements(chain: &FilterChain, needs_proxy_header: bool, request: &Request) -> Vec<Requirement> {
-    let has_names = chain.filter_chain_match.as_ref().is_some_and(|it| !it.server_names.is_empty());
-    let tls = chain.transport_socket.as_ref().and_then(|socket| match socket.config_type.as_ref()? {
-        transport_socket::ConfigType::TypedConfig(config) => DownstreamTlsContext::decode(&*config.value).ok(),
-    });
-    let needs_certificate = tls.and_then(|tls| tls.require_client_certificate).is_some_and(|it| it.value);
+    let has_names = chain
+        .filter_chain_match
+        .as_ref()
+        .is_some_and(|it| !it.server_names.is_empty());
+    let tls = chain
+        .transport_socket
+        .as_ref()
+        .and_then(|socket| match socket.config_type.as_ref()? {
+            transport_socket::ConfigType::TypedConfig(config) => DownstreamTlsContext::decode(&*config.value).ok(),
+        });
+    let needs_certificate = tls
+        .and_then(|tls| tls.require_client_certificate)
+        .is_some_and(|it| it.value);
     let proxy_header = needs_proxy_header.then(|| Requirement {
         kind: RequirementKind::ProxyHeader,
         text: "a PROXY protocol header, which a load balancer sends (`proxyProtocol` of a ClientTrafficPolicy)"
@@ -139,7 +163,9 @@ fn requirements(chain: &FilterChain, needs_proxy_header: bool, request: &Request
 impl ConnectionFailure {
     /// `trace`, ending before any request is read.
     pub(super) fn end_trace(self, trace: Trace) -> Trace {
-        let Request { port, secure, protocol, .. } = trace.request;
+        let Request {
+            port, secure, protocol, ..
+        } = trace.request;
         let (name, closed) = (trace.request.sni(), "the connection is closed");
         let speaks = |what: &str| format!("the listener on port {port} speaks {what}");
         let (answer, cause, fixes): (_, _, &[&str]) = match self {
@@ -156,7 +182,11 @@ impl ConnectionFailure {
                     "remove the listener's `hostname` if a load balancer connects without a server name",
                 ],
             ),
-            Self::NoFilterChain => (closed, format!("no listener on port {port} matches the server name {name}"), &[]),
+            Self::NoFilterChain => (
+                closed,
+                format!("no listener on port {port} matches the server name {name}"),
+                &[],
+            ),
             Self::TlsMismatch { .. } if secure => ("TLS fails", speaks("plain HTTP; use http://"), &[]),
             Self::TlsMismatch { is_http } if is_http || protocol.is_http() => {
                 (closed, speaks("TLS; use https://"), &[])
@@ -169,20 +199,28 @@ impl ConnectionFailure {
                 &["disable the PROXY protocol on the load balancer, or set `proxyProtocol` in a ClientTrafficPolicy"],
             ),
         };
-        Trace { fix: fixes.iter().map(|&fix| fix.into()).collect(), ..trace.without_answer(answer, cause) }
+        Trace {
+            fix: fixes.iter().map(|&fix| fix.into()).collect(),
+            ..trace.without_answer(answer, cause)
+        }
     }
 }
 
 fn listener_filters(listener: &Listener) -> impl Iterator<Item = &Any> {
-    listener.listener_filters.iter().filter_map(|filter| match &filter.config_type {
-        Some(listener_filter::ConfigType::TypedConfig(config)) => Some(config),
-        _ => None,
-    })
+    listener
+        .listener_filters
+        .iter()
+        .filter_map(|filter| match &filter.config_type {
+            Some(listener_filter::ConfigType::TypedConfig(config)) => Some(config),
+            _ => None,
+        })
 }
 
 /// The protocol and the port of a listener.
 fn socket(listener: &Listener) -> Option<(Protocol, u32)> {
-    let Address::SocketAddress(socket) = listener.address.as_ref()?.address.as_ref()? else { return None };
+    let Address::SocketAddress(socket) = listener.address.as_ref()?.address.as_ref()? else {
+        return None;
+    };
     match socket.port_specifier.as_ref()? {
         PortSpecifier::PortValue(port) => Some((socket.protocol(), *port)),
         PortSpecifier::NamedPort(_) => None,
@@ -193,13 +231,21 @@ fn socket(listener: &Listener) -> Option<(Protocol, u32)> {
 /// default one (Envoy, `FilterChainMatch`).
 fn chain<'l>(listener: &'l Listener, server_name: &str) -> Option<&'l FilterChain> {
     let names = |chain: &'l FilterChain| {
-        chain.filter_chain_match.as_ref().map(|it| it.server_names.as_slice()).unwrap_or_default()
+        chain
+            .filter_chain_match
+            .as_ref()
+            .map(|it| it.server_names.as_slice())
+            .unwrap_or_default()
     };
     let named = |wanted: &str| {
-        listener.filter_chains.iter().find(|chain| names(chain).iter().any(|name| name.eq_ignore_ascii_case(wanted)))
+        listener
+            .filter_chains
+            .iter()
+            .find(|chain| names(chain).iter().any(|name| name.eq_ignore_ascii_case(wanted)))
     };
-    let wildcards =
-        server_name.match_indices('.').map(|(at, _)| format!("*{}", server_name.get(at..).unwrap_or_default()));
+    let wildcards = server_name
+        .match_indices('.')
+        .map(|(at, _)| format!("*{}", server_name.get(at..).unwrap_or_default()));
     named(server_name)
         .filter(|_| !server_name.is_empty())
         .or_else(|| wildcards.filter_map(|wildcard| named(&wildcard)).next())
@@ -211,7 +257,9 @@ fn chain<'l>(listener: &'l Listener, server_name: &str) -> Option<&'l FilterChai
 fn manager(chain: &FilterChain) -> Option<Box<HttpConnectionManager>> {
     chain.filters.iter().find_map(|filter| match &filter.config_type {
         Some(ConfigType::TypedConfig(config)) if config.type_url.ends_with(".HttpConnectionManager") => {
-            HttpConnectionManager::decode(config.value.as_slice()).ok().map(Box::new)
+            HttpConnectionManager::decode(config.value.as_slice())
+                .ok()
+                .map(Box::new)
         }
         _ => None,
     })
@@ -234,17 +282,27 @@ mod tests {
             ..FilterChain::default()
         };
         let mut listener = Listener {
-            filter_chains: vec![chain_for(&["*.com"]), chain_for(&["*.b.com"]), chain_for(&["a.b.com", "c.com"])],
+            filter_chains: vec![
+                chain_for(&["*.com"]),
+                chain_for(&["*.b.com"]),
+                chain_for(&["a.b.com", "c.com"]),
+            ],
             ..Listener::default()
         };
         let found = |listener: &Listener, name: &str| chain(listener, name).map(|chain| chain.name.clone());
-        for (name, want) in
-            [("a.b.com", "a.b.com,c.com"), ("x.b.com", "*.b.com"), ("x.y.b.com", "*.b.com"), ("b.com", "*.com")]
-        {
+        for (name, want) in [
+            ("a.b.com", "a.b.com,c.com"),
+            ("x.b.com", "*.b.com"),
+            ("x.y.b.com", "*.b.com"),
+            ("b.com", "*.com"),
+        ] {
             assert_eq!(found(&listener, name).as_deref(), Some(want), "{name}");
         }
         assert_eq!(found(&listener, "a.org"), None);
-        listener.default_filter_chain = Some(FilterChain { name: "rest".to_owned(), ..FilterChain::default() });
+        listener.default_filter_chain = Some(FilterChain {
+            name: "rest".to_owned(),
+            ..FilterChain::default()
+        });
         assert_eq!(found(&listener, "a.org").as_deref(), Some("rest"));
     }
 }

@@ -14,17 +14,30 @@ use crate::reports::status::status;
 /// `trace`, without an answer that may only be the effect of unread objects or of a difference between the controllers,
 /// and the reason why the proxies don't confirm it.
 pub fn with_uncertainty(context: &ExplainContext<'_>, trace: Trace) -> (Trace, Option<String>) {
-    let Some(reading) = context.cluster_read() else { return (trace, None) };
+    let Some(reading) = context.cluster_read() else {
+        return (trace, None);
+    };
     let key = |object: &ReportedObject| object.object_key();
-    if let Some(why) = trace.gateway.as_ref().and_then(|gateway| context.why_unread(ObjectKind::Gateway, &key(gateway)))
+    if let Some(why) = trace
+        .gateway
+        .as_ref()
+        .and_then(|gateway| context.why_unread(ObjectKind::Gateway, &key(gateway)))
     {
         return unknown(Trace::new(&trace.request), why);
     }
     let route = trace.winner().and_then(|route| route.object.clone());
     let question = |object: &ReportedObject| {
-        Some(ExplainQuery { kind: ExplainKind::parse(&object.kind)?, key: key(object), all: true })
+        Some(ExplainQuery {
+            kind: ExplainKind::parse(&object.kind)?,
+            key: key(object),
+            all: true,
+        })
     };
-    let report = route.as_ref().or(trace.gateway.as_ref()).and_then(question).map(|it| explain(&it, context));
+    let report = route
+        .as_ref()
+        .or(trace.gateway.as_ref())
+        .and_then(question)
+        .map(|it| explain(&it, context));
     let layers = report.map(|report| report.layers).unwrap_or_default();
     let is_theirs = |it: &&Finding| [STATUS_DIFFERS.code(), CONTROLLER_REFUSES.code()].contains(&it.code);
     if let Some(finding) = layers.iter().flat_map(|layer| &layer.findings).find(is_theirs) {
@@ -53,7 +66,21 @@ pub fn with_uncertainty(context: &ExplainContext<'_>, trace: Trace) -> (Trace, O
 }
 
 fn unknown(trace: Trace, why: String) -> (Trace, Option<String>) {
-    let answer = ExpectedResponse { status: None, text: "unknown".to_owned(), location: None };
+    let answer = ExpectedResponse {
+        status: None,
+        text: "unknown".to_owned(),
+        location: None,
+    };
     let (backends, fix) = (Vec::new(), Vec::new());
-    (Trace { answer, cause: Some(why.clone()), backends, fix, sent: None, ..trace }, Some(why))
+    (
+        Trace {
+            answer,
+            cause: Some(why.clone()),
+            backends,
+            fix,
+            sent: None,
+            ..trace
+        },
+        Some(why),
+    )
 }

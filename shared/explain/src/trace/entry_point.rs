@@ -60,7 +60,12 @@ struct RouteFit {
 
 /// The Gateways whose addresses are needed to choose among them; `None` if the Routes and listeners decide.
 pub fn gateways_to_tell_by_address(context: &ExplainContext<'_>, request: &Request) -> Option<AmbiguousGateway> {
-    let all = context.outcome.translation.xds.iter().flat_map(|(ir_key, ir)| candidates(ir_key, ir, request));
+    let all = context
+        .outcome
+        .translation
+        .xds
+        .iter()
+        .flat_map(|(ir_key, ir)| candidates(ir_key, ir, request));
     let on_port = all.filter(|it| it.external == request.port && it.entry.unmatched_hostnames.is_empty());
     let by_fleet: BTreeMap<_, _> = on_port.map(|it| (it.entry.ir_key, it.entry.gateway)).collect();
     let is_named =
@@ -75,20 +80,37 @@ pub(super) fn find_entry_point(
     gateway: Option<&ObjectKey>,
 ) -> Result<ListenerLookup, AmbiguousGateway> {
     let translation = &context.outcome.translation;
-    let all: Vec<Candidate<'_>> =
-        translation.xds.iter().flat_map(|(ir_key, ir)| candidates(ir_key, ir, request)).collect();
+    let all: Vec<Candidate<'_>> = translation
+        .xds
+        .iter()
+        .flat_map(|(ir_key, ir)| candidates(ir_key, ir, request))
+        .collect();
     let meant = |it: &&Candidate<'_>| gateway.is_none_or(|gateway| it.entry.gateway == *gateway);
-    let on_port: Vec<&Candidate<'_>> = all.iter().filter(meant).filter(|it| it.external == request.port).collect();
-    let routed = if gateway.is_none() { routed_gateways(context, request) } else { BTreeMap::new() };
+    let on_port: Vec<&Candidate<'_>> = all
+        .iter()
+        .filter(meant)
+        .filter(|it| it.external == request.port)
+        .collect();
+    let routed = if gateway.is_none() {
+        routed_gateways(context, request)
+    } else {
+        BTreeMap::new()
+    };
     let mut routed: Vec<(ObjectKey, RouteFit)> = routed.into_iter().collect();
     routed.sort_by_key(|(_, fit)| Reverse(*fit));
     // In reverse, so that each fleet keeps its best fit.
-    let fleets = routed.iter().rev().filter_map(|(key, fit)| Some((&*translation.gateway(key)?.ir_key, *fit)));
+    let fleets = routed
+        .iter()
+        .rev()
+        .filter_map(|(key, fit)| Some((&*translation.gateway(key)?.ir_key, *fit)));
     let mut by_fleet = BTreeMap::new();
     by_fleet.extend(fleets);
     let route_fit = |it: &Candidate<'_>| by_fleet.get(&*it.entry.ir_key).copied();
     // The Gateway that has the Route is the one to report, even if only others listen on the port.
-    if !on_port.iter().any(|it| has_address(context, &it.entry.ir_key, &request.address)) {
+    if !on_port
+        .iter()
+        .any(|it| has_address(context, &it.entry.ir_key, &request.address))
+    {
         let served = on_port.iter().filter_map(|it| route_fit(it)).max();
         let mut closer = routed.iter().take_while(|(_, fit)| Some(*fit) > served);
         if let Some(missing) = closer.find_map(|(key, _)| missing_listener(context, request, Some(key))) {
@@ -99,26 +121,44 @@ pub(super) fn find_entry_point(
         if let Some(missing) = missing_listener(context, request, gateway) {
             return Ok(missing);
         }
-        let listening = all.iter().filter(meant).map(|it| format!("{} on {}", it.entry.gateway, it.external));
+        let listening = all
+            .iter()
+            .filter(meant)
+            .map(|it| format!("{} on {}", it.entry.gateway, it.external));
         let mut listening: Vec<String> = listening.collect();
         listening.dedup();
         return Ok(ListenerLookup::NoListener(listening));
     }
     // The best match wins: by TLS and protocol, then the fleet's address, its Routes, the server name, and the host.
     let rank = |it: &&Candidate<'_>| {
-        let closest =
-            |name: &str| it.hostnames.iter().filter_map(|hostname| hostname_specificity(hostname, name)).max();
+        let closest = |name: &str| {
+            it.hostnames
+                .iter()
+                .filter_map(|hostname| hostname_specificity(hostname, name))
+                .max()
+        };
         let by_name = request.secure.then(|| closest(request.sni()));
         let fits = (it.secure == request.secure, request.protocol.is_http() || !it.is_http);
         let is_addressed = has_address(context, &it.entry.ir_key, &request.address);
-        (fits, is_addressed, route_fit(it), by_name, closest(request.host()), it.is_http)
+        (
+            fits,
+            is_addressed,
+            route_fit(it),
+            by_name,
+            closest(request.host()),
+            it.is_http,
+        )
     };
     let best = on_port.iter().map(&rank).max();
     let mut best = on_port.into_iter().filter(|it| Some(rank(it)) == best);
-    let Some(first) = best.next() else { return Ok(ListenerLookup::NoListener(Vec::new())) };
+    let Some(first) = best.next() else {
+        return Ok(ListenerLookup::NoListener(Vec::new()));
+    };
     let (has_route, first) = (route_fit(first).is_some_and(|fit| fit.is_attached), &first.entry);
-    let mut others: Vec<ObjectKey> =
-        best.filter(|it| it.entry.ir_key != first.ir_key).map(|it| it.entry.gateway.clone()).collect();
+    let mut others: Vec<ObjectKey> = best
+        .filter(|it| it.entry.ir_key != first.ir_key)
+        .map(|it| it.entry.gateway.clone())
+        .collect();
     // Without a Route for the host, the request fails at each of them.
     if others.is_empty() || !has_route {
         return Ok(ListenerLookup::Found(first.clone()));
@@ -139,12 +179,18 @@ fn routed_gateways(context: &ExplainContext<'_>, request: &Request) -> BTreeMap<
                 RouteKind::Tls => request.sni(),
                 RouteKind::Tcp | RouteKind::Udp => return Some(0),
             };
-            hostnames.iter().filter_map(|hostname| hostname_specificity(hostname, name)).max()
+            hostnames
+                .iter()
+                .filter_map(|hostname| hostname_specificity(hostname, name))
+                .max()
         };
         let as_written = || {
             let object = context.outcome.resources.http_routes().get(&route.key);
             let specificity = closest(&object.filter(|_| route.kind == RouteKind::Http)?.spec.hostnames)?;
-            Some(RouteFit { is_attached: false, specificity })
+            Some(RouteFit {
+                is_attached: false,
+                specificity,
+            })
         };
         for parent in &route.parents {
             let (ParentOutcome::Ours { gateway, .. }
@@ -153,9 +199,14 @@ fn routed_gateways(context: &ExplainContext<'_>, request: &Request) -> BTreeMap<
             else {
                 continue;
             };
-            let on_port = parent.attachments().filter(|(it, _, _)| u32::try_from(it.port) == Ok(request.port));
+            let on_port = parent
+                .attachments()
+                .filter(|(it, _, _)| u32::try_from(it.port) == Ok(request.port));
             let attached = on_port.filter_map(|(_, hostnames, _)| closest(hostnames)).max();
-            let attached = attached.map(|specificity| RouteFit { is_attached: true, specificity });
+            let attached = attached.map(|specificity| RouteFit {
+                is_attached: true,
+                specificity,
+            });
             if let Some(fit) = attached.or_else(as_written) {
                 let best = found.entry(gateway.clone()).or_insert(fit);
                 *best = fit.max(*best);
@@ -178,9 +229,15 @@ fn missing_listener(
 /// The listeners of one fleet that have the transport of `request`.
 fn candidates<'a>(ir_key: &Arc<str>, ir: &'a Xds, request: &Request) -> Vec<Candidate<'a>> {
     let host = request.host();
-    let http = ir.http.iter().map(|it| (&it.core, it.tls.is_some(), true, it.hostnames.iter().collect()));
+    let http = ir
+        .http
+        .iter()
+        .map(|it| (&it.core, it.tls.is_some(), true, it.hostnames.iter().collect()));
     let tcp = ir.tcp.iter().map(|it| {
-        let inspectors = it.routes.iter().filter_map(|route| route.tls.as_ref()?.inspector.as_ref());
+        let inspectors = it
+            .routes
+            .iter()
+            .filter_map(|route| route.tls.as_ref()?.inspector.as_ref());
         let names: Vec<&String> = inspectors.flat_map(|inspector| &inspector.snis).collect();
         (&it.core, it.tls.is_some() || !names.is_empty(), false, names)
     });
@@ -190,13 +247,34 @@ fn candidates<'a>(ir_key: &Arc<str>, ir: &'a Xds, request: &Request) -> Vec<Cand
         let mut name = core.name.splitn(3, '/');
         let gateway = ObjectKey::new(name.next()?, name.next()?);
         let listener = name.next().unwrap_or_default().to_owned();
-        let external = if core.external_port == 0 { core.port } else { core.external_port };
-        let is_for_it =
-            hostnames.is_empty() || hostnames.iter().any(|hostname| hostname_specificity(hostname, host).is_some());
-        let unmatched_hostnames =
-            if is_for_it || !is_http { Vec::new() } else { hostnames.iter().copied().cloned().collect() };
-        let entry = EntryPoint { ir_key: Arc::clone(ir_key), port: core.port, gateway, listener, unmatched_hostnames };
-        Some(Candidate { entry, external, secure, is_http, hostnames })
+        let external = if core.external_port == 0 {
+            core.port
+        } else {
+            core.external_port
+        };
+        let is_for_it = hostnames.is_empty()
+            || hostnames
+                .iter()
+                .any(|hostname| hostname_specificity(hostname, host).is_some());
+        let unmatched_hostnames = if is_for_it || !is_http {
+            Vec::new()
+        } else {
+            hostnames.iter().copied().cloned().collect()
+        };
+        let entry = EntryPoint {
+            ir_key: Arc::clone(ir_key),
+            port: core.port,
+            gateway,
+            listener,
+            unmatched_hostnames,
+        };
+        Some(Candidate {
+            entry,
+            external,
+            secure,
+            is_http,
+            hostnames,
+        })
     };
     match request.protocol {
         Protocol::Udp => udp.filter_map(candidate).collect(),
@@ -211,14 +289,23 @@ pub(super) fn invalid_listener(
     meant: Option<&ObjectKey>,
 ) -> Option<EntryPoint> {
     let name = if request.secure { request.sni() } else { request.host() };
-    let gateways = context.outcome.translation.fleets.values().flat_map(|fleet| &fleet.gateways);
+    let gateways = context
+        .outcome
+        .translation
+        .fleets
+        .values()
+        .flat_map(|fleet| &fleet.gateways);
     let gateways = gateways.filter(|it| meant.is_none_or(|meant| *meant == it.gateway.key()));
     let mut listeners = gateways.flat_map(|gateway| gateway.listeners.iter().map(move |it| (gateway, it)));
     let (gateway, invalid) = listeners.find(|(_, it)| {
         !it.ready
             && u32::try_from(it.listener.port) == Ok(request.port)
             && (it.listener.protocol == ProtocolType::Udp) == (request.protocol == Protocol::Udp)
-            && it.listener.hostname.as_deref().is_none_or(|hostname| hostname_specificity(hostname, name).is_some())
+            && it
+                .listener
+                .hostname
+                .as_deref()
+                .is_none_or(|hostname| hostname_specificity(hostname, name).is_some())
     })?;
     Some(EntryPoint {
         ir_key: Arc::clone(&gateway.ir_key),
@@ -233,11 +320,18 @@ pub(super) fn invalid_listener(
 fn unserved_gateway(context: &ExplainContext<'_>, request: &Request, meant: Option<&ObjectKey>) -> Option<ObjectKey> {
     let name = if request.secure { request.sni() } else { request.host() };
     let fits = |listener: &Listener| {
-        let has_name =
-            listener.hostname.as_deref().is_none_or(|hostname| hostname_specificity(hostname, name).is_some());
+        let has_name = listener
+            .hostname
+            .as_deref()
+            .is_none_or(|hostname| hostname_specificity(hostname, name).is_some());
         u32::try_from(listener.port) == Ok(request.port) && (has_name || meant.is_some())
     };
-    let on_port = context.outcome.resources.gateways().iter().filter(|it| it.spec.listeners.iter().any(fits));
+    let on_port = context
+        .outcome
+        .resources
+        .gateways()
+        .iter()
+        .filter(|it| it.spec.listeners.iter().any(fits));
     let idle = on_port
         .map(|it| it.key())
         .filter(|key| meant.is_none_or(|meant| meant == key) && context.outcome.translation.gateway(key).is_none());
@@ -259,7 +353,13 @@ fn hostname_specificity(hostname: &str, host: &str) -> Option<usize> {
 fn has_address(context: &ExplainContext<'_>, ir_key: &str, address: &str) -> bool {
     let named = |gateway: &ObjectKey| {
         let gateway = context.outcome.resources.gateways().get(gateway);
-        gateway.is_some_and(|gateway| gateway.spec.addresses.iter().any(|it| it.value.as_deref() == Some(address)))
+        gateway.is_some_and(|gateway| {
+            gateway
+                .spec
+                .addresses
+                .iter()
+                .any(|it| it.value.as_deref() == Some(address))
+        })
     };
     let fleet = context.outcome.translation.fleets.get(ir_key);
     let by_spec = fleet.is_some_and(|fleet| fleet.gateways.iter().any(|gateway| named(&gateway.gateway.key())));

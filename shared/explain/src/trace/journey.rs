@@ -122,8 +122,16 @@ impl Journey {
         let now = |index: usize| (index == 0).then_some(scope);
         let is_served = !scope.is_empty();
         let changes = changes.iter().enumerate();
-        let changes = changes.map(|(index, change)| propagation_of(change, live, now(index), is_served)).collect();
-        Self { api_version: API_VERSION.to_owned(), kind: "Journey".to_owned(), object, since, changes }
+        let changes = changes
+            .map(|(index, change)| propagation_of(change, live, now(index), is_served))
+            .collect();
+        Self {
+            api_version: API_VERSION.to_owned(),
+            kind: "Journey".to_owned(),
+            object,
+            since,
+            changes,
+        }
     }
 }
 
@@ -134,7 +142,14 @@ fn propagation_of(
     now: Option<&EvidenceScope>,
     is_served: bool,
 ) -> Propagation {
-    let RecordedChange { generation, removal, written, seen, translated, publications } = change;
+    let RecordedChange {
+        generation,
+        removal,
+        written,
+        seen,
+        translated,
+        publications,
+    } = change;
     let step = |name: &str, at: Option<u64>, note: String| Step {
         name: name.to_owned(),
         done: at.is_some(),
@@ -151,20 +166,37 @@ fn propagation_of(
     let (mut arrived, mut rejected) = (true, false);
     let mut reached = Vec::new();
     if publications.is_empty() {
-        let why = if is_served { "nothing changed for any proxy" } else { "no proxy has configuration from it" };
+        let why = if is_served {
+            "nothing changed for any proxy"
+        } else {
+            "no proxy has configuration from it"
+        };
         steps.push(step(Step::SNAPSHOT, None, why.to_owned()));
     } else {
         let versions: Vec<&str> = publications.values().map(|it| it.version.as_str()).collect();
-        steps.push(step(Step::SNAPSHOT, publications.values().map(|it| it.at).max(), versions.join(", ")));
-        reached = publications.iter().flat_map(|(ir_key, publication)| deliveries(ir_key, publication, live)).collect();
+        steps.push(step(
+            Step::SNAPSHOT,
+            publications.values().map(|it| it.at).max(),
+            versions.join(", "),
+        ));
+        reached = publications
+            .iter()
+            .flat_map(|(ir_key, publication)| deliveries(ir_key, publication, live))
+            .collect();
         let (sent, note) = slowest_proxy(&reached, |proxy| proxy.sent);
         steps.push(step("sent", sent, note));
         let (acknowledged, note) = slowest_proxy(&reached, |proxy| proxy.acknowledged);
         let any_connected = publications.keys().any(|ir_key| is_connected(ir_key, live));
         arrived = acknowledged.is_some() || (reached.is_empty() && any_connected);
-        let refusal = publications.iter().find_map(|(ir_key, publication)| nack_message(ir_key, publication, live));
+        let refusal = publications
+            .iter()
+            .find_map(|(ir_key, publication)| nack_message(ir_key, publication, live));
         rejected = !arrived && refusal.is_some();
-        steps.push(step("acknowledged", acknowledged, refusal.filter(|_| rejected).unwrap_or(note)));
+        steps.push(step(
+            "acknowledged",
+            acknowledged,
+            refusal.filter(|_| rejected).unwrap_or(note),
+        ));
         if let Some((acknowledged, scope)) = acknowledged.zip(now).filter(|_| !removal) {
             let observations = ProxyObservations::new(publications, acknowledged, live, scope);
             let warmed = observations.warmed();
@@ -174,7 +206,10 @@ fn propagation_of(
                     Progress::Done(note) => (true, note),
                     Progress::NotYet(note) | Progress::Unknown(note) => (false, note),
                 };
-                steps.push(Step { done, ..step(name, None, note) });
+                steps.push(Step {
+                    done,
+                    ..step(name, None, note)
+                });
             }
         }
     }
@@ -183,16 +218,31 @@ fn propagation_of(
         step.took = step.at.zip(before).map(|(at, before)| at.saturating_sub(before));
         before = step.at.or(before);
     }
-    let slowest = steps.iter_mut().filter(|step| step.took > Some(0)).max_by_key(|step| step.took);
+    let slowest = steps
+        .iter_mut()
+        .filter(|step| step.took > Some(0))
+        .max_by_key(|step| step.took);
     if let Some(slowest) = slowest {
         slowest.slowest = true;
     }
-    Propagation { generation: *generation, removal: *removal, steps, proxies: reached, arrived, rejected }
+    Propagation {
+        generation: *generation,
+        removal: *removal,
+        steps,
+        proxies: reached,
+        arrived,
+        rejected,
+    }
 }
 
 /// When `publication` reached each connected proxy of its fleet: the time of the last resource type it changed.
 fn deliveries(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> Vec<ProxyArrival> {
-    let Some(FleetEvidence { snapshot, proxies: MaybeKnown::Is(proxies), infra: _ }) = live.fleets.get(ir_key) else {
+    let Some(FleetEvidence {
+        snapshot,
+        proxies: MaybeKnown::Is(proxies),
+        infra: _,
+    }) = live.fleets.get(ir_key)
+    else {
         return Vec::new();
     };
     let now = |kind: ResourceType| match snapshot {
@@ -203,15 +253,24 @@ fn deliveries(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> V
     let was_there = |proxy: &&ProxyFacts| proxy.connected && proxy.connected_at <= publication.at;
     let of_proxy = |proxy: &ProxyFacts| {
         // Types that a proxy never subscribed to are ignored.
-        let touched = proxy.deliveries.iter().filter_map(|row| Some((row, publication.types.get(&row.kind)?)));
+        let touched = proxy
+            .deliveries
+            .iter()
+            .filter_map(|row| Some((row, publication.types.get(&row.kind)?)));
         let passages =
             touched.map(|(row, wanted)| delivering_response(&row.passages, publication.at, wanted, &now(row.kind)));
         let passages: Option<Vec<&ResponseTiming>> = passages.collect();
         // A delivery from before this agent published the change counts as happening at publication.
         let latest = |times: Vec<u64>| Some(times.into_iter().max()?.max(publication.at));
-        let sent = passages.as_ref().and_then(|passages| latest(passages.iter().map(|it| it.sent).collect()));
+        let sent = passages
+            .as_ref()
+            .and_then(|passages| latest(passages.iter().map(|it| it.sent).collect()));
         let acknowledged: Option<Vec<u64>> = passages.and_then(|passages| passages.iter().map(|it| it.acked).collect());
-        ProxyArrival { name: proxy.node.clone(), sent, acknowledged: acknowledged.and_then(latest) }
+        ProxyArrival {
+            name: proxy.node.clone(),
+            sent,
+            acknowledged: acknowledged.and_then(latest),
+        }
     };
     proxies.iter().filter(was_there).map(of_proxy).collect()
 }
@@ -227,8 +286,11 @@ fn delivering_response<'p>(
     now: &str,
 ) -> Option<&'p ResponseTiming> {
     let (before, after) = passages.split_at(passages.partition_point(|passage| passage.sent < since));
-    let had = before.last().filter(|passage| passage.version == wanted || passage.version == now);
-    had.or_else(|| after.iter().find(|passage| passage.version == wanted)).or_else(|| after.first())
+    let had = before
+        .last()
+        .filter(|passage| passage.version == wanted || passage.version == now);
+    had.or_else(|| after.iter().find(|passage| passage.version == wanted))
+        .or_else(|| after.first())
 }
 
 fn is_connected(ir_key: &str, live: &LiveEvidence) -> bool {
@@ -238,9 +300,14 @@ fn is_connected(ir_key: &str, live: &LiveEvidence) -> bool {
 
 /// The error of a proxy that still NACKs a type that `publication` changed.
 fn nack_message(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> Option<String> {
-    let MaybeKnown::Is(proxies) = &live.fleets.get(ir_key)?.proxies else { return None };
+    let MaybeKnown::Is(proxies) = &live.fleets.get(ir_key)?.proxies else {
+        return None;
+    };
     proxies.iter().find_map(|proxy| {
-        let touched = proxy.deliveries.iter().filter(|row| publication.types.contains_key(&row.kind));
+        let touched = proxy
+            .deliveries
+            .iter()
+            .filter(|row| publication.types.contains_key(&row.kind));
         let rejection = touched.filter_map(|row| row.rejected.as_ref()).next()?;
         Some(format!("rejected by {}: {}", proxy.node, rejection.error.trim()))
     })
@@ -248,7 +315,10 @@ fn nack_message(ir_key: &str, publication: &Publication, live: &LiveEvidence) ->
 
 /// When the last proxy reached this step, and a note on how many have. There is no time until all have.
 fn slowest_proxy(reached: &[ProxyArrival], when: impl Fn(&ProxyArrival) -> Option<u64>) -> (Option<u64>, String) {
-    let done: Vec<(&str, u64)> = reached.iter().filter_map(|proxy| Some((proxy.name.as_str(), when(proxy)?))).collect();
+    let done: Vec<(&str, u64)> = reached
+        .iter()
+        .filter_map(|proxy| Some((proxy.name.as_str(), when(proxy)?)))
+        .collect();
     let all = proxies(reached.len());
     let latest = done.iter().max_by_key(|(_, at)| *at);
     match latest {
@@ -268,7 +338,13 @@ mod tests {
     const VERSION: &str = "8c1f";
 
     fn proxy(node: &str, passages: &[(u64, Option<u64>)]) -> ProxyFacts {
-        proxy_with_versions(node, &passages.iter().map(|(sent, acked)| (VERSION, *sent, *acked)).collect::<Vec<_>>())
+        proxy_with_versions(
+            node,
+            &passages
+                .iter()
+                .map(|(sent, acked)| (VERSION, *sent, *acked))
+                .collect::<Vec<_>>(),
+        )
     }
 
     fn proxy_with_versions(node: &str, passages: &[(&str, u64, Option<u64>)]) -> ProxyFacts {
@@ -286,7 +362,12 @@ mod tests {
             held: Vec::new(),
             passages: passages.iter().map(passage).collect(),
         };
-        ProxyFacts { node: node.to_owned(), connected: true, deliveries: vec![delivery], ..ProxyFacts::default() }
+        ProxyFacts {
+            node: node.to_owned(),
+            connected: true,
+            deliveries: vec![delivery],
+            ..ProxyFacts::default()
+        }
     }
 
     fn propagation_to(proxies: Vec<ProxyFacts>) -> Propagation {
@@ -295,9 +376,16 @@ mod tests {
             proxies: MaybeKnown::Is(proxies),
             infra: MaybeKnown::unknown("nobody asked"),
         };
-        let live = LiveEvidence { fleets: [(Arc::from("infra/edge"), fleet)].into(), ..LiveEvidence::default() };
+        let live = LiveEvidence {
+            fleets: [(Arc::from("infra/edge"), fleet)].into(),
+            ..LiveEvidence::default()
+        };
         let types = [(ResourceType::Route, VERSION.to_owned())].into();
-        let publication = Publication { at: 1012, version: "1".to_owned(), types };
+        let publication = Publication {
+            at: 1012,
+            version: "1".to_owned(),
+            types,
+        };
         let change = RecordedChange {
             generation: Some(7),
             written: Some(1000),
@@ -329,9 +417,16 @@ mod tests {
             "acknowledged Some(76) !",
         ];
         assert_eq!(described, expected);
-        assert_eq!(propagation.steps.last().map(|step| step.note.as_str()), Some("2 proxies, b last"));
+        assert_eq!(
+            propagation.steps.last().map(|step| step.note.as_str()),
+            Some("2 proxies, b last")
+        );
         assert!(propagation.arrived);
-        let b = ProxyArrival { name: "b".to_owned(), sent: Some(1014), acknowledged: Some(1090) };
+        let b = ProxyArrival {
+            name: "b".to_owned(),
+            sent: Some(1014),
+            acknowledged: Some(1090),
+        };
         assert_eq!(propagation.proxies.last(), Some(&b));
     }
 
@@ -339,23 +434,47 @@ mod tests {
     fn delivery_by_a_faster_replica_or_in_a_batch_counts_for_the_change() {
         let at = |passages: &[(&str, u64, Option<u64>)]| {
             let propagation = propagation_to(vec![proxy_with_versions("a", passages)]);
-            propagation.proxies.first().map(|proxy| (proxy.sent, proxy.acknowledged))
+            propagation
+                .proxies
+                .first()
+                .map(|proxy| (proxy.sent, proxy.acknowledged))
         };
-        assert_eq!(at(&[("older", 900, Some(901)), (VERSION, 1009, Some(1011))]), Some((Some(1012), Some(1012))));
-        assert_eq!(at(&[(VERSION, 1009, Some(1030)), ("newer", 1100, None)]), Some((Some(1012), Some(1030))));
+        assert_eq!(
+            at(&[("older", 900, Some(901)), (VERSION, 1009, Some(1011))]),
+            Some((Some(1012), Some(1012)))
+        );
+        assert_eq!(
+            at(&[(VERSION, 1009, Some(1030)), ("newer", 1100, None)]),
+            Some((Some(1012), Some(1030)))
+        );
         // It had that version once, and has another since.
-        assert_eq!(at(&[(VERSION, 900, Some(901)), ("older", 950, Some(951))]), Some((None, None)));
+        assert_eq!(
+            at(&[(VERSION, 900, Some(901)), ("older", 950, Some(951))]),
+            Some((None, None))
+        );
         // Several changes were sent as one.
-        assert_eq!(at(&[("older", 900, Some(901)), ("newer", 1100, Some(1101))]), Some((Some(1100), Some(1101))));
+        assert_eq!(
+            at(&[("older", 900, Some(901)), ("newer", 1100, Some(1101))]),
+            Some((Some(1100), Some(1101)))
+        );
     }
 
     #[test]
     fn proxy_that_connected_after_a_change_is_left_out_of_its_timing() {
-        let late = ProxyFacts { connected_at: 5000, ..proxy("b", &[(5001, Some(5003))]) };
+        let late = ProxyFacts {
+            connected_at: 5000,
+            ..proxy("b", &[(5001, Some(5003))])
+        };
         let alone = propagation_to(vec![late.clone()]);
-        assert!(alone.arrived && alone.steps.last().is_some_and(|step| step.at.is_none()), "{alone:?}");
+        assert!(
+            alone.arrived && alone.steps.last().is_some_and(|step| step.at.is_none()),
+            "{alone:?}"
+        );
         let beside = propagation_to(vec![proxy("a", &[(1013, Some(1020))]), late]);
-        assert_eq!(beside.steps.last().map(|step| (step.at, step.note.as_str())), Some((Some(1020), "1 proxy")));
+        assert_eq!(
+            beside.steps.last().map(|step| (step.at, step.note.as_str())),
+            Some((Some(1020), "1 proxy"))
+        );
         assert!(!propagation_to(Vec::new()).arrived);
     }
 
@@ -363,17 +482,30 @@ mod tests {
     fn change_without_a_new_snapshot_says_whether_the_object_is_served() {
         let described = |is_served| {
             let propagation = propagation_of(&RecordedChange::default(), &LiveEvidence::default(), None, is_served);
-            (propagation.arrived, propagation.steps.last().map(|step| step.note.clone()).unwrap_or_default())
+            (
+                propagation.arrived,
+                propagation
+                    .steps
+                    .last()
+                    .map(|step| step.note.clone())
+                    .unwrap_or_default(),
+            )
         };
         assert_eq!(described(true), (true, "nothing changed for any proxy".to_owned()));
-        assert_eq!(described(false), (true, "no proxy has configuration from it".to_owned()));
+        assert_eq!(
+            described(false),
+            (true, "no proxy has configuration from it".to_owned())
+        );
     }
 
     #[test]
     fn unacknowledged_or_rejected_change_has_not_arrived() {
         let propagation = propagation_to(vec![proxy("a", &[(1013, Some(1020))]), proxy("b", &[(1014, None)])]);
         assert!(!propagation.arrived);
-        assert_eq!(propagation.steps.last().map(|step| step.note.as_str()), Some("1 of 2 proxies so far"));
+        assert_eq!(
+            propagation.steps.last().map(|step| step.note.as_str()),
+            Some("1 of 2 proxies so far")
+        );
         assert!(!propagation.rejected);
 
         let mut refusing = proxy("a", &[(1013, None)]);
@@ -385,6 +517,9 @@ mod tests {
         });
         let refused = propagation_to(vec![refusing]);
         let note = refused.steps.last().map(|step| step.note.as_str());
-        assert_eq!((refused.rejected, note), (true, Some("rejected by a: missing closing ): a(")));
+        assert_eq!(
+            (refused.rejected, note),
+            (true, Some("rejected by a: missing closing ): a("))
+        );
     }
 }

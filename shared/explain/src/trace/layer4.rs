@@ -19,11 +19,21 @@ fn route<'f>(
 ) -> Option<(&'f str, Option<&'f Authorization>)> {
     let ir = context.outcome.translation.xds.get(&entry.ir_key)?;
     if is_udp {
-        let route = ir.udp.iter().filter(|it| it.core.port == entry.port).find_map(|it| it.route.as_ref())?;
+        let route = ir
+            .udp
+            .iter()
+            .filter(|it| it.core.port == entry.port)
+            .find_map(|it| it.route.as_ref())?;
         return Some((&route.name, route.authorization.as_ref()));
     }
-    let mut routes = ir.tcp.iter().filter(|it| it.core.port == entry.port).flat_map(|it| &it.routes);
-    routes.find(|route| route.name == chain).map(|route| (route.name.as_str(), route.authorization.as_ref()))
+    let mut routes = ir
+        .tcp
+        .iter()
+        .filter(|it| it.core.port == entry.port)
+        .flat_map(|it| &it.routes);
+    routes
+        .find(|route| route.name == chain)
+        .map(|route| (route.name.as_str(), route.authorization.as_ref()))
 }
 
 /// The trace of traffic that the filter chain `chain` forwards to `clusters`.
@@ -36,9 +46,15 @@ pub(super) fn forwarded(
     mut trace: Trace,
 ) -> Trace {
     let is_udp = trace.request.protocol == Protocol::Udp;
-    let lost = if is_udp { "the datagram is dropped" } else { "the connection is closed" };
+    let lost = if is_udp {
+        "the datagram is dropped"
+    } else {
+        "the connection is closed"
+    };
     let Some((name, authorization)) = route(context, entry, chain, is_udp) else {
-        trace.fix.push("attach a Route to the listener, with the Gateway in its `parentRefs`".into());
+        trace
+            .fix
+            .push("attach a Route to the listener, with the Gateway in its `parentRefs`".into());
         let cause = format!("the listener on port {} has no Route", trace.request.port);
         return trace.without_answer(lost, cause);
     };
@@ -49,9 +65,21 @@ pub(super) fn forwarded(
     };
     let object = source_object(context, name).map(|(object, _)| object);
     let why = String::new();
-    trace.considered.push(RouteCandidate { object, rule: None, matches, taken: true, fits: true, unsure: false, why });
+    trace.considered.push(RouteCandidate {
+        object,
+        rule: None,
+        matches,
+        taken: true,
+        fits: true,
+        unsure: false,
+        why,
+    });
     if trace.request.secure {
-        let tls = if terminates_tls { "terminates TLS" } else { "passes TLS through to the backend" };
+        let tls = if terminates_tls {
+            "terminates TLS"
+        } else {
+            "passes TLS through to the backend"
+        };
         trace.changes.push(tls.to_owned());
     }
     if let Some(authorization) = authorization {

@@ -64,7 +64,11 @@ pub(super) fn virtual_host<'c>(
     configuration: &'c RouteConfiguration,
     authority: &str,
 ) -> Option<(&'c VirtualHost, &'c str)> {
-    let host = if configuration.ignore_port_in_host_matching { without_port(authority) } else { authority };
+    let host = if configuration.ignore_port_in_host_matching {
+        without_port(authority)
+    } else {
+        authority
+    };
     let host = host.to_ascii_lowercase();
     let rank = |domain: &str| {
         let domain = domain.to_ascii_lowercase();
@@ -77,7 +81,10 @@ pub(super) fn virtual_host<'c>(
             (None, None) => None,
         }
     };
-    let domains = configuration.virtual_hosts.iter().flat_map(|it| it.domains.iter().map(move |domain| (it, domain)));
+    let domains = configuration
+        .virtual_hosts
+        .iter()
+        .flat_map(|it| it.domains.iter().map(move |domain| (it, domain)));
     let ranked = domains.filter_map(|(it, domain)| Some((rank(domain)?, (it, domain.as_str()))));
     ranked.max_by_key(|(rank, _)| *rank).map(|(_, found)| found)
 }
@@ -94,9 +101,18 @@ pub(super) fn route_mismatch(route: &RouteMatch, request: &Request) -> Option<Mi
         || route.tls_context.is_some()
         || !route.dynamic_metadata.is_empty()
         || !route.filter_state.is_empty();
-    let headers = route.headers.iter().filter_map(|header| header_mismatch(header, request));
-    let parameters = route.query_parameters.iter().filter_map(|parameter| query_mismatch(parameter, request));
-    let cookies = route.cookies.iter().filter_map(|cookie| cookie_mismatch(cookie, request));
+    let headers = route
+        .headers
+        .iter()
+        .filter_map(|header| header_mismatch(header, request));
+    let parameters = route
+        .query_parameters
+        .iter()
+        .filter_map(|parameter| query_mismatch(parameter, request));
+    let cookies = route
+        .cookies
+        .iter()
+        .filter_map(|cookie| cookie_mismatch(cookie, request));
     let misses = path.into_iter().chain(headers).chain(parameters).chain(cookies);
     // One certain mismatch is enough.
     let mut unsure = is_more.then_some(Mismatch::Unknown);
@@ -104,7 +120,9 @@ pub(super) fn route_mismatch(route: &RouteMatch, request: &Request) -> Option<Mi
         if !miss.is_unsure() {
             return Some(miss);
         }
-        unsure = unsure.filter(|known| matches!(known, Mismatch::Redacted(_))).or(Some(miss));
+        unsure = unsure
+            .filter(|known| matches!(known, Mismatch::Redacted(_)))
+            .or(Some(miss));
     }
     unsure
 }
@@ -114,9 +132,9 @@ fn path_matches(specifier: Option<&PathSpecifier>, request: &Request) -> Option<
     Some(match specifier? {
         PathSpecifier::Prefix(prefix) => path.starts_with(prefix),
         PathSpecifier::Path(exact) => path == exact,
-        PathSpecifier::PathSeparatedPrefix(prefix) => {
-            path.strip_prefix(prefix.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-        }
+        PathSpecifier::PathSeparatedPrefix(prefix) => path
+            .strip_prefix(prefix.as_str())
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
         PathSpecifier::SafeRegex(expression) => regex_matches(&expression.regex, path)?,
         PathSpecifier::ConnectMatcher(_) => request.method == "CONNECT",
         PathSpecifier::PathMatchPolicy(_) => return None,
@@ -125,7 +143,13 @@ fn path_matches(specifier: Option<&PathSpecifier>, request: &Request) -> Option<
 
 /// Why a header matcher of a route or filter doesn't match `request`; `None` if it matches.
 pub(super) fn header_mismatch(matcher: &HeaderMatcher, request: &Request) -> Option<Mismatch> {
-    let missed = || if matcher.name == ":method" { Mismatch::Method } else { Mismatch::Header(matcher.name.clone()) };
+    let missed = || {
+        if matcher.name == ":method" {
+            Mismatch::Method
+        } else {
+            Mismatch::Header(matcher.name.clone())
+        }
+    };
     let name = matcher.name.to_ascii_lowercase();
     if request.hidden.contains(&name) {
         return match matcher.header_match_specifier {
@@ -147,7 +171,11 @@ pub(super) fn header_mismatch(matcher: &HeaderMatcher, request: &Request) -> Opt
         Some(HeaderMatchSpecifier::StringMatch(_)) if values.len() > 1 && matcher.invert_match => None,
         Some(HeaderMatchSpecifier::StringMatch(wanted)) => {
             let each: Vec<Option<bool>> = values.iter().map(|value| string_matches(wanted, value)).collect();
-            if each.contains(&Some(true)) { Some(true) } else { each.iter().all(Option::is_some).then_some(false) }
+            if each.contains(&Some(true)) {
+                Some(true)
+            } else {
+                each.iter().all(Option::is_some).then_some(false)
+            }
         }
         Some(HeaderMatchSpecifier::PresentMatch(wanted)) => Some(values.is_empty() != *wanted),
         None => Some(!values.is_empty()),
@@ -172,7 +200,11 @@ fn query_mismatch(matcher: &QueryParameterMatcher, request: &Request) -> Option<
 }
 
 fn cookie_mismatch(matcher: &CookieMatcher, request: &Request) -> Option<Mismatch> {
-    let CookieMatcher { name, string_match, invert_match } = matcher;
+    let CookieMatcher {
+        name,
+        string_match,
+        invert_match,
+    } = matcher;
     let fits = match (string_match, request.cookie(name)) {
         (_, None) => Some(false),
         (Some(wanted), Some(value)) if is_redacted(wanted, &value) => {
@@ -181,7 +213,9 @@ fn cookie_mismatch(matcher: &CookieMatcher, request: &Request) -> Option<Mismatc
         (Some(wanted), Some(value)) => string_matches(wanted, &value),
         (None, Some(_)) => Some(true),
     };
-    to_mismatch(fits.map(|fits| fits != *invert_match), || Mismatch::Cookie(name.clone()))
+    to_mismatch(fits.map(|fits| fits != *invert_match), || {
+        Mismatch::Cookie(name.clone())
+    })
 }
 
 /// Whether `wanted` is a placeholder of a support bundle, and `value` is none that it could be compared with.
@@ -213,23 +247,41 @@ pub(crate) fn describe_match(route: &RouteMatch) -> String {
         Some(PathSpecifier::ConnectMatcher(_)) => "method CONNECT".to_owned(),
         Some(PathSpecifier::PathMatchPolicy(_)) | None => "a path".to_owned(),
     }];
-    words.extend(route.headers.iter().map(|header| match (&*header.name, &header.header_match_specifier) {
-        (":method", Some(HeaderMatchSpecifier::StringMatch(value))) => {
-            format!("method{}", describe_string_match(value))
-        }
-        (name, Some(HeaderMatchSpecifier::StringMatch(value))) => {
-            format!("header {name}{}", describe_string_match(value))
-        }
-        (name, _) => format!("header {name}"),
-    }));
-    words.extend(route.query_parameters.iter().map(|parameter| match &parameter.query_parameter_match_specifier {
-        Some(QueryParameterMatchSpecifier::StringMatch(value)) => {
-            format!("query {}{}", parameter.name, describe_string_match(value))
-        }
-        _ => format!("query {}", parameter.name),
-    }));
+    words.extend(
+        route
+            .headers
+            .iter()
+            .map(|header| match (&*header.name, &header.header_match_specifier) {
+                (":method", Some(HeaderMatchSpecifier::StringMatch(value))) => {
+                    format!("method{}", describe_string_match(value))
+                }
+                (name, Some(HeaderMatchSpecifier::StringMatch(value))) => {
+                    format!("header {name}{}", describe_string_match(value))
+                }
+                (name, _) => format!("header {name}"),
+            }),
+    );
+    words.extend(
+        route
+            .query_parameters
+            .iter()
+            .map(|parameter| match &parameter.query_parameter_match_specifier {
+                Some(QueryParameterMatchSpecifier::StringMatch(value)) => {
+                    format!("query {}{}", parameter.name, describe_string_match(value))
+                }
+                _ => format!("query {}", parameter.name),
+            }),
+    );
     words.extend(route.cookies.iter().map(|cookie| {
-        format!("cookie {}{}", cookie.name, cookie.string_match.as_ref().map(describe_string_match).unwrap_or_default())
+        format!(
+            "cookie {}{}",
+            cookie.name,
+            cookie
+                .string_match
+                .as_ref()
+                .map(describe_string_match)
+                .unwrap_or_default()
+        )
     }));
     words.join(", ")
 }
@@ -255,14 +307,22 @@ mod tests {
     }
 
     fn exact(text: &str) -> StringMatcher {
-        StringMatcher { match_pattern: Some(MatchPattern::Exact(text.to_owned())), ..StringMatcher::default() }
+        StringMatcher {
+            match_pattern: Some(MatchPattern::Exact(text.to_owned())),
+            ..StringMatcher::default()
+        }
     }
 
     #[test]
     fn virtual_host_with_the_most_specific_domain_is_selected() {
-        let host = |domain: &str| VirtualHost { domains: vec![domain.to_owned()], ..VirtualHost::default() };
+        let host = |domain: &str| VirtualHost {
+            domains: vec![domain.to_owned()],
+            ..VirtualHost::default()
+        };
         let configuration = RouteConfiguration {
-            virtual_hosts: ["*", "*.example.com", "*.b.example.com", "a.example.com", "a.*"].map(host).to_vec(),
+            virtual_hosts: ["*", "*.example.com", "*.b.example.com", "a.example.com", "a.*"]
+                .map(host)
+                .to_vec(),
             ignore_port_in_host_matching: true,
             ..RouteConfiguration::default()
         };
@@ -273,7 +333,11 @@ mod tests {
             ("example.com", "*"),
             ("a.org", "a.*"),
         ] {
-            assert_eq!(virtual_host(&configuration, authority).map(|(_, domain)| domain), Some(want), "{authority}");
+            assert_eq!(
+                virtual_host(&configuration, authority).map(|(_, domain)| domain),
+                Some(want),
+                "{authority}"
+            );
         }
     }
 
@@ -300,7 +364,10 @@ mod tests {
         };
         let mut part = serde_json::json!({"what": describe_match(&route)});
         crate::redaction::messages::redact(&mut part, &mut crate::redaction::placeholders::Placeholders::default());
-        assert_eq!(part["what"], "Exact /a, header x-a redacted-1, query q redacted-2, cookie c redacted-3");
+        assert_eq!(
+            part["what"],
+            "Exact /a, header x-a redacted-1, query q redacted-2, cookie c redacted-3"
+        );
     }
 
     #[test]
@@ -316,17 +383,35 @@ mod tests {
                 name: "q".to_owned(),
                 query_parameter_match_specifier: Some(QueryParameterMatchSpecifier::StringMatch(exact("2"))),
             }],
-            cookies: vec![CookieMatcher { name: "c".to_owned(), string_match: Some(exact("3")), invert_match: false }],
+            cookies: vec![CookieMatcher {
+                name: "c".to_owned(),
+                string_match: Some(exact("3")),
+                invert_match: false,
+            }],
             ..RouteMatch::default()
         };
-        assert_eq!(describe_match(&route), "PathPrefix /a, header x 1, query q 2, cookie c 3");
+        assert_eq!(
+            describe_match(&route),
+            "PathPrefix /a, header x 1, query q 2, cookie c 3"
+        );
         let of = |url: &str, headers: &[&str]| route_mismatch(&route, &request(url, headers));
         assert_eq!(of("h/ab", &[]), Some(Mismatch::Path));
         assert_eq!(of("h/a/b", &[]), Some(Mismatch::Header("x".to_owned())));
-        assert_eq!(of("h/a?q=3&q=2", &["x: 1"]), Some(Mismatch::Query("q".to_owned())), "the first value counts");
+        assert_eq!(
+            of("h/a?q=3&q=2", &["x: 1"]),
+            Some(Mismatch::Query("q".to_owned())),
+            "the first value counts"
+        );
         assert_eq!(of("h/a?q=2", &["x: 1"]), Some(Mismatch::Cookie("c".to_owned())));
         assert_eq!(of("h/a?q=2", &["x: 1", "cookie: b=1; c=3"]), None);
-        assert_eq!(of("h/a?q=2", &["x: 2", "x: 1", "cookie: c=3"]), None, "each value of a header is held against it");
-        assert_eq!(of("h/a?q=2", &["x: 1,2", "cookie: c=3"]), Some(Mismatch::Header("x".to_owned())));
+        assert_eq!(
+            of("h/a?q=2", &["x: 2", "x: 1", "cookie: c=3"]),
+            None,
+            "each value of a header is held against it"
+        );
+        assert_eq!(
+            of("h/a?q=2", &["x: 1,2", "cookie: c=3"]),
+            Some(Mismatch::Header("x".to_owned()))
+        );
     }
 }

@@ -90,11 +90,26 @@ fn with_redirects(context: &ExplainContext<'_>, trace: Trace) -> Trace {
     let gateway = trace.gateway.as_ref().map(|it| ObjectKey::new(&it.namespace, &it.name));
     let first = &trace.request;
     let next = |from: &Trace| {
-        let location = from.answer.location.as_deref().filter(|_| from.filters.iter().all(|it| !it.unsure))?;
-        let to = Request::parse("GET", location, &[], None).ok().filter(|to| to.host() == first.host())?;
+        let location = from
+            .answer
+            .location
+            .as_deref()
+            .filter(|_| from.filters.iter().all(|it| !it.unsure))?;
+        let to = Request::parse("GET", location, &[], None)
+            .ok()
+            .filter(|to| to.host() == first.host())?;
         let keeps_method = matches!(from.answer.status, Some(307 | 308));
-        let method = if keeps_method { from.request.method.clone() } else { to.method.clone() };
-        Some(Request { method, headers: first.headers.clone(), from: first.from, ..to })
+        let method = if keeps_method {
+            from.request.method.clone()
+        } else {
+            to.method.clone()
+        };
+        Some(Request {
+            method,
+            headers: first.headers.clone(),
+            from: first.from,
+            ..to
+        })
     };
     let (mut seen, mut hop) = (vec![first.to_string()], next(&trace));
     while let Some(request) = hop {
@@ -110,7 +125,10 @@ fn with_redirects(context: &ExplainContext<'_>, trace: Trace) -> Trace {
             );
         }
         seen.push(url);
-        hop = trace_one_hop(context, &request, gateway.as_ref(), RecentTraffic::Ignored).ok().as_ref().and_then(next);
+        hop = trace_one_hop(context, &request, gateway.as_ref(), RecentTraffic::Ignored)
+            .ok()
+            .as_ref()
+            .and_then(next);
     }
     trace
 }
@@ -140,20 +158,41 @@ fn trace_one_hop(
                  configuration",
                 request.port
             );
-            let answer = if context.live.is_some() { "unknown" } else { "no connection" };
+            let answer = if context.live.is_some() {
+                "unknown"
+            } else {
+                "no connection"
+            };
             let mut trace = trace.without_answer(answer, cause);
-            trace.fix.push(ShellCommand::explain("Gateway", &idle.namespace, &idle.name).to_string().into());
+            trace.fix.push(
+                ShellCommand::explain("Gateway", &idle.namespace, &idle.name)
+                    .to_string()
+                    .into(),
+            );
             return Ok(trace);
         }
         ListenerLookup::NoListener(others) => {
-            let port = if request.protocol == request::Protocol::Udp { "UDP port" } else { "port" };
-            let others =
-                if others.is_empty() { format!("no Gateway listens on any {port}") } else { list(others, "and") };
+            let port = if request.protocol == request::Protocol::Udp {
+                "UDP port"
+            } else {
+                "port"
+            };
+            let others = if others.is_empty() {
+                format!("no Gateway listens on any {port}")
+            } else {
+                list(others, "and")
+            };
             let cause = format!("no Gateway listens on {port} {}: {others}", request.port);
             return Ok(trace.without_answer("no connection", cause));
         }
     };
-    let trace = trace_from_listener(context, request, &entry, traffic, with_entry_point(context, &entry, trace));
+    let trace = trace_from_listener(
+        context,
+        request,
+        &entry,
+        traffic,
+        with_entry_point(context, &entry, trace),
+    );
     Ok(match context.infra(&entry.ir_key) {
         Some(infra) => with_proxy_readiness(infra, trace),
         None => trace,
@@ -164,7 +203,10 @@ fn trace_one_hop(
 fn with_entry_point(context: &ExplainContext<'_>, entry: &EntryPoint, trace: Trace) -> Trace {
     Trace {
         fleet: entry.ir_key.to_string(),
-        addresses: context.infra(&entry.ir_key).map(|infra| infra.addresses.clone()).unwrap_or_default(),
+        addresses: context
+            .infra(&entry.ir_key)
+            .map(|infra| infra.addresses.clone())
+            .unwrap_or_default(),
         gateway: Some(context.subject("Gateway", &entry.gateway)),
         listener: entry.listener.clone(),
         ..trace
@@ -192,10 +234,17 @@ fn trace_from_listener(
         }
         Err(closed) => return closed.end_trace(trace),
     };
-    let trace = Trace { requires: matched.requires, ..trace };
+    let trace = Trace {
+        requires: matched.requires,
+        ..trace
+    };
     let manager = match matched.handler {
         Handler::Http(manager) => manager,
-        Handler::Forward { chain, clusters, terminates_tls } => {
+        Handler::Forward {
+            chain,
+            clusters,
+            terminates_tls,
+        } => {
             return layer4::forwarded(context, table, entry, (&chain, &clusters), terminates_tls, trace);
         }
     };
@@ -214,17 +263,28 @@ fn trace_from_listener(
             });
         }
         NormalizedPath::Redirect(path) => {
-            let mut trace =
-                trace.with_local_reply(307, "the path has escaped slashes, and is redirected to the unescaped path");
+            let mut trace = trace.with_local_reply(
+                307,
+                "the path has escaped slashes, and is redirected to the unescaped path",
+            );
             trace.answer.location = Some(path);
             return trace;
         }
     }
-    let PreparedRequest { mut request, client, address, changes } = match client::prepare_request(&manager, &request) {
+    let PreparedRequest {
+        mut request,
+        client,
+        address,
+        changes,
+    } = match client::prepare_request(&manager, &request) {
         Ok(arrived) => arrived,
         Err(refused) => return trace.with_rejection(refused),
     };
-    let trace = Trace { client, changes, ..trace };
+    let trace = Trace {
+        client,
+        changes,
+        ..trace
+    };
     if manager.strip_trailing_host_dot {
         request.authority = request::without_trailing_dot(&request.authority);
     }
@@ -236,7 +296,12 @@ fn trace_from_listener(
         let cause = format!("the listener {} is waiting for its routes", matched.listener);
         return trace.without_answer("no response yet", cause);
     };
-    let fleet = TracedFleet { context, ir_key: &entry.ir_key, table, traffic };
+    let fleet = TracedFleet {
+        context,
+        ir_key: &entry.ir_key,
+        table,
+        traffic,
+    };
     let mut trace = trace_from_virtual_host(&fleet, &manager, &configuration, &request, address, trace);
     if trace.host.is_some() || trace.answer.status != Some(404) {
         return trace;
@@ -246,28 +311,52 @@ fn trace_from_listener(
     } else if !entry.unmatched_hostnames.is_empty() {
         let names = list(&entry.unmatched_hostnames, "and");
         trace.cause = Some(format!("the listener {} serves only {names}", entry.listener));
-        trace.fix = vec![format!("correct the URL, or add a listener for {} to the Gateway", request.host()).into()];
+        trace.fix = vec![
+            format!(
+                "correct the URL, or add a listener for {} to the Gateway",
+                request.host()
+            )
+            .into(),
+        ];
     }
     trace
 }
 
 /// Replaces the answer with "no connection" if no proxy is ready. The message doesn't name any Gateway.
 fn with_proxy_readiness(infra: &InfraFacts, mut trace: Trace) -> Trace {
-    let InfraFacts { wanted: _, ready, behind_service, addresses: _, trouble, remedy, rollout } = infra;
+    let InfraFacts {
+        wanted: _,
+        ready,
+        behind_service,
+        addresses: _,
+        trouble,
+        remedy,
+        rollout,
+    } = infra;
     if *ready > 0 || !(*behind_service || trouble.is_some()) {
         return trace;
     }
     // A pod's name has that of its Gateway, so only the kind of cause is given.
-    let failing = rollout.as_ref().map(|it| format!("its pods don't start ({})", it.reason.label().replace('_', " ")));
+    let failing = rollout
+        .as_ref()
+        .map(|it| format!("its pods don't start ({})", it.reason.label().replace('_', " ")));
     let why = trouble
         .clone()
         .filter(|_| remedy.is_some())
         .or(failing)
         .map(|trouble| format!(": {trouble}"))
         .unwrap_or_default();
-    trace.answer = ExpectedResponse { status: None, text: "no connection".to_owned(), location: None };
+    trace.answer = ExpectedResponse {
+        status: None,
+        text: "no connection".to_owned(),
+        location: None,
+    };
     trace.cause = Some(format!("no proxy of the Gateway is ready{why}"));
-    trace.fix = vec![remedy.as_ref().map_or_else(|| "kubectl gateway proxies".into(), Fix::command)];
+    trace.fix = vec![
+        remedy
+            .as_ref()
+            .map_or_else(|| "kubectl gateway proxies".into(), Fix::command),
+    ];
     trace
 }
 
@@ -311,11 +400,30 @@ fn trace_from_virtual_host(
     }
     let context = fleet.context;
     let rule = route.and_then(|route| ServedRule::named(context, fleet.ir_key, &route.name, Some(&trace.listener)));
-    let now = context.live.and_then(|live| live.now).or_else(|| Some(context.outcome.resources.now()?.unix_seconds()));
-    let shares = host.zip(route).map(|((host, _), route)| action::backend_routes(host, route)).unwrap_or_default();
+    let now = context
+        .live
+        .and_then(|live| live.now)
+        .or_else(|| Some(context.outcome.resources.now()?.unix_seconds()));
+    let shares = host
+        .zip(route)
+        .map(|((host, _), route)| action::backend_routes(host, route))
+        .unwrap_or_default();
     let joined = route.map(|route| action::with_all_clusters(route, &shares));
-    let ChainResult { effects, answer, refusal, hint } =
-        filters::run_chain(manager, ChainInput { request, route: joined.as_ref(), rule: rule.as_ref(), client, now });
+    let ChainResult {
+        effects,
+        answer,
+        refusal,
+        hint,
+    } = filters::run_chain(
+        manager,
+        ChainInput {
+            request,
+            route: joined.as_ref(),
+            rule: rule.as_ref(),
+            client,
+            now,
+        },
+    );
     trace.filters = effects;
     if let Some((status, why)) = answer {
         let (cause, fix) = refusal.unzip();
@@ -332,7 +440,9 @@ fn trace_from_virtual_host(
     if let (Some(_), Some(route)) = (misdirected, route) {
         return trace.with_rejection(misdirected_rejection(fleet, route, request));
     }
-    let Some(route) = route else { return trace_without_route(fleet.context, configuration, request, trace) };
+    let Some(route) = route else {
+        return trace_without_route(fleet.context, configuration, request, trace);
+    };
     trace.changes.extend(action::changes(route));
     let unless = unless_filtered(&trace);
     match action::evaluate(route, request) {
@@ -346,7 +456,11 @@ fn trace_from_virtual_host(
         }
         ActionOutcome::DirectResponse(status) => {
             trace = trace.with_local_reply(status, &format!("the route responds directly{unless}"));
-            if status >= 500 { cause::of_configuration(context, trace) } else { trace }
+            if status >= 500 {
+                cause::of_configuration(context, trace)
+            } else {
+                trace
+            }
         }
         ActionOutcome::Forward(forward) => {
             let forward = action::with_backend_routes(forward, &shares, request);
@@ -377,7 +491,11 @@ fn misdirected_rejection(fleet: &TracedFleet<'_>, route: &Route, request: &Reque
         .any(|listener| listener.matches(host) && listener.is_protected && listener.external_port == request.port);
     if is_unready {
         let why = format!("{host} belongs to a protected listener that isn't ready");
-        return LocalRejection { status, why, fix: "fix that listener; `kubectl gateway status -A` shows its error" };
+        return LocalRejection {
+            status,
+            why,
+            fix: "fix that listener; `kubectl gateway status -A` shows its error",
+        };
     }
     LocalRejection {
         status,
@@ -388,7 +506,11 @@ fn misdirected_rejection(fleet: &TracedFleet<'_>, route: &Route, request: &Reque
 
 /// The caveat on a route's response, if the outcome of a filter in front of it can't be predicted.
 fn unless_filtered(trace: &Trace) -> &'static str {
-    if trace.filters.iter().any(|it| it.unsure) { ", unless a filter responds first" } else { "" }
+    if trace.filters.iter().any(|it| it.unsure) {
+        ", unless a filter responds first"
+    } else {
+        ""
+    }
 }
 
 /// Finds the route that matches `request`, and records the routes considered in `trace`.
@@ -400,7 +522,9 @@ fn select_route<'c>(
 ) -> Option<&'c Route> {
     trace.host = Some(domain.to_owned());
     let earlier = host.routes.iter().zip(host.routes.iter().skip(1));
-    let routes = earlier.filter(|(route, next)| !action::is_backend_route(route, next)).map(|(route, _)| route);
+    let routes = earlier
+        .filter(|(route, next)| !action::is_backend_route(route, next))
+        .map(|(route, _)| route);
     let routes = routes.chain(host.routes.last());
     trace.routes = routes.clone().count();
     let mut winner: Option<&Route> = None;
@@ -410,7 +534,9 @@ fn select_route<'c>(
             break;
         }
         let matches = route.r#match.as_ref();
-        let miss = matches.map_or(Some(Mismatch::Unknown), |wanted| matching::route_mismatch(wanted, request));
+        let miss = matches.map_or(Some(Mismatch::Unknown), |wanted| {
+            matching::route_mismatch(wanted, request)
+        });
         let fits = miss.is_none();
         let unsure = winner.is_none() && miss.as_ref().is_some_and(Mismatch::is_unsure);
         let taken = fits && winner.is_none();
@@ -431,7 +557,15 @@ fn select_route<'c>(
         }
         let (object, rule) = source_object(context, &route.name).unzip();
         let matches = matches.map(matching::describe_match).unwrap_or_default();
-        trace.considered.push(RouteCandidate { object, rule: rule.flatten(), matches, taken, fits, unsure, why });
+        trace.considered.push(RouteCandidate {
+            object,
+            rule: rule.flatten(),
+            matches,
+            taken,
+            fits,
+            unsure,
+            why,
+        });
     }
     winner
 }
@@ -445,23 +579,40 @@ fn trace_without_route(
 ) -> Trace {
     if let Some(domain) = trace.host.clone() {
         trace = trace.with_local_reply(404, "no route matches");
-        trace.cause = Some(format!("host {domain} has {}, and none matches", count(trace.routes, "route")));
-        trace.fix.push("add a rule that matches the request, or correct the URL".into());
+        trace.cause = Some(format!(
+            "host {domain} has {}, and none matches",
+            count(trace.routes, "route")
+        ));
+        trace
+            .fix
+            .push("add a rule that matches the request, or correct the URL".into());
         return trace;
     }
-    let own = configuration.virtual_hosts.iter().filter(|host| !is_misdirected_host(host));
+    let own = configuration
+        .virtual_hosts
+        .iter()
+        .filter(|host| !is_misdirected_host(host));
     let domains = own.flat_map(|host| &host.domains);
     let domains: Vec<&str> = domains.map(String::as_str).take(MAX_LISTED_HOSTS).collect();
     trace = trace.with_local_reply(404, "no route for this host");
     trace.cause = Some(match domains.as_slice() {
         [] => "the listener has no route at all".to_owned(),
-        some => format!("there are routes for {}, and none for {}", some.join(", "), request.host()),
+        some => format!(
+            "there are routes for {}, and none for {}",
+            some.join(", "),
+            request.host()
+        ),
     });
     let routes = context.outcome.resources.http_routes().iter();
-    let meant = routes.filter(|it| it.spec.hostnames.iter().any(|name| name == request.host())).map(|it| it.key());
+    let meant = routes
+        .filter(|it| it.spec.hostnames.iter().any(|name| name == request.host()))
+        .map(|it| it.key());
     let next = match context.visible("httproutes", meant).first() {
         Some(ObjectKey { namespace, name }) => ShellCommand::explain("HTTPRoute", namespace, name).to_string(),
-        None => format!("add {} to `spec.hostnames` of a Route, or correct the URL", request.host()),
+        None => format!(
+            "add {} to `spec.hostnames` of a Route, or correct the URL",
+            request.host()
+        ),
     };
     trace.fix.push(next.into());
     trace
@@ -475,25 +626,46 @@ fn trace_to_backends(
     request: &Request,
     mut trace: Trace,
 ) -> Trace {
-    let TracedFleet { context, ir_key, table, traffic } = fleet;
+    let TracedFleet {
+        context,
+        ir_key,
+        table,
+        traffic,
+    } = fleet;
     let use_counters = *traffic == RecentTraffic::Considered && !context.has_request_log(ir_key);
-    let Forward { clusters, not_found, host, path, paths_differ } = forward;
+    let Forward {
+        clusters,
+        not_found,
+        host,
+        path,
+        paths_differ,
+    } = forward;
     if *path != request.path && !paths_differ {
         trace.changes.push(format!("rewrites the path to {path}"));
     }
     match host {
         Some(host) if *host != request.authority => trace.changes.push(format!("rewrites the host to {host}")),
-        None => trace.changes.push("rewrites the host to the endpoint's hostname".to_owned()),
+        None => trace
+            .changes
+            .push("rewrites the host to the endpoint's hostname".to_owned()),
         Some(_) => {}
     }
-    trace.sent = Some(UpstreamRequest { host: host.clone(), path: path.clone() });
+    trace.sent = Some(UpstreamRequest {
+        host: host.clone(),
+        path: path.clone(),
+    });
     let total: u32 = clusters.iter().map(|share| share.weight).sum();
     for share in clusters {
         let percent = share.weight.saturating_mul(100).checked_div(total).unwrap_or_default();
         let backends = backend::backends(context, ir_key, table, &share.name, percent, use_counters);
-        let only = backends.first().filter(|_| clusters.len() > 1).map(|backend| format!(" for {}", backend.name));
+        let only = backends
+            .first()
+            .filter(|_| clusters.len() > 1)
+            .map(|backend| format!(" for {}", backend.name));
         let only = only.unwrap_or_default();
-        trace.changes.extend(share.changes.iter().map(|change| format!("{change}{only}")));
+        trace
+            .changes
+            .extend(share.changes.iter().map(|change| format!("{change}{only}")));
         trace.backends.extend(backends);
     }
     let failing = trace.backends.iter().filter(|backend| backend.trouble.is_some());
@@ -506,8 +678,10 @@ fn trace_to_backends(
             None => trace,
         };
     };
-    let is_missing =
-        trace.backends.iter().any(|backend| table.of(ResourceType::Cluster).get(&backend.cluster).is_none());
+    let is_missing = trace
+        .backends
+        .iter()
+        .any(|backend| table.of(ResourceType::Cluster).get(&backend.cluster).is_none());
     let status = if is_missing { *not_found } else { 503 };
     if failing.count() == trace.backends.len() {
         trace = trace.with_local_reply(status, &trouble);
@@ -520,7 +694,10 @@ fn trace_to_backends(
 /// The route configuration `name`, with only the virtual hosts that may match `authority` and the first few others.
 fn route_configuration(table: &XdsResources, name: &str, authority: &str) -> Option<RouteConfiguration> {
     let may_fit = |domain: &str| {
-        domain.contains('*') || authority.get(..domain.len()).is_some_and(|host| host.eq_ignore_ascii_case(domain))
+        domain.contains('*')
+            || authority
+                .get(..domain.len())
+                .is_some_and(|host| host.eq_ignore_ascii_case(domain))
     };
     let mut seen = 0;
     let some = with_hosts(&table.of(ResourceType::Route).get(name)?.body, |host| {

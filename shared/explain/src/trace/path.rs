@@ -43,7 +43,11 @@ pub(super) fn normalize(manager: &HttpConnectionManager, path: &str) -> Normaliz
         }
     }
     let new = format!("{new}{query}");
-    if redirects { NormalizedPath::Redirect(new) } else { NormalizedPath::Is(new) }
+    if redirects {
+        NormalizedPath::Redirect(new)
+    } else {
+        NormalizedPath::Is(new)
+    }
 }
 
 /// The canonical path of RFC 3986: without `.` and `..`, and with only the necessary escapes. `None` if the path is
@@ -74,7 +78,9 @@ fn escaped(part: &str) -> Option<String> {
     let mut new = String::with_capacity(part.len());
     let mut rest = part.bytes().enumerate();
     while let Some((at, byte)) = rest.next() {
-        let code = part.get(at + 1..at + 3).and_then(|digits| u8::from_str_radix(digits, 16).ok());
+        let code = part
+            .get(at + 1..at + 3)
+            .and_then(|digits| u8::from_str_radix(digits, 16).ok());
         match (byte, code) {
             (b'%', Some(0)) => return None,
             (b'%', Some(code)) if code.is_ascii_alphanumeric() || b"-._~".contains(&code) => {
@@ -121,12 +127,21 @@ mod tests {
             ..HttpConnectionManager::default()
         };
         let path = "/a%2Fb//c?d//e";
-        assert_eq!(normalize(&manager(Action::KeepUnchanged), path), NormalizedPath::Is("/a%2Fb/c?d//e".to_owned()));
-        assert_eq!(normalize(&manager(Action::UnescapeAndForward), path), NormalizedPath::Is("/a/b/c?d//e".to_owned()));
+        assert_eq!(
+            normalize(&manager(Action::KeepUnchanged), path),
+            NormalizedPath::Is("/a%2Fb/c?d//e".to_owned())
+        );
+        assert_eq!(
+            normalize(&manager(Action::UnescapeAndForward), path),
+            NormalizedPath::Is("/a/b/c?d//e".to_owned())
+        );
         assert_eq!(
             normalize(&manager(Action::UnescapeAndRedirect), path),
             NormalizedPath::Redirect("/a/b/c?d//e".to_owned())
         );
-        assert_eq!(normalize(&manager(Action::RejectRequest), path), NormalizedPath::Refused);
+        assert_eq!(
+            normalize(&manager(Action::RejectRequest), path),
+            NormalizedPath::Refused
+        );
     }
 }

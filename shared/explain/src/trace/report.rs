@@ -328,7 +328,11 @@ impl Trace {
             changes: Vec::new(),
             backends: Vec::new(),
             sent: None,
-            answer: ExpectedResponse { status: None, text: String::new(), location: None },
+            answer: ExpectedResponse {
+                status: None,
+                text: String::new(),
+                location: None,
+            },
             cause: None,
             fix: Vec::new(),
             findings: Vec::new(),
@@ -343,8 +347,11 @@ impl Trace {
 
     /// Sets a local reply from Envoy as the answer.
     pub(super) fn with_local_reply(mut self, status: u32, text: &str) -> Self {
-        self.answer =
-            ExpectedResponse { status: Some(status), text: format!("{status} from Envoy: {text}"), location: None };
+        self.answer = ExpectedResponse {
+            status: Some(status),
+            text: format!("{status} from Envoy: {text}"),
+            location: None,
+        };
         self
     }
 
@@ -380,17 +387,28 @@ impl Trace {
 
     /// The findings that neither the cause nor a backend's notes repeat.
     pub fn other_findings(&self) -> impl Iterator<Item = &Finding> {
-        let shown = || self.cause.iter().chain(self.backends.iter().flat_map(|backend| &backend.notes));
+        let shown = || {
+            self.cause
+                .iter()
+                .chain(self.backends.iter().flat_map(|backend| &backend.notes))
+        };
         let all = self.findings.iter().chain(&self.listener_findings);
-        let is_cause =
-            |it: &Finding| self.cause.as_ref().is_some_and(|cause| cause.ends_with(&format!("({})", it.code)));
+        let is_cause = |it: &Finding| {
+            self.cause
+                .as_ref()
+                .is_some_and(|cause| cause.ends_with(&format!("({})", it.code)))
+        };
         all.filter(move |finding| !is_cause(finding) && !shown().any(|text| text.contains(&finding.cause)))
     }
 
     /// The mark for the predicted answer.
     pub fn rating(&self) -> Rating {
         let is_rejected = self.answer.status.is_some_and(|status| status >= 400);
-        let warns = self.findings.iter().chain(&self.listener_findings).any(|it| it.severity != Severity::Info);
+        let warns = self
+            .findings
+            .iter()
+            .chain(&self.listener_findings)
+            .any(|it| it.severity != Severity::Info);
         match () {
             () if !self.redacted.is_empty() => Rating::Unknown,
             () if !self.succeeds() => Rating::Failure,
@@ -405,7 +423,11 @@ impl Trace {
     /// The answer, with the condition that the client meets the listener's requirements.
     pub fn conditional_answer(&self) -> String {
         let is_open = self.succeeds() && self.requires.iter().any(|it| !it.met);
-        let condition = if is_open { ", if the client sends what the listener requires" } else { "" };
+        let condition = if is_open {
+            ", if the client sends what the listener requires"
+        } else {
+            ""
+        };
         format!("{}{condition}", self.answer.text)
     }
 }

@@ -85,8 +85,14 @@ impl Request {
         if is_method(url) {
             return Err(format!("a URL is required after {url}"));
         }
-        let whole = if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
-        let uri: Uri = whole.parse().map_err(|error| format!("{url:?} is not a valid URL: {error}"))?;
+        let whole = if url.contains("://") {
+            url.to_owned()
+        } else {
+            format!("http://{url}")
+        };
+        let uri: Uri = whole
+            .parse()
+            .map_err(|error| format!("{url:?} is not a valid URL: {error}"))?;
         let scheme = uri.scheme_str().unwrap_or_default();
         let (protocol, secure) = match scheme {
             "http" | "grpc" | "ws" => (Protocol::Http, false),
@@ -107,22 +113,37 @@ impl Request {
                 return Err(format!("{url:?} has no port; use {scheme}://HOST:PORT"));
             }
         }
-        let address = uri.host().filter(|host| !host.is_empty()).ok_or_else(|| format!("{url:?} has no host"))?;
+        let address = uri
+            .host()
+            .filter(|host| !host.is_empty())
+            .ok_or_else(|| format!("{url:?} has no host"))?;
         let usual = if secure { 443 } else { 80 };
         let port = uri.port_u16().unwrap_or(usual);
-        let mut authority =
-            if port == usual && protocol.is_http() { address.to_owned() } else { format!("{address}:{port}") };
+        let mut authority = if port == usual && protocol.is_http() {
+            address.to_owned()
+        } else {
+            format!("{address}:{port}")
+        };
         let mut others = Vec::new();
         for header in headers {
-            let (name, value) =
-                header.split_once(':').ok_or_else(|| format!("{header:?} is not a valid header; use 'Name: value'"))?;
+            let (name, value) = header
+                .split_once(':')
+                .ok_or_else(|| format!("{header:?} is not a valid header; use 'Name: value'"))?;
             let (name, value) = (name.trim().to_ascii_lowercase(), value.trim().to_owned());
-            if name == "host" { authority = value } else { others.push((name, value)) }
+            if name == "host" {
+                authority = value
+            } else {
+                others.push((name, value))
+            }
         }
         let address = address.trim_matches(['[', ']']).to_owned();
         // A server name is no IP address, and has no dot at its end (RFC 6066 section 3).
         let is_address = |host: &str| host.parse::<IpAddr>().is_ok();
-        let host = if is_address(&address) { "" } else { without_port(&authority).trim_matches(['[', ']']) };
+        let host = if is_address(&address) {
+            ""
+        } else {
+            without_port(&authority).trim_matches(['[', ']'])
+        };
         let named = server_name.unwrap_or(host).trim_end_matches('.');
         let mut request = Self {
             protocol,
@@ -130,7 +151,11 @@ impl Request {
             secure,
             address,
             port: port.into(),
-            server_name: if secure && !is_address(named) { named.to_ascii_lowercase() } else { String::new() },
+            server_name: if secure && !is_address(named) {
+                named.to_ascii_lowercase()
+            } else {
+                String::new()
+            },
             path: uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string),
             authority,
             headers: others,
@@ -182,7 +207,8 @@ impl Request {
     /// Whether it is a WebSocket handshake.
     pub fn is_websocket(&self) -> bool {
         let has = |name: &str, word: &str| {
-            self.header(name).is_some_and(|value| value.split(',').any(|it| it.trim().eq_ignore_ascii_case(word)))
+            self.header(name)
+                .is_some_and(|value| value.split(',').any(|it| it.trim().eq_ignore_ascii_case(word)))
         };
         has("connection", "upgrade") && has("upgrade", "websocket")
     }
@@ -190,17 +216,27 @@ impl Request {
     /// Whether it is a CORS preflight request.
     pub(super) fn is_preflight(&self) -> bool {
         self.method == "OPTIONS"
-            && ["origin", "access-control-request-method"].iter().all(|it| self.header(it).is_some())
+            && ["origin", "access-control-request-method"]
+                .iter()
+                .all(|it| self.header(it).is_some())
     }
 
     /// The server name that is sent. Older plugins give an IP address, which TLS clients omit.
     pub fn sni(&self) -> &str {
-        if self.server_name.parse::<IpAddr>().is_ok() { "" } else { &self.server_name }
+        if self.server_name.parse::<IpAddr>().is_ok() {
+            ""
+        } else {
+            &self.server_name
+        }
     }
 
     /// The name or address that the server's certificate has to be valid for.
     pub fn certified_name(&self) -> &str {
-        if self.sni().is_empty() { self.host().trim_matches(['[', ']']).trim_end_matches('.') } else { self.sni() }
+        if self.sni().is_empty() {
+            self.host().trim_matches(['[', ']']).trim_end_matches('.')
+        } else {
+            self.sni()
+        }
     }
 
     /// Sets the client's address.
@@ -222,7 +258,12 @@ impl Request {
             ":authority" | "host" => vec![&self.authority],
             ":path" => vec![&self.path],
             ":scheme" => vec![if self.secure { "https" } else { "http" }],
-            _ => self.headers.iter().filter(|(other, _)| other == name).map(|(_, value)| value.as_str()).collect(),
+            _ => self
+                .headers
+                .iter()
+                .filter(|(other, _)| other == name)
+                .map(|(_, value)| value.as_str())
+                .collect(),
         }
     }
 
@@ -256,7 +297,12 @@ impl Request {
 
 impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { method, authority, path, .. } = self;
+        let Self {
+            method,
+            authority,
+            path,
+            ..
+        } = self;
         match (self.protocol, self.secure) {
             (Protocol::Http, false) => write!(f, "{method} http://{authority}{path}"),
             (Protocol::Http, true) => write!(f, "{method} https://{authority}{path}"),
@@ -270,7 +316,11 @@ impl fmt::Display for Request {
 /// An authority without the dot at the end of its host, as Envoy's `strip_trailing_host_dot` makes it.
 pub(super) fn without_trailing_dot(authority: &str) -> String {
     let host = without_port(authority);
-    [host.strip_suffix('.').unwrap_or(host), authority.strip_prefix(host).unwrap_or_default()].concat()
+    [
+        host.strip_suffix('.').unwrap_or(host),
+        authority.strip_prefix(host).unwrap_or_default(),
+    ]
+    .concat()
 }
 
 /// A host without its port.
@@ -304,7 +354,10 @@ mod tests {
         assert_eq!((request.host(), request.bare_path()), ("Shop.example.com", "/a"));
         assert_eq!(read("http://[::1]:80/", &[]).unwrap().host(), "[::1]");
         assert_eq!(read("https://[::1]:8443/", &[]).unwrap().server_name, "");
-        assert_eq!(read("https://shop.example.com./", &[]).unwrap().server_name, "shop.example.com");
+        assert_eq!(
+            read("https://shop.example.com./", &[]).unwrap().server_name,
+            "shop.example.com"
+        );
     }
 
     #[test]
@@ -313,7 +366,11 @@ mod tests {
             assert_eq!(read(url, &[]).unwrap().to_string(), url);
         }
         assert_eq!(read("tls://db.test", &[]).unwrap().server_name, "db.test");
-        for (url, headers) in [("tcp://db.test", &[][..]), ("udp://a:1/path", &[]), ("tcp://a:1", &["a: b"])] {
+        for (url, headers) in [
+            ("tcp://db.test", &[][..]),
+            ("udp://a:1/path", &[]),
+            ("tcp://a:1", &["a: b"]),
+        ] {
             assert!(read(url, headers).is_err(), "{url}");
         }
     }
@@ -328,10 +385,19 @@ mod tests {
 
     #[test]
     fn invalid_url_header_or_method_is_an_error() {
-        for (url, headers) in [("ftp://a", &[][..]), ("http:///a", &[]), ("a b", &[]), ("a", &["nothing"])] {
+        for (url, headers) in [
+            ("ftp://a", &[][..]),
+            ("http:///a", &[]),
+            ("a b", &[]),
+            ("a", &["nothing"]),
+        ] {
             assert!(read(url, headers).is_err(), "{url} {headers:?}");
         }
-        assert!(Request::parse("GETT", "h", &[], None).unwrap_err().contains("GETT is not an HTTP method"));
+        assert!(
+            Request::parse("GETT", "h", &[], None)
+                .unwrap_err()
+                .contains("GETT is not an HTTP method")
+        );
         assert!(read("POST", &[]).unwrap_err().contains("a URL is required after POST"));
     }
 

@@ -59,18 +59,27 @@ impl<'l> ProxyObservations<'l> {
         let (mut observations, mut unknown) = (Vec::new(), None);
         for (ir_key, publication) in publications {
             let Some(clusters) = scope.get(ir_key) else { continue };
-            let Some(MaybeKnown::Is(of_fleet)) = live.fleets.get(ir_key).map(|fleet| &fleet.proxies) else { continue };
+            let Some(MaybeKnown::Is(of_fleet)) = live.fleets.get(ir_key).map(|fleet| &fleet.proxies) else {
+                continue;
+            };
             for proxy in of_fleet.iter().filter(|proxy| proxy.connected) {
                 match &proxy.admin {
-                    Some(MaybeKnown::Is(admin)) => {
-                        observations.push(ProxyObservation { node: &proxy.node, admin, publication, clusters })
-                    }
+                    Some(MaybeKnown::Is(admin)) => observations.push(ProxyObservation {
+                        node: &proxy.node,
+                        admin,
+                        publication,
+                        clusters,
+                    }),
                     Some(MaybeKnown::Unknown(why)) => unknown = Some(why.as_str()),
                     None => {}
                 }
             }
         }
-        Self { observations, unknown, acknowledged }
+        Self {
+            observations,
+            unknown,
+            acknowledged,
+        }
     }
 
     /// Whether all clusters and listeners of the change have finished warming.
@@ -78,12 +87,17 @@ impl<'l> ProxyObservations<'l> {
         if self.observations.is_empty() {
             return Progress::Unknown(format!("unknown: {}", self.unknown.unwrap_or("no proxy was queried")));
         }
-        if let Some(observation) =
-            self.observations.iter().find(|observation| observation.admin.asked_at < self.acknowledged)
+        if let Some(observation) = self
+            .observations
+            .iter()
+            .find(|observation| observation.admin.asked_at < self.acknowledged)
         {
             return Progress::NotYet(format!("{} hasn't been queried since", observation.node));
         }
-        let waits = self.observations.iter().find_map(|observation| Some((observation.node, observation.waits_for()?)));
+        let waits = self
+            .observations
+            .iter()
+            .find_map(|observation| Some((observation.node, observation.waits_for()?)));
         match waits {
             Some((node, what)) => Progress::NotYet(format!("{what} is warming on {node}")),
             None => Progress::Done(proxies(self.observations.len())),
@@ -93,7 +107,11 @@ impl<'l> ProxyObservations<'l> {
     /// Whether a backend has received a request since the change. A cluster's counters start at its creation, so only
     /// clusters that the change created count.
     pub(super) fn served(&self) -> Progress {
-        let new = self.observations.iter().flat_map(ProxyObservation::requests).collect::<Vec<u64>>();
+        let new = self
+            .observations
+            .iter()
+            .flat_map(ProxyObservation::requests)
+            .collect::<Vec<u64>>();
         match new.iter().sum() {
             _ if new.is_empty() => {
                 let why = "unknown: its backends are unchanged, and their counters include earlier requests";
@@ -107,12 +125,21 @@ impl<'l> ProxyObservations<'l> {
 
 impl ProxyObservation<'_> {
     fn waits_for(&self) -> Option<String> {
-        let Self { admin, publication, clusters, .. } = self;
+        let Self {
+            admin,
+            publication,
+            clusters,
+            ..
+        } = self;
         let is_meant = |name: &&String| match clusters {
             ClusterSelection::Named(names) => names.contains(*name),
             ClusterSelection::All | ClusterSelection::Unasked => true,
         };
-        let cluster = admin.warming_clusters.iter().find(is_meant).map(|name| format!("cluster {name}"));
+        let cluster = admin
+            .warming_clusters
+            .iter()
+            .find(is_meant)
+            .map(|name| format!("cluster {name}"));
         let brought_listeners = publication.types.contains_key(&ResourceType::Listener);
         let listener = admin.warming_listeners.first().filter(|_| brought_listeners);
         cluster.or_else(|| listener.map(|name| format!("listener {name}")))
@@ -120,11 +147,16 @@ impl ProxyObservation<'_> {
 
     /// The request count of each cluster that the change created.
     fn requests(&self) -> Vec<u64> {
-        let ClusterSelection::Named(names) = self.clusters else { return Vec::new() };
+        let ClusterSelection::Named(names) = self.clusters else {
+            return Vec::new();
+        };
         // The rate limit service is also called for requests that reach no backend.
         let of_backends = names.iter().filter(|name| *name != CLUSTER);
         let counted = of_backends.filter_map(|name| self.admin.requests.get(name));
-        counted.filter(|counted| counted.since >= self.publication.at).map(|counted| counted.sent).collect()
+        counted
+            .filter(|counted| counted.since >= self.publication.at)
+            .map(|counted| counted.sent)
+            .collect()
     }
 }
 
@@ -146,9 +178,15 @@ mod tests {
             infra: MaybeKnown::unknown("nobody asked"),
         };
         let key: Arc<str> = Arc::from("infra/edge");
-        let live = LiveEvidence { fleets: [(Arc::clone(&key), fleet)].into(), ..LiveEvidence::default() };
-        let publication =
-            Publication { at: 100, version: "1".to_owned(), types: [(ResourceType::Cluster, "1".to_owned())].into() };
+        let live = LiveEvidence {
+            fleets: [(Arc::clone(&key), fleet)].into(),
+            ..LiveEvidence::default()
+        };
+        let publication = Publication {
+            at: 100,
+            version: "1".to_owned(),
+            types: [(ResourceType::Cluster, "1".to_owned())].into(),
+        };
         let scope = EvidenceScope::from([(Arc::clone(&key), ClusterSelection::Named(["cart".to_owned()].into()))]);
         let observations = ProxyObservations::new([(&key, &publication)], 120, &live, &scope);
         (observations.warmed(), observations.served())
@@ -157,9 +195,18 @@ mod tests {
     #[test]
     fn change_is_warmed_and_served_once_its_new_cluster_is_active_and_used() {
         let counted = |since, sent| [("cart".to_owned(), ClusterRequestCount { since, sent })].into();
-        let (warmed, served) =
-            progress_of(AdminFacts { asked_at: 130, requests: counted(101, 3), ..AdminFacts::default() });
-        assert_eq!((warmed, served), (Progress::Done("1 proxy".to_owned()), Progress::Done("3 requests".to_owned())));
+        let (warmed, served) = progress_of(AdminFacts {
+            asked_at: 130,
+            requests: counted(101, 3),
+            ..AdminFacts::default()
+        });
+        assert_eq!(
+            (warmed, served),
+            (
+                Progress::Done("1 proxy".to_owned()),
+                Progress::Done("3 requests".to_owned())
+            )
+        );
         let cold = ["cart".to_owned()].into();
         let (warmed, served) = progress_of(AdminFacts {
             asked_at: 130,
@@ -171,11 +218,26 @@ mod tests {
         assert_eq!(served, Progress::NotYet("no request yet".to_owned()));
         // A cluster of another object doesn't count, nor does admin data from before the ACK.
         let others = ["other".to_owned()].into();
-        let other = AdminFacts { asked_at: 130, warming_clusters: others, ..AdminFacts::default() };
+        let other = AdminFacts {
+            asked_at: 130,
+            warming_clusters: others,
+            ..AdminFacts::default()
+        };
         assert!(matches!(progress_of(other).0, Progress::Done(_)));
-        assert!(matches!(progress_of(AdminFacts { asked_at: 110, ..AdminFacts::default() }).0, Progress::NotYet(_)));
+        assert!(matches!(
+            progress_of(AdminFacts {
+                asked_at: 110,
+                ..AdminFacts::default()
+            })
+            .0,
+            Progress::NotYet(_)
+        ));
         // One that was there before counts from before.
-        let old = AdminFacts { asked_at: 130, requests: counted(50, 9), ..AdminFacts::default() };
+        let old = AdminFacts {
+            asked_at: 130,
+            requests: counted(50, 9),
+            ..AdminFacts::default()
+        };
         assert!(matches!(progress_of(old).1, Progress::Unknown(_)));
     }
 }

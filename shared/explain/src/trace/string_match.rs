@@ -7,8 +7,17 @@ use regex::bytes::Regex;
 
 /// Whether `value` matches; `None` if that can't be evaluated outside Envoy.
 pub(super) fn string_matches(matcher: &StringMatcher, value: &str) -> Option<bool> {
-    let StringMatcher { ignore_case, match_pattern } = matcher;
-    let fold = |text: &str| if *ignore_case { text.to_ascii_lowercase() } else { text.to_owned() };
+    let StringMatcher {
+        ignore_case,
+        match_pattern,
+    } = matcher;
+    let fold = |text: &str| {
+        if *ignore_case {
+            text.to_ascii_lowercase()
+        } else {
+            text.to_owned()
+        }
+    };
     let folded = fold(value);
     Some(match match_pattern.as_ref()? {
         MatchPattern::Exact(text) => folded == fold(text),
@@ -22,13 +31,17 @@ pub(super) fn string_matches(matcher: &StringMatcher, value: &str) -> Option<boo
 
 /// Whether the whole of `value` matches a regular expression of RE2.
 pub(super) fn regex_matches(expression: &str, value: &str) -> Option<bool> {
-    let whole = RegularExpression::new(format!(r"\A(?:{expression})\z")).ok()?.compiled()?;
+    let whole = RegularExpression::new(format!(r"\A(?:{expression})\z"))
+        .ok()?
+        .compiled()?;
     Some(whole.is_match(value.as_bytes()))
 }
 
 /// `text` with every match replaced as RE2 does it: `\1` stands for the first group.
 pub(super) fn regex_replace(substitution: &RegexMatchAndSubstitute, text: &str) -> Option<String> {
-    let expression: Regex = RegularExpression::new(substitution.pattern.as_ref()?.regex.clone()).ok()?.compiled()?;
+    let expression: Regex = RegularExpression::new(substitution.pattern.as_ref()?.regex.clone())
+        .ok()?
+        .compiled()?;
     let with = &substitution.substitution;
     let new = expression.replace_all(text.as_bytes(), |found: &regex::bytes::Captures<'_>| {
         let mut new = Vec::new();
@@ -64,9 +77,16 @@ mod tests {
 
     #[test]
     fn regex_substitution_expands_capture_groups() {
-        let regex = |regex: &str| Some(RegexMatcher { regex: regex.to_owned(), ..RegexMatcher::default() });
-        let substitution =
-            RegexMatchAndSubstitute { pattern: regex("^/v1/(.*)$"), substitution: r"/\1/\\x".to_owned() };
+        let regex = |regex: &str| {
+            Some(RegexMatcher {
+                regex: regex.to_owned(),
+                ..RegexMatcher::default()
+            })
+        };
+        let substitution = RegexMatchAndSubstitute {
+            pattern: regex("^/v1/(.*)$"),
+            substitution: r"/\1/\\x".to_owned(),
+        };
         assert_eq!(regex_replace(&substitution, "/v1/cart").as_deref(), Some(r"/cart/\x"));
         assert_eq!(regex_replace(&substitution, "/v2").as_deref(), Some("/v2"));
     }

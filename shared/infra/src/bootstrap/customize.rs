@@ -16,21 +16,29 @@ const INVALID: &str = "Invalid";
 /// # Errors
 /// When they can't be applied; the path begins at `bootstrap`.
 pub fn customized(document: Value, overrides: Option<&ProxyBootstrap>) -> Result<String, Vec<Diagnostic>> {
-    let Some(overrides) = overrides else { return Ok(to_yaml(&document)) };
+    let Some(overrides) = overrides else {
+        return Ok(to_yaml(&document));
+    };
     let changed = apply_overrides(document, overrides);
     changed.map_err(|faults| faults.into_iter().map(|fault| fault.within("bootstrap")).collect())
 }
 
 fn apply_overrides(mut document: Value, overrides: &ProxyBootstrap) -> Result<String, Vec<Diagnostic>> {
-    let ProxyBootstrap { r#type, value, json_patches } = overrides;
+    let ProxyBootstrap {
+        r#type,
+        value,
+        json_patches,
+    } = overrides;
     let fault = |message: String| vec![Diagnostic::new(FieldPath::field("value"), INVALID, message)];
     match r#type.unwrap_or(BootstrapType::Replace) {
         // Passed to Envoy unchanged.
-        BootstrapType::Replace => {
-            value.clone().ok_or_else(|| fault("a value is required to replace the bootstrap".to_owned()))
-        }
+        BootstrapType::Replace => value
+            .clone()
+            .ok_or_else(|| fault("a value is required to replace the bootstrap".to_owned())),
         BootstrapType::Merge => {
-            let Some(over) = value else { return Ok(to_yaml(&document)) };
+            let Some(over) = value else {
+                return Ok(to_yaml(&document));
+            };
             let over = yaml::embedded(over).map_err(|error| match error {
                 yaml::Error::Limit(limit) => fault(limit.to_string()),
                 yaml::Error::Syntax(error) => fault(format!("invalid YAML: {error}")),
@@ -86,7 +94,10 @@ no_such_field: 1
             { "op": "add", "path": "/admin/address/socket_address/port_value", "value": 9901 },
         ] });
         let document = customized_document(patches).unwrap();
-        assert_eq!(document.pointer("/admin/address/socket_address/port_value"), Some(&json!(9901)));
+        assert_eq!(
+            document.pointer("/admin/address/socket_address/port_value"),
+            Some(&json!(9901))
+        );
         let fault = customized_document(
             json!({ "type": "JSONPatch", "jsonPatches": [{ "op": "remove", "jsonPath": "$.nope" }] }),
         );

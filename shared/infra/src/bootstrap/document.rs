@@ -34,7 +34,10 @@ pub(super) fn socket_address(address: &str, port: u32) -> Value {
 /// Protocol options of an HTTP/2 cluster.
 pub(super) fn http2(options: Value, filters: Option<Value>) -> Value {
     let mut protocol = JsonObject::default();
-    protocol.set("@type", json!("type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions"));
+    protocol.set(
+        "@type",
+        json!("type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions"),
+    );
     protocol.set("explicit_http_config", json!({ "http2_protocol_options": options }));
     protocol.set_some("http_filters", filters);
     json!({ "envoy.extensions.upstreams.http.v3.HttpProtocolOptions": Value::from(protocol) })

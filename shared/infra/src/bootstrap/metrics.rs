@@ -22,13 +22,23 @@ pub(super) fn stats_config(matcher: Option<&StatsMatcher>) -> Value {
             { "regex": r"circuit_breakers\.((.+?)\.).+", "tag_name": "priority" },
         ]),
     );
-    if let Some(StatsMatcher { exact, prefix, suffix, regex }) = matcher {
+    if let Some(StatsMatcher {
+        exact,
+        prefix,
+        suffix,
+        regex,
+    }) = matcher
+    {
         let patterns: Vec<Value> = exact
             .iter()
             .map(|value| json!({ "exact": value }))
             .chain(prefix.iter().map(|value| json!({ "prefix": value })))
             .chain(suffix.iter().map(|value| json!({ "suffix": value })))
-            .chain(regex.iter().map(|value| json!({ "safe_regex": { "google_re2": {}, "regex": value } })))
+            .chain(
+                regex
+                    .iter()
+                    .map(|value| json!({ "safe_regex": { "google_re2": {}, "regex": value } })),
+            )
             .collect();
         config.set("stats_matcher", json!({ "inclusion_list": { "patterns": patterns } }));
     }
@@ -141,11 +151,17 @@ pub(super) fn stats_sink(index: usize, sink: &MetricSink) -> Value {
     let mut service = JsonObject::default();
     service.set("envoy_grpc", grpc.into());
     if !headers.is_empty() {
-        let metadata: Vec<Value> = headers.iter().map(|(name, value)| json!({ "key": name, "value": value })).collect();
+        let metadata: Vec<Value> = headers
+            .iter()
+            .map(|(name, value)| json!({ "key": name, "value": value }))
+            .collect();
         service.set("initial_metadata", Value::Array(metadata));
     }
     let mut config = JsonObject::default();
-    config.set("@type", json!("type.googleapis.com/envoy.extensions.stat_sinks.open_telemetry.v3.SinkConfig"));
+    config.set(
+        "@type",
+        json!("type.googleapis.com/envoy.extensions.stat_sinks.open_telemetry.v3.SinkConfig"),
+    );
     config.set("grpc_service", service.into());
     config.set_some("prefix", prefix.as_ref().map(|prefix| json!(prefix)));
     if *report_counters_as_deltas {
@@ -177,10 +193,21 @@ pub(super) fn sink_cluster(index: usize, sink: &MetricSink) -> Value {
     cluster.set("type", json!("STRICT_DNS"));
     cluster.set("typed_extension_protocol_options", http2(json!({}), None));
     cluster.set("lb_policy", json!("ROUND_ROBIN"));
-    cluster.set("load_assignment", load_assignment(&name, &socket_address(&sink.address, sink.port)));
-    if let Some(MetricSinkTls { sni, use_system_trust_store, ca_certificate }) = &sink.tls {
+    cluster.set(
+        "load_assignment",
+        load_assignment(&name, &socket_address(&sink.address, sink.port)),
+    );
+    if let Some(MetricSinkTls {
+        sni,
+        use_system_trust_store,
+        ca_certificate,
+    }) = &sink.tls
+    {
         let mut context = JsonObject::default();
-        context.set("@type", json!("type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext"));
+        context.set(
+            "@type",
+            json!("type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext"),
+        );
         context.set_some("sni", sni.as_ref().map(|sni| json!(sni)));
         let trusted = match ca_certificate {
             Some(certificate) => Some(json!({ "inline_bytes": STANDARD.encode(certificate) })),

@@ -36,29 +36,45 @@ pub fn bootstrap(options: &BootstrapOptions) -> Value {
         claim_headers_guard,
     } = options;
     let admin_address = match admin {
-        AdminListener::Port(port) => {
-            socket_address(if *ip_family == IpFamily::V6 { "::1" } else { "127.0.0.1" }, u32::from(*port))
-        }
+        AdminListener::Port(port) => socket_address(
+            if *ip_family == IpFamily::V6 { "::1" } else { "127.0.0.1" },
+            u32::from(*port),
+        ),
         AdminListener::Ipv4Port(port) => socket_address("127.0.0.1", u32::from(*port)),
         AdminListener::Socket { path } => json!({ "pipe": { "path": path, "mode": 0o600 } }),
     };
 
     let mut document = JsonObject::default();
     document.set("admin", admin_interface(&admin_address));
-    document.set_some("cluster_manager", local_cluster.as_ref().map(|name| json!({ "local_cluster_name": name })));
-    document.set_some("node", zone.as_ref().map(|zone| json!({ "locality": { "zone": zone } })));
+    document.set_some(
+        "cluster_manager",
+        local_cluster.as_ref().map(|name| json!({ "local_cluster_name": name })),
+    );
+    document.set_some(
+        "node",
+        zone.as_ref().map(|zone| json!({ "locality": { "zone": zone } })),
+    );
     document.set("deferredStatOptions", json!({ "enableDeferredCreationStats": true }));
     document.set("stats_config", stats_config(stats_matcher.as_ref()));
     document.set("layered_runtime", layered_runtime(*claim_headers_guard));
     document.set("dynamic_resources", dynamic_resources(*reconnect_seconds));
     if !sinks.is_empty() {
-        document.set("stats_sinks", sinks.iter().enumerate().map(|(index, sink)| stats_sink(index, sink)).collect());
+        document.set(
+            "stats_sinks",
+            sinks
+                .iter()
+                .enumerate()
+                .map(|(index, sink)| stats_sink(index, sink))
+                .collect(),
+        );
     }
 
     let mut statics = JsonObject::default();
     statics.set_some(
         "listeners",
-        prometheus.as_ref().map(|prometheus| json!([prometheus_listener(prometheus, *ip_family)])),
+        prometheus
+            .as_ref()
+            .map(|prometheus| json!([prometheus_listener(prometheus, *ip_family)])),
     );
     let mut clusters = Vec::new();
     if prometheus.is_some() {
@@ -95,9 +111,14 @@ fn admin_interface(address: &Value) -> Value {
 
 fn layered_runtime(claim_headers_guard: bool) -> Value {
     let mut layer = JsonObject::default();
-    oidc::SAFE_RUNTIME_KEYS.into_iter().for_each(|(key, value)| layer.set(key, json!(value)));
+    oidc::SAFE_RUNTIME_KEYS
+        .into_iter()
+        .for_each(|(key, value)| layer.set(key, json!(value)));
     if claim_headers_guard {
-        layer.set("envoy.reloadable_features.jwt_authn_sanitize_payload_headers_filter_wide", json!(false));
+        layer.set(
+            "envoy.reloadable_features.jwt_authn_sanitize_payload_headers_filter_wide",
+            json!(false),
+        );
     }
     layer.set("re2.max_program_size.error_level", json!(u32::MAX));
     layer.set("re2.max_program_size.warn_level", json!(1000));
@@ -159,13 +180,28 @@ pub(crate) fn xds_cluster(host: &str, port: u16, transport: &XdsTransport) -> Va
     let mut filters = None;
     let encrypted = match transport {
         XdsTransport::Plaintext | XdsTransport::Socket { path: _ } => false,
-        XdsTransport::MutualTls { certificate_path, trusted_ca_path } => {
-            tls.set("tls_certificate_sds_secret_configs", json!([sds_from_file("xds_certificate", certificate_path)]));
-            tls.set("validation_context_sds_secret_config", sds_from_file("xds_trusted_ca", trusted_ca_path));
+        XdsTransport::MutualTls {
+            certificate_path,
+            trusted_ca_path,
+        } => {
+            tls.set(
+                "tls_certificate_sds_secret_configs",
+                json!([sds_from_file("xds_certificate", certificate_path)]),
+            );
+            tls.set(
+                "validation_context_sds_secret_config",
+                sds_from_file("xds_trusted_ca", trusted_ca_path),
+            );
             true
         }
-        XdsTransport::ServiceAccountToken { trusted_ca_path, token_path } => {
-            tls.set("validation_context_sds_secret_config", sds_from_file("xds_trusted_ca", trusted_ca_path));
+        XdsTransport::ServiceAccountToken {
+            trusted_ca_path,
+            token_path,
+        } => {
+            tls.set(
+                "validation_context_sds_secret_config",
+                sds_from_file("xds_trusted_ca", trusted_ca_path),
+            );
             filters = Some(token_filters(token_path));
             true
         }
@@ -251,7 +287,10 @@ fn overload_manager(max_heap_bytes: Option<u64>) -> Value {
                 "max_heap_size_bytes": bytes,
             },
         }));
-        actions = Some(json!([heap_action("shrink_heap", 0.95), heap_action("stop_accepting_requests", 0.98)]));
+        actions = Some(json!([
+            heap_action("shrink_heap", 0.95),
+            heap_action("stop_accepting_requests", 0.98)
+        ]));
     }
     manager.set("resource_monitors", Value::Array(monitors));
     manager.set_some("actions", actions);
@@ -276,17 +315,31 @@ mod tests {
     #[test]
     fn standalone_bootstrap_has_plaintext_xds_and_a_private_admin_socket() {
         let document = bootstrap(&BootstrapOptions::standalone("127.0.0.1", 18000));
-        assert_eq!(at(&document, "/admin/address"), &json!({ "pipe": { "path": "admin.sock", "mode": 384 } }));
+        assert_eq!(
+            at(&document, "/admin/address"),
+            &json!({ "pipe": { "path": "admin.sock", "mode": 384 } })
+        );
         assert_eq!(at(&document, "/static_resources/listeners"), &Value::Null);
-        assert_eq!(at(&document, "/static_resources/clusters/0/name"), &json!("xds_cluster"));
-        assert_eq!(at(&document, "/static_resources/clusters/0/transport_socket"), &Value::Null);
+        assert_eq!(
+            at(&document, "/static_resources/clusters/0/name"),
+            &json!("xds_cluster")
+        );
+        assert_eq!(
+            at(&document, "/static_resources/clusters/0/transport_socket"),
+            &Value::Null
+        );
         assert_eq!(at(&document, "/cluster_manager"), &Value::Null);
     }
 
     #[test]
     fn xds_cluster_on_a_unix_socket_is_static() {
-        let transport = XdsTransport::Socket { path: "../xds.sock".to_owned() };
-        let document = bootstrap(&BootstrapOptions { transport, ..BootstrapOptions::standalone("", 0) });
+        let transport = XdsTransport::Socket {
+            path: "../xds.sock".to_owned(),
+        };
+        let document = bootstrap(&BootstrapOptions {
+            transport,
+            ..BootstrapOptions::standalone("", 0)
+        });
         let endpoint = "/load_assignment/endpoints/0/lb_endpoints/0/endpoint/address";
         let cluster = at(&document, "/static_resources/clusters/0");
         assert_eq!(at(cluster, endpoint), &json!({ "pipe": { "path": "../xds.sock" } }));
@@ -296,7 +349,10 @@ mod tests {
     #[test]
     fn container_bootstrap_has_mtls_and_a_local_cluster() {
         let document = bootstrap(&BootstrapOptions::in_container("envoy-gateway", "default/eg"));
-        assert_eq!(at(&document, "/cluster_manager/local_cluster_name"), &json!("default/eg"));
+        assert_eq!(
+            at(&document, "/cluster_manager/local_cluster_name"),
+            &json!("default/eg")
+        );
         let names: Vec<&Value> = at(&document, "/static_resources/clusters")
             .as_array()
             .into_iter()

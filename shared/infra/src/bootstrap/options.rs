@@ -179,7 +179,10 @@ impl BootstrapOptions {
             transport: XdsTransport::in_container(),
             admin: AdminListener::Port(ADMIN_PORT),
             ip_family: IpFamily::V4,
-            prometheus: Some(Prometheus { port: STATS_PORT, compression: None }),
+            prometheus: Some(Prometheus {
+                port: STATS_PORT,
+                compression: None,
+            }),
             sinks: Vec::new(),
             stats_matcher: None,
             local_cluster: Some(service_cluster.into()),
@@ -198,7 +201,9 @@ impl BootstrapOptions {
             Some(SocketAddr::V6(xds)) if xds.ip().is_unspecified() => Self::standalone("::1", xds.port()),
             Some(xds) => Self::standalone(xds.ip().to_string(), xds.port()),
             None => Self {
-                transport: XdsTransport::Socket { path: format!("../../../{HOST_XDS_SOCKET}") },
+                transport: XdsTransport::Socket {
+                    path: format!("../../../{HOST_XDS_SOCKET}"),
+                },
                 ..Self::standalone("", 0)
             },
         }
@@ -215,7 +220,9 @@ impl BootstrapOptions {
             xds_port,
             reconnect_seconds: Some(1),
             transport: XdsTransport::Plaintext,
-            admin: AdminListener::Socket { path: "admin.sock".to_owned() },
+            admin: AdminListener::Socket {
+                path: "admin.sock".to_owned(),
+            },
             ip_family: IpFamily::V4,
             prometheus: None,
             sinks: Vec::new(),

@@ -59,7 +59,10 @@ pub fn stats_matcher(metrics: &ProxyMetrics) -> Option<StatsMatcher> {
 /// The fleet's metric sinks: the ones translation resolved to endpoints, or else the ones in the EnvoyProxy.
 pub fn sinks(proxy: &ProxyInfra) -> Vec<MetricSink> {
     let resolved: Vec<MetricSink> = proxy.resolved_metric_sinks.iter().filter_map(resolved_sink).collect();
-    let metrics = proxy.config.as_ref().and_then(|config| config.spec.telemetry.as_ref()?.metrics.as_ref());
+    let metrics = proxy
+        .config
+        .as_ref()
+        .and_then(|config| config.spec.telemetry.as_ref()?.metrics.as_ref());
     match metrics {
         Some(metrics) if resolved.is_empty() => configured_sinks(metrics),
         Some(_) => resolved,
@@ -94,7 +97,11 @@ fn resolved_sink(sink: &ResolvedMetricSink) -> Option<MetricSink> {
 }
 
 fn sink_tls(tls: &TlsUpstreamConfig) -> MetricSinkTls {
-    let ca = tls.tls.ca_certificate.as_ref().map(|ca| ca.certificate.as_slice().to_vec());
+    let ca = tls
+        .tls
+        .ca_certificate
+        .as_ref()
+        .map(|ca| ca.certificate.as_slice().to_vec());
     MetricSinkTls {
         sni: tls.sni.clone().filter(|name| !name.is_empty()),
         use_system_trust_store: tls.use_system_trust_store,
@@ -104,8 +111,14 @@ fn sink_tls(tls: &TlsUpstreamConfig) -> MetricSinkTls {
 
 fn configured_sinks(metrics: &ProxyMetrics) -> Vec<MetricSink> {
     let mut seen = BTreeSet::new();
-    let configured = metrics.sinks.iter().filter_map(|sink| sink.open_telemetry.as_ref()).filter_map(configured_sink);
-    configured.filter(|sink| seen.insert((sink.address.clone(), sink.port))).collect()
+    let configured = metrics
+        .sinks
+        .iter()
+        .filter_map(|sink| sink.open_telemetry.as_ref())
+        .filter_map(configured_sink);
+    configured
+        .filter(|sink| seen.insert((sink.address.clone(), sink.port)))
+        .collect()
 }
 
 fn configured_sink(sink: &ProxyOpenTelemetrySink) -> Option<MetricSink> {

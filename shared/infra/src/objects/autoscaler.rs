@@ -14,8 +14,14 @@ pub(crate) fn autoscaler(
     deployment: &KubernetesDeploymentSpec,
     configured: &KubernetesHorizontalPodAutoscalerSpec,
 ) -> HorizontalPodAutoscaler {
-    let KubernetesHorizontalPodAutoscalerSpec { min_replicas, max_replicas, metrics, behavior, patch: _, name } =
-        configured;
+    let KubernetesHorizontalPodAutoscalerSpec {
+        min_replicas,
+        max_replicas,
+        metrics,
+        behavior,
+        patch: _,
+        name,
+    } = configured;
     let mut metadata = fleet.object_meta(name.as_deref());
     metadata.labels = Some(fleet.selector_labels());
     HorizontalPodAutoscaler {
@@ -28,7 +34,11 @@ pub(crate) fn autoscaler(
             },
             min_replicas: *min_replicas,
             max_replicas: max_replicas.unwrap_or(1),
-            metrics: Some(if metrics.is_empty() { vec![cpu(80)] } else { metrics.clone() }),
+            metrics: Some(if metrics.is_empty() {
+                vec![cpu(80)]
+            } else {
+                metrics.clone()
+            }),
             behavior: behavior.clone(),
         }),
         status: None,

@@ -25,14 +25,21 @@ pub(crate) const TOKEN_FILE: &str = "sa-token";
 
 /// The ConfigMap of the fleet.
 pub(crate) fn config_map(fleet: &FleetSpec<'_>) -> ConfigMap {
-    let mut data = BTreeMap::from([(TRUSTED_CA.to_owned(), trusted_ca()), (CERTIFICATE.to_owned(), certificate())]);
+    let mut data = BTreeMap::from([
+        (TRUSTED_CA.to_owned(), trusted_ca()),
+        (CERTIFICATE.to_owned(), certificate()),
+    ]);
     if fleet.in_gateway_namespace {
         data.insert(TOKEN.to_owned(), token());
         if let Some(certificate) = &fleet.settings.ca_certificate {
             data.insert(CA_CERTIFICATE.to_owned(), certificate.to_string());
         }
     }
-    ConfigMap { metadata: fleet.object_meta(None), data: Some(data), ..ConfigMap::default() }
+    ConfigMap {
+        metadata: fleet.object_meta(None),
+        data: Some(data),
+        ..ConfigMap::default()
+    }
 }
 
 fn trusted_ca() -> String {
@@ -59,7 +66,11 @@ fn certificate() -> String {
 
 fn token() -> String {
     let path = format!("{TOKEN_FOLDER}/{TOKEN_FILE}");
-    secret("jwt-sa-bearer", "generic_secret", json!({ "secret": { "filename": path } }))
+    secret(
+        "jwt-sa-bearer",
+        "generic_secret",
+        json!({ "secret": { "filename": path } }),
+    )
 }
 
 /// An SDS document with one secret.

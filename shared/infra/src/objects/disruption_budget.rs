@@ -12,7 +12,12 @@ pub(crate) fn disruption_budget(
     fleet: &FleetSpec<'_>,
     configured: &KubernetesPodDisruptionBudgetSpec,
 ) -> Option<PodDisruptionBudget> {
-    let KubernetesPodDisruptionBudgetSpec { min_available, max_unavailable, patch, name } = configured;
+    let KubernetesPodDisruptionBudgetSpec {
+        min_available,
+        max_unavailable,
+        patch,
+        name,
+    } = configured;
     if min_available.is_none() && max_unavailable.is_none() && patch.is_none() {
         return None;
     }

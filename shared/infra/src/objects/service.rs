@@ -28,7 +28,13 @@ pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec)
     // In GatewayNamespace mode, objects have the Gateway's name, which can be too long for a Service.
     let shortened = (fleet.name.len() > MAX_LABEL_LENGTH).then(|| fleet_object(&fleet.name));
     let mut metadata = fleet.object_meta(name.as_deref().or(shortened.as_deref()));
-    metadata.labels = Some(pod_labels.iter().chain(configured_labels).map(|(n, v)| (n.clone(), v.clone())).collect());
+    metadata.labels = Some(
+        pod_labels
+            .iter()
+            .chain(configured_labels)
+            .map(|(n, v)| (n.clone(), v.clone()))
+            .collect(),
+    );
     let all = fleet.metadata.annotations.iter().chain(annotations);
     metadata.annotations = non_empty_map(all.map(|(name, value)| (name.clone(), value.clone())).collect());
 
@@ -67,15 +73,29 @@ pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec)
         Some(IpFamily::PreferDualStack) => spec.ip_family_policy = Some("PreferDualStack".to_owned()),
         Some(IpFamily::Ipv4) | None => {}
     }
-    Service { metadata, spec: Some(spec), status: None }
+    Service {
+        metadata,
+        spec: Some(spec),
+        status: None,
+    }
 }
 
 /// The Service's labels. They include custom pod labels, as in Envoy Gateway.
 fn pod_labels(fleet: &FleetSpec<'_>) -> std::collections::BTreeMap<String, String> {
     let kubernetes = &fleet.kubernetes;
-    let deployment = kubernetes.envoy_deployment.as_ref().and_then(|deployment| deployment.pod.as_ref());
-    let daemon_set = kubernetes.envoy_daemon_set.as_ref().and_then(|daemon_set| daemon_set.pod.as_ref());
-    let configured = [deployment, daemon_set].into_iter().flatten().flat_map(|pod| pod.labels.clone()).collect();
+    let deployment = kubernetes
+        .envoy_deployment
+        .as_ref()
+        .and_then(|deployment| deployment.pod.as_ref());
+    let daemon_set = kubernetes
+        .envoy_daemon_set
+        .as_ref()
+        .and_then(|daemon_set| daemon_set.pod.as_ref());
+    let configured = [deployment, daemon_set]
+        .into_iter()
+        .flatten()
+        .flat_map(|pod| pod.labels.clone())
+        .collect();
     fleet.pod_labels(&configured)
 }
 
@@ -88,7 +108,12 @@ fn set_ip_families(spec: &mut ServiceSpec, families: &[&str], policy: &str) {
 fn ports(listener: &ProxyListener) -> Vec<ServicePort> {
     let ProxyListener { name: _, ports, http3 } = listener;
     let of = |port: &ListenerPort| {
-        let ListenerPort { name, protocol, service_port, container_port } = port;
+        let ListenerPort {
+            name,
+            protocol,
+            service_port,
+            container_port,
+        } = port;
         let service = |name: String, protocol: &str| ServicePort {
             name: Some(name),
             protocol: Some(protocol.to_owned()),

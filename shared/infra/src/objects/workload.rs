@@ -17,10 +17,20 @@ pub(crate) fn daemon_set(
     fleet: &FleetSpec<'_>,
     configured: &KubernetesDaemonSetSpec,
 ) -> Result<DaemonSet, Vec<Diagnostic>> {
-    let KubernetesDaemonSetSpec { patch: _, strategy, pod, container, name } = configured;
+    let KubernetesDaemonSetSpec {
+        patch: _,
+        strategy,
+        pod,
+        container,
+        name,
+    } = configured;
     let pod = pod.clone().unwrap_or_default();
     let container = container.clone().unwrap_or_default();
-    let configured = pod::PodSettings { pod: &pod, container: &container, init_containers: &[] };
+    let configured = pod::PodSettings {
+        pod: &pod,
+        container: &container,
+        init_containers: &[],
+    };
     Ok(DaemonSet {
         metadata: fleet.object_meta(name.as_deref()),
         spec: Some(DaemonSetSpec {
@@ -44,10 +54,22 @@ pub(crate) fn deployment(
     fleet: &FleetSpec<'_>,
     configured: &KubernetesDeploymentSpec,
 ) -> Result<Deployment, Vec<Diagnostic>> {
-    let KubernetesDeploymentSpec { patch: _, replicas, strategy, pod, container, init_containers, name } = configured;
+    let KubernetesDeploymentSpec {
+        patch: _,
+        replicas,
+        strategy,
+        pod,
+        container,
+        init_containers,
+        name,
+    } = configured;
     let pod = pod.clone().unwrap_or_default();
     let container = container.clone().unwrap_or_default();
-    let configured = pod::PodSettings { pod: &pod, container: &container, init_containers };
+    let configured = pod::PodSettings {
+        pod: &pod,
+        container: &container,
+        init_containers,
+    };
     // With an HPA, setting replicas would undo its scaling on every apply.
     let replicas = replicas.filter(|_| fleet.kubernetes.envoy_hpa.is_none());
     Ok(Deployment {

@@ -30,9 +30,15 @@ pub(crate) fn arguments(
         Conventions::new(behavior, EnvoyVersion::of_image(image).unwrap_or(assumed))
     };
     let claim_headers_guard = conventions(EnvoyVersion::DEFAULT).claim_headers_guard;
-    let document = bootstrap(&BootstrapOptions { claim_headers_guard, ..options(fleet, resources) });
+    let document = bootstrap(&BootstrapOptions {
+        claim_headers_guard,
+        ..options(fleet, resources)
+    });
     let document = customize::customized(document, fleet.spec.bootstrap.as_ref()).map_err(|faults| {
-        faults.into_iter().map(|fault| fault.within("spec").within("config").within("proxy")).collect::<Vec<_>>()
+        faults
+            .into_iter()
+            .map(|fault| fault.within("spec").within("config").within("proxy"))
+            .collect::<Vec<_>>()
     })?;
     let LogLevels { default, components } = log_levels(&fleet.spec);
     let drain = fleet.spec.shutdown.as_ref().and_then(|shutdown| shutdown.drain_timeout);
@@ -77,18 +83,28 @@ pub(crate) fn default_bootstrap_options(
 }
 
 fn options(fleet: &FleetSpec<'_>, resources: &ResourceRequirements) -> BootstrapOptions {
-    let metrics = fleet.spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
-    let mut options =
-        default_bootstrap_options(&fleet.settings.xds_host(), fleet.service_cluster(), fleet.in_gateway_namespace);
+    let metrics = fleet
+        .spec
+        .telemetry
+        .as_ref()
+        .and_then(|telemetry| telemetry.metrics.as_ref());
+    let mut options = default_bootstrap_options(
+        &fleet.settings.xds_host(),
+        fleet.service_cluster(),
+        fleet.in_gateway_namespace,
+    );
     options.ip_family = telemetry::ip_family(&fleet.spec);
     // A port-forward reaches `::1` only on nodes that resolve `localhost` to it, and every pod has `127.0.0.1`.
     if let (true, AdminListener::Port(port)) = (fleet.settings.ipv6_cluster, &options.admin) {
         options.admin = AdminListener::Ipv4Port(*port);
     }
-    options.prometheus = options.prometheus.filter(|_| fleet.serves_prometheus()).map(|prometheus| Prometheus {
-        compression: metrics.and_then(|metrics| telemetry::compression(metrics.prometheus.as_ref()?)),
-        ..prometheus
-    });
+    options.prometheus = options
+        .prometheus
+        .filter(|_| fleet.serves_prometheus())
+        .map(|prometheus| Prometheus {
+            compression: metrics.and_then(|metrics| telemetry::compression(metrics.prometheus.as_ref()?)),
+            ..prometheus
+        });
     options.sinks = telemetry::sinks(fleet.proxy);
     options.stats_matcher = metrics.and_then(telemetry::stats_matcher);
     if fleet.settings.topology_injector_disabled() {
@@ -118,7 +134,9 @@ pub struct LogLevels {
 pub fn log_levels(spec: &EnvoyProxySpec) -> LogLevels {
     let nothing = BTreeMap::new();
     let levels = spec.logging.as_ref().map_or(&nothing, |logging| &logging.level);
-    let default = levels.get("default").map_or_else(|| "warn".to_owned(), ToString::to_string);
+    let default = levels
+        .get("default")
+        .map_or_else(|| "warn".to_owned(), ToString::to_string);
     let mut components: Vec<String> = levels
         .iter()
         .filter(|(component, _)| *component != "default")
@@ -128,5 +146,8 @@ pub fn log_levels(spec: &EnvoyProxySpec) -> LogLevels {
         components.push("misc:error".to_owned());
     }
     components.sort();
-    LogLevels { default, components: components.join(",") }
+    LogLevels {
+        default,
+        components: components.join(","),
+    }
 }

@@ -17,13 +17,19 @@ pub(super) fn environment() -> Vec<EnvVar> {
     [
         ("ENVOY_POD_NAMESPACE", "metadata.namespace"),
         ("ENVOY_POD_NAME", "metadata.name"),
-        ("ENVOY_SERVICE_ZONE", "metadata.annotations['topology.kubernetes.io/zone']"),
+        (
+            "ENVOY_SERVICE_ZONE",
+            "metadata.annotations['topology.kubernetes.io/zone']",
+        ),
     ]
     .into_iter()
     .map(|(name, path)| EnvVar {
         name: name.to_owned(),
         value_from: Some(EnvVarSource {
-            field_ref: Some(ObjectFieldSelector { api_version: Some("v1".to_owned()), field_path: path.to_owned() }),
+            field_ref: Some(ObjectFieldSelector {
+                api_version: Some("v1".to_owned()),
+                field_path: path.to_owned(),
+            }),
             ..EnvVarSource::default()
         }),
         ..EnvVar::default()
@@ -57,7 +63,10 @@ pub(crate) fn port(name: &str, number: u16) -> ContainerPort {
 pub(crate) fn image(configured: &KubernetesContainerSpec, default: &str) -> String {
     let (image, repository) = (configured.image.as_deref(), configured.image_repository.as_deref());
     let tag = default.rsplit_once(':').map_or("latest", |(_, tag)| tag);
-    match (repository.filter(|repository| !repository.is_empty()), image.filter(|image| !image.is_empty())) {
+    match (
+        repository.filter(|repository| !repository.is_empty()),
+        image.filter(|image| !image.is_empty()),
+    ) {
         (Some(repository), _) => format!("{repository}:{tag}"),
         (None, Some(image)) => image.to_owned(),
         (None, None) => default.to_owned(),
@@ -79,7 +88,10 @@ pub(crate) fn requests(cpu: &str, memory: &str) -> ResourceRequirements {
     let amounts = [("cpu", cpu), ("memory", memory)];
     ResourceRequirements {
         requests: Some(
-            amounts.into_iter().map(|(name, amount)| (name.to_owned(), Quantity(amount.to_owned()))).collect(),
+            amounts
+                .into_iter()
+                .map(|(name, amount)| (name.to_owned(), Quantity(amount.to_owned())))
+                .collect(),
         ),
         ..ResourceRequirements::default()
     }
@@ -90,12 +102,18 @@ pub(crate) fn unprivileged(settings: &InfraSettings) -> SecurityContext {
     let user = settings.file.runtime_flag(&RuntimeFlag::FixedUser).then_some(65532);
     SecurityContext {
         allow_privilege_escalation: Some(false),
-        capabilities: Some(Capabilities { drop: Some(vec!["ALL".to_owned()]), ..Capabilities::default() }),
+        capabilities: Some(Capabilities {
+            drop: Some(vec!["ALL".to_owned()]),
+            ..Capabilities::default()
+        }),
         privileged: Some(false),
         run_as_group: user,
         run_as_non_root: Some(true),
         run_as_user: user,
-        seccomp_profile: Some(SeccompProfile { type_: "RuntimeDefault".to_owned(), ..SeccompProfile::default() }),
+        seccomp_profile: Some(SeccompProfile {
+            type_: "RuntimeDefault".to_owned(),
+            ..SeccompProfile::default()
+        }),
         ..SecurityContext::default()
     }
 }
@@ -109,7 +127,10 @@ pub(super) fn hardened(
 ) -> SecurityContext {
     let mut context = unprivileged(settings);
     let Some(written) = written else { return context };
-    let mut added = written.capabilities.iter().flat_map(|capabilities| capabilities.add.iter().flatten());
+    let mut added = written
+        .capabilities
+        .iter()
+        .flat_map(|capabilities| capabilities.add.iter().flatten());
     if written.privileged == Some(true) || added.any(|name| name == "CAP_SYS_ADMIN") {
         context.allow_privilege_escalation = None;
     }
@@ -119,7 +140,10 @@ pub(super) fn hardened(
     if written.run_as_user.or(user) == Some(0) {
         context.run_as_non_root = None;
     }
-    let dropped = context.capabilities.as_ref().and_then(|capabilities| capabilities.drop.clone());
+    let dropped = context
+        .capabilities
+        .as_ref()
+        .and_then(|capabilities| capabilities.drop.clone());
     context.merge_from(written.clone());
     // A written list would replace `ALL`, and give back every capability that it doesn't name.
     context.capabilities.get_or_insert_default().drop = dropped;

@@ -20,8 +20,14 @@ pub(crate) fn container(
     configured: &KubernetesContainerSpec,
     security_context: SecurityContext,
 ) -> Result<Container, Vec<Diagnostic>> {
-    let KubernetesContainerSpec { env, resources, security_context: _, image: _, image_repository: _, volume_mounts } =
-        configured;
+    let KubernetesContainerSpec {
+        env,
+        resources,
+        security_context: _,
+        image: _,
+        image_repository: _,
+        volume_mounts,
+    } = configured;
     let resources = resources.clone().unwrap_or_else(|| requests("100m", "512Mi"));
     let mut variables = environment();
     volumes::merge_by_name(&mut variables, env, |variable| &variable.name);

@@ -39,15 +39,28 @@ pub(super) fn template(
     fleet: &FleetSpec<'_>,
     configured: &PodSettings<'_>,
 ) -> Result<PodTemplateSpec, Vec<Diagnostic>> {
-    let PodSettings { pod, container, init_containers } = *configured;
+    let PodSettings {
+        pod,
+        container,
+        init_containers,
+    } = *configured;
     let metadata = ObjectMeta {
         // The selector labels take precedence.
-        labels: Some(fleet.pod_labels(&pod.labels).into_iter().chain(fleet.selector_labels()).collect()),
+        labels: Some(
+            fleet
+                .pod_labels(&pod.labels)
+                .into_iter()
+                .chain(fleet.selector_labels())
+                .collect(),
+        ),
         annotations: non_empty_map(pod_annotations(fleet, &pod.annotations)),
         ..ObjectMeta::default()
     };
-    let security_context =
-        container::hardened(fleet.settings, container.security_context.as_ref(), pod.security_context.as_ref());
+    let security_context = container::hardened(
+        fleet.settings,
+        container.security_context.as_ref(),
+        pod.security_context.as_ref(),
+    );
     let mut volumes = volumes::volumes(fleet, &pod.volumes);
     volumes.extend(shutdown_container::volume(fleet, &security_context));
     let spec = PodSpec {
@@ -61,7 +74,10 @@ pub(super) fn template(
         volumes: Some(volumes),
         ..base_pod_spec(pod)
     };
-    Ok(PodTemplateSpec { metadata: Some(metadata), spec: Some(spec) })
+    Ok(PodTemplateSpec {
+        metadata: Some(metadata),
+        spec: Some(spec),
+    })
 }
 
 /// A pod spec with the settings in `configured`, except volumes, and the defaults of all our pods.
@@ -113,5 +129,7 @@ fn pod_annotations(fleet: &FleetSpec<'_>, configured: &BTreeMap<String, String>)
 /// The termination grace period: the drain time plus five minutes.
 fn grace_seconds(fleet: &FleetSpec<'_>) -> i64 {
     let drain = fleet.spec.shutdown.as_ref().and_then(|shutdown| shutdown.drain_timeout);
-    drain.map_or(DRAIN_SECONDS, |drain| drain.as_secs()).saturating_add(GRACE_SECONDS)
+    drain
+        .map_or(DRAIN_SECONDS, |drain| drain.as_secs())
+        .saturating_add(GRACE_SECONDS)
 }

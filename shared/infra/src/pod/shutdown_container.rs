@@ -52,13 +52,19 @@ pub(crate) fn container(fleet: &FleetSpec<'_>, security_context: SecurityContext
         liveness_probe: Some(health(10, 3)),
         lifecycle: Some(Lifecycle {
             pre_stop: Some(LifecycleHandler {
-                exec: Some(ExecAction { command: Some(pre_stop) }),
+                exec: Some(ExecAction {
+                    command: Some(pre_stop),
+                }),
                 ..LifecycleHandler::default()
             }),
             ..Lifecycle::default()
         }),
         volume_mounts: volume(fleet, &security_context).map(|volume| {
-            vec![VolumeMount { name: volume.name, mount_path: "/tmp".to_owned(), ..VolumeMount::default() }]
+            vec![VolumeMount {
+                name: volume.name,
+                mount_path: "/tmp".to_owned(),
+                ..VolumeMount::default()
+            }]
         }),
         security_context: Some(security_context),
         ..Container::default()
@@ -76,8 +82,16 @@ struct Commands {
 /// The flags are Envoy Gateway's. With an Envoy Gateway image, so is the program: a migrated configuration may name
 /// such an image, which doesn't contain our binary.
 fn commands(image: &str, configured: &ShutdownConfig) -> Commands {
-    let ShutdownConfig { health_check_failure_delay, drain_timeout, min_drain_duration } = configured;
-    let program: &[&str] = if is_envoy_gateway_image(image) { &["envoy-gateway", "envoy"] } else { &[PROGRAM] };
+    let ShutdownConfig {
+        health_check_failure_delay,
+        drain_timeout,
+        min_drain_duration,
+    } = configured;
+    let program: &[&str] = if is_envoy_gateway_image(image) {
+        &["envoy-gateway", "envoy"]
+    } else {
+        &[PROGRAM]
+    };
     let command = |verb: &str| -> Vec<String> { program.iter().copied().chain([verb]).map(str::to_owned).collect() };
     let mut manager = command("shutdown-manager");
     manager.extend(drain_timeout.map(|drain| format!("--ready-timeout={:.0}s", seconds(drain) + READY_MARGIN_SECONDS)));
@@ -96,7 +110,9 @@ fn is_envoy_gateway_image(image: &str) -> bool {
         _ => name,
     };
     ["envoyproxy/gateway", "envoyproxy/gateway-dev"].iter().any(|theirs| {
-        repository.strip_suffix(theirs).is_some_and(|registry| registry.is_empty() || registry.ends_with('/'))
+        repository
+            .strip_suffix(theirs)
+            .is_some_and(|registry| registry.is_empty() || registry.ends_with('/'))
     })
 }
 

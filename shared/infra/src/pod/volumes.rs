@@ -88,7 +88,11 @@ fn token(fleet: &FleetSpec<'_>) -> Volume {
 }
 
 fn from_config_map(fleet: &FleetSpec<'_>, name: &str, keys: &[&str]) -> Volume {
-    let item = |key: &&str| KeyToPath { key: (*key).to_owned(), path: (*key).to_owned(), mode: None };
+    let item = |key: &&str| KeyToPath {
+        key: (*key).to_owned(),
+        path: (*key).to_owned(),
+        mode: None,
+    };
     Volume {
         name: name.to_owned(),
         config_map: Some(ConfigMapVolumeSource {

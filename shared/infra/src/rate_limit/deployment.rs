@@ -33,16 +33,33 @@ pub(super) fn deployment(
     configured: &KubernetesDeploymentSpec,
     has_hpa: bool,
 ) -> Deployment {
-    let KubernetesDeploymentSpec { patch: _, replicas, strategy, pod, container, init_containers, name } = configured;
+    let KubernetesDeploymentSpec {
+        patch: _,
+        replicas,
+        strategy,
+        pod,
+        container,
+        init_containers,
+        name,
+    } = configured;
     let container = container.clone().unwrap_or_default();
-    let rolling = || DeploymentStrategy { type_: Some("RollingUpdate".to_owned()), ..DeploymentStrategy::default() };
+    let rolling = || DeploymentStrategy {
+        type_: Some("RollingUpdate".to_owned()),
+        ..DeploymentStrategy::default()
+    };
     Deployment {
         metadata: object_meta(settings, name.as_deref().unwrap_or(NAME)),
         spec: Some(DeploymentSpec {
             replicas: replicas.filter(|_| !has_hpa),
             strategy: Some(strategy.clone().unwrap_or_else(rolling)),
             selector: selector(),
-            template: template(settings, rate_limit, &pod.clone().unwrap_or_default(), &container, init_containers),
+            template: template(
+                settings,
+                rate_limit,
+                &pod.clone().unwrap_or_default(),
+                &container,
+                init_containers,
+            ),
             revision_history_limit: Some(10),
             progress_deadline_seconds: Some(600),
             ..DeploymentSpec::default()
@@ -92,8 +109,14 @@ fn container(
     rate_limit: &EnvoyGatewayRateLimit,
     configured: &KubernetesContainerSpec,
 ) -> Container {
-    let KubernetesContainerSpec { env, resources, security_context, image: _, image_repository: _, volume_mounts } =
-        configured;
+    let KubernetesContainerSpec {
+        env,
+        resources,
+        security_context,
+        image: _,
+        image_repository: _,
+        volume_mounts,
+    } = configured;
     let mut variables = environment::container_variables(rate_limit, &settings.controller_namespace);
     merge_by_name(&mut variables, env, |variable| &variable.name);
     let mut mounts = vec![mount("certs", CERTIFICATES)];
@@ -126,7 +149,12 @@ fn container(
 }
 
 fn mount(name: &str, path: &str) -> VolumeMount {
-    VolumeMount { name: name.to_owned(), mount_path: path.to_owned(), read_only: Some(true), ..VolumeMount::default() }
+    VolumeMount {
+        name: name.to_owned(),
+        mount_path: path.to_owned(),
+        read_only: Some(true),
+        ..VolumeMount::default()
+    }
 }
 
 fn volumes(rate_limit: &EnvoyGatewayRateLimit) -> Vec<Volume> {
@@ -139,7 +167,11 @@ fn volumes(rate_limit: &EnvoyGatewayRateLimit) -> Vec<Volume> {
         }),
         ..Volume::default()
     };
-    let redis = rate_limit.backend.redis.as_ref().and_then(|redis| redis.tls.as_ref()?.certificate_ref.as_ref());
+    let redis = rate_limit
+        .backend
+        .redis
+        .as_ref()
+        .and_then(|redis| redis.tls.as_ref()?.certificate_ref.as_ref());
     let mut volumes = vec![secret("certs", CERTIFICATE_SECRET)];
     volumes.extend(redis.map(|certificate| secret("redis-certs", &certificate.name)));
     if environment::has_metrics(rate_limit) {

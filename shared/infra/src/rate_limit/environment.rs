@@ -54,7 +54,10 @@ pub fn common_variables(rate_limit: &EnvoyGatewayRateLimit, control_plane: &str)
 
 /// The variables for the Redis at `url`.
 pub fn redis_variables(url: &str) -> Vec<(&'static str, String)> {
-    [("REDIS_URL", url.to_owned())].into_iter().chain(redis::variables(url)).collect()
+    [("REDIS_URL", url.to_owned())]
+        .into_iter()
+        .chain(redis::variables(url))
+        .collect()
 }
 
 /// The variables of its container in `namespace`.
@@ -86,18 +89,43 @@ pub(super) fn container_variables(rate_limit: &EnvoyGatewayRateLimit, namespace:
     entries.extend(traces);
     let mut variables: Vec<EnvVar> = entries
         .into_iter()
-        .map(|(name, value)| EnvVar { name: name.to_owned(), value: Some(value), value_from: None })
+        .map(|(name, value)| EnvVar {
+            name: name.to_owned(),
+            value: Some(value),
+            value_from: None,
+        })
         .collect();
-    let url_ref = rate_limit.backend.redis.as_ref().and_then(|redis| redis.url_ref.as_ref());
+    let url_ref = rate_limit
+        .backend
+        .redis
+        .as_ref()
+        .and_then(|redis| redis.url_ref.as_ref());
     if let Some(secret) = url_ref.and_then(|reference| reference.secret_key_ref.clone()) {
-        let source = EnvVarSource { secret_key_ref: Some(secret), ..EnvVarSource::default() };
-        variables.push(EnvVar { name: "REDIS_URL".to_owned(), value: None, value_from: Some(source) });
+        let source = EnvVarSource {
+            secret_key_ref: Some(secret),
+            ..EnvVarSource::default()
+        };
+        variables.push(EnvVar {
+            name: "REDIS_URL".to_owned(),
+            value: None,
+            value_from: Some(source),
+        });
     }
     if is_traced {
-        let field = ObjectFieldSelector { api_version: Some("v1".to_owned()), field_path: "metadata.name".to_owned() };
-        let source = EnvVarSource { field_ref: Some(field), ..EnvVarSource::default() };
+        let field = ObjectFieldSelector {
+            api_version: Some("v1".to_owned()),
+            field_path: "metadata.name".to_owned(),
+        };
+        let source = EnvVarSource {
+            field_ref: Some(field),
+            ..EnvVarSource::default()
+        };
         let name = "TRACING_SERVICE_INSTANCE_ID".to_owned();
-        variables.push(EnvVar { name, value: None, value_from: Some(source) });
+        variables.push(EnvVar {
+            name,
+            value: None,
+            value_from: Some(source),
+        });
     }
     variables
 }
@@ -112,11 +140,21 @@ pub(super) fn has_redis_client_certificate(rate_limit: &EnvoyGatewayRateLimit) -
 fn tracing_variables(rate_limit: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<(&'static str, String)> {
     let telemetry = rate_limit.telemetry.as_ref();
     let tracing = telemetry.and_then(|RateLimitTelemetry { metrics: _, tracing }| tracing.as_ref());
-    let Some(RateLimitTracing { sampling_rate, provider: Some(provider) }) = tracing else { return Vec::new() };
+    let Some(RateLimitTracing {
+        sampling_rate,
+        provider: Some(provider),
+    }) = tracing
+    else {
+        return Vec::new();
+    };
     if provider.url.is_empty() {
         return Vec::new();
     }
-    let url = if provider.url.contains("://") { provider.url.clone() } else { format!("http://{}", provider.url) };
+    let url = if provider.url.contains("://") {
+        provider.url.clone()
+    } else {
+        format!("http://{}", provider.url)
+    };
     let share = f64::from(sampling_rate.unwrap_or(100)) / 100.0;
     vec![
         ("TRACING_ENABLED", "true".to_owned()),
@@ -135,11 +173,17 @@ mod tests {
 
     #[test]
     fn tracing_url_without_a_scheme_defaults_to_http() {
-        for (url, endpoint) in [("otel:4318", "http://otel:4318"), ("https://otel:4318", "https://otel:4318")] {
+        for (url, endpoint) in [
+            ("otel:4318", "http://otel:4318"),
+            ("https://otel:4318", "https://otel:4318"),
+        ] {
             let rate_limit =
                 json!({"backend": {"type": "Redis"}, "telemetry": {"tracing": {"provider": {"url": url}}}});
             let variables = tracing_variables(&serde_json::from_value(rate_limit).unwrap(), "system");
-            assert!(variables.contains(&("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.to_owned())), "{variables:?}");
+            assert!(
+                variables.contains(&("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.to_owned())),
+                "{variables:?}"
+            );
         }
     }
 }

@@ -52,7 +52,9 @@ pub const LABELS: [(&str, &str); 3] = [
 /// # Errors
 /// Every fault that prevents rendering, with its field in the configuration.
 pub fn render(settings: &InfraSettings) -> Result<Vec<InfraObject>, Vec<Diagnostic>> {
-    let Some(rate_limit) = &settings.file.rate_limit else { return Ok(Vec::new()) };
+    let Some(rate_limit) = &settings.file.rate_limit else {
+        return Ok(Vec::new());
+    };
     let mut faults = check(rate_limit, &settings.controller_namespace);
     let kubernetes = settings.file.kubernetes().cloned().unwrap_or_default();
     let deployment = kubernetes.rate_limit_deployment.unwrap_or_default();
@@ -62,7 +64,11 @@ pub fn render(settings: &InfraSettings) -> Result<Vec<InfraObject>, Vec<Diagnost
         Ok(object) => objects.push(object),
         Err(why) => faults.extend(why),
     };
-    add(finish_object(InfraKind::ServiceAccount, &service_account(settings), None));
+    add(finish_object(
+        InfraKind::ServiceAccount,
+        &service_account(settings),
+        None,
+    ));
     if environment::has_metrics(rate_limit) {
         add(finish_object(InfraKind::ConfigMap, &metrics_config_map(settings), None));
     }
@@ -80,7 +86,11 @@ pub fn render(settings: &InfraSettings) -> Result<Vec<InfraObject>, Vec<Diagnost
     }
     if let Some(configured) = &kubernetes.rate_limit_pdb {
         let patch = self::patch(configured.patch.as_ref(), "rateLimitPDB", &DISRUPTION_BUDGET);
-        add(finish_object(InfraKind::PodDisruptionBudget, &disruption_budget(settings, configured), patch.as_ref()));
+        add(finish_object(
+            InfraKind::PodDisruptionBudget,
+            &disruption_budget(settings, configured),
+            patch.as_ref(),
+        ));
     }
     if faults.is_empty() { Ok(objects) } else { Err(faults) }
 }
@@ -90,14 +100,23 @@ fn patch<'a>(
     field: &'static str,
     shape: &'static Shape,
 ) -> Option<ObjectPatch<'a>> {
-    configured.map(|configured| ObjectPatch { configured, field, provider_path: &[], shape })
+    configured.map(|configured| ObjectPatch {
+        configured,
+        field,
+        provider_path: &[],
+        shape,
+    })
 }
 
 /// Validates the Redis settings of a service whose Secrets are in `namespace`.
 pub fn check(rate_limit: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<Diagnostic> {
     let RateLimitDatabaseBackend { r#type: _, redis } = &rate_limit.backend;
     let fault = |path: FieldPath, message: String| {
-        Diagnostic::new(path.within("redis").within("backend").within("rateLimit"), INVALID, message)
+        Diagnostic::new(
+            path.within("redis").within("backend").within("rateLimit"),
+            INVALID,
+            message,
+        )
     };
     let Some(RateLimitRedisSettings { url, url_ref, tls }) = redis else {
         return vec![fault(
@@ -122,21 +141,34 @@ pub fn check(rate_limit: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<Diagnos
         }
         _ => {}
     }
-    let certificate = tls.as_ref().and_then(|RedisTlsSettings { certificate_ref }| certificate_ref.as_ref());
-    if let Some(other) = certificate.and_then(|it| it.namespace.as_deref()).filter(|other| *other != namespace) {
+    let certificate = tls
+        .as_ref()
+        .and_then(|RedisTlsSettings { certificate_ref }| certificate_ref.as_ref());
+    if let Some(other) = certificate
+        .and_then(|it| it.namespace.as_deref())
+        .filter(|other| *other != namespace)
+    {
         let path = FieldPath::field("namespace").within("certificateRef").within("tls");
-        faults
-            .push(fault(path, format!("is {other}, but the rate limit service can mount only Secrets in {namespace}")));
+        faults.push(fault(
+            path,
+            format!("is {other}, but the rate limit service can mount only Secrets in {namespace}"),
+        ));
     }
     faults
 }
 
 fn labels() -> BTreeMap<String, String> {
-    LABELS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+    LABELS
+        .iter()
+        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+        .collect()
 }
 
 fn selector() -> LabelSelector {
-    LabelSelector { match_labels: Some(labels()), match_expressions: None }
+    LabelSelector {
+        match_labels: Some(labels()),
+        match_expressions: None,
+    }
 }
 
 fn object_meta(settings: &InfraSettings, name: &str) -> ObjectMeta {
@@ -192,8 +224,14 @@ fn autoscaler(
     deployment: &KubernetesDeploymentSpec,
     configured: &KubernetesHorizontalPodAutoscalerSpec,
 ) -> HorizontalPodAutoscaler {
-    let KubernetesHorizontalPodAutoscalerSpec { min_replicas, max_replicas, metrics, behavior, patch: _, name } =
-        configured;
+    let KubernetesHorizontalPodAutoscalerSpec {
+        min_replicas,
+        max_replicas,
+        metrics,
+        behavior,
+        patch: _,
+        name,
+    } = configured;
     HorizontalPodAutoscaler {
         metadata: object_meta(settings, name.as_deref().unwrap_or(NAME)),
         spec: Some(HorizontalPodAutoscalerSpec {
@@ -212,7 +250,12 @@ fn autoscaler(
 }
 
 fn disruption_budget(settings: &InfraSettings, configured: &KubernetesPodDisruptionBudgetSpec) -> PodDisruptionBudget {
-    let KubernetesPodDisruptionBudgetSpec { min_available, max_unavailable, patch: _, name } = configured;
+    let KubernetesPodDisruptionBudgetSpec {
+        min_available,
+        max_unavailable,
+        patch: _,
+        name,
+    } = configured;
     PodDisruptionBudget {
         metadata: object_meta(settings, name.as_deref().unwrap_or(NAME)),
         spec: Some(PodDisruptionBudgetSpec {
@@ -269,11 +312,20 @@ mod tests {
         let mut sorted = kinds.clone();
         sorted.sort();
         assert_eq!((kinds.len(), &kinds), (6, &sorted));
-        let deployment = &objects.iter().find(|object| object.kind == InfraKind::Deployment).unwrap().content;
+        let deployment = &objects
+            .iter()
+            .find(|object| object.kind == InfraKind::Deployment)
+            .unwrap()
+            .content;
         assert_eq!(deployment.pointer("/spec/replicas"), None, "load decides");
-        assert_eq!(deployment.pointer("/spec/template/spec/hostNetwork"), Some(&json!(true)));
+        assert_eq!(
+            deployment.pointer("/spec/template/spec/hostNetwork"),
+            Some(&json!(true))
+        );
         let configured = |name: &str| {
-            let variables = deployment.pointer("/spec/template/spec/containers/0/env").and_then(Value::as_array);
+            let variables = deployment
+                .pointer("/spec/template/spec/containers/0/env")
+                .and_then(Value::as_array);
             let variable = variables.unwrap().iter().find(|it| it["name"] == name).unwrap();
             variable["value"].as_str().unwrap().to_owned()
         };

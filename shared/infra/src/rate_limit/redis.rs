@@ -11,7 +11,9 @@ pub(super) fn url_error(url: &str) -> Option<String> {
         let host = host(address);
         // A Unix socket has no port.
         host.starts_with('/')
-            || host.rsplit_once(':').is_some_and(|(name, port)| !name.is_empty() && port.parse::<u16>().is_ok())
+            || host
+                .rsplit_once(':')
+                .is_some_and(|(name, port)| !name.is_empty() && port.parse::<u16>().is_ok())
     };
     let is_master = |index: usize| index == 0 && is_sentinel(url);
     let mut addresses = url.split(',').enumerate().filter(|(index, _)| !is_master(*index));
@@ -33,20 +35,33 @@ pub(super) fn variables(url: &str) -> Vec<(&'static str, String)> {
     }
     let sort = if is_sentinel(url) { "sentinel" } else { "cluster" };
     // The addresses of discovered members carry no password.
-    let credentials = url.split(',').find_map(|address| Some(address.strip_prefix(SCHEME)?.rsplit_once('@')?.0));
-    let credentials = credentials
-        .map(|user_info| if user_info.starts_with(':') { format!("default{user_info}") } else { user_info.to_owned() });
-    [("REDIS_TYPE", sort.to_owned())].into_iter().chain(credentials.map(|it| ("REDIS_AUTH", it))).collect()
+    let credentials = url
+        .split(',')
+        .find_map(|address| Some(address.strip_prefix(SCHEME)?.rsplit_once('@')?.0));
+    let credentials = credentials.map(|user_info| {
+        if user_info.starts_with(':') {
+            format!("default{user_info}")
+        } else {
+            user_info.to_owned()
+        }
+    });
+    [("REDIS_TYPE", sort.to_owned())]
+        .into_iter()
+        .chain(credentials.map(|it| ("REDIS_AUTH", it)))
+        .collect()
 }
 
 /// Whether the name of a master comes first.
 fn is_sentinel(url: &str) -> bool {
-    url.split_once(',').is_some_and(|(first, _)| !first.is_empty() && !first.contains([':', '/']))
+    url.split_once(',')
+        .is_some_and(|(first, _)| !first.is_empty() && !first.contains([':', '/']))
 }
 
 /// `redis.example:6379` of `redis://ann:secret@redis.example:6379/0`.
 fn host(address: &str) -> &str {
-    let Some(rest) = address.strip_prefix(SCHEME) else { return address };
+    let Some(rest) = address.strip_prefix(SCHEME) else {
+        return address;
+    };
     let host = rest.rsplit_once('@').map_or(rest, |(_, host)| host);
     host.split('/').next().unwrap_or(host)
 }
@@ -68,9 +83,17 @@ mod tests {
         ] {
             assert_eq!(url_error(good), None, "{good}");
         }
-        for bad in
-            ["redis", "redis:", ":6379", "redis://:secret@redis", "a:1,b", "a:1,", "shop,a", "a:1, b:x", "rediss://a:1"]
-        {
+        for bad in [
+            "redis",
+            "redis:",
+            ":6379",
+            "redis://:secret@redis",
+            "a:1,b",
+            "a:1,",
+            "shop,a",
+            "a:1, b:x",
+            "rediss://a:1",
+        ] {
             let error = url_error(bad).unwrap();
             assert!(!error.contains("secret"), "{error}");
         }
@@ -78,11 +101,21 @@ mod tests {
 
     #[test]
     fn redis_address_list_means_cluster_or_with_a_master_name_sentinel() {
-        let environment =
-            |url| variables(url).into_iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>();
+        let environment = |url| {
+            variables(url)
+                .into_iter()
+                .map(|(name, value)| format!("{name}={value}"))
+                .collect::<Vec<_>>()
+        };
         assert_eq!(environment("redis://:secret@a:1"), [""; 0]);
         assert_eq!(environment("a:1,b:1"), ["REDIS_TYPE=cluster"]);
-        assert_eq!(environment("redis://:secret@a:1,b:1"), ["REDIS_TYPE=cluster", "REDIS_AUTH=default:secret"]);
-        assert_eq!(environment("shop,redis://ann:secret@a:1"), ["REDIS_TYPE=sentinel", "REDIS_AUTH=ann:secret"]);
+        assert_eq!(
+            environment("redis://:secret@a:1,b:1"),
+            ["REDIS_TYPE=cluster", "REDIS_AUTH=default:secret"]
+        );
+        assert_eq!(
+            environment("shop,redis://ann:secret@a:1"),
+            ["REDIS_TYPE=sentinel", "REDIS_AUTH=ann:secret"]
+        );
     }
 }

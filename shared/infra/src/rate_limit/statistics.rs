@@ -31,8 +31,16 @@ pub(super) fn mapping() -> Value {
         json!({"match": path, "match_metric_type": "counter", "name": format!("ratelimit_service_{name}"), "labels": labels})
     };
     let of_service = [
-        counter("ratelimit.service.call.should_rate_limit.*", "should_rate_limit_error", Some("err_type")),
-        counter("ratelimit_server.*.total_requests", "total_requests", Some("grpc_method")),
+        counter(
+            "ratelimit.service.call.should_rate_limit.*",
+            "should_rate_limit_error",
+            Some("err_type"),
+        ),
+        counter(
+            "ratelimit_server.*.total_requests",
+            "total_requests",
+            Some("grpc_method"),
+        ),
         json!({
             "match": "ratelimit_server.*.response_time",
             "name": "ratelimit_service_response_time_seconds",
@@ -55,7 +63,9 @@ mod tests {
     fn response_time_is_converted_from_milliseconds_to_seconds() {
         let mapping = mapping();
         let mut entries = mapping["mappings"].as_array().unwrap().iter();
-        let time = entries.find(|it| it["name"] == "ratelimit_service_response_time_seconds").unwrap();
+        let time = entries
+            .find(|it| it["name"] == "ratelimit_service_response_time_seconds")
+            .unwrap();
         assert_eq!(time["scale"], 0.001);
     }
 }

@@ -26,18 +26,30 @@ const REFUSALS: [(&str, FailureReason, &[&str]); 12] = [
     ("usage per ", FailureReason::Quota, &[RESOURCES]),
     ("request ratio per ", FailureReason::Quota, &[RESOURCES]),
     (".resources.", FailureReason::Refused, &[RESOURCES]),
-    ("looking up service account", FailureReason::Refused, &["spec.provider.kubernetes.envoyServiceAccount.name"]),
+    (
+        "looking up service account",
+        FailureReason::Refused,
+        &["spec.provider.kubernetes.envoyServiceAccount.name"],
+    ),
     ("no PriorityClass", FailureReason::Refused, &["pod.priorityClassName"]),
     ("volume", FailureReason::Refused, &["pod.volumes"]),
     ("violates PodSecurity", FailureReason::Refused, &SECURITY),
     ("security context constraint", FailureReason::Refused, &SECURITY),
-    ("image", FailureReason::Refused, &["container.image", "container.imageRepository"]),
+    (
+        "image",
+        FailureReason::Refused,
+        &["container.image", "container.imageRepository"],
+    ),
 ];
 
 /// The paths of `fields` of a workload of `kind`, and of its patch, which can set anything. A path that starts with
 /// `spec.` is complete.
 pub(super) fn paths(kind: InfraKind, fields: &[&str]) -> Vec<String> {
-    let workload = if kind == InfraKind::DaemonSet { "envoyDaemonSet" } else { "envoyDeployment" };
+    let workload = if kind == InfraKind::DaemonSet {
+        "envoyDaemonSet"
+    } else {
+        "envoyDeployment"
+    };
     let path = |field: &&str| {
         if field.starts_with("spec.") {
             (*field).to_owned()
@@ -50,20 +62,34 @@ pub(super) fn paths(kind: InfraKind, fields: &[&str]) -> Vec<String> {
 
 /// The fields that a scheduler's `message` is about.
 pub(super) fn of_scheduling(message: &str) -> Vec<&'static str> {
-    SCHEDULING.iter().filter(|(part, _)| message.contains(part)).flat_map(|(_, fields)| *fields).copied().collect()
+    SCHEDULING
+        .iter()
+        .filter(|(part, _)| message.contains(part))
+        .flat_map(|(_, fields)| *fields)
+        .copied()
+        .collect()
 }
 
 /// The failure of a `workload` whose pods the API server refuses with `message`.
 pub(super) fn refusal(kind: InfraKind, workload: &str, message: &str) -> RolloutFailure {
     // The start of the message has the pod's name, which differs in each attempt.
-    let why = ["is forbidden: ", "is invalid: "].iter().find_map(|end| Some(message.split_once(end)?.1));
+    let why = ["is forbidden: ", "is invalid: "]
+        .iter()
+        .find_map(|end| Some(message.split_once(end)?.1));
     let why = why.unwrap_or(message);
     let known = REFUSALS.iter().find(|(part, ..)| why.contains(part));
-    let (reason, mut fields) = known.map_or((FailureReason::Refused, &[][..]), |(_, reason, fields)| (*reason, fields));
+    let (reason, mut fields) = known.map_or((FailureReason::Refused, &[][..]), |(_, reason, fields)| {
+        (*reason, fields)
+    });
     if reason == FailureReason::Quota && fields.is_empty() {
-        let is_of_resources = ["cpu=", "memory=", "storage="].iter().any(|resource| why.contains(resource));
+        let is_of_resources = ["cpu=", "memory=", "storage="]
+            .iter()
+            .any(|resource| why.contains(resource));
         fields = if is_of_resources { &[RESOURCES] } else { &["replicas"] };
     }
     let cause = format!("{workload} can't create a pod: {why}");
-    RolloutFailure { fields: paths(kind, fields), ..RolloutFailure::new(reason, cause) }
+    RolloutFailure {
+        fields: paths(kind, fields),
+        ..RolloutFailure::new(reason, cause)
+    }
 }

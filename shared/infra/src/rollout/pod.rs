@@ -23,9 +23,18 @@ pub fn pod_failure(pod: &Pod, events: &[Event], now: i64) -> Option<RolloutFailu
     if is_ready(pod) || pod.metadata.deletion_timestamp.is_some() {
         return None;
     }
-    let reader = PodReader { pod, name: pod.metadata.name.as_deref().unwrap_or_default(), now };
-    let reported = reader.rejected().or_else(|| reader.unscheduled()).or_else(|| reader.of_containers());
-    reported.or_else(|| reader.of_events(events)).or_else(|| reader.overdue())
+    let reader = PodReader {
+        pod,
+        name: pod.metadata.name.as_deref().unwrap_or_default(),
+        now,
+    };
+    let reported = reader
+        .rejected()
+        .or_else(|| reader.unscheduled())
+        .or_else(|| reader.of_containers());
+    reported
+        .or_else(|| reader.of_events(events))
+        .or_else(|| reader.overdue())
 }
 
 pub(super) fn is_ready(pod: &Pod) -> bool {
@@ -49,12 +58,22 @@ pub(super) fn seconds_since(time: Option<&Time>, now: i64) -> i64 {
 
 /// The last of `events` with one of `reasons`, and its message.
 pub(super) fn last_message<'e>(events: &'e [Event], reasons: &[&str]) -> Option<&'e str> {
-    let with_reason = events.iter().filter(|it| it.reason.as_deref().is_some_and(|reason| reasons.contains(&reason)));
-    with_reason.max_by_key(|it| it.last_timestamp.as_ref().map(|time| time.0))?.message.as_deref()
+    let with_reason = events
+        .iter()
+        .filter(|it| it.reason.as_deref().is_some_and(|reason| reasons.contains(&reason)));
+    with_reason
+        .max_by_key(|it| it.last_timestamp.as_ref().map(|time| time.0))?
+        .message
+        .as_deref()
 }
 
 fn condition<'p>(pod: &'p Pod, name: &str) -> Option<&'p PodCondition> {
-    pod.status.as_ref()?.conditions.iter().flatten().find(|it| it.type_ == name)
+    pod.status
+        .as_ref()?
+        .conditions
+        .iter()
+        .flatten()
+        .find(|it| it.type_ == name)
 }
 
 /// What a container is for, which decides the fields that configure it.
@@ -73,18 +92,40 @@ struct PodReader<'p> {
 
 impl PodReader<'_> {
     fn failure(&self, reason: FailureReason, cause: String, fields: &[&str]) -> RolloutFailure {
-        let is_of_daemon_set = self.pod.metadata.owner_references.iter().flatten().any(|it| it.kind == "DaemonSet");
-        let kind = if is_of_daemon_set { InfraKind::DaemonSet } else { InfraKind::Deployment };
+        let is_of_daemon_set = self
+            .pod
+            .metadata
+            .owner_references
+            .iter()
+            .flatten()
+            .any(|it| it.kind == "DaemonSet");
+        let kind = if is_of_daemon_set {
+            InfraKind::DaemonSet
+        } else {
+            InfraKind::Deployment
+        };
         let namespace = self.pod.metadata.namespace.clone().unwrap_or_default();
-        let pod = FailingPod { namespace, name: self.name.to_owned(), container: None };
-        RolloutFailure { pod: Some(pod), fields: fields::paths(kind, fields), ..RolloutFailure::new(reason, cause) }
+        let pod = FailingPod {
+            namespace,
+            name: self.name.to_owned(),
+            container: None,
+        };
+        RolloutFailure {
+            pod: Some(pod),
+            fields: fields::paths(kind, fields),
+            ..RolloutFailure::new(reason, cause)
+        }
     }
 
     /// The kubelet refused or evicted the pod.
     fn rejected(&self) -> Option<RolloutFailure> {
         let status = self.pod.status.as_ref().filter(|_| has_phase(self.pod, "Failed"))?;
         let (reason, message) = (status.reason.as_deref()?, status.message.as_deref().unwrap_or_default());
-        let fields: &[&str] = if reason == "Evicted" || reason.starts_with("OutOf") { &[RESOURCES] } else { &SECURITY };
+        let fields: &[&str] = if reason == "Evicted" || reason.starts_with("OutOf") {
+            &[RESOURCES]
+        } else {
+            &SECURITY
+        };
         let cause = format!("the node doesn't run pod {} ({reason}): {message}", self.name);
         Some(self.failure(FailureReason::Refused, cause, fields))
     }
@@ -101,20 +142,32 @@ impl PodReader<'_> {
 
     fn of_containers(&self) -> Option<RolloutFailure> {
         let status = self.pod.status.as_ref()?;
-        let init = status.init_container_statuses.iter().flatten().map(|it| (Role::Init, it));
+        let init = status
+            .init_container_statuses
+            .iter()
+            .flatten()
+            .map(|it| (Role::Init, it));
         let main = status.container_statuses.iter().flatten();
         let main = main.map(|it| (if it.name == "envoy" { Role::Envoy } else { Role::Sidecar }, it));
-        init.chain(main).filter(|(_, container)| !container.ready).find_map(|(role, container)| {
-            let (reason, cause, message, of_envoy) = self.waiting(container).or_else(|| self.exited(container))?;
-            let fields = match role {
-                Role::Envoy => of_envoy,
-                Role::Init => &["initContainers"],
-                Role::Sidecar => &[],
-            };
-            let mut failure = RolloutFailure { message, ..self.failure(reason, cause, fields) };
-            failure.pod.iter_mut().for_each(|pod| pod.container = Some(container.name.clone()));
-            Some(failure)
-        })
+        init.chain(main)
+            .filter(|(_, container)| !container.ready)
+            .find_map(|(role, container)| {
+                let (reason, cause, message, of_envoy) = self.waiting(container).or_else(|| self.exited(container))?;
+                let fields = match role {
+                    Role::Envoy => of_envoy,
+                    Role::Init => &["initContainers"],
+                    Role::Sidecar => &[],
+                };
+                let mut failure = RolloutFailure {
+                    message,
+                    ..self.failure(reason, cause, fields)
+                };
+                failure
+                    .pod
+                    .iter_mut()
+                    .for_each(|pod| pod.container = Some(container.name.clone()));
+                Some(failure)
+            })
     }
 
     /// A container that the kubelet can't create.
@@ -137,30 +190,53 @@ impl PodReader<'_> {
             "CreateContainerError" => &["container.volumeMounts", "container.securityContext", "container.image"],
             _ => return None,
         };
-        let cause = format!("container {} of pod {name} can't be created ({reason}): {message}", container.name);
+        let cause = format!(
+            "container {} of pod {name} can't be created ({reason}): {message}",
+            container.name
+        );
         Some((FailureReason::ContainerConfig, cause, None, fields))
     }
 
     /// A container that keeps exiting. Between two exits it runs, so the previous exit counts for a while.
     fn exited(&self, container: &ContainerStatus) -> Option<ContainerFailure> {
         let state = container.state.as_ref()?;
-        let exit = state.terminated.as_ref().or_else(|| container.last_state.as_ref()?.terminated.as_ref())?;
+        let exit = state
+            .terminated
+            .as_ref()
+            .or_else(|| container.last_state.as_ref()?.terminated.as_ref())?;
         if state.running.is_some() && seconds_since(exit.finished_at.as_ref(), self.now) > RECENT_EXIT_SECONDS {
             return None;
         }
         let subject = format!("container {} of pod {}", container.name, self.name);
-        let message = exit.message.clone().filter(|_| exit.reason.as_deref() == Some("StartError"));
+        let message = exit
+            .message
+            .clone()
+            .filter(|_| exit.reason.as_deref() == Some("StartError"));
         if exit.reason.as_deref() == Some("OOMKilled") || message.as_ref().is_some_and(|it| it.contains("OOM")) {
             let mut containers = self.pod.spec.iter().flat_map(|spec| &spec.containers);
-            let resources = containers.find(|it| it.name == container.name).and_then(|it| it.resources.as_ref());
+            let resources = containers
+                .find(|it| it.name == container.name)
+                .and_then(|it| it.resources.as_ref());
             let limit = resources.and_then(|it| it.limits.as_ref()?.get("memory"));
-            let limit = limit.map(|limit| format!("; its memory limit is {}", limit.0)).unwrap_or_default();
+            let limit = limit
+                .map(|limit| format!("; its memory limit is {}", limit.0))
+                .unwrap_or_default();
             let cause = format!("{subject} ran out of memory (OOMKilled){limit}");
             return Some((FailureReason::OutOfMemory, cause, message, &[RESOURCES]));
         }
-        let exits = container.restart_count.saturating_add(i32::from(state.running.is_none()));
-        let cause = format!("{subject} keeps exiting with code {} (CrashLoopBackOff)", exit.exit_code);
-        let fields = &["spec.extraArgs", "spec.bootstrap", "container.image", "container.securityContext"];
+        let exits = container
+            .restart_count
+            .saturating_add(i32::from(state.running.is_none()));
+        let cause = format!(
+            "{subject} keeps exiting with code {} (CrashLoopBackOff)",
+            exit.exit_code
+        );
+        let fields = &[
+            "spec.extraArgs",
+            "spec.bootstrap",
+            "container.image",
+            "container.securityContext",
+        ];
         (exits > 1).then_some((FailureReason::CrashLoop, cause, message, fields))
     }
 
@@ -173,17 +249,27 @@ impl PodReader<'_> {
         if let Some(message) = mount.filter(|message| !message.contains("failed to sync")) {
             let is_own = OWN_VOLUMES.iter().any(|volume| message.contains(volume));
             let cause = format!("pod {} can't mount a volume: {message}", self.name);
-            return Some(self.failure(FailureReason::Volume, cause, if is_own { &[] } else { &["pod.volumes"] }));
+            return Some(self.failure(
+                FailureReason::Volume,
+                cause,
+                if is_own { &[] } else { &["pod.volumes"] },
+            ));
         }
         let message = last_message(events, &["FailedCreatePodSandBox", "NetworkNotReady"])?;
         let failure = if message.contains("OOM") {
-            let cause = format!("pod {} ran out of memory while its sandbox was created (OOMKilled)", self.name);
+            let cause = format!(
+                "pod {} ran out of memory while its sandbox was created (OOMKilled)",
+                self.name
+            );
             self.failure(FailureReason::OutOfMemory, cause, &[RESOURCES])
         } else {
             let cause = format!("the node can't create the sandbox or the network of pod {}", self.name);
             self.failure(FailureReason::Other, cause, &[])
         };
-        Some(RolloutFailure { message: Some(message.to_owned()), ..failure })
+        Some(RolloutFailure {
+            message: Some(message.to_owned()),
+            ..failure
+        })
     }
 
     /// A pod that takes too long, for no reported reason.
@@ -195,13 +281,22 @@ impl PodReader<'_> {
             return (age > MAX_PENDING_SECONDS).then(|| self.failure(FailureReason::Other, cause, &["initContainers"]));
         }
         let ready = condition(self.pod, "Ready")?;
-        let containers = self.pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
+        let containers = self
+            .pod
+            .status
+            .iter()
+            .flat_map(|status| status.container_statuses.iter().flatten());
         let started = containers.filter_map(|it| it.state.as_ref()?.running.as_ref()?.started_at.as_ref());
-        let unready =
-            started.chain(&ready.last_transition_time).map(|time| seconds_since(Some(time), self.now)).min()?;
+        let unready = started
+            .chain(&ready.last_transition_time)
+            .map(|time| seconds_since(Some(time), self.now))
+            .min()?;
         let cause = format!("pod {name} runs, and hasn't been ready for more than {MAX_UNREADY_SECONDS} s");
         let failure = self.failure(FailureReason::NotReady, cause, &["spec.bootstrap"]);
-        (unready > MAX_UNREADY_SECONDS).then(|| RolloutFailure { message: ready.message.clone(), ..failure })
+        (unready > MAX_UNREADY_SECONDS).then(|| RolloutFailure {
+            message: ready.message.clone(),
+            ..failure
+        })
     }
 }
 

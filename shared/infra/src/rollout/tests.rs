@@ -31,12 +31,21 @@ fn container(name: &str, state: Value, last: Value, restarts: i32) -> Value {
     let status = json!({"name": name, "image": "envoy:9", "imageID": "", "ready": false, "restartCount": restarts,
         "state": state, "lastState": last});
     let conditions = json!([{"type": "Ready", "status": "False", "lastTransitionTime": CREATED}]);
-    let list = if name == "init" { "initContainerStatuses" } else { "containerStatuses" };
+    let list = if name == "init" {
+        "initContainerStatuses"
+    } else {
+        "containerStatuses"
+    };
     json!({"phase": "Running", "conditions": conditions, list: [status]})
 }
 
 fn waiting(name: &str, reason: &str, message: &str) -> Value {
-    container(name, json!({"waiting": {"reason": reason, "message": message}}), json!({}), 0)
+    container(
+        name,
+        json!({"waiting": {"reason": reason, "message": message}}),
+        json!({}),
+        0,
+    )
 }
 
 fn exit(reason: &str) -> Value {
@@ -64,7 +73,12 @@ fn deployment([updated, existing, available]: [i32; 3], conditions: Value) -> Op
 }
 
 fn observed<'a>(pods: &'a [Pod], events: &'a [Event]) -> Observation<'a> {
-    Observation { pods: Ok(pods), events, seconds: 10, now: NOW }
+    Observation {
+        pods: Ok(pods),
+        events,
+        seconds: 10,
+        now: NOW,
+    }
 }
 
 #[track_caller]
@@ -77,25 +91,103 @@ fn assert_failure(failure: Option<RolloutFailure>, reason: FailureReason, cause:
 #[test]
 fn pod_status_gives_the_cause_and_the_field() {
     use FailureReason::{ContainerConfig, CrashLoop, ImagePull, OutOfMemory, Refused, Unschedulable};
-    let (backing_off, running) = (json!({"waiting": {"reason": "CrashLoopBackOff"}}), json!({"running": {}}));
+    let (backing_off, running) = (
+        json!({"waiting": {"reason": "CrashLoopBackOff"}}),
+        json!({"running": {}}),
+    );
     let config = |message| waiting("envoy", "CreateContainerConfigError", message);
     let nodes = "0/3 nodes are available: 1 node(s) had untolerated taint";
     for (status, reason, cause, field) in [
-        (waiting("envoy", "ErrImagePull", ""), ImagePull, "envoy:9 (ImagePullBackOff)", "Deployment.container.image"),
-        (waiting("envoy", "InvalidImageName", ""), ImagePull, "InvalidImageName", "container.image"),
-        (waiting("init", "ImagePullBackOff", ""), ImagePull, "envoy:9", "initContainers"),
-        (waiting("shutdown-manager", "ImagePullBackOff", ""), ImagePull, "envoy:9", "patch"),
-        (config("secret \"key\" not found"), ContainerConfig, "secret \"key\"", "container.env"),
-        (config("container has runAsNonRoot"), ContainerConfig, "runAsNonRoot", "container.securityContext"),
-        (container("envoy", backing_off.clone(), exit("OOMKilled"), 1), OutOfMemory, "limit is 9Mi", "resources"),
-        (container("envoy", running.clone(), exit("OOMKilled"), 1), OutOfMemory, "OOMKilled", "resources"),
-        (container("envoy", backing_off, exit("Error"), 1), CrashLoop, "code 1", "spec.extraArgs"),
-        (container("envoy", running, exit("Error"), 2), CrashLoop, "CrashLoopBackOff", "spec.extraArgs"),
-        (unschedulable(nodes), Unschedulable, "untolerated taint", "pod.tolerations"),
-        (unschedulable(&format!("{nodes}, 2 Insufficient cpu. preemption: 0/3")), Unschedulable, "cpu", "resources"),
-        (unschedulable("1 node(s) didn't match Pod's node affinity/selector."), Unschedulable, "match", "nodeSelector"),
-        (unschedulable("1 node(s) didn't match pod anti-affinity rules."), Unschedulable, "anti", "pod.affinity"),
-        (json!({"phase": "Failed", "reason": "SysctlForbidden"}), Refused, "SysctlForbidden", "securityContext"),
+        (
+            waiting("envoy", "ErrImagePull", ""),
+            ImagePull,
+            "envoy:9 (ImagePullBackOff)",
+            "Deployment.container.image",
+        ),
+        (
+            waiting("envoy", "InvalidImageName", ""),
+            ImagePull,
+            "InvalidImageName",
+            "container.image",
+        ),
+        (
+            waiting("init", "ImagePullBackOff", ""),
+            ImagePull,
+            "envoy:9",
+            "initContainers",
+        ),
+        (
+            waiting("shutdown-manager", "ImagePullBackOff", ""),
+            ImagePull,
+            "envoy:9",
+            "patch",
+        ),
+        (
+            config("secret \"key\" not found"),
+            ContainerConfig,
+            "secret \"key\"",
+            "container.env",
+        ),
+        (
+            config("container has runAsNonRoot"),
+            ContainerConfig,
+            "runAsNonRoot",
+            "container.securityContext",
+        ),
+        (
+            container("envoy", backing_off.clone(), exit("OOMKilled"), 1),
+            OutOfMemory,
+            "limit is 9Mi",
+            "resources",
+        ),
+        (
+            container("envoy", running.clone(), exit("OOMKilled"), 1),
+            OutOfMemory,
+            "OOMKilled",
+            "resources",
+        ),
+        (
+            container("envoy", backing_off, exit("Error"), 1),
+            CrashLoop,
+            "code 1",
+            "spec.extraArgs",
+        ),
+        (
+            container("envoy", running, exit("Error"), 2),
+            CrashLoop,
+            "CrashLoopBackOff",
+            "spec.extraArgs",
+        ),
+        (
+            unschedulable(nodes),
+            Unschedulable,
+            "untolerated taint",
+            "pod.tolerations",
+        ),
+        (
+            unschedulable(&format!("{nodes}, 2 Insufficient cpu. preemption: 0/3")),
+            Unschedulable,
+            "cpu",
+            "resources",
+        ),
+        (
+            unschedulable("1 node(s) didn't match Pod's node affinity/selector."),
+            Unschedulable,
+            "match",
+            "nodeSelector",
+        ),
+        (
+            unschedulable("1 node(s) didn't match pod anti-affinity rules."),
+            Unschedulable,
+            "anti",
+            "pod.affinity",
+        ),
+        (
+            json!({"phase": "Failed", "reason": "SysctlForbidden"}),
+            Refused,
+            "SysctlForbidden",
+            "securityContext",
+        ),
     ] {
         assert_failure(pod_failure(&pod("new", status), &[], NOW), reason, cause, field);
     }
@@ -104,7 +196,10 @@ fn pod_status_gives_the_cause_and_the_field() {
 #[test]
 fn starting_pod_is_reported_only_when_it_is_overdue() {
     let restarted_once = container("envoy", json!({"running": {"startedAt": CREATED}}), exit("Error"), 1);
-    for (status, reason) in [(creating(), FailureReason::Other), (restarted_once, FailureReason::NotReady)] {
+    for (status, reason) in [
+        (creating(), FailureReason::Other),
+        (restarted_once, FailureReason::NotReady),
+    ] {
         let pod = pod("new", status);
         assert_eq!(pod_failure(&pod, &[], NOW), None);
         assert_eq!(pod_failure(&pod, &[], NOW + 200).unwrap().reason, reason);
@@ -117,8 +212,18 @@ fn mount_error_comes_from_the_events_of_the_waiting_pod() {
     let (workload, pods) = (deployment([1, 1, 0], json!([])).unwrap(), [pod("new", creating())]);
     assert_eq!(workload.needs_events("own", &observed(&pods, &[])), Some("new"));
     let failure = |message| workload.failure(&observed(&pods, &[event("new", "FailedMount", message)]));
-    assert_failure(failure("for volume \"a\" : secret \"b\" not found"), FailureReason::Volume, "\"b\"", "pod.volumes");
-    assert_failure(failure("for volume \"certs\" : secret not found"), FailureReason::Volume, "certs", "patch");
+    assert_failure(
+        failure("for volume \"a\" : secret \"b\" not found"),
+        FailureReason::Volume,
+        "\"b\"",
+        "pod.volumes",
+    );
+    assert_failure(
+        failure("for volume \"certs\" : secret not found"),
+        FailureReason::Volume,
+        "certs",
+        "patch",
+    );
     assert_eq!(failure("failed to sync secret cache"), None);
 }
 
@@ -126,17 +231,44 @@ fn mount_error_comes_from_the_events_of_the_waiting_pod() {
 fn refused_pod_gives_the_api_servers_message_and_the_field() {
     use FailureReason::{Quota, Refused};
     for (why, reason, field) in [
-        ("exceeded quota: pods, requested: pods=1", Quota, "envoyDeployment.replicas"),
-        ("exceeded quota: q, requested: requests.cpu=1", Quota, "container.resources"),
+        (
+            "exceeded quota: pods, requested: pods=1",
+            Quota,
+            "envoyDeployment.replicas",
+        ),
+        (
+            "exceeded quota: q, requested: requests.cpu=1",
+            Quota,
+            "container.resources",
+        ),
         ("failed quota: q: must specify limits.cpu", Quota, "container.resources"),
-        ("maximum memory usage per Container is 1Mi", Quota, "container.resources"),
-        ("violates PodSecurity \"restricted:latest\": privileged", Refused, "container.securityContext"),
-        ("error looking up service account n/a", Refused, "kubernetes.envoyServiceAccount.name"),
-        ("no PriorityClass with name high was found", Refused, "pod.priorityClassName"),
+        (
+            "maximum memory usage per Container is 1Mi",
+            Quota,
+            "container.resources",
+        ),
+        (
+            "violates PodSecurity \"restricted:latest\": privileged",
+            Refused,
+            "container.securityContext",
+        ),
+        (
+            "error looking up service account n/a",
+            Refused,
+            "kubernetes.envoyServiceAccount.name",
+        ),
+        (
+            "no PriorityClass with name high was found",
+            Refused,
+            "pod.priorityClassName",
+        ),
         ("admission webhook \"a\" denied the request", Refused, "patch"),
     ] {
         let message = format!("pods \"edge-x\" is forbidden: {why}");
-        let workload = deployment([0, 0, 0], json!([{"type": "ReplicaFailure", "status": "True", "message": message}]));
+        let workload = deployment(
+            [0, 0, 0],
+            json!([{"type": "ReplicaFailure", "status": "True", "message": message}]),
+        );
         let cause = format!("Deployment edge can't create a pod: {why}");
         assert_failure(workload.unwrap().failure(&observed(&[], &[])), reason, &cause, field);
     }
@@ -146,14 +278,34 @@ fn refused_pod_gives_the_api_servers_message_and_the_field() {
 fn rollout_is_stuck_only_if_a_pod_of_the_current_template_fails() {
     let broken = || waiting("envoy", "ErrImagePull", "");
     let pods = [pod("old", ready()), pod("old", ready()), pod("new", broken())];
-    let failure = deployment([1, 3, 2], json!([])).unwrap().failure(&observed(&pods, &[])).unwrap();
+    let failure = deployment([1, 3, 2], json!([]))
+        .unwrap()
+        .failure(&observed(&pods, &[]))
+        .unwrap();
     assert_eq!(failure.stuck, Some(StuckRollout { current: 0, desired: 2 }));
-    assert!(failure.to_string().contains("0 of 2 proxies run the current template: pod new can't pull"), "{failure}");
+    assert!(
+        failure
+            .to_string()
+            .contains("0 of 2 proxies run the current template: pod new can't pull"),
+        "{failure}"
+    );
 
     let being_fixed = [pod("old", broken()), pod("old", broken()), pod("new", creating())];
-    assert_eq!(deployment([1, 3, 0], json!([])).unwrap().failure(&observed(&being_fixed, &[])), None);
+    assert_eq!(
+        deployment([1, 3, 0], json!([]))
+            .unwrap()
+            .failure(&observed(&being_fixed, &[])),
+        None
+    );
     let scaling_up = [pod("new", ready()), pod("new", broken())];
-    assert_eq!(deployment([2, 2, 1], json!([])).unwrap().failure(&observed(&scaling_up, &[])).unwrap().stuck, None);
+    assert_eq!(
+        deployment([2, 2, 1], json!([]))
+            .unwrap()
+            .failure(&observed(&scaling_up, &[]))
+            .unwrap()
+            .stuck,
+        None
+    );
     assert_eq!(deployment([2, 2, 2], json!([])), None);
 }
 
@@ -161,13 +313,23 @@ fn rollout_is_stuck_only_if_a_pod_of_the_current_template_fails() {
 fn paused_timed_out_or_unreadable_rollout_is_stuck() {
     let status = json!({"replicas": 2, "availableReplicas": 2});
     let paused = workload(InfraKind::Deployment, json!({"replicas": 2, "paused": true}), status).unwrap();
-    let timed_out = deployment([0, 2, 2], json!([{"type": "Progressing", "status": "False", "message": "late"}]));
-    let unreadable = |seconds| Observation { pods: Err("forbidden"), seconds, ..observed(&[], &[]) };
+    let timed_out = deployment(
+        [0, 2, 2],
+        json!([{"type": "Progressing", "status": "False", "message": "late"}]),
+    );
+    let unreadable = |seconds| Observation {
+        pods: Err("forbidden"),
+        seconds,
+        ..observed(&[], &[])
+    };
     let rolling = deployment([1, 3, 2], json!([])).unwrap();
     assert_eq!(rolling.failure(&unreadable(10)), None);
     for (failure, cause) in [
         (paused.failure(&observed(&[], &[])), "is paused"),
-        (timed_out.unwrap().failure(&observed(&[], &[])), "progress deadline: late"),
+        (
+            timed_out.unwrap().failure(&observed(&[], &[])),
+            "progress deadline: late",
+        ),
         (rolling.failure(&unreadable(100)), "unknown: forbidden"),
     ] {
         let failure = failure.unwrap();
@@ -180,15 +342,32 @@ fn paused_timed_out_or_unreadable_rollout_is_stuck() {
 fn daemon_set_reports_no_matching_node_a_refused_pod_and_a_failing_surge_pod() {
     let daemon_set = |status| workload(InfraKind::DaemonSet, json!({}), status).unwrap();
     let failure = daemon_set(json!({})).failure(&observed(&[], &[]));
-    assert_failure(failure, FailureReason::Unschedulable, "no node matches", "envoyDaemonSet.pod.nodeSelector");
+    assert_failure(
+        failure,
+        FailureReason::Unschedulable,
+        "no node matches",
+        "envoyDaemonSet.pod.nodeSelector",
+    );
 
     let refused = daemon_set(json!({"desiredNumberScheduled": 1}));
     assert_eq!(refused.needs_events("own", &observed(&[], &[])), Some("own"));
-    let events = [event("own", "FailedCreate", "Error creating: pods \"a\" is forbidden: exceeded quota: q, cpu=1")];
+    let events = [event(
+        "own",
+        "FailedCreate",
+        "Error creating: pods \"a\" is forbidden: exceeded quota: q, cpu=1",
+    )];
     let failure = refused.failure(&observed(&[], &events));
-    assert_failure(failure, FailureReason::Quota, "exceeded quota", "envoyDaemonSet.container.resources");
+    assert_failure(
+        failure,
+        FailureReason::Quota,
+        "exceeded quota",
+        "envoyDaemonSet.container.resources",
+    );
 
     let surging = daemon_set(json!({"desiredNumberScheduled": 1, "currentNumberScheduled": 1, "numberAvailable": 1}));
     let pods = [pod("old", ready()), pod("new", waiting("envoy", "ErrImagePull", ""))];
-    assert_eq!(surging.failure(&observed(&pods, &[])).unwrap().stuck, Some(StuckRollout { current: 0, desired: 1 }));
+    assert_eq!(
+        surging.failure(&observed(&pods, &[])).unwrap().stuck,
+        Some(StuckRollout { current: 0, desired: 1 })
+    );
 }

@@ -59,25 +59,44 @@ impl UnfinishedWorkload {
     /// `generation` yet.
     pub fn read(kind: InfraKind, name: &str, generation: i64, object: &Value) -> Option<Self> {
         let integer = |pointer: &str| object.pointer(pointer).and_then(Value::as_i64);
-        let number = |pointer: &str| integer(pointer).and_then(|it| i32::try_from(it).ok()).unwrap_or_default();
+        let number = |pointer: &str| {
+            integer(pointer)
+                .and_then(|it| i32::try_from(it).ok())
+                .unwrap_or_default()
+        };
         let (title, [desired, updated, existing, available]) = match kind {
             InfraKind::Deployment => (
                 format!("Deployment {name}"),
-                ["/spec/replicas", "/status/updatedReplicas", "/status/replicas", "/status/availableReplicas"]
-                    .map(number),
+                [
+                    "/spec/replicas",
+                    "/status/updatedReplicas",
+                    "/status/replicas",
+                    "/status/availableReplicas",
+                ]
+                .map(number),
             ),
             InfraKind::DaemonSet => (
                 format!("DaemonSet {name}"),
-                ["desiredNumberScheduled", "updatedNumberScheduled", "currentNumberScheduled", "numberAvailable"]
-                    .map(|field| number(&format!("/status/{field}"))),
+                [
+                    "desiredNumberScheduled",
+                    "updatedNumberScheduled",
+                    "currentNumberScheduled",
+                    "numberAvailable",
+                ]
+                .map(|field| number(&format!("/status/{field}"))),
             ),
             _ => return None,
         };
         // With `OnDelete`, the user replaces the pods.
-        let is_manual = object.pointer("/spec/updateStrategy/type").is_some_and(|it| it == "OnDelete");
+        let is_manual = object
+            .pointer("/spec/updateStrategy/type")
+            .is_some_and(|it| it == "OnDelete");
         let has_old_pods = existing > updated && !is_manual;
-        let is_complete =
-            if desired == 0 { kind == InfraKind::Deployment } else { available >= desired && !has_old_pods };
+        let is_complete = if desired == 0 {
+            kind == InfraKind::Deployment
+        } else {
+            available >= desired && !has_old_pods
+        };
         if is_complete || integer("/status/observedGeneration")? < generation {
             return None;
         }
@@ -88,8 +107,9 @@ impl UnfinishedWorkload {
             Some(found.get("message")?.as_str()?.to_owned())
         };
         let labels = object.pointer("/spec/selector/matchLabels")?.as_object()?.iter();
-        let labels: Vec<String> =
-            labels.filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?))).collect();
+        let labels: Vec<String> = labels
+            .filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)))
+            .collect();
         Some(Self {
             kind,
             title,
@@ -112,10 +132,20 @@ impl UnfinishedWorkload {
 
     /// The uid of the object whose Events may name the cause: one of the pods, or the workload with `own_uid`.
     pub fn needs_events<'a>(&self, own_uid: &'a str, observed: &Observation<'a>) -> Option<&'a str> {
-        let Observation { pods, events: _, seconds, now } = *observed;
+        let Observation {
+            pods,
+            events: _,
+            seconds,
+            now,
+        } = *observed;
         let pods = pods.unwrap_or_default();
         let is_late = |pod: &&Pod| seconds_since(pod.metadata.creation_timestamp.as_ref(), now) >= EVENT_DELAY_SECONDS;
-        match self.current_pods(pods).into_iter().filter(is_late).find(|pod| waits_for_sandbox(pod)) {
+        match self
+            .current_pods(pods)
+            .into_iter()
+            .filter(is_late)
+            .find(|pod| waits_for_sandbox(pod))
+        {
             Some(pod) => pod.metadata.uid.as_deref(),
             None => (seconds >= EVENT_DELAY_SECONDS && self.is_daemon_set_without_pod(pods)).then_some(own_uid),
         }
@@ -127,15 +157,25 @@ impl UnfinishedWorkload {
         let failure = self.cause(&current, observed)?;
         let current = match observed.pods {
             Ok(_) => i32::try_from(current.iter().filter(|pod| is_ready(pod)).count()).unwrap_or(i32::MAX),
-            Err(_) => self.available.saturating_sub(self.existing.saturating_sub(self.updated)).max(0),
+            Err(_) => self
+                .available
+                .saturating_sub(self.existing.saturating_sub(self.updated))
+                .max(0),
         };
-        let stuck =
-            (self.has_old_pods && self.available > 0).then_some(StuckRollout { current, desired: self.desired });
+        let stuck = (self.has_old_pods && self.available > 0).then_some(StuckRollout {
+            current,
+            desired: self.desired,
+        });
         Some(RolloutFailure { stuck, ..failure })
     }
 
     fn cause(&self, current: &[&Pod], observed: &Observation<'_>) -> Option<RolloutFailure> {
-        let Observation { pods, events, seconds, now } = *observed;
+        let Observation {
+            pods,
+            events,
+            seconds,
+            now,
+        } = *observed;
         let Self { kind, title, .. } = self;
         let with_fields = |reason, cause: String, fields: &[&str]| RolloutFailure {
             fields: fields::paths(*kind, fields),
@@ -150,13 +190,20 @@ impl UnfinishedWorkload {
             return Some(with_fields(FailureReason::Paused, format!("{title} is paused"), &[]));
         }
         let is_recent = |pod: &&Pod| seconds_since(pod.metadata.creation_timestamp.as_ref(), now) < FAILED_POD_SECONDS;
-        let failed = pods.unwrap_or_default().iter().filter(|pod| has_phase(pod, "Failed")).filter(is_recent);
+        let failed = pods
+            .unwrap_or_default()
+            .iter()
+            .filter(|pod| has_phase(pod, "Failed"))
+            .filter(is_recent);
         let of_pods = current.iter().copied().chain(failed).filter_map(|pod| {
             let is_about = |event: &Event| event.involved_object.uid == pod.metadata.uid;
             pod_failure(pod, if events.iter().all(is_about) { events } else { &[] }, now)
         });
         // A DaemonSet has no condition for a pod that the API server refuses.
-        let refusal = self.replica_failure.as_deref().or_else(|| last_message(events, &["FailedCreate"]));
+        let refusal = self
+            .replica_failure
+            .as_deref()
+            .or_else(|| last_message(events, &["FailedCreate"]));
         let refusal = refusal.map(|message| fields::refusal(*kind, title, message));
         if let Some(failure) = of_pods.chain(refusal).min_by_key(|failure| failure.reason) {
             return Some(failure);
@@ -184,17 +231,30 @@ impl UnfinishedWorkload {
     /// The workload doesn't name the hash of its template. The current pods are the newest group of the size that its
     /// status reports, or else the newest group.
     fn current_pods<'p>(&self, pods: &'p [Pod]) -> Vec<&'p Pod> {
-        let label = if self.kind == InfraKind::DaemonSet { "controller-revision-hash" } else { "pod-template-hash" };
+        let label = if self.kind == InfraKind::DaemonSet {
+            "controller-revision-hash"
+        } else {
+            "pod-template-hash"
+        };
         let mut groups: BTreeMap<Option<&String>, Vec<&Pod>> = BTreeMap::new();
-        for pod in pods.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none() && !has_phase(pod, "Failed")) {
-            groups.entry(pod.metadata.labels.as_ref().and_then(|labels| labels.get(label))).or_default().push(pod);
+        for pod in pods
+            .iter()
+            .filter(|pod| pod.metadata.deletion_timestamp.is_none() && !has_phase(pod, "Failed"))
+        {
+            groups
+                .entry(pod.metadata.labels.as_ref().and_then(|labels| labels.get(label)))
+                .or_default()
+                .push(pod);
         }
         // A DaemonSet doesn't count a surge pod until the old pod of its node is gone.
         if self.updated == 0 && self.has_old_pods && (self.kind == InfraKind::Deployment || groups.len() < 2) {
             return Vec::new();
         }
         let rank = |group: &Vec<&Pod>| {
-            let created = group.iter().filter_map(|pod| Some(pod.metadata.creation_timestamp.as_ref()?.0)).max();
+            let created = group
+                .iter()
+                .filter_map(|pod| Some(pod.metadata.creation_timestamp.as_ref()?.0))
+                .max();
             (usize::try_from(self.updated) == Ok(group.len()), created)
         };
         groups.into_values().max_by_key(rank).unwrap_or_default()

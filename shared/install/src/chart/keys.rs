@@ -75,13 +75,19 @@ impl ValueType {
             Self::Boolean => (value.is_boolean(), "true or false"),
             Self::Count => (value.is_u64(), "a whole number, 0 or more"),
             Self::Amount => (value.is_u64() || value.is_string(), "a whole number or a percentage"),
-            Self::PullPolicy => (one_of(&["", "Always", "IfNotPresent", "Never"]), "Always, IfNotPresent or Never"),
-            Self::NamespaceMode => {
-                (one_of(&["ControllerNamespace", "GatewayNamespace"]), "ControllerNamespace or GatewayNamespace")
-            }
+            Self::PullPolicy => (
+                one_of(&["", "Always", "IfNotPresent", "Never"]),
+                "Always, IfNotPresent or Never",
+            ),
+            Self::NamespaceMode => (
+                one_of(&["ControllerNamespace", "GatewayNamespace"]),
+                "ControllerNamespace or GatewayNamespace",
+            ),
             Self::Strings => (list(Value::is_string), "a list of strings"),
             Self::Labels => (
-                value.as_object().is_some_and(|map| map.values().all(|it| it.is_string() || it.is_null())),
+                value
+                    .as_object()
+                    .is_some_and(|map| map.values().all(|it| it.is_string() || it.is_null())),
                 "a map of strings, with numbers and booleans in quotes",
             ),
             Self::Object => (value.is_object(), "a map"),
@@ -102,7 +108,9 @@ fn has_name(item: &Value) -> bool {
 
 /// The names of the keys directly below `prefix`, which is empty or ends with a dot.
 pub fn names_below(prefix: &str) -> BTreeSet<&'static str> {
-    KEYS.keys().filter_map(|path| path.strip_prefix(prefix)?.split('.').next()).collect()
+    KEYS.keys()
+        .filter_map(|path| path.strip_prefix(prefix)?.split('.').next())
+        .collect()
 }
 
 /// Reads a values file only to check its keys and their types, so that an error has the key's path and line.
@@ -151,13 +159,19 @@ impl<'de> DeserializeSeed<'de> for Entry<'_> {
         let known = names_below(prefix);
         if !known.contains(name.as_str()) {
             let known = Vec::from_iter(known).join("`, `");
-            return Err(Error::custom(format!("unknown field `{name}`, expected one of `{known}`")));
+            return Err(Error::custom(format!(
+                "unknown field `{name}`, expected one of `{known}`"
+            )));
         }
         let Some(key) = KEYS.get(&format!("{prefix}{name}")) else {
             return deserializer.deserialize_any(Section(format!("{prefix}{name}.")));
         };
         // `Values` and `Options` check the own keys.
-        match key.r#type.expected(&Value::deserialize(deserializer)?).filter(|_| !key.own) {
+        match key
+            .r#type
+            .expected(&Value::deserialize(deserializer)?)
+            .filter(|_| !key.own)
+        {
             Some(expected) => Err(Error::custom(format!("must be {expected}"))),
             None => Ok(()),
         }
@@ -175,7 +189,13 @@ mod tests {
         let keys: BTreeMap<String, ValuesKey> = serde_yaml::from_str(include_str!("keys.yaml")).unwrap();
         for (path, key) in &keys {
             assert_eq!(key.r#type.expected(&key.default), None, "{path}");
-            assert!(key.sets.iter().chain(&key.replaces).all(|other| keys.contains_key(other)), "{path}");
+            assert!(
+                key.sets
+                    .iter()
+                    .chain(&key.replaces)
+                    .all(|other| keys.contains_key(other)),
+                "{path}"
+            );
         }
     }
 

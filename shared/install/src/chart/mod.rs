@@ -30,7 +30,12 @@ impl ChartValues {
 
     /// The first value at one of these paths that isn't empty; else null.
     pub(crate) fn first_non_empty(&self, paths: &[&str]) -> Value {
-        paths.iter().filter_map(|path| self.get(path)).find(|value| !is_empty(value)).cloned().unwrap_or_default()
+        paths
+            .iter()
+            .filter_map(|path| self.get(path))
+            .find(|value| !is_empty(value))
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// Merges `over` into these values. Nulls are kept, because they apply to the defaults.
@@ -49,7 +54,11 @@ impl ChartValues {
     /// These values without the transient keys, and without sections that are empty.
     pub(crate) fn without_transient_keys(&self) -> Self {
         let mut kept = Self::default();
-        for path in keys::KEYS.iter().filter(|(_, key)| !key.transient).map(|(path, _)| path) {
+        for path in keys::KEYS
+            .iter()
+            .filter(|(_, key)| !key.transient)
+            .map(|(path, _)| path)
+        {
             if let Some(value) = self.get(path) {
                 kept.overlay(&nested(path, value.clone()));
             }
@@ -86,12 +95,17 @@ impl ResolvedValues {
 
     /// The items of a list.
     pub(crate) fn list(&self, path: &str) -> Vec<Value> {
-        find(&self.0, path).and_then(Value::as_array).cloned().unwrap_or_default()
+        find(&self.0, path)
+            .and_then(Value::as_array)
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// Copies the keys `names` of a section into `object`, unless they are empty.
     pub(crate) fn copy(&self, section: &str, names: &[&str], object: &mut Value) {
-        names.iter().for_each(|name| put_unless_empty(object, name, self.get(&format!("{section}.{name}"))));
+        names
+            .iter()
+            .for_each(|name| put_unless_empty(object, name, self.get(&format!("{section}.{name}"))));
     }
 }
 
@@ -132,6 +146,8 @@ pub(crate) fn put_unless_empty(document: &mut Value, path: &str, value: Value) {
 /// The maps as one. A later map takes precedence.
 pub(crate) fn union<const N: usize>(maps: [Value; N]) -> Value {
     let mut union = json!({});
-    maps.iter().filter(|map| map.is_object()).for_each(|map| json_patch::merge(&mut union, map));
+    maps.iter()
+        .filter(|map| map.is_object())
+        .for_each(|map| json_patch::merge(&mut union, map));
     union
 }

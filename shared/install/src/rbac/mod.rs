@@ -63,7 +63,11 @@ impl Account {
         put(&mut metadata, "namespace", json!(namespace));
         if self == Self::Certgen {
             let values = options.values.resolved();
-            put(&mut metadata, "labels", union([values.get("certgen.rbac.labels"), labels::common(options)]));
+            put(
+                &mut metadata,
+                "labels",
+                union([values.get("certgen.rbac.labels"), labels::common(options)]),
+            );
             put_unless_empty(&mut metadata, "annotations", values.get("certgen.rbac.annotations"));
         }
         metadata
@@ -95,7 +99,11 @@ fn roles(mode: &RbacMode, namespace: &str) -> Vec<Role> {
         if mode.watched.is_empty() {
             roles.push(role("cluster-infra-manager", None, &[RbacScope::Fleet]));
         } else {
-            roles.push(role("namespaced-infra-manager", Some(mode.watched.clone()), &[RbacScope::Fleet]));
+            roles.push(role(
+                "namespaced-infra-manager",
+                Some(mode.watched.clone()),
+                &[RbacScope::Fleet],
+            ));
         }
     }
     // The rate limit service is in the control plane's namespace in either mode.
@@ -104,9 +112,15 @@ fn roles(mode: &RbacMode, namespace: &str) -> Vec<Role> {
         binding: "leader-election-rolebinding".to_owned(),
         ..role("leader-election-role", own(), &[RbacScope::Leader])
     });
-    roles.push(Role { account: Account::Certgen, ..role("certgen", own(), &[RbacScope::Certificates]) });
+    roles.push(Role {
+        account: Account::Certgen,
+        ..role("certgen", own(), &[RbacScope::Certificates])
+    });
     let certgen = format!("certgen:{namespace}");
-    roles.push(Role { account: Account::Certgen, ..role(&certgen, None, &[RbacScope::CertificatesCluster]) });
+    roles.push(Role {
+        account: Account::Certgen,
+        ..role(&certgen, None, &[RbacScope::CertificatesCluster])
+    });
     roles
 }
 
@@ -120,7 +134,10 @@ impl Role {
             None => vec![None],
             Some(namespaces) => namespaces.iter().map(Some).collect(),
         };
-        namespaces.into_iter().flat_map(|namespace| self.role_and_binding(options, namespace, &rules)).collect()
+        namespaces
+            .into_iter()
+            .flat_map(|namespace| self.role_and_binding(options, namespace, &rules))
+            .collect()
     }
 
     /// The role and its binding in one namespace, or in the whole cluster.
@@ -134,8 +151,10 @@ impl Role {
             None => (InstallKind::ClusterRole, InstallKind::ClusterRoleBinding),
             Some(_) => (InstallKind::Role, InstallKind::RoleBinding),
         };
-        let metadata =
-            |name: &str| self.account.metadata(options, &format!("{}-{name}", labels::full_name(options)), namespace);
+        let metadata = |name: &str| {
+            self.account
+                .metadata(options, &format!("{}-{name}", labels::full_name(options)), namespace)
+        };
         let account = self.account.name(options);
         [
             InstallObject::new(
@@ -162,7 +181,9 @@ impl Role {
 
 /// The rules of a role with `scopes`.
 fn rules(scopes: &[RbacScope], mode: &RbacMode, namespace: &str) -> Vec<Value> {
-    let needs = RBAC_REQUIREMENTS.iter().filter(|need| scopes.contains(&need.scope) && need.when.applies(mode));
+    let needs = RBAC_REQUIREMENTS
+        .iter()
+        .filter(|need| scopes.contains(&need.scope) && need.when.applies(mode));
     needs
         .map(|need| need.rule(namespace))
         .chain(for_extensions(mode).filter(|_| scopes.contains(&RbacScope::Watched)))
@@ -173,7 +194,11 @@ fn rules(scopes: &[RbacScope], mode: &RbacMode, namespace: &str) -> Vec<Value> {
 fn for_extensions(mode: &RbacMode) -> impl Iterator<Item = Value> {
     mode.extensions.iter().flat_map(|(group, plural)| {
         RbacMode::FOR_EXTENSIONS.map(|(verbs, of_status)| {
-            let resource = if of_status { format!("{plural}/status") } else { plural.clone() };
+            let resource = if of_status {
+                format!("{plural}/status")
+            } else {
+                plural.clone()
+            };
             json!({ "apiGroups": [group], "resources": [resource], "verbs": verbs })
         })
     })
@@ -186,13 +211,22 @@ mod tests {
     fn mode(watched: &[&str], gateway_namespaces: bool) -> RbacMode {
         let watched = watched.iter().map(|name| (*name).to_owned()).collect();
         let extensions = vec![("example.com".to_owned(), "policies".to_owned())];
-        RbacMode { watched, gateway_namespaces, topology_injector: true, extensions }
+        RbacMode {
+            watched,
+            gateway_namespaces,
+            topology_injector: true,
+            extensions,
+        }
     }
 
     /// Where `verb` on `resource` is granted to the agent: `*` for everywhere.
     fn granted_namespaces(mode: &RbacMode, group: &str, resource: &str, verb: &str) -> Vec<String> {
         let has = |rule: &Value, list: &str, word: &str| {
-            rule.get(list).and_then(Value::as_array).unwrap().iter().any(|item| item == word)
+            rule.get(list)
+                .and_then(Value::as_array)
+                .unwrap()
+                .iter()
+                .any(|item| item == word)
         };
         let mut found: Vec<String> = roles(mode, "gw")
             .into_iter()
@@ -212,20 +246,38 @@ mod tests {
     #[test]
     fn rbac_permissions_are_limited_to_the_namespaces_of_the_mode() {
         let everywhere = mode(&[], false);
-        assert_eq!(granted_namespaces(&everywhere, "example.com", "policies", "watch"), ["*"]);
-        assert_eq!(granted_namespaces(&mode(&["shop"], false), "example.com", "policies/status", "update"), ["shop"]);
+        assert_eq!(
+            granted_namespaces(&everywhere, "example.com", "policies", "watch"),
+            ["*"]
+        );
+        assert_eq!(
+            granted_namespaces(&mode(&["shop"], false), "example.com", "policies/status", "update"),
+            ["shop"]
+        );
         assert_eq!(granted_namespaces(&everywhere, "", "secrets", "list"), ["*", "gw"]);
         assert_eq!(granted_namespaces(&everywhere, "apps", "deployments", "create"), ["gw"]);
         let some = mode(&["shop", "infra"], false);
-        assert_eq!(granted_namespaces(&some, "", "secrets", "list"), ["gw", "infra", "shop"]);
+        assert_eq!(
+            granted_namespaces(&some, "", "secrets", "list"),
+            ["gw", "infra", "shop"]
+        );
         assert_eq!(
             granted_namespaces(&some, "gateway.networking.k8s.io", "gateways/status", "update"),
             ["infra", "shop"]
         );
-        assert_eq!(granted_namespaces(&some, "gateway.networking.k8s.io", "gatewayclasses", "list"), ["*"]);
+        assert_eq!(
+            granted_namespaces(&some, "gateway.networking.k8s.io", "gatewayclasses", "list"),
+            ["*"]
+        );
         let in_theirs = mode(&["shop"], true);
-        assert_eq!(granted_namespaces(&in_theirs, "apps", "deployments", "create"), ["gw", "shop"]);
-        assert_eq!(granted_namespaces(&mode(&[], true), "apps", "deployments", "create"), ["*", "gw"]);
+        assert_eq!(
+            granted_namespaces(&in_theirs, "apps", "deployments", "create"),
+            ["gw", "shop"]
+        );
+        assert_eq!(
+            granted_namespaces(&mode(&[], true), "apps", "deployments", "create"),
+            ["*", "gw"]
+        );
     }
 
     #[test]

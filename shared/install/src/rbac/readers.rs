@@ -25,8 +25,9 @@ pub(super) fn objects(options: &InstallOptions) -> Vec<InstallObject> {
     });
     let authenticated = ["system:authenticated".to_owned()];
     let groups = options.values.query_groups.as_deref().unwrap_or(&authenticated).iter();
-    let subjects: Vec<Value> =
-        groups.map(|name| json!({ "kind": "Group", "apiGroup": InstallKind::Role.group(), "name": name })).collect();
+    let subjects: Vec<Value> = groups
+        .map(|name| json!({ "kind": "Group", "apiGroup": InstallKind::Role.group(), "name": name }))
+        .collect();
     let binding = json!({
         "metadata": labels::metadata(options, &role_name),
         "roleRef": { "apiGroup": InstallKind::Role.group(), "kind": "Role", "name": role_name },
@@ -46,7 +47,11 @@ pub(super) fn objects(options: &InstallOptions) -> Vec<InstallObject> {
         InstallObject::new(InstallStep::Permissions, InstallKind::RoleBinding, binding),
     ];
     if options.values.client_certificates != Some(false) {
-        objects.push(InstallObject::new(InstallStep::Permissions, InstallKind::RoleBinding, client_ca_binding));
+        objects.push(InstallObject::new(
+            InstallStep::Permissions,
+            InstallKind::RoleBinding,
+            client_ca_binding,
+        ));
     }
     objects
 }

@@ -135,7 +135,10 @@ const fn need(
 
 /// Permission to read the namespaced kinds of a group.
 const fn kinds(group: &'static str, why: &'static str) -> RbacRequirement {
-    RbacRequirement { resources: RbacResources::Kinds, ..need(RbacScope::Watched, group, &[], READ, why) }
+    RbacRequirement {
+        resources: RbacResources::Kinds,
+        ..need(RbacScope::Watched, group, &[], READ, why)
+    }
 }
 
 /// Permission to write the statuses of the namespaced kinds of a group.
@@ -154,9 +157,10 @@ impl RbacRequirement {
         let mut resources: Vec<String> = match self.resources {
             RbacResources::Named(resources) => return resources.iter().map(|&name| name.to_owned()).collect(),
             RbacResources::Kinds => kinds.map(|names| names.plural.to_owned()).collect(),
-            RbacResources::Statuses => {
-                kinds.filter(|names| names.status).map(|names| format!("{}/status", names.plural)).collect()
-            }
+            RbacResources::Statuses => kinds
+                .filter(|names| names.status)
+                .map(|names| format!("{}/status", names.plural))
+                .collect(),
         };
         resources.sort_unstable();
         resources
@@ -166,7 +170,11 @@ impl RbacRequirement {
     pub fn rule(&self, namespace: &str) -> Value {
         let mut rule = json!({ "apiGroups": [self.group], "resources": self.resources(), "verbs": self.verbs });
         if let (false, Value::Object(rule)) = (self.names.is_empty(), &mut rule) {
-            let names: Vec<String> = self.names.iter().map(|name| name.replace("{namespace}", namespace)).collect();
+            let names: Vec<String> = self
+                .names
+                .iter()
+                .map(|name| name.replace("{namespace}", namespace))
+                .collect();
             rule.insert("resourceNames".to_owned(), json!(names));
         }
         rule
@@ -183,7 +191,13 @@ impl RbacRequirement {
 
 /// All required permissions.
 pub const RBAC_REQUIREMENTS: &[RbacRequirement] = &[
-    need(RbacScope::Cluster, "", &["nodes"], READ, "NodePort addresses and proxy zones"),
+    need(
+        RbacScope::Cluster,
+        "",
+        &["nodes"],
+        READ,
+        "NodePort addresses and proxy zones",
+    ),
     need(RbacScope::Cluster, "", &["namespaces"], READ, "namespace selectors"),
     need(
         RbacScope::Cluster,
@@ -199,7 +213,13 @@ pub const RBAC_REQUIREMENTS: &[RbacRequirement] = &[
         &["get", "list", "watch", "patch"],
         "find managed GatewayClasses; set the finalizer on those in use",
     ),
-    need(RbacScope::Cluster, GATEWAY_API, &["gatewayclasses/status"], WRITE_STATUS, "statuses"),
+    need(
+        RbacScope::Cluster,
+        GATEWAY_API,
+        &["gatewayclasses/status"],
+        WRITE_STATUS,
+        "statuses",
+    ),
     need(
         RbacScope::Cluster,
         "apiextensions.k8s.io",
@@ -207,7 +227,13 @@ pub const RBAC_REQUIREMENTS: &[RbacRequirement] = &[
         READ,
         "discover installed CRDs and their versions",
     ),
-    need(RbacScope::Cluster, "authorization.k8s.io", &["subjectaccessreviews"], &["create"], "authorize plugin users"),
+    need(
+        RbacScope::Cluster,
+        "authorization.k8s.io",
+        &["subjectaccessreviews"],
+        &["create"],
+        "authorize plugin users",
+    ),
     need(
         RbacScope::Cluster,
         "authentication.k8s.io",
@@ -229,14 +255,56 @@ pub const RBAC_REQUIREMENTS: &[RbacRequirement] = &[
     statuses(ENVOY_GATEWAY),
     kinds(GATEWAY_API, "user configuration"),
     statuses(GATEWAY_API),
-    need(RbacScope::Fleet, "", &["configmaps", "serviceaccounts", "services"], MANAGE, "proxies"),
-    need(RbacScope::Fleet, "apps", &["daemonsets", "deployments"], MANAGE, "proxies"),
-    need(RbacScope::Fleet, "autoscaling", &["horizontalpodautoscalers"], MANAGE, "proxy autoscaling"),
-    need(RbacScope::Fleet, "policy", &["poddisruptionbudgets"], MANAGE, "proxy disruption budgets"),
-    need(RbacScope::Fleet, "discovery.k8s.io", &["endpointslices"], READ, "nodes on which a proxy is ready"),
-    need(RbacScope::Fleet, "", &["events", "pods"], &["list"], "find out why a proxy pod doesn't start"),
-    need(RbacScope::Fleet, "", &["pods"], &["get"], "topology webhook: check that a scheduled pod is a proxy")
-        .when(RbacCondition::TopologyInjector),
+    need(
+        RbacScope::Fleet,
+        "",
+        &["configmaps", "serviceaccounts", "services"],
+        MANAGE,
+        "proxies",
+    ),
+    need(
+        RbacScope::Fleet,
+        "apps",
+        &["daemonsets", "deployments"],
+        MANAGE,
+        "proxies",
+    ),
+    need(
+        RbacScope::Fleet,
+        "autoscaling",
+        &["horizontalpodautoscalers"],
+        MANAGE,
+        "proxy autoscaling",
+    ),
+    need(
+        RbacScope::Fleet,
+        "policy",
+        &["poddisruptionbudgets"],
+        MANAGE,
+        "proxy disruption budgets",
+    ),
+    need(
+        RbacScope::Fleet,
+        "discovery.k8s.io",
+        &["endpointslices"],
+        READ,
+        "nodes on which a proxy is ready",
+    ),
+    need(
+        RbacScope::Fleet,
+        "",
+        &["events", "pods"],
+        &["list"],
+        "find out why a proxy pod doesn't start",
+    ),
+    need(
+        RbacScope::Fleet,
+        "",
+        &["pods"],
+        &["get"],
+        "topology webhook: check that a scheduled pod is a proxy",
+    )
+    .when(RbacCondition::TopologyInjector),
     need(
         RbacScope::Fleet,
         "",
@@ -244,8 +312,20 @@ pub const RBAC_REQUIREMENTS: &[RbacRequirement] = &[
         &["create", "get"],
         "query the Envoy admin interface, for `explain`",
     ),
-    need(RbacScope::Fleet, "", &["pods/log"], &["get"], "read proxy access logs, for `trace --live`"),
-    need(RbacScope::Controller, "", &["secrets"], READ, "control plane certificates"),
+    need(
+        RbacScope::Fleet,
+        "",
+        &["pods/log"],
+        &["get"],
+        "read proxy access logs, for `trace --live`",
+    ),
+    need(
+        RbacScope::Controller,
+        "",
+        &["secrets"],
+        READ,
+        "control plane certificates",
+    ),
     need(
         RbacScope::Controller,
         "discovery.k8s.io",
@@ -253,12 +333,48 @@ pub const RBAC_REQUIREMENTS: &[RbacRequirement] = &[
         READ,
         "find other agent replicas, for `explain`",
     ),
-    need(RbacScope::Controller, ENVOY_GATEWAY, &["backends", "envoyproxies"], READ, "GatewayClass parameters"),
-    need(RbacScope::Controller, ENVOY_GATEWAY, &["backends/status", "envoyproxies/status"], WRITE_STATUS, "statuses"),
-    need(RbacScope::Controller, GATEWAY_API, &["backendtlspolicies"], READ, "backend TLS for GatewayClass parameters"),
-    need(RbacScope::Controller, GATEWAY_API, &["backendtlspolicies/status"], WRITE_STATUS, "statuses"),
-    need(RbacScope::Leader, "coordination.k8s.io", &["leases"], &["get", "create", "update"], "leader election"),
-    need(RbacScope::Certificates, "", &["secrets"], &["get", "create", "update"], "certificates and keys"),
+    need(
+        RbacScope::Controller,
+        ENVOY_GATEWAY,
+        &["backends", "envoyproxies"],
+        READ,
+        "GatewayClass parameters",
+    ),
+    need(
+        RbacScope::Controller,
+        ENVOY_GATEWAY,
+        &["backends/status", "envoyproxies/status"],
+        WRITE_STATUS,
+        "statuses",
+    ),
+    need(
+        RbacScope::Controller,
+        GATEWAY_API,
+        &["backendtlspolicies"],
+        READ,
+        "backend TLS for GatewayClass parameters",
+    ),
+    need(
+        RbacScope::Controller,
+        GATEWAY_API,
+        &["backendtlspolicies/status"],
+        WRITE_STATUS,
+        "statuses",
+    ),
+    need(
+        RbacScope::Leader,
+        "coordination.k8s.io",
+        &["leases"],
+        &["get", "create", "update"],
+        "leader election",
+    ),
+    need(
+        RbacScope::Certificates,
+        "",
+        &["secrets"],
+        &["get", "create", "update"],
+        "certificates and keys",
+    ),
     need(
         RbacScope::Certificates,
         "",

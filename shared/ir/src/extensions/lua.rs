@@ -14,7 +14,12 @@ pub struct Lua {
     #[serde(rename = "Code", default, skip_serializing_if = "Option::is_none", alias = "code")]
     pub code: Option<String>,
     /// An object the script can read.
-    #[serde(rename = "FilterContext", default, skip_serializing_if = "Option::is_none", alias = "filterContext")]
+    #[serde(
+        rename = "FilterContext",
+        default,
+        skip_serializing_if = "Option::is_none",
+        alias = "filterContext"
+    )]
     pub filter_context: Option<Value>,
     /// If set, routes carry the script and share the VM with this ID. Otherwise the listener carries it.
     #[serde(rename = "SharedVMID", default, skip_serializing_if = "Option::is_none")]

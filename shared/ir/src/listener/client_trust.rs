@@ -41,13 +41,23 @@ impl ClientTrust {
     /// # Errors
     /// The first of `trustedCIDRs` that is invalid.
     pub fn of(settings: Option<&ClientIpDetectionSettings>) -> Result<Self, &str> {
-        let Some(ClientIpDetectionSettings { x_forwarded_for, custom_header, direct_source_ip: _ }) = settings else {
+        let Some(ClientIpDetectionSettings {
+            x_forwarded_for,
+            custom_header,
+            direct_source_ip: _,
+        }) = settings
+        else {
             return Ok(Self::NoProxy);
         };
         if let Some(header) = custom_header {
-            return Ok(Self::Header { name: header.name.clone(), is_required: header.fail_closed == Some(true) });
+            return Ok(Self::Header {
+                name: header.name.clone(),
+                is_required: header.fail_closed == Some(true),
+            });
         }
-        let Some(forwarded) = x_forwarded_for else { return Ok(Self::NoProxy) };
+        let Some(forwarded) = x_forwarded_for else {
+            return Ok(Self::NoProxy);
+        };
         if forwarded.trusted_cidrs.is_empty() {
             return Ok(Self::of_hops(forwarded.num_trusted_hops.unwrap_or(0)));
         }

@@ -89,6 +89,8 @@ pub struct TlsInspectorConfig {
 impl TcpRoute {
     /// Whether the upstream is resolved from the connection's server name.
     pub fn is_dynamic_resolver(&self) -> bool {
-        self.destination.as_deref().is_some_and(RouteDestination::is_dynamic_resolver)
+        self.destination
+            .as_deref()
+            .is_some_and(RouteDestination::is_dynamic_resolver)
     }
 }

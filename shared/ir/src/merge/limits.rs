@@ -40,7 +40,9 @@ impl Allowance {
 
     fn charge_at_depth(&mut self, value: &Value, depth: usize) -> Result<(), String> {
         if depth > MAX_DEPTH {
-            return Err(format!("objects and lists would be nested more than {MAX_DEPTH} levels deep"));
+            return Err(format!(
+                "objects and lists would be nested more than {MAX_DEPTH} levels deep"
+            ));
         }
         self.charge_empty_values(1)?;
         match value {
@@ -55,7 +57,10 @@ impl Allowance {
     }
 
     fn charge_bytes(&mut self, bytes: usize) -> Result<(), String> {
-        self.0 = self.0.checked_sub(bytes).ok_or("the patches together exceed the size limit")?;
+        self.0 = self
+            .0
+            .checked_sub(bytes)
+            .ok_or("the patches together exceed the size limit")?;
         Ok(())
     }
 }
@@ -67,7 +72,9 @@ pub(super) fn check_path(path: &str) -> Result<(), String> {
     }
     let bare = without_strings(path);
     if bare.matches("..").count() > MAX_DESCENTS {
-        return Err(format!("has `..` more than {MAX_DESCENTS} times; name the fields in between"));
+        return Err(format!(
+            "has `..` more than {MAX_DESCENTS} times; name the fields in between"
+        ));
     }
     if bare.matches('$').count() > 1 {
         return Err("has `$` in a filter; compare with a value, or with a field below `@`".to_owned());

@@ -100,7 +100,9 @@ fn selected_pointers(document: &Value, operation: &JsonPatchOperation) -> Result
 fn to_standard_json_path(path: &str) -> Cow<'_, str> {
     static MATCHES: OnceLock<Option<Regex>> = OnceLock::new();
     let matches = MATCHES.get_or_init(|| Regex::new(r#"(@[^\s=~!<>&|()]*)\s*=~\s*("[^"]*"|'[^']*')"#).ok());
-    matches.as_ref().map_or(Cow::Borrowed(path), |matches| matches.replace_all(path, "search($1, $2)"))
+    matches.as_ref().map_or(Cow::Borrowed(path), |matches| {
+        matches.replace_all(path, "search($1, $2)")
+    })
 }
 
 /// Appends the relative pointer `below` to `pointer`.
@@ -108,24 +110,40 @@ fn joined(pointer: &str, below: &str) -> String {
     if pointer.is_empty() || below.is_empty() {
         return format!("{pointer}{below}");
     }
-    format!("{}/{}", pointer.trim_end_matches('/'), below.strip_prefix('/').unwrap_or(below))
+    format!(
+        "{}/{}",
+        pointer.trim_end_matches('/'),
+        below.strip_prefix('/').unwrap_or(below)
+    )
 }
 
 /// The operation at one location, in the form of RFC 6902.
 fn operation_at(operation: &JsonPatchOperation, pointer: &str) -> Value {
-    let JsonPatchOperation { op, path: _, json_path: _, from, value } = operation;
+    let JsonPatchOperation {
+        op,
+        path: _,
+        json_path: _,
+        from,
+        value,
+    } = operation;
     let mut fields = Map::new();
     fields.insert("op".to_owned(), Value::from(op.as_str()));
     fields.insert("path".to_owned(), Value::from(pointer));
-    fields.extend(from.as_ref().map(|from| ("from".to_owned(), Value::from(from.as_str()))));
+    fields.extend(
+        from.as_ref()
+            .map(|from| ("from".to_owned(), Value::from(from.as_str()))),
+    );
     fields.extend(value.as_ref().map(|value| ("value".to_owned(), value.clone())));
     Value::Object(fields)
 }
 
 /// Creates the missing parents of `pointer`: a list where the next segment is a number or `-`, otherwise an object.
 fn create_parents(document: &mut Value, pointer: &str, allowance: &mut Allowance) -> Result<(), String> {
-    let steps: Vec<String> =
-        pointer.split('/').skip(1).map(|step| step.replace("~1", "/").replace("~0", "~")).collect();
+    let steps: Vec<String> = pointer
+        .split('/')
+        .skip(1)
+        .map(|step| step.replace("~1", "/").replace("~0", "~"))
+        .collect();
     let mut place = document;
     for (step, next) in steps.iter().zip(steps.iter().skip(1)) {
         let Some(child) = child(place, step) else { break };
@@ -176,10 +194,15 @@ mod tests {
         let want = json!({ "clusters": [{ "name": "a", "x": 1 }, { "name": "b" }, { "name": "c", "x": 1 }] });
         assert_eq!(patched(document.clone(), operations), (want, vec![]));
         let operations = json!([{ "op": "remove", "jsonPath": "$.clusters[?(@.name =~ '[ab]')]" }]);
-        assert_eq!(patched(document.clone(), operations).0["clusters"], json!([{ "name": "c" }]));
+        assert_eq!(
+            patched(document.clone(), operations).0["clusters"],
+            json!([{ "name": "c" }])
+        );
         let (_, faults) = patched(document, json!([{ "op": "remove", "jsonPath": "..nope" }]));
         assert!(
-            faults.iter().all(|fault| fault.starts_with(r#"patches[0].jsonPath: "..nope" matches nothing"#))
+            faults
+                .iter()
+                .all(|fault| fault.starts_with(r#"patches[0].jsonPath: "..nope" matches nothing"#))
                 && faults.len() == 1
         );
     }
@@ -187,9 +210,18 @@ mod tests {
     #[test]
     fn add_operation_creates_missing_parents() {
         let operations = json!([{ "op": "add", "path": "/a/b~1c/0/d", "value": 1 }]);
-        assert_eq!(patched(json!({}), operations), (json!({ "a": { "b/c": [{ "d": 1 }] } }), vec![]));
-        let (document, faults) = patched(json!({ "a": 1 }), json!([{ "op": "add", "path": "/b/c/5", "value": 1 }]));
-        assert_eq!((document, faults.len()), (json!({ "a": 1, "b": { "c": [null, null, null, null, null, 1] } }), 0));
+        assert_eq!(
+            patched(json!({}), operations),
+            (json!({ "a": { "b/c": [{ "d": 1 }] } }), vec![])
+        );
+        let (document, faults) = patched(
+            json!({ "a": 1 }),
+            json!([{ "op": "add", "path": "/b/c/5", "value": 1 }]),
+        );
+        assert_eq!(
+            (document, faults.len()),
+            (json!({ "a": 1, "b": { "c": [null, null, null, null, null, 1] } }), 0)
+        );
         let (document, faults) = patched(json!({ "a": 1 }), json!([{ "op": "add", "path": "/a/c", "value": 1 }]));
         assert_eq!((document, faults.len()), (json!({ "a": 1 }), 1));
     }

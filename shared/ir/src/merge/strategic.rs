@@ -25,7 +25,10 @@ enum MergeRule {
 }
 
 static PLAIN: Shape = Shape(&[]);
-static METADATA: Shape = Shape(&[("finalizers", MergeRule::Set), ("ownerReferences", MergeRule::Items("uid", &PLAIN))]);
+static METADATA: Shape = Shape(&[
+    ("finalizers", MergeRule::Set),
+    ("ownerReferences", MergeRule::Items("uid", &PLAIN)),
+]);
 static CONTAINER: Shape = Shape(&[
     ("env", MergeRule::Items("name", &PLAIN)),
     ("ports", MergeRule::Items("containerPort", &PLAIN)),
@@ -43,22 +46,31 @@ static POD: Shape = Shape(&[
     ("topologySpreadConstraints", MergeRule::Items("topologyKey", &PLAIN)),
     ("volumes", MergeRule::Items("name", &PLAIN)),
 ]);
-static TEMPLATE: Shape = Shape(&[("metadata", MergeRule::Object(&METADATA)), ("spec", MergeRule::Object(&POD))]);
+static TEMPLATE: Shape = Shape(&[
+    ("metadata", MergeRule::Object(&METADATA)),
+    ("spec", MergeRule::Object(&POD)),
+]);
 static WORKLOAD_SPEC: Shape = Shape(&[("template", MergeRule::Object(&TEMPLATE))]);
 static SERVICE_SPEC: Shape = Shape(&[("ports", MergeRule::Items("port", &PLAIN))]);
 static BUDGET_SPEC: Shape = Shape(&[("selector", MergeRule::Replace)]);
 
 /// Deployments and DaemonSets.
-pub static WORKLOAD: Shape =
-    Shape(&[("metadata", MergeRule::Object(&METADATA)), ("spec", MergeRule::Object(&WORKLOAD_SPEC))]);
+pub static WORKLOAD: Shape = Shape(&[
+    ("metadata", MergeRule::Object(&METADATA)),
+    ("spec", MergeRule::Object(&WORKLOAD_SPEC)),
+]);
 /// Services.
-pub static SERVICE: Shape =
-    Shape(&[("metadata", MergeRule::Object(&METADATA)), ("spec", MergeRule::Object(&SERVICE_SPEC))]);
+pub static SERVICE: Shape = Shape(&[
+    ("metadata", MergeRule::Object(&METADATA)),
+    ("spec", MergeRule::Object(&SERVICE_SPEC)),
+]);
 /// HorizontalPodAutoscalers.
 pub static AUTOSCALER: Shape = Shape(&[("metadata", MergeRule::Object(&METADATA))]);
 /// PodDisruptionBudgets.
-pub static DISRUPTION_BUDGET: Shape =
-    Shape(&[("metadata", MergeRule::Object(&METADATA)), ("spec", MergeRule::Object(&BUDGET_SPEC))]);
+pub static DISRUPTION_BUDGET: Shape = Shape(&[
+    ("metadata", MergeRule::Object(&METADATA)),
+    ("spec", MergeRule::Object(&BUDGET_SPEC)),
+]);
 
 static PATCH: Shape = Shape(&[("value", MergeRule::Patch)]);
 /// The settings of one object of a fleet; each kind has some of these fields.
@@ -119,7 +131,9 @@ pub(super) fn merge(object: &mut Map<String, Value>, patch: &Map<String, Value>,
         Some(_) => return Err(format!("{DIRECTIVE} must be merge, replace or delete")),
     }
     if let Some(kept) = patch.get(RETAIN_KEYS) {
-        let kept = kept.as_array().ok_or_else(|| format!("{RETAIN_KEYS} must be a list of field names"))?;
+        let kept = kept
+            .as_array()
+            .ok_or_else(|| format!("{RETAIN_KEYS} must be a list of field names"))?;
         object.retain(|name, _| kept.iter().any(|kept| kept.as_str() == Some(name)));
     }
     for (name, value) in patch {
@@ -195,16 +209,22 @@ fn merge_items(
     let directive = |item: &Value| item.get(DIRECTIVE).and_then(Value::as_str).map(str::to_owned);
     // An item with only this directive applies to the whole list.
     if patch.iter().any(|item| directive(item).as_deref() == Some("replace")) {
-        let kept = patch.iter().filter(|item| directive(item).as_deref() != Some("replace"));
+        let kept = patch
+            .iter()
+            .filter(|item| directive(item).as_deref() != Some("replace"));
         *current = kept.map(without_directives).collect();
         return Ok(());
     }
     let before = current.clone();
     let same = |a: &Value, b: &Value| a.get(key).is_some() && a.get(key) == b.get(key);
     for item in patch {
-        let Value::Object(fields) = item else { return Err("its items must be objects".to_owned()) };
+        let Value::Object(fields) = item else {
+            return Err("its items must be objects".to_owned());
+        };
         if !fields.contains_key(key) {
-            return Err(format!("an item has no {key}, which is the merge key of this list; add it"));
+            return Err(format!(
+                "an item has no {key}, which is the merge key of this list; add it"
+            ));
         }
         if directive(item).as_deref() == Some("delete") {
             current.retain(|known| !same(known, item));
@@ -304,11 +324,23 @@ mod tests {
 
     #[test]
     fn directives_replace_delete_and_retain() {
-        let replaced = merged(json!({ "a": { "b": 1 } }), json!({ "a": { "$patch": "replace", "c": 2 } }), &PLAIN);
+        let replaced = merged(
+            json!({ "a": { "b": 1 } }),
+            json!({ "a": { "$patch": "replace", "c": 2 } }),
+            &PLAIN,
+        );
         assert_eq!(replaced, Ok(json!({ "a": { "c": 2 } })));
-        let deleted = merged(json!({ "a": { "b": 1 }, "d": 1 }), json!({ "a": null, "x": null }), &PLAIN);
+        let deleted = merged(
+            json!({ "a": { "b": 1 }, "d": 1 }),
+            json!({ "a": null, "x": null }),
+            &PLAIN,
+        );
         assert_eq!(deleted, Ok(json!({ "d": 1 })));
-        let retained = merged(json!({ "a": 1, "b": 2 }), json!({ "$retainKeys": ["b"], "b": 3 }), &PLAIN);
+        let retained = merged(
+            json!({ "a": 1, "b": 2 }),
+            json!({ "$retainKeys": ["b"], "b": 3 }),
+            &PLAIN,
+        );
         assert_eq!(retained, Ok(json!({ "b": 3 })));
         let list = merged(
             json!({ "ports": [{ "port": 1 }, { "port": 2 }] }),

@@ -14,6 +14,8 @@ pub struct UnstructuredRef {
 
 impl From<&Arc<RawObject>> for UnstructuredRef {
     fn from(object: &Arc<RawObject>) -> Self {
-        Self { object: Some(Arc::new(object.manifest())) }
+        Self {
+            object: Some(Arc::new(object.manifest())),
+        }
     }
 }

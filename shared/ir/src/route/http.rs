@@ -99,20 +99,39 @@ impl HttpRoute {
     /// The route's own request timeout, or else that of its traffic policy. Without either, it is the time that the
     /// route's own tries need, if [`Self::DEFAULT_TIMEOUT`] would cut them short.
     pub fn request_timeout(&self) -> Option<Duration> {
-        let of_policy = || self.traffic.as_ref()?.cluster.timeout.as_ref()?.http.as_ref()?.request_timeout;
-        let of_tries = || self.retry.as_ref()?.total_time().filter(|it| it.is_zero() || *it > Self::DEFAULT_TIMEOUT);
+        let of_policy = || {
+            self.traffic
+                .as_ref()?
+                .cluster
+                .timeout
+                .as_ref()?
+                .http
+                .as_ref()?
+                .request_timeout
+        };
+        let of_tries = || {
+            self.retry
+                .as_ref()?
+                .total_time()
+                .filter(|it| it.is_zero() || *it > Self::DEFAULT_TIMEOUT)
+        };
         self.timeout.or_else(of_policy).or_else(of_tries)
     }
 
     /// The route's own retry policy, or else that of its traffic policy.
     pub fn effective_retry(&self) -> Option<&Retry> {
-        self.retry.as_deref().or_else(|| self.traffic.as_ref()?.retry.as_deref())
+        self.retry
+            .as_deref()
+            .or_else(|| self.traffic.as_ref()?.retry.as_deref())
     }
 
     /// Whether each backend needs its own cluster: for zone-aware or zone-weighted load balancing, to return errors for
     /// the unusable backends' share of requests, or because the backends are too different.
     pub fn needs_cluster_per_setting(&self) -> bool {
-        let load_balancer = self.traffic.as_ref().and_then(|traffic| traffic.cluster.load_balancer.as_ref());
+        let load_balancer = self
+            .traffic
+            .as_ref()
+            .and_then(|traffic| traffic.cluster.load_balancer.as_ref());
         if load_balancer.is_some_and(|it| it.prefer_local.is_some() || !it.weighted_zones.is_empty()) {
             return true;
         }
@@ -138,17 +157,22 @@ impl HttpRoute {
 
     /// The ExternalAuth filters of the route, and then those of its backends.
     pub fn all_external_auth(&self) -> impl Iterator<Item = &ExternalAuth> {
-        self.external_auth.iter().chain(self.backend_filters().flat_map(|(_, filters)| &filters.external_auth))
+        self.external_auth
+            .iter()
+            .chain(self.backend_filters().flat_map(|(_, filters)| &filters.external_auth))
     }
 
     /// Whether a backend has an ExternalAuth filter of its own.
     pub fn has_backend_with_external_auth(&self) -> bool {
-        self.backend_filters().any(|(_, filters)| !filters.external_auth.is_empty())
+        self.backend_filters()
+            .any(|(_, filters)| !filters.external_auth.is_empty())
     }
 
     /// Whether the upstream is resolved from the request's host.
     pub fn is_dynamic_resolver(&self) -> bool {
-        self.destination.as_deref().is_some_and(RouteDestination::is_dynamic_resolver)
+        self.destination
+            .as_deref()
+            .is_some_and(RouteDestination::is_dynamic_resolver)
     }
 }
 
@@ -158,7 +182,11 @@ mod tests {
     use crate::destination::{DestinationEndpoint, DestinationSetting};
 
     fn route(settings: Vec<DestinationSetting>) -> HttpRoute {
-        let destination = RouteDestination { name: "d".into(), settings, ..RouteDestination::default() };
+        let destination = RouteDestination {
+            name: "d".into(),
+            settings,
+            ..RouteDestination::default()
+        };
         HttpRoute {
             name: "r".into(),
             hostname: "*".into(),
@@ -169,7 +197,11 @@ mod tests {
 
     fn backend() -> DestinationSetting {
         let endpoints = vec![DestinationEndpoint::at("10.0.0.1", 80)];
-        DestinationSetting { weight: Some(1), endpoints, ..DestinationSetting::default() }
+        DestinationSetting {
+            weight: Some(1),
+            endpoints,
+            ..DestinationSetting::default()
+        }
     }
 
     #[test]
@@ -180,16 +212,30 @@ mod tests {
     #[test]
     fn route_with_an_invalid_backend_needs_a_cluster_per_backend() {
         assert!(!route(vec![backend(), backend()]).needs_cluster_per_setting());
-        let broken = DestinationSetting { invalid: true, ..backend() };
+        let broken = DestinationSetting {
+            invalid: true,
+            ..backend()
+        };
         assert!(route(vec![backend(), broken]).needs_cluster_per_setting());
         assert!(!HttpRoute::default().needs_cluster_per_setting());
     }
 
     #[test]
     fn route_retry_takes_precedence_over_the_traffic_policy() {
-        let retry = |times| Box::new(Retry { num_retries: Some(times), ..Retry::default() });
-        let traffic = TrafficFeatures { retry: Some(retry(5)), ..TrafficFeatures::default() };
-        let mut route = HttpRoute { traffic: Some(Arc::new(traffic)), ..HttpRoute::default() };
+        let retry = |times| {
+            Box::new(Retry {
+                num_retries: Some(times),
+                ..Retry::default()
+            })
+        };
+        let traffic = TrafficFeatures {
+            retry: Some(retry(5)),
+            ..TrafficFeatures::default()
+        };
+        let mut route = HttpRoute {
+            traffic: Some(Arc::new(traffic)),
+            ..HttpRoute::default()
+        };
         assert_eq!(route.effective_retry().and_then(|retry| retry.num_retries), Some(5));
         route.retry = Some(retry(2));
         assert_eq!(route.effective_retry().and_then(|retry| retry.num_retries), Some(2));

@@ -53,9 +53,15 @@ impl Authorization {
     /// The rules reduced to client addresses: whatever they deny, the full rules deny too. `None` if they can't tell
     /// addresses apart.
     pub(super) fn by_address(&self) -> Option<Self> {
-        let mut reduced = Self { rules: Vec::new(), default_action: self.default_action };
+        let mut reduced = Self {
+            rules: Vec::new(),
+            default_action: self.default_action,
+        };
         for rule in &self.rules {
-            let principal = Principal { client_cidrs: rule.principal.client_cidrs.clone(), ..Principal::default() };
+            let principal = Principal {
+                client_cidrs: rule.principal.client_cidrs.clone(),
+                ..Principal::default()
+            };
             let bare = AuthorizationRule {
                 name: rule.name.clone(),
                 action: rule.action,
@@ -73,11 +79,17 @@ impl Authorization {
             }
             reduced.rules.push(bare);
         }
-        reduced.rules.iter().any(|rule| rule.action != reduced.default_action).then_some(reduced)
+        reduced
+            .rules
+            .iter()
+            .any(|rule| rule.action != reduced.default_action)
+            .then_some(reduced)
     }
 
     /// Whether any rule matches on the client's geolocation.
     pub fn uses_client_ip_geo_locations(&self) -> bool {
-        self.rules.iter().any(|rule| !rule.principal.client_ip_geo_locations.is_empty())
+        self.rules
+            .iter()
+            .any(|rule| !rule.principal.client_ip_geo_locations.is_empty())
     }
 }

@@ -145,12 +145,18 @@ mod tests {
         let secret = PrivateBytes::from("hunter2");
         assert_eq!(format!("{secret:?}"), "[redacted]");
         assert_eq!(serde_json::to_value(&secret).ok(), Some("aHVudGVyMg==".into()));
-        assert_eq!(serde_json::from_str::<PrivateBytes>("\"aHVudGVyMg==\"").ok(), Some(secret));
+        assert_eq!(
+            serde_json::from_str::<PrivateBytes>("\"aHVudGVyMg==\"").ok(),
+            Some(secret)
+        );
     }
 
     #[test]
     fn bytes_deserialize_from_a_number_list_or_null() {
-        assert_eq!(serde_json::from_str::<Bytes>("[104, 105]").ok(), Some(Bytes::from("hi")));
+        assert_eq!(
+            serde_json::from_str::<Bytes>("[104, 105]").ok(),
+            Some(Bytes::from("hi"))
+        );
         assert_eq!(serde_json::from_str::<Bytes>("null").ok(), Some(Bytes::default()));
     }
 

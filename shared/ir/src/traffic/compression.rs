@@ -31,9 +31,17 @@ pub struct Compression {
 impl Compression {
     /// The algorithm of `spec` with its settings, or with the default ones if Envoy would reject them.
     pub fn algorithm_of(spec: &Spec) -> Self {
-        let Spec { r#type, brotli, gzip, zstd, min_content_length: _ } = spec;
-        let is_valid =
-            spec.numeric_settings().iter().all(|(_, value, range)| value.is_none_or(|value| range.contains(&value)));
+        let Spec {
+            r#type,
+            brotli,
+            gzip,
+            zstd,
+            min_content_length: _,
+        } = spec;
+        let is_valid = spec
+            .numeric_settings()
+            .iter()
+            .all(|(_, value, range)| value.is_none_or(|value| range.contains(&value)));
         let is = |algorithm| is_valid && *r#type == algorithm;
         Self {
             r#type: *r#type,

@@ -68,13 +68,21 @@ pub struct ClusterTrafficFeatures {
 impl ClusterTrafficFeatures {
     /// The policy's setting that excludes HTTP/3 in `mode`, if any.
     pub fn http3_obstacle(&self, mode: BackendHttp3Mode, use_client_protocol: Option<bool>) -> Option<&'static str> {
-        let grpc_check = self.health_check.as_ref().and_then(|check| check.active.as_ref()?.grpc.as_ref());
+        let grpc_check = self
+            .health_check
+            .as_ref()
+            .and_then(|check| check.active.as_ref()?.grpc.as_ref());
         let obstacles = [
             (self.proxy_protocol.is_some(), "`proxyProtocol`"),
             (use_client_protocol == Some(true), "`useClientProtocol`"),
-            (mode == BackendHttp3Mode::Always && grpc_check.is_some(), "a gRPC health check in mode Always"),
+            (
+                mode == BackendHttp3Mode::Always && grpc_check.is_some(),
+                "a gRPC health check in mode Always",
+            ),
         ];
-        obstacles.into_iter().find_map(|(applies, what)| applies.then_some(what))
+        obstacles
+            .into_iter()
+            .find_map(|(applies, what)| applies.then_some(what))
     }
 }
 
@@ -112,6 +120,8 @@ impl TrafficFeatures {
 
     /// Whether CONNECT requests are upgraded.
     pub fn has_connect_upgrade(&self) -> bool {
-        self.http_upgrade.iter().any(|upgrade| upgrade.r#type.eq_ignore_ascii_case("CONNECT"))
+        self.http_upgrade
+            .iter()
+            .any(|upgrade| upgrade.r#type.eq_ignore_ascii_case("CONNECT"))
     }
 }

@@ -155,15 +155,25 @@ impl RateLimitRule {
 impl CidrMatch {
     /// Parses a CIDR range and clears its host bits; `None` if `text` is invalid.
     pub fn of(text: &str) -> Option<Self> {
-        let written = Self { cidr: text.to_owned(), ..Self::default() };
+        let written = Self {
+            cidr: text.to_owned(),
+            ..Self::default()
+        };
         let network = written.network()?;
         let mask_len = text.split_once('/')?.1.parse().ok()?;
-        Some(Self { cidr: format!("{network}/{mask_len}"), mask_len, is_ipv6: network.is_ipv6(), ..written })
+        Some(Self {
+            cidr: format!("{network}/{mask_len}"),
+            mask_len,
+            is_ipv6: network.is_ipv6(),
+            ..written
+        })
     }
 
     /// Whether every address of `other` is in this range.
     pub fn contains(&self, other: &Self) -> bool {
-        let widened = other.network().and_then(|network| Self::of(&format!("{network}/{}", self.mask_len)));
+        let widened = other
+            .network()
+            .and_then(|network| Self::of(&format!("{network}/{}", self.mask_len)));
         self.mask_len <= other.mask_len && widened.is_some_and(|widened| widened.cidr == self.cidr)
     }
 
@@ -192,7 +202,10 @@ mod tests {
     #[test]
     fn cidr_network_has_its_host_bits_cleared() {
         let network = |cidr: &str| {
-            let range = CidrMatch { cidr: cidr.into(), ..CidrMatch::default() };
+            let range = CidrMatch {
+                cidr: cidr.into(),
+                ..CidrMatch::default()
+            };
             range.network().map(|address| address.to_string())
         };
         assert_eq!(network("10.1.2.3/8").as_deref(), Some("10.0.0.0"));

@@ -29,7 +29,13 @@ impl Retry {
 
     /// Whether a backend's response with `status` triggers a retry.
     pub fn is_triggered_by_status(&self, status: u16) -> bool {
-        let Some(RetryOn { triggers, http_status_codes }) = &self.retry_on else { return status == 503 };
+        let Some(RetryOn {
+            triggers,
+            http_status_codes,
+        }) = &self.retry_on
+        else {
+            return status == 503;
+        };
         let has = |trigger| triggers.contains(&trigger);
         ((triggers.is_empty() || has(TriggerEnum::RetriableStatusCodes)) && http_status_codes.contains(&status))
             || (has(TriggerEnum::Error5xx) && (500..600).contains(&status))
@@ -45,15 +51,23 @@ impl Retry {
         if timeout == 0 {
             return Some(Duration::ZERO);
         }
-        let base = back_off.as_ref().and_then(|it| it.base_interval).unwrap_or(Self::DEFAULT_BACK_OFF).as_millis();
+        let base = back_off
+            .as_ref()
+            .and_then(|it| it.base_interval)
+            .unwrap_or(Self::DEFAULT_BACK_OFF)
+            .as_millis();
         // Envoy waits up to 2^n - 1 base intervals before retry n, and by default at most 10.
         let intervals = match retries {
             0 | 1 => retries,
             2 => 4,
             _ => 11 + 10 * (retries - 3),
         };
-        let millis = timeout.saturating_mul(retries + 1).saturating_add(base.saturating_mul(intervals));
-        Some(Duration::from_secs((millis.saturating_add(999) / 1000).min(i32::MAX.into())))
+        let millis = timeout
+            .saturating_mul(retries + 1)
+            .saturating_add(base.saturating_mul(intervals));
+        Some(Duration::from_secs(
+            (millis.saturating_add(999) / 1000).min(i32::MAX.into()),
+        ))
     }
 }
 

@@ -30,7 +30,10 @@ impl AddressRange {
             (IpAddr::V6(own), IpAddr::V6(other)) => (own.to_bits() ^ other.to_bits(), 128),
             _ => return false,
         };
-        difference.checked_shr(bits.saturating_sub(self.length.into())).unwrap_or(0) == 0
+        difference
+            .checked_shr(bits.saturating_sub(self.length.into()))
+            .unwrap_or(0)
+            == 0
     }
 }
 
@@ -44,7 +47,16 @@ mod tests {
             assert!(AddressRange::read(good).is_some(), "{good}");
         }
         // The pattern in the CRDs accepts the last two.
-        for bad in ["", "10.0.0.1", "10.0.0.0/33", "10.0.0/8", "::/129", "10.0.0.0/-1", "999.0.0.0/8", "10.0.0.0/99"] {
+        for bad in [
+            "",
+            "10.0.0.1",
+            "10.0.0.0/33",
+            "10.0.0/8",
+            "::/129",
+            "10.0.0.0/-1",
+            "999.0.0.0/8",
+            "10.0.0.0/99",
+        ] {
             assert!(AddressRange::read(bad).is_none(), "{bad}");
         }
     }

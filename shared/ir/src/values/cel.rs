@@ -59,9 +59,14 @@ pub fn parse(expression: &str) -> Result<IdedExpr, String> {
         return Err(format!("it is longer than {MAX_LENGTH} characters"));
     }
     check_nesting(expression)?;
-    let parser = PrattParser::new().enable_optional_syntax(true).enable_ident_escape_syntax(true);
+    let parser = PrattParser::new()
+        .enable_optional_syntax(true)
+        .enable_ident_escape_syntax(true);
     let tree = parser.parse(expression).map_err(|all| {
-        let first = all.errors.first().map(|it| format!("{} (line {}, column {})", it.msg, it.pos.0, it.pos.1));
+        let first = all
+            .errors
+            .first()
+            .map(|it| format!("{} (line {}, column {})", it.msg, it.pos.0, it.pos.1));
         first.unwrap_or_default()
     })?;
     walk(&tree, MAX_DEPTH)?;
@@ -113,8 +118,15 @@ fn walk(tree: &IdedExpr, levels: u16) -> Result<(), String> {
         Expr::Map(map) => map.entries.iter().flat_map(operands).collect(),
         Expr::Struct(message) => message.entries.iter().flat_map(operands).collect(),
         Expr::Call(call) if is_available(call) => call.target.as_deref().into_iter().chain(&call.args).collect(),
-        Expr::Call(CallExpr { func_name, target: _, args }) => {
-            return Err(format!("Envoy has no function {func_name} that takes {} arguments", args.len()));
+        Expr::Call(CallExpr {
+            func_name,
+            target: _,
+            args,
+        }) => {
+            return Err(format!(
+                "Envoy has no function {func_name} that takes {} arguments",
+                args.len()
+            ));
         }
         Expr::Comprehension(_) | Expr::Unspecified => {
             return Err("Envoy doesn't support comprehensions such as exists and map".to_owned());
@@ -132,16 +144,22 @@ fn operands(entry: &IdedEntryExpr) -> Vec<&IdedExpr> {
 
 /// Whether `call` is an operator, or one of [`FUNCTIONS`].
 fn is_available(call: &CallExpr) -> bool {
-    let CallExpr { func_name, target, args } = call;
+    let CallExpr {
+        func_name,
+        target,
+        args,
+    } = call;
     let is_operator = func_name.contains(|character: char| !character.is_ascii_alphanumeric() && character != '_')
         && !func_name.trim_start_matches('.').starts_with(char::is_alphabetic);
     let name = func_name.trim_start_matches('.');
     is_operator
-        || FUNCTIONS.iter().any(|(known, global, method)| match target.as_deref().map(|target| &target.expr) {
-            None => *known == name && global.contains(&args.len()),
-            Some(Expr::Ident(namespace)) if *known == format!("{namespace}.{name}") => global.contains(&args.len()),
-            Some(_) => *known == name && method.contains(&args.len()),
-        })
+        || FUNCTIONS.iter().any(
+            |(known, global, method)| match target.as_deref().map(|target| &target.expr) {
+                None => *known == name && global.contains(&args.len()),
+                Some(Expr::Ident(namespace)) if *known == format!("{namespace}.{name}") => global.contains(&args.len()),
+                Some(_) => *known == name && method.contains(&args.len()),
+            },
+        )
 }
 
 #[cfg(test)]
@@ -167,7 +185,11 @@ mod tests {
 
     #[test]
     fn invalid_cel_is_rejected_and_syntax_error_has_its_position() {
-        assert!(check("a\n b").unwrap_err().ends_with("(line 2, column 2)"), "{:?}", check("a\n b"));
+        assert!(
+            check("a\n b").unwrap_err().ends_with("(line 2, column 2)"),
+            "{:?}",
+            check("a\n b")
+        );
         for expression in [
             ")++++",
             "a ==",
@@ -199,11 +221,20 @@ mod tests {
     /// The numbers are the largest that Envoy 1.39 takes.
     #[test]
     fn cel_nested_deeper_than_envoys_limit_is_rejected() {
-        for (before, suffix, most) in
-            [("1+", "", 31), ("", ".a", 31), ("", "[0]", 31), ("a?b:", "", 31), ("[", "]", 31), ("(", ")", 32)]
-        {
+        for (before, suffix, most) in [
+            ("1+", "", 31),
+            ("", ".a", 31),
+            ("", "[0]", 31),
+            ("a?b:", "", 31),
+            ("[", "]", 31),
+            ("(", ")", 32),
+        ] {
             let passes = |times| check(&format!("{}a{}", before.repeat(times), suffix.repeat(times))).is_ok();
-            assert_eq!([most, most + 1, 2_000].map(passes), [true, false, false], "{before}a{suffix}");
+            assert_eq!(
+                [most, most + 1, 2_000].map(passes),
+                [true, false, false],
+                "{before}a{suffix}"
+            );
         }
         assert_eq!(check(&format!("{}index", "a.b == 1 && c || ".repeat(200))), Ok(()));
         assert_eq!(check(&format!("{}a", "a||".repeat(30_000))), Ok(()));

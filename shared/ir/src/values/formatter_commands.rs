@@ -39,8 +39,12 @@ const WITHOUT_PARAMETERS: &str = "\
     UPSTREAM_TLS_CIPHER UPSTREAM_TLS_GROUP UPSTREAM_TLS_SESSION_ID UPSTREAM_TLS_VERSION \
     UPSTREAM_TRANSPORT_FAILURE_REASON UPSTREAM_WIRE_BYTES_RECEIVED UPSTREAM_WIRE_BYTES_SENT VIRTUAL_CLUSTER_NAME";
 /// The commands that Envoy 1.40 added. A format is checked without knowing its fleet, so they are refused.
-const SINCE_ENVOY_1_40: [&str; 4] =
-    ["DOWNSTREAM_CX_RTT", "LISTENER_NAME", "ROUTE_RESOLUTION_COUNT", "ROUTE_RESOLUTION_TIME_US"];
+const SINCE_ENVOY_1_40: [&str; 4] = [
+    "DOWNSTREAM_CX_RTT",
+    "LISTENER_NAME",
+    "ROUTE_RESOLUTION_COUNT",
+    "ROUTE_RESOLUTION_TIME_US",
+];
 /// A command from an extension, which is added to the logs that use it.
 const WITHOUT_QUERY: &str = "REQ_WITHOUT_QUERY";
 
@@ -60,14 +64,31 @@ impl<'t> Command<'t> {
         let (name, after) = text.split_at_checked(end).filter(|(name, _)| !name.is_empty())?;
         let Some(inside) = after.strip_prefix('(') else {
             let (has_length, rest) = end_of_command(after)?;
-            return Some((Self { name, parameters: "", has_length }, rest));
+            return Some((
+                Self {
+                    name,
+                    parameters: "",
+                    has_length,
+                },
+                rest,
+            ));
         };
         // Parameters end at the first `)` after which the command can end, and contain no line break.
-        inside.match_indices([')', '\n']).take_while(|(_, found)| *found == ")").find_map(|(at, _)| {
-            let (parameters, after) = inside.split_at_checked(at)?;
-            let (has_length, rest) = end_of_command(after.strip_prefix(')')?)?;
-            Some((Self { name, parameters, has_length }, rest))
-        })
+        inside
+            .match_indices([')', '\n'])
+            .take_while(|(_, found)| *found == ")")
+            .find_map(|(at, _)| {
+                let (parameters, after) = inside.split_at_checked(at)?;
+                let (has_length, rest) = end_of_command(after.strip_prefix(')')?)?;
+                Some((
+                    Self {
+                        name,
+                        parameters,
+                        has_length,
+                    },
+                    rest,
+                ))
+            })
     }
 
     /// Its colon-separated parameters.
@@ -84,7 +105,11 @@ impl<'t> Command<'t> {
     }
 
     fn takes_no_length(&self) -> Result<(), String> {
-        if self.has_length { Err(format!("{} does not accept a length", self.name)) } else { Ok(()) }
+        if self.has_length {
+            Err(format!("{} does not accept a length", self.name))
+        } else {
+            Ok(())
+        }
     }
 
     /// Whether the part at `index` is left out or one of `known`.
@@ -96,7 +121,11 @@ impl<'t> Command<'t> {
     }
 
     fn invalid_parameter(&self, part: &str, known: &[&str]) -> String {
-        format!("{part:?} is not a valid parameter of {}; use {}", self.name, known.join(", "))
+        format!(
+            "{part:?} is not a valid parameter of {}; use {}",
+            self.name,
+            known.join(", ")
+        )
     }
 }
 
@@ -191,14 +220,20 @@ pub(super) fn check_in_any_format(command: &Command<'_>) -> Result<(), String> {
         name if SINCE_ENVOY_1_40.contains(&name) => {
             Err(format!("{name} is not supported, because Envoy 1.39 lacks it"))
         }
-        name => Err(format!("Envoy has no command operator {name}; write %% for a percent sign")),
+        name => Err(format!(
+            "Envoy has no command operator {name}; write %% for a percent sign"
+        )),
     }
 }
 
 /// Checks that the parameters are empty or one of `known`.
 fn check_parameters_one_of(command: &Command<'_>, known: &[&str]) -> Result<(), String> {
     let written = command.parameters;
-    if written.is_empty() || known.contains(&written) { Ok(()) } else { Err(command.invalid_parameter(written, known)) }
+    if written.is_empty() || known.contains(&written) {
+        Ok(())
+    } else {
+        Err(command.invalid_parameter(written, known))
+    }
 }
 
 /// Checks a header name and an optional fallback header.
@@ -255,14 +290,29 @@ fn check_common_duration(command: &Command<'_>) -> Result<(), String> {
     match parts.as_slice() {
         [_, _] | [_, _, "ms" | "us" | "ns"] => Ok(()),
         [_, _, other] => Err(command.invalid_parameter(other, &["ms", "us", "ns"])),
-        _ => Err(format!("{} requires two time points, such as DS_RX_BEG:DS_RX_END", command.name)),
+        _ => Err(format!(
+            "{} requires two time points, such as DS_RX_BEG:DS_RX_END",
+            command.name
+        )),
     }
 }
 
 fn check_metadata(command: &Command<'_>) -> Result<(), String> {
-    let known = ["DYNAMIC", "CLUSTER", "ROUTE", "UPSTREAM_HOST", "LISTENER", "VIRTUAL_HOST", "LISTENER_FILTER_CHAIN"];
+    let known = [
+        "DYNAMIC",
+        "CLUSTER",
+        "ROUTE",
+        "UPSTREAM_HOST",
+        "LISTENER",
+        "VIRTUAL_HOST",
+        "LISTENER_FILTER_CHAIN",
+    ];
     let kind = command.parts().next().unwrap_or_default();
-    if known.contains(&kind) { Ok(()) } else { Err(command.invalid_parameter(kind, &known)) }
+    if known.contains(&kind) {
+        Ok(())
+    } else {
+        Err(command.invalid_parameter(kind, &known))
+    }
 }
 
 /// Checks `COALESCE`, whose JSON lists commands of which the first with a value is used.
@@ -272,16 +322,29 @@ fn check_coalesce(command: &Command<'_>) -> Result<(), String> {
         format!("{} requires JSON such as {example}", command.name)
     };
     let json: Value = serde_json::from_str(command.parameters).map_err(|_| malformed())?;
-    let operators =
-        json.get("operators").and_then(Value::as_array).filter(|it| !it.is_empty()).ok_or_else(malformed)?;
+    let operators = json
+        .get("operators")
+        .and_then(Value::as_array)
+        .filter(|it| !it.is_empty())
+        .ok_or_else(malformed)?;
     for operator in operators {
-        let name = operator.as_str().or_else(|| operator.get("command")?.as_str()).ok_or_else(malformed)?;
-        let parameters = operator.get("param").map_or(Some(""), Value::as_str).ok_or_else(malformed)?;
+        let name = operator
+            .as_str()
+            .or_else(|| operator.get("command")?.as_str())
+            .ok_or_else(malformed)?;
+        let parameters = operator
+            .get("param")
+            .map_or(Some(""), Value::as_str)
+            .ok_or_else(malformed)?;
         let length = operator.get("max_length");
         if length.is_some_and(|length| length.as_u64().is_none_or(|length| length == 0)) {
             return Err(malformed());
         }
-        check_in_any_format(&Command { name, parameters, has_length: length.is_some() })?;
+        check_in_any_format(&Command {
+            name,
+            parameters,
+            has_length: length.is_some(),
+        })?;
     }
     Ok(())
 }

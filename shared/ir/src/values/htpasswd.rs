@@ -14,25 +14,45 @@ const SHA1_LENGTH: usize = 20;
 /// Which line is invalid and why. The message never quotes the line.
 pub fn read(written: &[u8]) -> Result<String, String> {
     let written = String::from_utf8_lossy(written);
-    let lines: Vec<&str> = written.trim_start_matches('\u{feff}').split('\n').map(str::trim).collect();
+    let lines: Vec<&str> = written
+        .trim_start_matches('\u{feff}')
+        .split('\n')
+        .map(str::trim)
+        .collect();
     let mut users = BTreeMap::new();
-    for (number, line) in (1..).zip(&lines).filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
+    for (number, line) in (1..)
+        .zip(&lines)
+        .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+    {
         let user = user(line).map_err(|error| format!("line {number}: {error}"))?;
         if let Some(first) = users.insert(user, number) {
-            return Err(format!("line {number} is for the same user as line {first}; remove one of them"));
+            return Err(format!(
+                "line {number} is for the same user as line {first}; remove one of them"
+            ));
         }
     }
-    if users.is_empty() { Err("there is no user; add one with `htpasswd -s`".to_owned()) } else { Ok(lines.join("\n")) }
+    if users.is_empty() {
+        Err("there is no user; add one with `htpasswd -s`".to_owned())
+    } else {
+        Ok(lines.join("\n"))
+    }
 }
 
 /// Checks that a line has a user and a SHA-1 password hash, and returns the user.
 fn user(line: &str) -> Result<&str, &'static str> {
     let both = line.split_once(':').filter(|(user, _)| !user.is_empty());
     let (user, password) = both.ok_or("expected user:password")?;
-    let hash =
-        password.strip_prefix("{SHA}").ok_or("only {SHA} passwords are supported; create them with `htpasswd -s`")?;
-    let decoded = STANDARD.decode(hash).map_err(|_| "the password after {SHA} isn't base64")?;
-    if decoded.len() == SHA1_LENGTH { Ok(user) } else { Err("the password after {SHA} isn't a SHA-1 hash") }
+    let hash = password
+        .strip_prefix("{SHA}")
+        .ok_or("only {SHA} passwords are supported; create them with `htpasswd -s`")?;
+    let decoded = STANDARD
+        .decode(hash)
+        .map_err(|_| "the password after {SHA} isn't base64")?;
+    if decoded.len() == SHA1_LENGTH {
+        Ok(user)
+    } else {
+        Err("the password after {SHA} isn't a SHA-1 hash")
+    }
 }
 
 #[cfg(test)]
@@ -47,12 +67,24 @@ mod tests {
 
     #[test]
     fn htpasswd_byte_order_mark_and_whitespace_are_removed() {
-        assert_eq!(read_with_hashes("\u{feff}a:H \r\n \n # ops\nb:H\r").unwrap(), "a:H\n\n# ops\nb:H");
+        assert_eq!(
+            read_with_hashes("\u{feff}a:H \r\n \n # ops\nb:H\r").unwrap(),
+            "a:H\n\n# ops\nb:H"
+        );
     }
 
     #[test]
     fn htpasswd_with_invalid_hash_or_duplicate_or_no_user_is_rejected() {
-        for bad in ["", " ", "a", "a:plain", "a:{SHA}***", "a:{SHA}YQ==", "a:$apr1$x$y", ":H"] {
+        for bad in [
+            "",
+            " ",
+            "a",
+            "a:plain",
+            "a:{SHA}***",
+            "a:{SHA}YQ==",
+            "a:$apr1$x$y",
+            ":H",
+        ] {
             assert!(read_with_hashes(bad).is_err(), "{bad}");
         }
         assert_eq!(

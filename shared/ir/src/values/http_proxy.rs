@@ -14,25 +14,47 @@ pub struct HttpProxies {
 /// A proxy's URL may contain a password.
 impl std::fmt::Debug for HttpProxies {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("HttpProxies").field("no_proxy", &self.no_proxy).finish_non_exhaustive()
+        f.debug_struct("HttpProxies")
+            .field("no_proxy", &self.no_proxy)
+            .finish_non_exhaustive()
     }
 }
 
 impl HttpProxies {
     /// No proxy at all.
-    pub const NONE: Self = Self { https: None, http: None, no_proxy: String::new() };
+    pub const NONE: Self = Self {
+        https: None,
+        http: None,
+        no_proxy: String::new(),
+    };
 
     /// Reads the settings from environment variables. An upper-case name wins over its lower-case form.
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
         let set = |name: &str| variable(name).filter(|value| !value.is_empty());
         let either = |name: &str| set(name).or_else(|| set(&name.to_lowercase()));
-        let url = |name| either(name).map(|url| if url.contains("://") { url } else { format!("http://{url}") });
-        Self { https: url("HTTPS_PROXY"), http: url("HTTP_PROXY"), no_proxy: either("NO_PROXY").unwrap_or_default() }
+        let url = |name| {
+            either(name).map(|url| {
+                if url.contains("://") {
+                    url
+                } else {
+                    format!("http://{url}")
+                }
+            })
+        };
+        Self {
+            https: url("HTTPS_PROXY"),
+            http: url("HTTP_PROXY"),
+            no_proxy: either("NO_PROXY").unwrap_or_default(),
+        }
     }
 
     /// The URL of the proxy for a request, given the parts of its URL; `None` for a direct connection.
     pub fn select(&self, scheme: &str, host: &str, port: Option<u16>) -> Option<&str> {
-        let (proxy, default_port) = if scheme == "https" { (&self.https, 443) } else { (&self.http, 80) };
+        let (proxy, default_port) = if scheme == "https" {
+            (&self.https, 443)
+        } else {
+            (&self.http, 80)
+        };
         let host = host.trim_matches(['[', ']']).to_lowercase();
         let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
         let mut entries = self.no_proxy.split(',').map(|entry| entry.trim().to_lowercase());
@@ -50,7 +72,10 @@ fn covers(entry: &str, host: &str, port: u16) -> bool {
             _ => false,
         };
     }
-    let name = match entry.rsplit_once(':').filter(|_| entry.parse::<IpAddr>().is_err() && !entry.ends_with(']')) {
+    let name = match entry
+        .rsplit_once(':')
+        .filter(|_| entry.parse::<IpAddr>().is_err() && !entry.ends_with(']'))
+    {
         Some((name, only)) if only.parse() == Ok(port) => name,
         Some(_) => return false,
         None => entry,

@@ -20,7 +20,11 @@ const BASE64_URL: GeneralPurpose = GeneralPurpose::new(
 /// # Errors
 /// The first key's fault, if no key is usable.
 pub fn check(set: &Value) -> Result<(), String> {
-    let keys = set.get("keys").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
+    let keys = set
+        .get("keys")
+        .and_then(Value::as_array)
+        .map(Vec::as_slice)
+        .unwrap_or_default();
     let mut first = None;
     for key in keys {
         match check_key(key) {
@@ -84,19 +88,26 @@ fn check_key(key: &Value) -> Result<(), String> {
             if text(key, "crv")? != "Ed25519" {
                 return Err("crv of a key with kty OKP must be Ed25519".to_owned());
             }
-            (decoded_field(key, "x")?.len() == 32).then_some(()).ok_or_else(|| "x isn't 32 bytes long".to_owned())
+            (decoded_field(key, "x")?.len() == 32)
+                .then_some(())
+                .ok_or_else(|| "x isn't 32 bytes long".to_owned())
         }
         _ => Err(format!("kty {kind} must be RSA, EC, OKP or oct")),
     }
 }
 
 fn text<'k>(key: &'k Value, field: &str) -> Result<&'k str, String> {
-    key.get(field).and_then(Value::as_str).ok_or_else(|| format!("it has no {field}"))
+    key.get(field)
+        .and_then(Value::as_str)
+        .ok_or_else(|| format!("it has no {field}"))
 }
 
 /// The base64url-decoded bytes of `field`.
 fn decoded_field(key: &Value, field: &str) -> Result<Vec<u8>, String> {
-    let bytes = BASE64_URL.decode(text(key, field)?).ok().filter(|bytes| !bytes.is_empty());
+    let bytes = BASE64_URL
+        .decode(text(key, field)?)
+        .ok()
+        .filter(|bytes| !bytes.is_empty());
     bytes.ok_or_else(|| format!("{field} must be base64url"))
 }
 
@@ -104,7 +115,9 @@ fn decoded_field(key: &Value, field: &str) -> Result<Vec<u8>, String> {
 fn check_rsa(modulus: &[u8], exponent: &[u8]) -> Option<()> {
     const BYTES: RangeInclusive<usize> = 64..=2048;
     let zeros = modulus.iter().take_while(|digit| **digit == 0).count();
-    let value = exponent.iter().try_fold(0_u64, |value, digit| Some(value.checked_mul(256)? + u64::from(*digit)))?;
+    let value = exponent
+        .iter()
+        .try_fold(0_u64, |value, digit| Some(value.checked_mul(256)? + u64::from(*digit)))?;
     let is_odd = |last: Option<&u8>| last.is_some_and(|last| last % 2 == 1);
     let fits = BYTES.contains(&(modulus.len() - zeros)) && is_odd(modulus.last());
     (fits && is_odd(exponent.last()) && (3..1 << 33).contains(&value)).then_some(())
@@ -116,7 +129,9 @@ fn is_on_curve(algorithm: Option<&'static Algorithm>, length: usize, coordinates
         return false;
     }
     let Some(algorithm) = algorithm else { return true };
-    let padded = coordinates.iter().flat_map(|it| std::iter::repeat_n(0, length - it.len()).chain(it.iter().copied()));
+    let padded = coordinates
+        .iter()
+        .flat_map(|it| std::iter::repeat_n(0, length - it.len()).chain(it.iter().copied()));
     let point: Vec<u8> = std::iter::once(4).chain(padded).collect();
     // Key agreement only succeeds with a point on the curve, whatever our private key is.
     let private_key = EphemeralPrivateKey::generate(algorithm, &SystemRandom::new());
@@ -150,7 +165,13 @@ mod tests {
         let rsa = json!({"kty": "RSA", "n": BASE64_URL.encode([0xc1; 64]), "e": "AQAB", "alg": "RS256"});
         let secret = json!({"kty": "oct", "k": "YWJj", "alg": "HS256"});
         let edwards = json!({"kty": "OKP", "crv": "Ed25519", "x": BASE64_URL.encode([7; 32])});
-        for good in [ec_key(), with(ec_key(), "alg", json!("ES256")), rsa.clone(), secret, edwards] {
+        for good in [
+            ec_key(),
+            with(ec_key(), "alg", json!("ES256")),
+            rsa.clone(),
+            secret,
+            edwards,
+        ] {
             assert_eq!(check(&json!({"keys": [{"kty": "RSA"}, good]})), Ok(()));
         }
         for (bad, expected) in [
@@ -160,7 +181,10 @@ mod tests {
             (with(rsa.clone(), "n", json!("AQAB")), "n and e"),
             (with(rsa.clone(), "n", json!("a+/b")), "n must be base64url"),
             (with(rsa, "e", json!("Ag")), "n and e"),
-            (with(ec_key(), "x", json!("NKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4")), "not a point"),
+            (
+                with(ec_key(), "x", json!("NKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4")),
+                "not a point",
+            ),
             (with(ec_key(), "crv", json!("secp256k1")), "secp256k1"),
             (with(ec_key(), "alg", json!("ES384")), "ES256"),
             (json!({"kty": "oct", "k": ""}), "k must be base64url"),

@@ -77,7 +77,9 @@ pub fn is_metadata_host(host: &str) -> bool {
 
 /// All loopback and metadata ranges with their prefix lengths, IPv4-mapped forms included.
 pub fn ranges() -> impl Iterator<Item = (IpAddr, u32)> {
-    let metadata = METADATA.into_iter().map(|address| (address, if address.is_ipv4() { 32 } else { 128 }));
+    let metadata = METADATA
+        .into_iter()
+        .map(|address| (address, if address.is_ipv4() { 32 } else { 128 }));
     LOOPBACK.into_iter().chain(metadata).flat_map(|(address, bits)| {
         let mapped = match address {
             IpAddr::V4(address) => Some((address.to_ipv6_mapped().into(), bits + 96)),
@@ -93,9 +95,16 @@ mod tests {
 
     #[test]
     fn loopback_hosts_are_recognized_in_every_notation() {
-        for host in
-            ["127.0.0.1", "127.8.9.1", "0.0.0.0", "[::]", "::1", "::ffff:127.0.0.1", "LocalHost.", "a.localhost"]
-        {
+        for host in [
+            "127.0.0.1",
+            "127.8.9.1",
+            "0.0.0.0",
+            "[::]",
+            "::1",
+            "::ffff:127.0.0.1",
+            "LocalHost.",
+            "a.localhost",
+        ] {
             assert!(is_loopback_host(host), "{host}");
         }
         for host in ["10.0.0.1", "::2", "localhost.example.com", "169.254.169.254"] {
@@ -105,7 +114,11 @@ mod tests {
 
     #[test]
     fn metadata_addresses_are_recognized_also_when_ipv4_mapped() {
-        assert!(["169.254.169.254", "[::ffff:169.254.170.2]", "fd00:ec2::254"].into_iter().all(is_metadata_host));
+        assert!(
+            ["169.254.169.254", "[::ffff:169.254.170.2]", "fd00:ec2::254"]
+                .into_iter()
+                .all(is_metadata_host)
+        );
         assert!(!is_metadata_host("169.254.20.10"), "a node-local DNS cache");
     }
 }

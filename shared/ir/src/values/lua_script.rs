@@ -68,7 +68,10 @@ pub fn with_entry_points_corrected(code: &str) -> Option<String> {
     let plain = |name: &str| name.replace('_', "").to_lowercase().trim_end_matches('s').to_owned();
     let mut corrected = code.to_owned();
     for word in code.split(|c: char| !c.is_ascii_alphanumeric() && c != '_') {
-        if let Some(name) = ENTRY_POINTS.into_iter().find(|name| *name != word && plain(name) == plain(word)) {
+        if let Some(name) = ENTRY_POINTS
+            .into_iter()
+            .find(|name| *name != word && plain(name) == plain(word))
+        {
             corrected = corrected.replace(word, name);
         }
     }
@@ -76,7 +79,10 @@ pub fn with_entry_points_corrected(code: &str) -> Option<String> {
 }
 
 fn script(lua: &Lua, code: &str) -> mlua::Result<Function> {
-    lua.load(code).set_name("=script").set_mode(ChunkMode::Text).into_function()
+    lua.load(code)
+        .set_name("=script")
+        .set_mode(ChunkMode::Text)
+        .into_function()
 }
 
 /// Runs a script and one of its functions.
@@ -106,27 +112,41 @@ fn set_up_mock_environment(lua: &Lua, allowed: Option<&StrictValidation>) -> mlu
             Ok(())
         }
     })?;
-    let allows = allowed.cloned().map(|StrictValidation { allowed_paths, allowed_env_vars }| {
-        let accesses = Cell::new(0_u32);
-        lua.create_function(move |_, (list, name): (LuaString, LuaString)| {
-            accesses.set(accesses.get().saturating_add(1));
-            if accesses.get() > MAX_ACCESSES {
-                return Err(too_long());
-            }
-            let name = name.to_str()?;
-            Ok(if list == "allowedPaths" {
-                is_allowed_path(&name, &allowed_paths)
-            } else {
-                allowed_env_vars.iter().any(|allowed| **allowed == *name)
+    let allows = allowed.cloned().map(
+        |StrictValidation {
+             allowed_paths,
+             allowed_env_vars,
+         }| {
+            let accesses = Cell::new(0_u32);
+            lua.create_function(move |_, (list, name): (LuaString, LuaString)| {
+                accesses.set(accesses.get().saturating_add(1));
+                if accesses.get() > MAX_ACCESSES {
+                    return Err(too_long());
+                }
+                let name = name.to_str()?;
+                Ok(if list == "allowedPaths" {
+                    is_allowed_path(&name, &allowed_paths)
+                } else {
+                    allowed_env_vars.iter().any(|allowed| **allowed == *name)
+                })
             })
-        })
-    });
+        },
+    );
     let handle =
-        lua.load(MOCK_ENVIRONMENT).set_name("=envoy").call((still_running, can_search, allows.transpose()?))?;
-    lua.set_global_hook(HookTriggers::new().every_nth_instruction(INSTRUCTIONS_PER_CHECK), move |_, _| {
-        counted.set(counted.get().saturating_sub(INSTRUCTIONS_PER_CHECK));
-        if counted.get() == 0 { Err(too_long()) } else { Ok(VmState::Continue) }
-    })?;
+        lua.load(MOCK_ENVIRONMENT)
+            .set_name("=envoy")
+            .call((still_running, can_search, allows.transpose()?))?;
+    lua.set_global_hook(
+        HookTriggers::new().every_nth_instruction(INSTRUCTIONS_PER_CHECK),
+        move |_, _| {
+            counted.set(counted.get().saturating_sub(INSTRUCTIONS_PER_CHECK));
+            if counted.get() == 0 {
+                Err(too_long())
+            } else {
+                Ok(VmState::Continue)
+            }
+        },
+    )?;
     Ok(handle)
 }
 
@@ -154,11 +174,16 @@ fn is_allowed_path(path: &str, allowed: &[String]) -> bool {
 /// leave.
 fn steps_of(length: usize, pattern: &[u8]) -> f64 {
     let length = f64::from(u32::try_from(length).unwrap_or(u32::MAX)) + 1.0;
-    let repetitions = pattern.iter().filter(|byte| matches!(byte, b'*' | b'+' | b'-' | b'?')).count();
+    let repetitions = pattern
+        .iter()
+        .filter(|byte| matches!(byte, b'*' | b'+' | b'-' | b'?'))
+        .count();
     let repetitions = u32::try_from(repetitions).unwrap_or(u32::MAX).min(64);
     // Each attempt compares up to the whole pattern. Short patterns count as one step.
     let each = f64::from(u32::try_from(pattern.len() / 64 + 1).unwrap_or(u32::MAX));
-    (1..=repetitions).map(f64::from).fold(length * each, |ways, nth| ways * (length + nth) / nth)
+    (1..=repetitions)
+        .map(f64::from)
+        .fold(length * each, |ways, nth| ways * (length + nth) / nth)
 }
 
 #[cfg(test)]
@@ -166,7 +191,10 @@ mod tests {
     use super::*;
 
     fn on_request(body: &str) -> Result<(), String> {
-        check(&format!("function envoy_on_request(handle)\n{body}\nend"), LuaCheck::Run(None))
+        check(
+            &format!("function envoy_on_request(handle)\n{body}\nend"),
+            LuaCheck::Run(None),
+        )
     }
 
     #[test]
@@ -187,7 +215,11 @@ mod tests {
     fn misspelled_entry_point_is_corrected() {
         let defining = |name: &str| format!("function {name}(handle) end");
         for name in ["envoy_on_requests", "envoy_onRequest", "Envoy_On_Request"] {
-            assert_eq!(with_entry_points_corrected(&defining(name)), Some(defining("envoy_on_request")), "{name}");
+            assert_eq!(
+                with_entry_points_corrected(&defining(name)),
+                Some(defining("envoy_on_request")),
+                "{name}"
+            );
         }
         assert_eq!(with_entry_points_corrected(&defining("envoy_on_request")), None);
         assert_eq!(with_entry_points_corrected(&defining("on_request")), None);
@@ -204,7 +236,10 @@ mod tests {
             ("os.execute('ls')", "execute"),
             ("while true do end", "too long"),
             ("while true do pcall(function() while true do end end) end", "too long"),
-            ("local function spin() while true do end end xpcall(spin, spin)", "too long"),
+            (
+                "local function spin() while true do end end xpcall(spin, spin)",
+                "too long",
+            ),
             ("while true do string.rep('', 2^31 - 1) end", "too long"),
             ("string.find(('a'):rep(4e6), ('a'):rep(2e6) .. 'b')", "too long"),
             ("getfenv(0).io.open('/etc/passwd')", "getfenv"),
@@ -212,7 +247,10 @@ mod tests {
             ("newproxy(true)", "newproxy"),
             ("module('a')", "module"),
             ("local t = 'x' while true do t = t .. t end", "memory"),
-            ("string.find(string.rep('a', 2000), string.rep('.-', 12) .. 'b')", "too long"),
+            (
+                "string.find(string.rep('a', 2000), string.rep('.-', 12) .. 'b')",
+                "too long",
+            ),
         ] {
             let error = on_request(body).unwrap_err();
             assert!(error.contains(expected), "{body}: {error}");
@@ -222,7 +260,13 @@ mod tests {
 
     #[test]
     fn syntax_check_rejects_syntax_errors_but_not_runtime_errors() {
-        assert_eq!(check("function envoy_on_request(handle) handle:unknown() end", LuaCheck::Syntax), Ok(()));
+        assert_eq!(
+            check(
+                "function envoy_on_request(handle) handle:unknown() end",
+                LuaCheck::Syntax
+            ),
+            Ok(())
+        );
         assert!(check("function envoy_on_request(handle", LuaCheck::Syntax).is_err());
     }
 
@@ -232,8 +276,12 @@ mod tests {
             allowed_paths: ["/data/", "/etc", "/"].map(str::to_owned).into(),
             allowed_env_vars: vec!["REGION".to_owned()],
         };
-        let run =
-            |body: &str| check(&format!("function envoy_on_request(h) {body} end"), LuaCheck::Run(Some(&allowed)));
+        let run = |body: &str| {
+            check(
+                &format!("function envoy_on_request(h) {body} end"),
+                LuaCheck::Run(Some(&allowed)),
+            )
+        };
         for body in [
             "local file = io.open('/data/a/b') h:logInfo(file:read('*a')) file:close()",
             "for line in io.lines('//data') do h:logInfo(line) end",

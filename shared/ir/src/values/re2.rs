@@ -19,7 +19,14 @@ const MAX_STEPS: u64 = 500_000;
 /// A message on what is wrong with it.
 pub(super) fn to_rust_syntax(expression: &str) -> Result<String, String> {
     let rust = String::with_capacity(2 * expression.len());
-    Re2Parser { rest: expression, group: Group::default(), outer_groups: Vec::new(), rust, part_end: 0 }.read()
+    Re2Parser {
+        rest: expression,
+        group: Group::default(),
+        outer_groups: Vec::new(),
+        rust,
+        part_end: 0,
+    }
+    .read()
 }
 
 /// A part that a repetition can follow.
@@ -99,7 +106,8 @@ impl Re2Parser<'_> {
             if let Some((min, max)) = repetition {
                 let most_written = max.map(|max| max.to_string()).unwrap_or_default();
                 let lazy = if self.take("?") { "?" } else { "" };
-                self.rust.insert_str(self.part_end, &format!("{{{min},{most_written}}}{lazy}"));
+                self.rust
+                    .insert_str(self.part_end, &format!("{{{min},{most_written}}}{lazy}"));
                 if after_repetition {
                     return Err("a repetition follows a repetition: put the first one in parentheses".to_owned());
                 }
@@ -185,7 +193,11 @@ impl Re2Parser<'_> {
 
     /// Parses a group or flags after `(`.
     fn open_group(&mut self) -> Result<(), String> {
-        let mut inside = Group { ignores_case: self.group.ignores_case, repeats: 1, ..Group::default() };
+        let mut inside = Group {
+            ignores_case: self.group.ignores_case,
+            repeats: 1,
+            ..Group::default()
+        };
         self.rust.push('(');
         if self.take("?") {
             let named = self.take("P<")
@@ -194,7 +206,10 @@ impl Re2Parser<'_> {
                     && !self.rest.starts_with("<!")
                     && self.take("<"));
             if named {
-                let (name, rest) = self.rest.split_once('>').ok_or("a group name is not closed: write (?P<name>…)")?;
+                let (name, rest) = self
+                    .rest
+                    .split_once('>')
+                    .ok_or("a group name is not closed: write (?P<name>…)")?;
                 if name.is_empty() || !name.chars().all(|it| it == '_' || it.is_alphanumeric()) {
                     return Err(format!("{name:?} is not a valid group name: use letters, digits and _"));
                 }
@@ -245,7 +260,10 @@ impl Re2Parser<'_> {
         self.part_end = self.rust.len();
         let mut inside = std::mem::replace(&mut self.group, around);
         inside.close();
-        self.group.push(Part { steps: inside.steps.saturating_add(2), repeats: inside.repeats.max(1) });
+        self.group.push(Part {
+            steps: inside.steps.saturating_add(2),
+            repeats: inside.repeats.max(1),
+        });
         Ok(())
     }
 
@@ -258,7 +276,13 @@ impl Re2Parser<'_> {
             return Ok(());
         }
         // Word boundaries are ASCII-only, and `\C` is any byte.
-        let others = [("b", r"(?-u:\b)"), ("B", r"(?-u:\B)"), ("A", r"\A"), ("z", r"\z"), ("C", "(?s-u:.)")];
+        let others = [
+            ("b", r"(?-u:\b)"),
+            ("B", r"(?-u:\B)"),
+            ("A", r"\A"),
+            ("z", r"\z"),
+            ("C", "(?s-u:.)"),
+        ];
         for (escape, rust) in others {
             if self.take(escape) {
                 self.write(1, rust);
@@ -284,13 +308,20 @@ impl Re2Parser<'_> {
                     's' => r"\t\n\f\r\x20",
                     _ => "0-9A-Za-z_",
                 };
-                let (steps, not) = if letter.is_ascii_lowercase() { (4, "") } else { (12, "^") };
+                let (steps, not) = if letter.is_ascii_lowercase() {
+                    (4, "")
+                } else {
+                    (12, "^")
+                };
                 Ok(Some((steps, format!("[{not}{members}]"))))
             }
             Some(letter @ ('p' | 'P')) => {
                 self.next();
                 let name = if self.take("{") {
-                    let (name, rest) = self.rest.split_once('}').ok_or("a class such as \\p{Greek} is not closed")?;
+                    let (name, rest) = self
+                        .rest
+                        .split_once('}')
+                        .ok_or("a class such as \\p{Greek} is not closed")?;
                     self.rest = rest;
                     name
                 } else {
@@ -301,12 +332,14 @@ impl Re2Parser<'_> {
                 let (bare, negated) = name.strip_prefix('^').map_or((name, false), |bare| (bare, true));
                 let letter = if (letter == 'P') == negated { 'p' } else { 'P' };
                 let known = unicode_groups::steps(bare);
-                known.map(|steps| Some((steps, format!("\\{letter}{{{bare}}}")))).ok_or_else(|| {
-                    format!(
-                        "RE2 has no class {name:?}: it supports general categories such as Lu, and scripts such as \
+                known
+                    .map(|steps| Some((steps, format!("\\{letter}{{{bare}}}"))))
+                    .ok_or_else(|| {
+                        format!(
+                            "RE2 has no class {name:?}: it supports general categories such as Lu, and scripts such as \
                          Greek"
-                    )
-                })
+                        )
+                    })
             }
             _ => Ok(None),
         }
@@ -314,7 +347,9 @@ impl Re2Parser<'_> {
 
     /// Parses an escaped character; returns its code point.
     fn escaped_character(&mut self) -> Result<u32, String> {
-        let Some(next) = self.next() else { return Err("it ends with a backslash".to_owned()) };
+        let Some(next) = self.next() else {
+            return Err("it ends with a backslash".to_owned());
+        };
         let unknown = || format!("\\{next} is not a valid RE2 escape sequence");
         match next {
             'a' => Ok(0x07),
@@ -333,9 +368,15 @@ impl Re2Parser<'_> {
                     self.rest = rest;
                     digits
                 };
-                let digits =
-                    digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then_some(digits).ok_or_else(unknown)?;
-                u32::from_str_radix(digits, 16).ok().filter(|code| *code <= 0x10_FFFF).ok_or_else(unknown)
+                let digits = digits
+                    .bytes()
+                    .all(|digit| digit.is_ascii_hexdigit())
+                    .then_some(digits)
+                    .ok_or_else(unknown)?;
+                u32::from_str_radix(digits, 16)
+                    .ok()
+                    .filter(|code| *code <= 0x10_FFFF)
+                    .ok_or_else(unknown)
             }
             '0'..='7' => {
                 let octal = |it: Option<char>| it.and_then(|it| it.to_digit(8));
@@ -368,11 +409,16 @@ impl Re2Parser<'_> {
             }
             first = false;
             if self.rest.starts_with("[:")
-                && let Some((name, rest)) =
-                    self.rest.split_once(":]").map(|(name, rest)| (name.trim_start_matches("[:"), rest))
+                && let Some((name, rest)) = self
+                    .rest
+                    .split_once(":]")
+                    .map(|(name, rest)| (name.trim_start_matches("[:"), rest))
             {
                 if !POSIX_CLASSES.contains(&name.strip_prefix('^').unwrap_or(name)) {
-                    return Err(format!("there is no class [:{name}:]; use one of {}", POSIX_CLASSES.join(", ")));
+                    return Err(format!(
+                        "there is no class [:{name}:]; use one of {}",
+                        POSIX_CLASSES.join(", ")
+                    ));
                 }
                 self.rest = rest;
                 steps = steps.saturating_add(10);
@@ -439,7 +485,9 @@ fn count(digits: &str) -> Option<u64> {
     let number = !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
     let plain = digits.len() == 1 || !digits.starts_with('0');
     // RE2 reads at most nine digits.
-    (number && plain && digits.len() <= 9).then(|| digits.parse().ok()).flatten()
+    (number && plain && digits.len() <= 9)
+        .then(|| digits.parse().ok())
+        .flatten()
 }
 
 /// The steps of one character, including its other cases if matching is case-insensitive.

@@ -33,7 +33,10 @@ impl RegularExpression {
 
     /// A likely correction of an invalid expression: closes its last bracket, or converts it from a glob pattern.
     pub fn suggest_correction(text: &str) -> Option<Self> {
-        let closed = [")", "]"].iter().filter(|_| !text.ends_with('\\')).map(|bracket| format!("{text}{bracket}"));
+        let closed = [")", "]"]
+            .iter()
+            .filter(|_| !text.ends_with('\\'))
+            .map(|bracket| format!("{text}{bracket}"));
         let closed = closed.filter_map(|text| Self::new(text).ok()).next();
         closed.or_else(|| text.starts_with('*').then(|| Self::of_wildcard(text)))
     }
@@ -90,8 +93,11 @@ pub fn quoted(text: &str) -> String {
 /// not of /ab. Over HTTP/2 a query may contain invalid UTF-8, which `\C` matches and `.` doesn't.
 pub fn of_path(path: &str, is_prefix: bool) -> String {
     let rest = r"\C*";
-    let (path, below) =
-        if is_prefix { (path.strip_suffix('/').unwrap_or(path), format!("/{rest}|")) } else { (path, String::new()) };
+    let (path, below) = if is_prefix {
+        (path.strip_suffix('/').unwrap_or(path), format!("/{rest}|"))
+    } else {
+        (path, String::new())
+    };
     format!(r"^{}({below}\?{rest}|#{rest}|;{rest}|$)", quoted(path))
 }
 

@@ -154,7 +154,10 @@ mod tests {
             let rejected = ["):".repeat(2 << 20), after_line_break].map(|it| check_log_format(&format!("%REQ({it}")));
             send.send(rejected.map(|it| it.is_err()))
         });
-        assert_eq!(results.recv_timeout(std::time::Duration::from_secs(60)), Ok([true, true]));
+        assert_eq!(
+            results.recv_timeout(std::time::Duration::from_secs(60)),
+            Ok([true, true])
+        );
     }
 
     #[test]

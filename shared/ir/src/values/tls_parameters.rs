@@ -3,12 +3,24 @@
 
 /// Cipher suites of TLS up to 1.2 that Envoy has, by OpenSSL's and IANA's names (Envoy, `TlsParameters.cipher_suites`).
 const CIPHERS: &[(&str, &str)] = &[
-    ("ECDHE-ECDSA-AES128-GCM-SHA256", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"),
+    (
+        "ECDHE-ECDSA-AES128-GCM-SHA256",
+        "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
+    ),
     ("ECDHE-RSA-AES128-GCM-SHA256", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"),
-    ("ECDHE-ECDSA-AES256-GCM-SHA384", "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"),
+    (
+        "ECDHE-ECDSA-AES256-GCM-SHA384",
+        "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
+    ),
     ("ECDHE-RSA-AES256-GCM-SHA384", "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"),
-    ("ECDHE-ECDSA-CHACHA20-POLY1305", "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256"),
-    ("ECDHE-RSA-CHACHA20-POLY1305", "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256"),
+    (
+        "ECDHE-ECDSA-CHACHA20-POLY1305",
+        "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
+    ),
+    (
+        "ECDHE-RSA-CHACHA20-POLY1305",
+        "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
+    ),
     ("ECDHE-ECDSA-AES128-SHA", "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA"),
     ("ECDHE-RSA-AES128-SHA", "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA"),
     ("AES128-GCM-SHA256", "TLS_RSA_WITH_AES_128_GCM_SHA256"),
@@ -104,8 +116,14 @@ mod tests {
             first_unknown(&list(ciphers), &list(curves), &list(signatures))
                 .map(|it| format!("{}[{}]", it.field, it.index))
         };
-        assert_eq!(path(&["AES128-SHA"], &["P-256", "X25519"], &["ed25519", "RSA+SHA256"]), None);
-        assert_eq!(path(&["AES128-SHA", "RC4"], &["P-265"], &[]).as_deref(), Some("ciphers[1]"));
+        assert_eq!(
+            path(&["AES128-SHA"], &["P-256", "X25519"], &["ed25519", "RSA+SHA256"]),
+            None
+        );
+        assert_eq!(
+            path(&["AES128-SHA", "RC4"], &["P-265"], &[]).as_deref(),
+            Some("ciphers[1]")
+        );
         assert_eq!(path(&[], &["X25519", "P-265"], &[]).as_deref(), Some("ecdhCurves[1]"));
         assert_eq!(path(&[], &[], &["RSA+MD5"]).as_deref(), Some("signatureAlgorithms[0]"));
     }

@@ -27,5 +27,7 @@ const GROUPS: &str = "\
 
 /// An upper bound on the steps of the class `name`; `None` if there is no such class.
 pub(super) fn steps(name: &str) -> Option<u64> {
-    GROUPS.split(' ').find_map(|group| group.strip_prefix(name)?.strip_prefix(':')?.parse().ok())
+    GROUPS
+        .split(' ')
+        .find_map(|group| group.strip_prefix(name)?.strip_prefix(':')?.parse().ok())
 }

@@ -22,7 +22,10 @@ const FILES: [(&str, &str); 8] = [
 
 /// Every CRD, as an object of `apiextensions.k8s.io/v1`.
 pub fn all() -> Vec<Value> {
-    let mut all: Vec<Value> = FILES.iter().filter_map(|(_, text)| serde_json::from_str(text).ok()).collect();
+    let mut all: Vec<Value> = FILES
+        .iter()
+        .filter_map(|(_, text)| serde_json::from_str(text).ok())
+        .collect();
     for crd in &mut all {
         if let Some(Value::Object(metadata)) = crd.get_mut("metadata") {
             metadata.insert("annotations".to_owned(), json!({VERSION_ANNOTATION: VERSION}));
@@ -35,7 +38,8 @@ pub fn all() -> Vec<Value> {
 pub fn schema_of(kind: &str) -> Option<Value> {
     let (_, text) = FILES.iter().find(|(name, _)| *name == kind)?;
     let mut crd: Value = serde_json::from_str(text).ok()?;
-    crd.pointer_mut("/spec/versions/0/schema/openAPIV3Schema").map(Value::take)
+    crd.pointer_mut("/spec/versions/0/schema/openAPIV3Schema")
+        .map(Value::take)
 }
 
 #[cfg(test)]
@@ -46,7 +50,10 @@ mod tests {
 
     #[test]
     fn every_envoy_gateway_kind_has_an_embedded_crd() {
-        let ours = ObjectKind::ALL.iter().map(|kind| kind.names()).filter(|names| names.group == ENVOY_GATEWAY);
+        let ours = ObjectKind::ALL
+            .iter()
+            .map(|kind| kind.names())
+            .filter(|names| names.group == ENVOY_GATEWAY);
         let without: Vec<_> = ours.filter(|names| schema_of(names.kind).is_none()).collect();
         assert_eq!((without, all().len()), (Vec::new(), FILES.len()));
     }

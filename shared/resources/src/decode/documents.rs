@@ -22,7 +22,12 @@ pub fn documents(text: &str) -> Vec<YamlDocument<'_>> {
         if has_content && let Some(text) = text.get(from..to) {
             let mut line = line;
             for (offset, text) in json_values(text).unwrap_or_else(|| vec![(0, text)]) {
-                found.push(YamlDocument { index: found.len(), line, start: from + offset, text });
+                found.push(YamlDocument {
+                    index: found.len(),
+                    line,
+                    start: from + offset,
+                    text,
+                });
                 line += line_breaks(text);
             }
         }
@@ -72,7 +77,11 @@ fn json_values(text: &str) -> Option<Vec<(usize, &str)>> {
         start = stream.byte_offset();
     }
     // What follows is broken, and gets its own error.
-    parts.extend(text.get(start..).filter(|rest| rest.trim_start().starts_with('{')).map(|rest| (start, rest)));
+    parts.extend(
+        text.get(start..)
+            .filter(|rest| rest.trim_start().starts_with('{'))
+            .map(|rest| (start, rest)),
+    );
     let end = parts.last().map(|(start, part)| start + part.len())?;
     (parts.len() > 1 && text.get(end..)?.trim().is_empty()).then_some(parts)
 }
@@ -91,12 +100,22 @@ mod tests {
     fn split_records_start_lines_and_skips_empty_documents() {
         let text = "# licence\n---\na: 1\n--- # next\nb: |\n  ---\n  text\n---\n\n...\n--- {c: 1}\n";
         let found: Vec<_> = documents(text).into_iter().map(|d| (d.index, d.line, d.text)).collect();
-        assert_eq!(found, [(0, 2, "\na: 1\n"), (1, 4, " # next\nb: |\n  ---\n  text\n"), (2, 11, " {c: 1}\n")]);
+        assert_eq!(
+            found,
+            [
+                (0, 2, "\na: 1\n"),
+                (1, 4, " # next\nb: |\n  ---\n  text\n"),
+                (2, 11, " {c: 1}\n")
+            ]
+        );
     }
 
     #[test]
     fn every_kind_of_line_break_counts_once() {
-        let found: Vec<_> = documents("# a\ra: 1\r\n---\rb: 2\n").into_iter().map(|d| (d.line, d.text)).collect();
+        let found: Vec<_> = documents("# a\ra: 1\r\n---\rb: 2\n")
+            .into_iter()
+            .map(|d| (d.line, d.text))
+            .collect();
         assert_eq!(found, [(1, "# a\ra: 1\r\n"), (3, "\rb: 2\n")]);
     }
 

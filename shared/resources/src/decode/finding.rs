@@ -33,12 +33,24 @@ impl ManifestFinding {
         let message =
             format!("it is also defined at {location}, which takes precedence: remove or rename one of the two");
         let path = "metadata.name".to_owned();
-        Self { file, line, document: 0, object: Some(object), path, message, instead: None }
+        Self {
+            file,
+            line,
+            document: 0,
+            object: Some(object),
+            path,
+            message,
+            instead: None,
+        }
     }
 
     /// Where it is: `file:line`, or what the object came from.
     pub fn location(&self) -> String {
-        if self.line == 0 { self.file.clone() } else { format!("{}:{}", self.file, self.line) }
+        if self.line == 0 {
+            self.file.clone()
+        } else {
+            format!("{}:{}", self.file, self.line)
+        }
     }
 
     /// The field path relative to its object, without the `items[n]` prefix of a list.
@@ -49,7 +61,10 @@ impl ManifestFinding {
 
     /// Whether it is about this object.
     pub fn is_about(&self, kind: &str, key: &ObjectKey) -> bool {
-        let named = self.object.as_ref().and_then(|object| object.strip_prefix(kind)?.strip_prefix(' '));
+        let named = self
+            .object
+            .as_ref()
+            .and_then(|object| object.strip_prefix(kind)?.strip_prefix(' '));
         let Some((namespace, name)) = named.map(|named| named.split_once('/').unwrap_or(("default", named))) else {
             return false;
         };
@@ -58,7 +73,11 @@ impl ManifestFinding {
 
     /// The name of the ignored object, if this finding reports an unknown kind or version.
     pub fn ignored_object_name(&self) -> Option<&str> {
-        self.object.as_ref().filter(|_| self.path.is_empty())?.rsplit(['/', ' ']).next()
+        self.object
+            .as_ref()
+            .filter(|_| self.path.is_empty())?
+            .rsplit(['/', ' '])
+            .next()
     }
 
     /// Whether the ignored object may be the one called `key`.

@@ -11,22 +11,40 @@ const NO_ZONE: &str = "the agent connects to the server regardless of its zone";
 /// Each setting, and why it has no effect.
 const IGNORED: &[(&str, &str)] = &[
     ("gatewayAPI.enabled", "the agent doesn't read experimental kinds"),
-    ("admin.enableDumpConfig", "use `kubectl gateway translate` to see the generated configuration"),
+    (
+        "admin.enableDumpConfig",
+        "use `kubectl gateway translate` to see the generated configuration",
+    ),
     ("admin.enablePprof", "the agent has no pprof endpoint"),
     ("provider.kubernetes.client", NO_CLIENT_LIMIT),
     ("provider.kubernetes.cacheSyncPeriod", NO_RESYNC),
     ("provider.custom.resource.kubernetes.client", NO_CLIENT_LIMIT),
     ("provider.custom.resource.kubernetes.cacheSyncPeriod", NO_RESYNC),
-    ("provider.custom.infrastructure.host.configHome", "the agent needs no configuration directory"),
-    ("provider.custom.infrastructure.host.dataHome", "set the Envoy binary with --envoy-binary"),
-    ("provider.custom.infrastructure.host.runtimeDir", "runtime files are kept in stateHome"),
+    (
+        "provider.custom.infrastructure.host.configHome",
+        "the agent needs no configuration directory",
+    ),
+    (
+        "provider.custom.infrastructure.host.dataHome",
+        "set the Envoy binary with --envoy-binary",
+    ),
+    (
+        "provider.custom.infrastructure.host.runtimeDir",
+        "runtime files are kept in stateHome",
+    ),
     ("provider.custom.infrastructure.remote.service.zone", NO_ZONE),
     ("extensionManager.hooks.xdsTranslator.pre", NO_PRE_HOOKS),
     ("extensionManager.service.zone", NO_ZONE),
     ("extensionManagers.hooks.xdsTranslator.pre", NO_PRE_HOOKS),
     ("extensionManagers.service.zone", NO_ZONE),
-    ("rateLimit.serviceSettings.connection.socketBufferLimit", "use bufferLimit"),
-    ("rateLimit.serviceSettings.loadBalancer.dynamicModule", "use another type of load balancer"),
+    (
+        "rateLimit.serviceSettings.connection.socketBufferLimit",
+        "use bufferLimit",
+    ),
+    (
+        "rateLimit.serviceSettings.loadBalancer.dynamicModule",
+        "use another type of load balancer",
+    ),
 ];
 
 /// The path of each setting of `config` that has no effect, with a message.
@@ -34,13 +52,25 @@ pub(super) fn ignored_settings(config: &EnvoyGateway) -> Vec<(String, String)> {
     let document = serde_json::to_value(config).unwrap_or_default();
     let mut found = Vec::new();
     for (pattern, reason) in IGNORED {
-        found.extend(set_fields(&document, pattern).into_iter().map(|path| (path, format!("has no effect: {reason}"))));
+        found.extend(
+            set_fields(&document, pattern)
+                .into_iter()
+                .map(|path| (path, format!("has no effect: {reason}"))),
+        );
     }
-    let disabled = config.runtime_flags.iter().flat_map(|flags| &flags.disabled).enumerate();
-    found.extend(disabled.filter(|(_, flag)| **flag == RuntimeFlag::EndpointSliceIndex).map(|(index, _)| {
-        let message = "has no effect: the agent always indexes EndpointSlices by their Service";
-        (format!("runtimeFlags.disabled[{index}]"), message.to_owned())
-    }));
+    let disabled = config
+        .runtime_flags
+        .iter()
+        .flat_map(|flags| &flags.disabled)
+        .enumerate();
+    found.extend(
+        disabled
+            .filter(|(_, flag)| **flag == RuntimeFlag::EndpointSliceIndex)
+            .map(|(index, _)| {
+                let message = "has no effect: the agent always indexes EndpointSlices by their Service";
+                (format!("runtimeFlags.disabled[{index}]"), message.to_owned())
+            }),
+    );
     found
 }
 
@@ -75,7 +105,11 @@ mod tests {
         });
         let found = ignored_settings(&serde_json::from_value(config).unwrap());
         let paths: Vec<String> = found.iter().map(|(path, _)| path.replace("[0]", "")).collect();
-        let expected: Vec<&str> = IGNORED.iter().map(|(path, _)| *path).chain(["runtimeFlags.disabled[1]"]).collect();
+        let expected: Vec<&str> = IGNORED
+            .iter()
+            .map(|(path, _)| *path)
+            .chain(["runtimeFlags.disabled[1]"])
+            .collect();
         assert_eq!(paths, expected);
     }
 

@@ -93,7 +93,10 @@ mod tests {
         });
         let ObjectDecodeError { path, message } = object(ObjectKind::HttpRoute, &route).unwrap_err();
         assert_eq!(path, "spec.rules[1].backendRefs[0].port");
-        assert!(message.starts_with("must be an integer in the allowed range, not"), "{message}");
+        assert!(
+            message.starts_with("must be an integer in the allowed range, not"),
+            "{message}"
+        );
     }
 
     #[test]
@@ -101,7 +104,9 @@ mod tests {
         let route = json!({"metadata": {"namespace": "shop", "name": "cart"}, "spec": {"hostnames": ["a.example"]}});
         let object = object(ObjectKind::HttpRoute, &route).unwrap();
         assert_eq!(object.key().to_string(), "shop/cart");
-        let AnyObject::HttpRoute(route) = object else { panic!("another kind") };
+        let AnyObject::HttpRoute(route) = object else {
+            panic!("another kind")
+        };
         assert_eq!(route.spec.hostnames, ["a.example"]);
     }
 

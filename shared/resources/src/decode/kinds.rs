@@ -71,8 +71,15 @@ pub(super) enum TypoLikelihood {
 }
 
 /// The groups of other projects that are known to reuse the names of our kinds.
-const GROUPS_WITH_SAME_KINDS: &[&str] =
-    &["istio.io", "knative.dev", "linkerd.io", "kgateway.dev", "solo.io", "crossplane.io", "upbound.io"];
+const GROUPS_WITH_SAME_KINDS: &[&str] = &[
+    "istio.io",
+    "knative.dev",
+    "linkerd.io",
+    "kgateway.dev",
+    "solo.io",
+    "crossplane.io",
+    "upbound.io",
+];
 
 /// Looks a kind up.
 pub(super) fn classify(api_version: &str, kind: &str) -> KindSupport {
@@ -82,7 +89,11 @@ pub(super) fn classify(api_version: &str, kind: &str) -> KindSupport {
     }
     let is_builtin = KUBERNETES_GROUPS.contains(&group) || group.ends_with(".k8s.io");
     if let Some(known) = ObjectKind::named(kind) {
-        let KindNames { versions, group: expected_group, .. } = known.names();
+        let KindNames {
+            versions,
+            group: expected_group,
+            ..
+        } = known.names();
         // Policies are read in any version, since they may protect something.
         if group == expected_group && (is_policy(known) || versions.contains(&version)) {
             return KindSupport::Supported(known);
@@ -107,10 +118,20 @@ pub(super) fn classify(api_version: &str, kind: &str) -> KindSupport {
             false if is_builtin || is_near => TypoLikelihood::Certain,
             false => TypoLikelihood::Possible,
         };
-        let suggestion = Some(Suggestion { path: "apiVersion".to_owned(), value: intended.into() });
-        return KindSupport::Unsupported(UnsupportedKind { typo, message, suggestion });
+        let suggestion = Some(Suggestion {
+            path: "apiVersion".to_owned(),
+            value: intended.into(),
+        });
+        return KindSupport::Unsupported(UnsupportedKind {
+            typo,
+            message,
+            suggestion,
+        });
     }
-    let of_group = ObjectKind::ALL.iter().map(|known| known.names()).filter(|names| names.group == group);
+    let of_group = ObjectKind::ALL
+        .iter()
+        .map(|known| known.names())
+        .filter(|names| names.group == group);
     let of_group: Vec<&str> = of_group.map(|names| names.kind).collect();
     let is_ours = [GATEWAY_API, ENVOY_GATEWAY].contains(&group);
     let in_other_case = of_group.iter().find(|name| name.eq_ignore_ascii_case(kind)).copied();
@@ -119,19 +140,28 @@ pub(super) fn classify(api_version: &str, kind: &str) -> KindSupport {
     let mut near = in_other_case.map_or_else(|| similar(kind, of_group), |name| vec![name]);
     near.retain(|name| in_other_case.is_some() || is_typo(name));
     let only = near.first().filter(|_| near.len() == 1);
-    let suggestion = only.map(|only| Suggestion { path: "kind".to_owned(), value: (*only).into() });
+    let suggestion = only.map(|only| Suggestion {
+        path: "kind".to_owned(),
+        value: (*only).into(),
+    });
     let intended = Some(near.join(" or ")).filter(|_| !near.is_empty());
     let typo = match (is_ours, &intended) {
         (true, _) => TypoLikelihood::Certain,
         (false, Some(_)) => TypoLikelihood::Possible,
         (false, None) => TypoLikelihood::None,
     };
-    let intended = intended.map(|intended| format!("; did you mean {intended}?")).unwrap_or_default();
+    let intended = intended
+        .map(|intended| format!("; did you mean {intended}?"))
+        .unwrap_or_default();
     let message = match typo {
         TypoLikelihood::None => format!("the gateway does not use kind {kind}, so the object is ignored"),
         TypoLikelihood::Possible | TypoLikelihood::Certain => {
             format!("unknown kind {kind} of {api_version:?}, so the object is ignored{intended}")
         }
     };
-    KindSupport::Unsupported(UnsupportedKind { typo, message, suggestion })
+    KindSupport::Unsupported(UnsupportedKind {
+        typo,
+        message,
+        suggestion,
+    })
 }

@@ -49,7 +49,11 @@ impl LineIndex {
                 Some(Frame::Mapping { path, key }) => match key.take() {
                     Some(key) => join(path, &key),
                     None => {
-                        let name = if let Event::Scalar(text, ..) = &event { text.to_string() } else { String::new() };
+                        let name = if let Event::Scalar(text, ..) = &event {
+                            text.to_string()
+                        } else {
+                            String::new()
+                        };
                         by_path.insert(xxh3_64(join(path, &name).as_bytes()), line);
                         *key = Some(name);
                         if opens.is_none() {
@@ -60,7 +64,11 @@ impl LineIndex {
                     }
                 },
             };
-            let path = if path.len() > MAX_PATH_LENGTH { String::from("?") } else { path };
+            let path = if path.len() > MAX_PATH_LENGTH {
+                String::from("?")
+            } else {
+                path
+            };
             match opens {
                 Some(true) => stack.push(Frame::Mapping { path, key: None }),
                 Some(false) => stack.push(Frame::Sequence { path, next: 0 }),
@@ -88,7 +96,11 @@ impl LineIndex {
 
 /// Appends a field to a path.
 pub(super) fn join(path: &str, field: &str) -> String {
-    if path.is_empty() { field.to_owned() } else { format!("{path}.{field}") }
+    if path.is_empty() {
+        field.to_owned()
+    } else {
+        format!("{path}.{field}")
+    }
 }
 
 #[cfg(test)]

@@ -47,14 +47,26 @@ pub(super) enum ManifestForm {
 
 pub(super) fn manifest(source: &str, text: &str, form: ManifestForm, budget: &mut Budget) -> DecodedFile {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let mut decoder = FileDecoder { source: ManifestSource { file: source }, form, decoded: DecodedFile::default() };
+    let mut decoder = FileDecoder {
+        source: ManifestSource { file: source },
+        form,
+        decoded: DecodedFile::default(),
+    };
     let documents = match decoder.source.documents(text, budget) {
         Ok(documents) => documents,
-        Err(finding) => return DecodedFile { errors: vec![finding], ..DecodedFile::default() },
+        Err(finding) => {
+            return DecodedFile {
+                errors: vec![finding],
+                ..DecodedFile::default()
+            };
+        }
     };
     if documents.is_empty() {
         let message = "the file contains no objects".to_owned();
-        decoder.decoded.warnings.push(decoder.source.finding(1, 0, None, "", message));
+        decoder
+            .decoded
+            .warnings
+            .push(decoder.source.finding(1, 0, None, "", message));
     }
     for document in &documents {
         let earlier_errors = decoder.decoded.errors.len();
@@ -63,7 +75,12 @@ pub(super) fn manifest(source: &str, text: &str, form: ManifestForm, budget: &mu
             Err(finding) => {
                 if let Some(policy) = salvage::policy(document.text, &finding) {
                     let (line, refused) = (first_line(document), vec![finding.clone()]);
-                    let object = DecodedObject { object: policy.into(), line, document: document.index, refused };
+                    let object = DecodedObject {
+                        object: policy.into(),
+                        line,
+                        document: document.index,
+                        refused,
+                    };
                     decoder.decoded.objects.push(object);
                 }
                 decoder.decoded.errors.push(finding);
@@ -98,19 +115,33 @@ struct ObjectLocation<'a> {
 impl ObjectLocation<'_> {
     fn line(&mut self, path: &str) -> usize {
         let document = self.document;
-        self.lines.get_or_insert_with(|| LineIndex::of(document.text, document.line)).line(path)
+        self.lines
+            .get_or_insert_with(|| LineIndex::of(document.text, document.line))
+            .line(path)
     }
 
     /// Makes a path inside the object relative to the document.
     fn within(&self, path: &str) -> String {
-        if path.is_empty() { self.path.clone() } else { lines::join(&self.path, path) }
+        if path.is_empty() {
+            self.path.clone()
+        } else {
+            lines::join(&self.path, path)
+        }
     }
 }
 
 impl FileDecoder<'_> {
     fn document(&mut self, document: &YamlDocument<'_>, value: Value) {
         let mut lines = None;
-        self.object(ObjectLocation { document, path: String::new(), lines: &mut lines }, value, None);
+        self.object(
+            ObjectLocation {
+                document,
+                path: String::new(),
+                lines: &mut lines,
+            },
+            value,
+            None,
+        );
     }
 
     fn finding(
@@ -122,7 +153,8 @@ impl FileDecoder<'_> {
     ) -> ManifestFinding {
         let path = location.within(path);
         let line = location.line(&path);
-        self.source.finding(line, location.document.index, object, &path, message)
+        self.source
+            .finding(line, location.document.index, object, &path, message)
     }
 
     fn error(&mut self, location: &mut ObjectLocation<'_>, object: Option<String>, path: &str, message: String) {
@@ -130,7 +162,9 @@ impl FileDecoder<'_> {
     }
 
     fn warning(&mut self, location: &mut ObjectLocation<'_>, object: Option<String>, path: &str, message: String) {
-        self.decoded.warnings.push(self.finding(location, object, path, message));
+        self.decoded
+            .warnings
+            .push(self.finding(location, object, path, message));
     }
 
     /// Reads one object. Items of a typed list may omit `apiVersion` and `kind`, and then use `inherited`.
@@ -142,7 +176,9 @@ impl FileDecoder<'_> {
         let mut take = |key: &str| match map.remove(key) {
             Some(Value::String(text)) => Ok(text),
             Some(_) => Err(format!("{key} must be a string")),
-            None => Err(format!("the field {key} is missing; every object needs apiVersion and kind")),
+            None => Err(format!(
+                "the field {key} is missing; every object needs apiVersion and kind"
+            )),
         };
         let (api_version, kind) = match (take("apiVersion"), take("kind"), inherited) {
             (Ok(api_version), Ok(kind), _) => (api_version, kind),
@@ -164,7 +200,11 @@ impl FileDecoder<'_> {
             }
         };
         if matches!(known, ObjectKind::Secret | ObjectKind::ConfigMap) {
-            unwrap_base64(map.get_mut(if known == ObjectKind::Secret { "data" } else { "binaryData" }));
+            unwrap_base64(map.get_mut(if known == ObjectKind::Secret {
+                "data"
+            } else {
+                "binaryData"
+            }));
         }
         let object = match serde_json::to_value(Value::Mapping(map)) {
             Ok(object) => object,
@@ -181,7 +221,9 @@ impl FileDecoder<'_> {
             return self.keep(&mut location, identity, object, Vec::new());
         }
         let mut typed = kinds::read(known, object);
-        typed.result = typed.result.map(|object| object.with_unknown_fields(typed.unknown_with_values));
+        typed.result = typed
+            .result
+            .map(|object| object.with_unknown_fields(typed.unknown_with_values));
         let is_raw = matches!(typed.result, Ok(AnyObject::Raw(_)));
         let mut refused = Vec::new();
         for path in &typed.unknown {
@@ -189,7 +231,11 @@ impl FileDecoder<'_> {
                 .result
                 .as_ref()
                 .is_ok_and(|it| it.metadata().unknown_fields.failing_closed().any(|it| it == path));
-            let unknown = if is_raw || fails_closed { UNKNOWN_FIELD_FAILS_CLOSED } else { UNKNOWN_FIELD };
+            let unknown = if is_raw || fails_closed {
+                UNKNOWN_FIELD_FAILS_CLOSED
+            } else {
+                UNKNOWN_FIELD
+            };
             let finding = self.finding(&mut location, identity.clone(), path, unknown.to_owned());
             refused.extend(is_raw.then(|| finding.clone()));
             self.decoded.warnings.push(finding);
@@ -220,14 +266,25 @@ impl FileDecoder<'_> {
         map: Mapping,
         other: UnsupportedKind,
     ) {
-        let UnsupportedKind { typo, message, suggestion } = other;
-        let finding =
-            ManifestFinding { instead: suggestion.map(Box::new), ..self.finding(&mut location, identity, "", message) };
+        let UnsupportedKind {
+            typo,
+            message,
+            suggestion,
+        } = other;
+        let finding = ManifestFinding {
+            instead: suggestion.map(Box::new),
+            ..self.finding(&mut location, identity, "", message)
+        };
         let object = [("apiVersion", api_version), ("kind", kind)].map(|(key, value)| (key.into(), value.into()));
         let object = object.into_iter().chain(map).collect::<Mapping>();
         if let Some(object) = serde_json::to_value(object).ok().and_then(RawObject::for_extension) {
             let (line, document) = (first_line(location.document), location.document.index);
-            let object = DecodedObject { object: object.into(), line, document, refused: Vec::new() };
+            let object = DecodedObject {
+                object: object.into(),
+                line,
+                document,
+                refused: Vec::new(),
+            };
             self.decoded.foreign.push((object, finding.clone()));
         }
         match (typo, self.form) {
@@ -250,17 +307,25 @@ impl FileDecoder<'_> {
     ) -> Option<AnyObject> {
         let AdmissionResult { mut unknown, faults } = schema.admit(&mut object);
         let mut restricting = Vec::new();
-        for field in unknown.iter_mut().filter(|field| unknown_fields::is_restricting(&field.path)) {
+        for field in unknown
+            .iter_mut()
+            .filter(|field| unknown_fields::is_restricting(&field.path))
+        {
             restricting.push(field.path.clone());
             (field.message, field.instead) = (unknown_fields::message("the affected routes return 500"), None);
         }
         let refused = !faults.is_empty();
         let mut to_finding = |FieldError { path, message, instead }| {
             let finding = self.finding(location, identity.cloned(), &path, message);
-            ManifestFinding { instead: instead.map(Box::new), ..finding }
+            ManifestFinding {
+                instead: instead.map(Box::new),
+                ..finding
+            }
         };
-        let (warnings, errors): (Vec<_>, Vec<_>) =
-            (unknown.into_iter().map(&mut to_finding).collect(), faults.into_iter().map(&mut to_finding).collect());
+        let (warnings, errors): (Vec<_>, Vec<_>) = (
+            unknown.into_iter().map(&mut to_finding).collect(),
+            faults.into_iter().map(&mut to_finding).collect(),
+        );
         self.decoded.warnings.extend(warnings);
         self.decoded.errors.extend(errors);
         if refused {
@@ -290,7 +355,10 @@ impl FileDecoder<'_> {
         let version = known.is_none().then(|| FieldError {
             path: "apiVersion".to_owned(),
             message: format!("this kind is not served in {api_version}; use {ours}"),
-            instead: Some(Suggestion { path: "apiVersion".to_owned(), value: ours.clone().into() }),
+            instead: Some(Suggestion {
+                path: "apiVersion".to_owned(),
+                value: ours.clone().into(),
+            }),
         });
         let Some(schema) = known.or_else(|| CrdSchema::of(&ours, kind.names().kind)) else {
             return self.error(location, identity, "", format!("no CRD is known for {ours}"));
@@ -306,19 +374,35 @@ impl FileDecoder<'_> {
             Err(ObjectDecodeError { path, message }) => return self.error(location, identity, &path, message),
         };
         let errors: Vec<FieldError> = version.into_iter().chain(unknown).chain(faults).collect();
-        let refusals = errors.iter().map(|FieldError { path, message, instead: _ }| AdmissionError {
-            path: path.clone(),
-            message: message.clone(),
-        });
+        let refusals = errors.iter().map(
+            |FieldError {
+                 path,
+                 message,
+                 instead: _,
+             }| AdmissionError {
+                path: path.clone(),
+                message: message.clone(),
+            },
+        );
         let policy = Arc::unwrap_or_clone(policy).with_admission_errors(refusals.collect());
-        let consequence = if policy.targets.is_empty() { PROTECTS_NOTHING } else { TARGETS_FAIL_CLOSED };
+        let consequence = if policy.targets.is_empty() {
+            PROTECTS_NOTHING
+        } else {
+            TARGETS_FAIL_CLOSED
+        };
         let refused = errors.into_iter().map(|FieldError { path, message, instead }| {
             let finding = self.finding(location, identity.clone(), &path, message);
-            ManifestFinding { instead: instead.map(Box::new), ..finding }
+            ManifestFinding {
+                instead: instead.map(Box::new),
+                ..finding
+            }
         });
         let refused: Vec<ManifestFinding> = refused.collect();
         let warnings = refused.iter().cloned();
-        let warnings = warnings.map(|it| ManifestFinding { message: format!("{}; {consequence}", it.message), ..it });
+        let warnings = warnings.map(|it| ManifestFinding {
+            message: format!("{}; {consequence}", it.message),
+            ..it
+        });
         self.decoded.warnings.extend(warnings);
         self.keep(location, identity, Some(policy.into()), refused);
     }
@@ -334,11 +418,21 @@ impl FileDecoder<'_> {
         match object {
             None => {}
             Some(object) if object.metadata().name.is_empty() => {
-                self.error(location, identity, "metadata", "the object has no name; set metadata.name".to_owned());
+                self.error(
+                    location,
+                    identity,
+                    "metadata",
+                    "the object has no name; set metadata.name".to_owned(),
+                );
             }
             Some(object) => {
                 let line = first_line(location.document);
-                self.decoded.objects.push(DecodedObject { object, line, document: location.document.index, refused });
+                self.decoded.objects.push(DecodedObject {
+                    object,
+                    line,
+                    document: location.document.index,
+                    refused,
+                });
             }
         }
     }
@@ -346,28 +440,57 @@ impl FileDecoder<'_> {
     /// Reads a configuration of the control plane.
     fn configuration(&mut self, location: &mut ObjectLocation<'_>, map: Mapping) {
         let document = location.document;
-        let lines = &*location.lines.get_or_insert_with(|| LineIndex::of(document.text, document.line));
+        let lines = &*location
+            .lines
+            .get_or_insert_with(|| LineIndex::of(document.text, document.line));
         let (source, within) = (self.source, location.path.as_str());
         let read = config::read(Value::Mapping(map), &|path, message| {
-            let path = if path.is_empty() { within.to_owned() } else { lines::join(within, path) };
-            source.finding(lines.line(&path), document.index, Some(config::KIND.to_owned()), &path, message)
+            let path = if path.is_empty() {
+                within.to_owned()
+            } else {
+                lines::join(within, path)
+            };
+            source.finding(
+                lines.line(&path),
+                document.index,
+                Some(config::KIND.to_owned()),
+                &path,
+                message,
+            )
         });
-        self.decoded.configurations.push(FoundConfig { line: first_line(document), read });
+        self.decoded.configurations.push(FoundConfig {
+            line: first_line(document),
+            read,
+        });
     }
 
     fn list(&mut self, location: ObjectLocation<'_>, mut map: Mapping, inherited: Option<(&str, &str)>) {
-        let Some(Value::Sequence(items)) = map.remove("items") else { return };
+        let Some(Value::Sequence(items)) = map.remove("items") else {
+            return;
+        };
         let ObjectLocation { document, path, lines } = location;
         for (index, item) in items.into_iter().enumerate() {
             let path = format!("{}[{index}]", lines::join(&path, "items"));
-            self.object(ObjectLocation { document, path, lines: &mut *lines }, item, inherited);
+            self.object(
+                ObjectLocation {
+                    document,
+                    path,
+                    lines: &mut *lines,
+                },
+                item,
+                inherited,
+            );
         }
     }
 }
 
 /// Removes the line breaks from base64 values, as Kubernetes does.
 fn unwrap_base64(values: Option<&mut Value>) {
-    for value in values.and_then(Value::as_mapping_mut).into_iter().flat_map(Mapping::values_mut) {
+    for value in values
+        .and_then(Value::as_mapping_mut)
+        .into_iter()
+        .flat_map(Mapping::values_mut)
+    {
         if let Value::String(text) = value {
             text.retain(|character| !matches!(character, '\n' | '\r'));
         }
@@ -376,8 +499,15 @@ fn unwrap_base64(values: Option<&mut Value>) {
 
 /// The `spec` fields that are `null`, which is how YAML reads a key without a value.
 fn empty_fields(object: &serde_json::Value) -> Vec<String> {
-    let fields = object.get("spec").and_then(serde_json::Value::as_object).into_iter().flatten();
-    fields.filter(|(_, value)| value.is_null()).map(|(name, _)| format!("spec.{name}")).collect()
+    let fields = object
+        .get("spec")
+        .and_then(serde_json::Value::as_object)
+        .into_iter()
+        .flatten();
+    fields
+        .filter(|(_, value)| value.is_null())
+        .map(|(name, _)| format!("spec.{name}"))
+        .collect()
 }
 
 /// The object's identity, such as `HTTPRoute shop/checkout`, as far as it is known.

@@ -60,7 +60,11 @@ pub fn text(bytes: &[u8]) -> Result<Cow<'_, str>, (usize, String)> {
         _ => Cow::Borrowed(utf8(bytes)?),
     };
     let text = with_line_feeds(text);
-    Ok(if text.contains("\n\u{feff}") { text.replace("\n\u{feff}", "\n").into() } else { text })
+    Ok(if text.contains("\n\u{feff}") {
+        text.replace("\n\u{feff}", "\n").into()
+    } else {
+        text
+    })
 }
 
 /// YAML reads a carriage return alone as a line break, but line numbers and edits rely on line feeds.
@@ -74,15 +78,25 @@ fn with_line_feeds(text: Cow<'_, str>) -> Cow<'_, str> {
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, (usize, String)> {
     let (pairs, rest) = bytes.as_chunks();
-    let text: Option<String> = char::decode_utf16(pairs.iter().copied().map(unit)).map(Result::ok).collect();
+    let text: Option<String> = char::decode_utf16(pairs.iter().copied().map(unit))
+        .map(Result::ok)
+        .collect();
     let text = text.filter(|text| rest.is_empty() && !text.contains('\0'));
-    text.ok_or_else(|| (1, "the file has a UTF-16 byte order mark but isn't valid UTF-16; save it as UTF-8".to_owned()))
+    text.ok_or_else(|| {
+        (
+            1,
+            "the file has a UTF-16 byte order mark but isn't valid UTF-16; save it as UTF-8".to_owned(),
+        )
+    })
 }
 
 fn utf8(bytes: &[u8]) -> Result<&str, (usize, String)> {
     let line_of = |offset: usize| 1 + line_breaks(&String::from_utf8_lossy(bytes.get(..offset).unwrap_or_default()));
     if let Some(offset) = bytes.iter().position(|byte| *byte == 0) {
-        return Err((line_of(offset), "this is a binary file, not a manifest: it has a zero byte here".to_owned()));
+        return Err((
+            line_of(offset),
+            "this is a binary file, not a manifest: it has a zero byte here".to_owned(),
+        ));
     }
     std::str::from_utf8(bytes).map_err(|error| {
         let message = "the text is not UTF-8 here; save the file as UTF-8, or omit it if it is not a manifest";
@@ -104,8 +118,17 @@ pub fn manifests(source: &str, text: &str) -> DecodedFile {
 /// Reads several files, each given by name and text, like [`manifests`] or else like [`applied`]. The limit on what
 /// aliases expand to applies to all of them together.
 pub fn files<'f>(files: impl Iterator<Item = (&'f str, &'f str)>, as_stored: bool) -> Vec<DecodedFile> {
-    let (form, mut budget) = (if as_stored { ManifestForm::Stored } else { ManifestForm::Applied }, Budget::of_files());
-    files.map(|(source, text)| manifest(source, text, form, &mut budget)).collect()
+    let (form, mut budget) = (
+        if as_stored {
+            ManifestForm::Stored
+        } else {
+            ManifestForm::Applied
+        },
+        Budget::of_files(),
+    );
+    files
+        .map(|(source, text)| manifest(source, text, form, &mut budget))
+        .collect()
 }
 
 /// Reads a file that holds a plain `T` rather than a Kubernetes object, such as settings. `source` names it in

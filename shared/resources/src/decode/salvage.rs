@@ -13,13 +13,23 @@ pub(super) fn policy(text: &str, fault: &ManifestFinding) -> Option<RawObject> {
     let kind = values_after_key(text, "kind").find_map(RawKind::named)?;
     let (head, targets) = text.split_at(text.find("targetRef")?);
     let (_, metadata) = head.split_once("metadata")?;
-    let named: Vec<Value> = values_after_key(targets, "name").map(|name| json!({"name": name})).collect();
+    let named: Vec<Value> = values_after_key(targets, "name")
+        .map(|name| json!({"name": name}))
+        .collect();
     let object = json!({
         "metadata": {"name": values_after_key(metadata, "name").next()?, "namespace": values_after_key(metadata, "namespace").next()},
         "spec": {"targetRefs": named},
     });
-    let refusal = AdmissionError { path: String::new(), message: fault.message.clone() };
-    Some(Document::deserialize(object).ok()?.of(kind).with_admission_errors(vec![refusal]))
+    let refusal = AdmissionError {
+        path: String::new(),
+        message: fault.message.clone(),
+    };
+    Some(
+        Document::deserialize(object)
+            .ok()?
+            .of(kind)
+            .with_admission_errors(vec![refusal]),
+    )
 }
 
 /// The value after each `key:` in the text.
@@ -27,11 +37,15 @@ fn values_after_key<'t>(text: &'t str, key: &'static str) -> impl Iterator<Item 
     let remainders = text.match_indices(key).filter_map(move |(at, _)| {
         let before = text.get(..at)?.chars().next_back();
         let is_whole = before.is_none_or(|character| !character.is_alphanumeric());
-        text.get(at + key.len()..)?.trim_start_matches(['"', '\'']).strip_prefix(':').filter(|_| is_whole)
+        text.get(at + key.len()..)?
+            .trim_start_matches(['"', '\''])
+            .strip_prefix(':')
+            .filter(|_| is_whole)
     });
     let word = |rest: &'t str| {
         let rest = rest.trim_start_matches([' ', '"', '\'']);
-        rest.split(|character: char| !(character.is_alphanumeric() || "-._".contains(character))).next()
+        rest.split(|character: char| !(character.is_alphanumeric() || "-._".contains(character)))
+            .next()
     };
     remainders.filter_map(word).filter(|word| !word.is_empty())
 }
@@ -48,11 +62,19 @@ mod tests {
         let text = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: SecurityPolicy\nmetadata: {name: p, namespace: shop}\n\
                     spec:\n  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: cart}\n  basicAuth: {}\n";
         let decoded = applied("p.yaml", text);
-        let [object] = decoded.objects.as_slice() else { panic!("{decoded:?}") };
-        let AnyObject::Raw(policy) = &object.object else { panic!("{object:?}") };
+        let [object] = decoded.objects.as_slice() else {
+            panic!("{decoded:?}")
+        };
+        let AnyObject::Raw(policy) = &object.object else {
+            panic!("{object:?}")
+        };
         assert_eq!(policy.id.to_string(), "SecurityPolicy shop/p");
         let is_cart = |target: &PolicyTarget| matches!(target, PolicyTarget::Named { kind: TargetKind::HttpRoute, name, .. } if **name == *"cart");
         assert!(policy.targets.iter().any(is_cart) && policy.refusals.len() == 1 && decoded.errors.len() == 1);
-        assert!(applied("r.yaml", "kind: HTTPRoute\nmetadata: {name: r\nspec: {}").objects.is_empty());
+        assert!(
+            applied("r.yaml", "kind: HTTPRoute\nmetadata: {name: r\nspec: {}")
+                .objects
+                .is_empty()
+        );
     }
 }

@@ -11,28 +11,56 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ("retry", "calls to the rate limit service aren't retried"),
     ("http1", "the rate limit service uses HTTP/2"),
     ("http3", "the rate limit service uses HTTP/2"),
-    ("proxyProtocol", "the rate limit service doesn't accept the PROXY protocol"),
-    ("healthCheck.active.http", "the rate limit service answers only GRPC and TCP health checks on this port"),
-    ("timeout.http.requestTimeout", "rateLimit.timeout is the timeout of a call"),
-    ("loadBalancer.consistentHash", "calls to the rate limit service have nothing to hash"),
+    (
+        "proxyProtocol",
+        "the rate limit service doesn't accept the PROXY protocol",
+    ),
+    (
+        "healthCheck.active.http",
+        "the rate limit service answers only GRPC and TCP health checks on this port",
+    ),
+    (
+        "timeout.http.requestTimeout",
+        "rateLimit.timeout is the timeout of a call",
+    ),
+    (
+        "loadBalancer.consistentHash",
+        "calls to the rate limit service have nothing to hash",
+    ),
 ];
 
 /// Prunes, defaults and validates the settings in `config`, if it has any. Paths are relative to `config`.
 pub(super) fn admit(config: &mut Value) -> AdmissionResult {
-    let settings = config.pointer_mut("/rateLimit/serviceSettings").filter(|settings| settings.is_object());
-    let Some(settings) = settings else { return AdmissionResult::default() };
+    let settings = config
+        .pointer_mut("/rateLimit/serviceSettings")
+        .filter(|settings| settings.is_object());
+    let Some(settings) = settings else {
+        return AdmissionResult::default();
+    };
     let Some(definition) = CrdSchema::of("gateway.envoyproxy.io/v1alpha1", "BackendTrafficPolicy") else {
         return AdmissionResult::default();
     };
-    let is_set = |field: &str| field.split('.').try_fold(&*settings, Value::get).is_some_and(|it| !it.is_null());
+    let is_set = |field: &str| {
+        field
+            .split('.')
+            .try_fold(&*settings, Value::get)
+            .is_some_and(|it| !it.is_null())
+    };
     let refusal = |(field, why): &(&str, &str)| FieldError {
         path: format!("{PATH}.{field}"),
         message: format!("is not supported: {why}"),
         instead: None,
     };
-    let faults: Vec<FieldError> = UNSUPPORTED.iter().filter(|(field, _)| is_set(field)).map(refusal).collect();
+    let faults: Vec<FieldError> = UNSUPPORTED
+        .iter()
+        .filter(|(field, _)| is_set(field))
+        .map(refusal)
+        .collect();
     if !faults.is_empty() {
-        return AdmissionResult { unknown: Vec::new(), faults };
+        return AdmissionResult {
+            unknown: Vec::new(),
+            faults,
+        };
     }
     let target = json!([{"group": "gateway.networking.k8s.io", "kind": "Gateway", "name": "any"}]);
     if let Value::Object(fields) = settings {
@@ -71,9 +99,15 @@ mod tests {
     #[test]
     fn invalid_or_unsupported_service_setting_is_reported_with_its_path() {
         for (settings, field) in [
-            (json!({"healthCheck": {"panicThreshold": 101}}), "healthCheck.panicThreshold"),
+            (
+                json!({"healthCheck": {"panicThreshold": 101}}),
+                "healthCheck.panicThreshold",
+            ),
             (json!({"http1": {}}), "http1"),
-            (json!({"timeout": {"http": {"requestTimeout": "1s"}}}), "timeout.http.requestTimeout"),
+            (
+                json!({"timeout": {"http": {"requestTimeout": "1s"}}}),
+                "timeout.http.requestTimeout",
+            ),
         ] {
             assert_eq!(admit_settings(&settings).1, [format!("{PATH}.{field}")]);
         }

@@ -31,15 +31,21 @@ fn common_syntax_mistake(text: &str, detected_line: usize) -> Option<(usize, &'s
 
 /// The line on which a second object begins without `---` before it.
 fn second_object(text: &str) -> Option<usize> {
-    let second =
-        |key: &str| text.lines().zip(1..).filter(|(line, _)| line.starts_with(key)).nth(1).map(|(_, number)| number);
+    let second = |key: &str| {
+        text.lines()
+            .zip(1..)
+            .filter(|(line, _)| line.starts_with(key))
+            .nth(1)
+            .map(|(_, number)| number)
+    };
     Some(second("apiVersion:")?.min(second("kind:")?))
 }
 
 /// The first line, from 1, with a Go template action outside quotes.
 pub(super) fn template_line(text: &str) -> Option<usize> {
     let has_action = |line: &str| {
-        line.split_once("{{").is_some_and(|(before, after)| !before.contains(['"', '\'', '#']) && after.contains("}}"))
+        line.split_once("{{")
+            .is_some_and(|(before, after)| !before.contains(['"', '\'', '#']) && after.contains("}}"))
     };
     text.lines().position(has_action).map(|index| index + 1)
 }
@@ -113,7 +119,10 @@ impl ManifestSource<'_> {
             if let Some(line) = second_object(document.text) {
                 return syntax_error(
                     line,
-                    &format!("`---` is missing before line {}, where another object begins", document.line + line - 1),
+                    &format!(
+                        "`---` is missing before line {}, where another object begins",
+                        document.line + line - 1
+                    ),
                 );
             }
             if let Some((line, message)) = common_syntax_mistake(document.text, detected_line) {

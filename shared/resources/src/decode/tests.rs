@@ -9,7 +9,10 @@ const VALID_NAMESPACE: &str = "apiVersion: v1\nkind: Namespace\nmetadata:\n  nam
 
 /// (line, path, message) of each finding.
 fn summarize(findings: &[ManifestFinding]) -> Vec<(usize, &str, &str)> {
-    findings.iter().map(|finding| (finding.line, finding.path.as_str(), finding.message.as_str())).collect()
+    findings
+        .iter()
+        .map(|finding| (finding.line, finding.path.as_str(), finding.message.as_str()))
+        .collect()
 }
 
 #[test]
@@ -40,9 +43,17 @@ fn wrong_type_is_an_error_with_its_line_and_other_objects_are_kept() {
          gatewayClassName: eg\n  listeners:\n  - name: http\n    protocol: HTTP\n    port: eighty\n---\n{VALID_NAMESPACE}"
     );
     let decoded = manifests("g.yaml", &text);
-    let [error] = decoded.errors.as_slice() else { panic!("{:?}", decoded.errors) };
-    assert_eq!((error.line, error.document, error.path.as_str()), (14, 1, "spec.listeners[0].port"));
-    assert_eq!(error.message, "must be an integer in the allowed range, not string \"eighty\"");
+    let [error] = decoded.errors.as_slice() else {
+        panic!("{:?}", decoded.errors)
+    };
+    assert_eq!(
+        (error.line, error.document, error.path.as_str()),
+        (14, 1, "spec.listeners[0].port")
+    );
+    assert_eq!(
+        error.message,
+        "must be an integer in the allowed range, not string \"eighty\""
+    );
     assert_eq!(error.object.as_deref(), Some("Gateway g"));
     assert_eq!(decoded.objects.len(), 2);
     assert_eq!(decoded.objects[1].document, 2);
@@ -64,7 +75,11 @@ fn unsupported_kind_group_or_version_is_reported_with_a_suggestion() {
     ]
     .concat();
     let decoded = manifests("k.yaml", &text);
-    let messages: Vec<_> = decoded.warnings.iter().map(|finding| finding.message.as_str()).collect();
+    let messages: Vec<_> = decoded
+        .warnings
+        .iter()
+        .map(|finding| finding.message.as_str())
+        .collect();
     assert_eq!(
         messages,
         [
@@ -78,17 +93,31 @@ fn unsupported_kind_group_or_version_is_reported_with_a_suggestion() {
         ]
     );
     assert!(decoded.errors.is_empty() && decoded.objects.is_empty());
-    let refused: Vec<usize> = applied("k.yaml", &text).errors.iter().map(|finding| finding.line).collect();
-    assert_eq!(refused, [9, 13, 17, 21], "a cluster refuses unknown kinds, groups and versions");
+    let refused: Vec<usize> = applied("k.yaml", &text)
+        .errors
+        .iter()
+        .map(|finding| finding.line)
+        .collect();
+    assert_eq!(
+        refused,
+        [9, 13, 17, 21],
+        "a cluster refuses unknown kinds, groups and versions"
+    );
 }
 
 #[test]
 fn yaml_syntax_error_affects_only_its_document() {
-    let decoded =
-        manifests("b.yaml", &format!("{VALID_NAMESPACE}---\na: [1,\nb: }}\n---\n{VALID_NAMESPACE}---\njust text\n"));
+    let decoded = manifests(
+        "b.yaml",
+        &format!("{VALID_NAMESPACE}---\na: [1,\nb: }}\n---\n{VALID_NAMESPACE}---\njust text\n"),
+    );
     assert_eq!(decoded.objects.len(), 2);
     assert_eq!(decoded.errors.len(), 2);
-    assert!(decoded.errors[0].message.starts_with("not YAML: "), "{}", decoded.errors[0]);
+    assert!(
+        decoded.errors[0].message.starts_with("not YAML: "),
+        "{}",
+        decoded.errors[0]
+    );
     assert_eq!(decoded.errors[0].line, 7);
     assert_eq!(decoded.errors[1].line, 13);
 }
@@ -117,10 +146,20 @@ fn yaml_syntax_error_is_reported_at_the_line_where_it_begins() {
 #[test]
 fn binary_or_misencoded_file_is_an_error_and_empty_file_a_warning() {
     let decoded = bytes("x.png", b"\x89PNG\n\x00");
-    assert_eq!(summarize(&decoded.errors), [(2, "", "this is a binary file, not a manifest: it has a zero byte here")]);
-    assert!(bytes("powershell.yaml", b"\xff\xfea\0:").errors[0].message.contains("UTF-16"));
+    assert_eq!(
+        summarize(&decoded.errors),
+        [(2, "", "this is a binary file, not a manifest: it has a zero byte here")]
+    );
+    assert!(
+        bytes("powershell.yaml", b"\xff\xfea\0:").errors[0]
+            .message
+            .contains("UTF-16")
+    );
     assert_eq!(bytes("latin.yaml", b"a: b\nc: \xe9\n").errors[0].line, 2);
-    assert_eq!(summarize(&bytes("e.yaml", b"").warnings), [(1, "", "the file contains no objects")]);
+    assert_eq!(
+        summarize(&bytes("e.yaml", b"").warnings),
+        [(1, "", "the file contains no objects")]
+    );
 }
 
 #[test]
@@ -133,7 +172,10 @@ fn nested_json_lists_are_flattened_and_findings_have_item_paths() {
     let decoded = manifests("l.json", text);
     assert_eq!(decoded.objects.len(), 2, "{:?}", decoded.errors);
     assert!(matches!(&decoded.objects[0].object, AnyObject::Secret(secret) if secret.value("k") == Some(b"v")));
-    assert_eq!(summarize(&decoded.warnings), [(4, "items[2].items[0].spec.color", UNKNOWN_FIELD)]);
+    assert_eq!(
+        summarize(&decoded.warnings),
+        [(4, "items[2].items[0].spec.color", UNKNOWN_FIELD)]
+    );
     let [error] = decoded.errors.as_slice() else { panic!() };
     assert_eq!((error.line, error.path.as_str()), (3, "items[1].data.k"));
 }
@@ -157,7 +199,10 @@ fn bare_number_quantity_becomes_a_string_and_patch_keeps_nulls() {
     let json = decoded.objects[0].object.manifest().unwrap();
     let deployment = &json["spec"]["provider"]["kubernetes"]["envoyDeployment"];
     assert_eq!(deployment["container"]["resources"]["limits"]["cpu"], "2");
-    assert_eq!(deployment["patch"]["value"]["spec"], serde_json::json!({"replicas": null}));
+    assert_eq!(
+        deployment["patch"]["value"]["spec"],
+        serde_json::json!({"replicas": null})
+    );
 }
 
 #[test]
@@ -168,19 +213,30 @@ fn an_alias_bomb_is_refused() {
         text.push_str(&format!("a{level}: &a{level} [{above}]\n"));
     }
     let decoded = manifests("bomb.yaml", &text);
-    assert!(decoded.errors[0].message.contains("repeated more than the limit of 100 times"), "{:?}", decoded.errors);
+    assert!(
+        decoded.errors[0]
+            .message
+            .contains("repeated more than the limit of 100 times"),
+        "{:?}",
+        decoded.errors
+    );
 }
 
 #[test]
 fn file_with_ten_thousand_documents_decodes_with_correct_lines() {
     let mut text = String::new();
     for index in 0..10_000 {
-        text.push_str(&format!("apiVersion: v1\nkind: Namespace\nmetadata:\n  name: n{index}\n  odd: 1\n---\n"));
+        text.push_str(&format!(
+            "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: n{index}\n  odd: 1\n---\n"
+        ));
     }
     let decoded = manifests("many.yaml", &text);
     assert_eq!(decoded.objects.len(), 10_000);
     assert_eq!(decoded.warnings.len(), 10_000);
-    assert_eq!((decoded.warnings[9_999].line, decoded.warnings[9_999].document), (9_999 * 6 + 5, 9_999));
+    assert_eq!(
+        (decoded.warnings[9_999].line, decoded.warnings[9_999].document),
+        (9_999 * 6 + 5, 9_999)
+    );
 }
 
 #[test]
@@ -190,9 +246,19 @@ fn unquoted_label_value_is_read_as_string_with_a_warning() {
     let decoded = manifests("s.yaml", text);
     assert_eq!(
         summarize(&decoded.warnings),
-        [(5, "metadata.labels.app.kubernetes.io/version", UNQUOTED), (5, "metadata.labels.live", UNQUOTED)]
+        [
+            (5, "metadata.labels.app.kubernetes.io/version", UNQUOTED),
+            (5, "metadata.labels.live", UNQUOTED)
+        ]
     );
-    assert_eq!(decoded.objects[0].object.metadata().labels.get("app.kubernetes.io/version"), Some("2"));
+    assert_eq!(
+        decoded.objects[0]
+            .object
+            .metadata()
+            .labels
+            .get("app.kubernetes.io/version"),
+        Some("2")
+    );
 }
 
 #[test]
@@ -202,7 +268,10 @@ fn capitalized_field_name_is_read_as_lowercase_with_a_warning() {
     let decoded = manifests("b.yaml", text);
     assert_eq!(
         summarize(&decoded.warnings),
-        [(6, "spec.Nonsense", UNKNOWN_FIELD_FAILS_CLOSED), (5, "spec.AppProtocols", CAPITALIZED)]
+        [
+            (6, "spec.Nonsense", UNKNOWN_FIELD_FAILS_CLOSED),
+            (5, "spec.AppProtocols", CAPITALIZED)
+        ]
     );
     let json = decoded.objects[0].object.manifest().unwrap();
     assert_eq!(json["spec"]["appProtocols"][0], "gateway.envoyproxy.io/h2c");
@@ -213,7 +282,15 @@ fn applied_manifest_is_pruned_defaulted_and_validated() {
     let text = "apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {name: r, namespace: n}\nspec:\n  \
                 hostname: [a.example]\n  rules:\n  - backendRefs:\n    - {name: cart, port: 80}\n";
     let matches = |decoded: &DecodedFile| {
-        let [DecodedObject { object: AnyObject::HttpRoute(route), .. }] = decoded.objects.as_slice() else { panic!() };
+        let [
+            DecodedObject {
+                object: AnyObject::HttpRoute(route),
+                ..
+            },
+        ] = decoded.objects.as_slice()
+        else {
+            panic!()
+        };
         route.spec.rules[0].matches.len()
     };
     let decoded = applied("r.yaml", text);
@@ -223,7 +300,10 @@ fn applied_manifest_is_pruned_defaulted_and_validated() {
 
     let refused = applied("r.yaml", &text.replace("port: 80", "port: eighty"));
     let wrong = "must be an integer, not \"eighty\"";
-    assert_eq!(summarize(&refused.errors), [(8, "spec.rules[0].backendRefs[0].port", wrong)]);
+    assert_eq!(
+        summarize(&refused.errors),
+        [(8, "spec.rules[0].backendRefs[0].port", wrong)]
+    );
     assert!(refused.objects.is_empty());
 }
 
@@ -234,7 +314,11 @@ fn policy_gets_crd_defaults_and_invalid_policy_is_kept_with_its_errors() {
             "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: BackendTrafficPolicy\nmetadata: {{name: p, namespace: shop}}\nspec:\n  {spec}\n"
         );
         let decoded = applied("p.yaml", &text);
-        let Some(DecodedObject { object: AnyObject::Raw(policy), refused, .. }) = decoded.objects.into_iter().next()
+        let Some(DecodedObject {
+            object: AnyObject::Raw(policy),
+            refused,
+            ..
+        }) = decoded.objects.into_iter().next()
         else {
             panic!("{:?}", decoded.errors)
         };
@@ -243,10 +327,16 @@ fn policy_gets_crd_defaults_and_invalid_policy_is_kept_with_its_errors() {
         (policy, refusals)
     };
     let target = "targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: cart}]";
-    let (good, refusals) =
-        policy(&format!("{target}\n  healthCheck: {{active: {{type: TCP, interval: 2s, tcp: {{}}}}}}"));
-    assert_eq!((good.spec.pointer("/healthCheck/active/timeout"), refusals.len()), (Some(&"1s".into()), 0));
-    let (_, refusals) = policy(&format!("{target}\n  timout: {{}}\n  loadBalancer: {{type: RoundRobbin}}"));
+    let (good, refusals) = policy(&format!(
+        "{target}\n  healthCheck: {{active: {{type: TCP, interval: 2s, tcp: {{}}}}}}"
+    ));
+    assert_eq!(
+        (good.spec.pointer("/healthCheck/active/timeout"), refusals.len()),
+        (Some(&"1s".into()), 0)
+    );
+    let (_, refusals) = policy(&format!(
+        "{target}\n  timout: {{}}\n  loadBalancer: {{type: RoundRobbin}}"
+    ));
     assert_eq!(refusals, ["spec.timout", "spec.loadBalancer.type"]);
     // The intended kind is unknown, so objects of every kind with that name fail closed.
     let (mistyped, refusals) = policy(&target.replace("HTTPRoute", "HttpRoute"));
@@ -256,7 +346,11 @@ fn policy_gets_crd_defaults_and_invalid_policy_is_kept_with_its_errors() {
 #[test]
 fn configuration_reference_examples_decode_without_warnings() {
     let page = include_str!("../../../../docs/reference/configuration.md");
-    let examples: Vec<&str> = page.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
+    let examples: Vec<&str> = page
+        .split("```yaml\n")
+        .skip(1)
+        .filter_map(|rest| rest.split("```").next())
+        .collect();
     assert!(!examples.is_empty());
     for example in examples {
         let read = config("docs/reference/configuration.md", example);

@@ -60,8 +60,22 @@ impl FieldMismatch {
 
 impl<T> LenientDecode<T> {
     pub(super) fn map<U>(self, f: impl FnOnce(T) -> U) -> LenientDecode<U> {
-        let Self { result, unknown, unknown_with_values, unquoted, capitalized, tolerated_error } = self;
-        LenientDecode { result: result.map(f), unknown, unknown_with_values, unquoted, capitalized, tolerated_error }
+        let Self {
+            result,
+            unknown,
+            unknown_with_values,
+            unquoted,
+            capitalized,
+            tolerated_error,
+        } = self;
+        LenientDecode {
+            result: result.map(f),
+            unknown,
+            unknown_with_values,
+            unquoted,
+            capitalized,
+            tolerated_error,
+        }
     }
 }
 
@@ -78,8 +92,14 @@ pub(super) fn typed<T: DeserializeOwned>(mut value: Value) -> LenientDecode<T> {
 
 /// Reads an object of a kind that is kept as written. Its type `T` is only used to validate it.
 pub(super) fn written<T: DeserializeOwned>(kind: RawKind, mut value: Value) -> LenientDecode<RawObject> {
-    let LenientDecode { result, unknown, unknown_with_values, unquoted, capitalized, tolerated_error: _ } =
-        decode_with_corrections::<T>(&mut value);
+    let LenientDecode {
+        result,
+        unknown,
+        unknown_with_values,
+        unquoted,
+        capitalized,
+        tolerated_error: _,
+    } = decode_with_corrections::<T>(&mut value);
     let document = reading::read::<Document>(&value);
     let raw = document.map(|document| document.of(kind)).map_err(FieldMismatch::of);
     LenientDecode {
@@ -115,7 +135,14 @@ fn decode_with_corrections<T: DeserializeOwned>(value: &mut Value) -> LenientDec
         }
         let unknown_with_values = with_values(value, &unknown);
         let unknown = unknown.iter().map(ToString::to_string).collect();
-        return LenientDecode { result, unknown, unknown_with_values, unquoted, capitalized, tolerated_error: None };
+        return LenientDecode {
+            result,
+            unknown,
+            unknown_with_values,
+            unquoted,
+            capitalized,
+            tolerated_error: None,
+        };
     }
 }
 
@@ -142,8 +169,16 @@ struct Attempt<T> {
 /// The typed value, and the unknown fields.
 fn attempt<T: DeserializeOwned>(value: &Value) -> Attempt<T> {
     let (result, mut unknown) = read_with_unknown_fields(value);
-    unknown.retain(|steps| !matches!(steps.to_string().as_str(), "metadata.managedFields" | "metadata.selfLink"));
-    Attempt { result: result.map_err(FieldMismatch::of), unknown }
+    unknown.retain(|steps| {
+        !matches!(
+            steps.to_string().as_str(),
+            "metadata.managedFields" | "metadata.selfLink"
+        )
+    });
+    Attempt {
+        result: result.map_err(FieldMismatch::of),
+        unknown,
+    }
 }
 
 /// Lowercases the first letter of unknown fields where that makes them known fields. Returns their paths as written.
@@ -151,7 +186,9 @@ fn lowercase_known_fields<T: DeserializeOwned>(value: &mut Value, unknown: &[Fie
     let mut lowered = Vec::new();
     for steps in unknown {
         let mut changed = value.clone();
-        let Some(respelled) = lowercase_field(&mut changed, steps) else { continue };
+        let Some(respelled) = lowercase_field(&mut changed, steps) else {
+            continue;
+        };
         let still_unknown = attempt::<T>(&changed).unknown;
         if !still_unknown.contains(&respelled) {
             *value = changed;
@@ -180,7 +217,9 @@ fn lowercase_field(value: &mut Value, steps: &FieldPath) -> Option<FieldPath> {
 
 /// Converts the number or boolean at `steps` to a string, and returns whether there was one.
 fn quote(value: &mut Value, steps: &FieldPath) -> bool {
-    let Some(field) = steps.get_mut(value) else { return false };
+    let Some(field) = steps.get_mut(value) else {
+        return false;
+    };
     let text = match field {
         Value::Number(number) => number.to_string(),
         Value::Bool(flag) => flag.to_string(),
@@ -232,7 +271,10 @@ fn stringify_quantity(value: &mut Value) {
 
 /// Rewords a serde error message for authors of manifests.
 pub(super) fn reword_serde_error(text: &str) -> String {
-    match text.strip_prefix("invalid type: ").or_else(|| text.strip_prefix("invalid value: ")) {
+    match text
+        .strip_prefix("invalid type: ")
+        .or_else(|| text.strip_prefix("invalid value: "))
+    {
         Some(rest) => match rest.split_once(", expected ") {
             Some((found, expected)) => format!("must be {}, not {}", yaml_type_name(expected), yaml_type_name(found)),
             None => format!("has the wrong type: {rest}"),

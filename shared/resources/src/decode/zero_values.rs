@@ -16,8 +16,11 @@ pub(super) fn decode_with_zero_values<T: DeserializeOwned>(mut value: Value) -> 
     let mut empty = Vec::new();
     for _ in 0..MAX_CORRECTIONS {
         let read = typed::<T>(value.clone());
-        let Some((path, corrected)) =
-            read.result.as_ref().err().and_then(|error| with_field_corrected::<T>(&value, error))
+        let Some((path, corrected)) = read
+            .result
+            .as_ref()
+            .err()
+            .and_then(|error| with_field_corrected::<T>(&value, error))
         else {
             return (read, empty);
         };
@@ -33,25 +36,48 @@ pub(super) fn decode_with_zero_values<T: DeserializeOwned>(mut value: Value) -> 
 fn with_field_corrected<T: DeserializeOwned>(value: &Value, error: &FieldMismatch) -> Option<(FieldPath, Value)> {
     let with = |object: &FieldPath, field: &str, content: Value| {
         let mut changed = value.clone();
-        object.get_mut(&mut changed)?.as_object_mut()?.insert(field.to_owned(), content);
+        object
+            .get_mut(&mut changed)?
+            .as_object_mut()?
+            .insert(field.to_owned(), content);
         Some(changed)
     };
     let at = error.steps.get(value)?;
     if at == "" {
-        let (Step::Field(field), object) = error.steps.split_last()? else { return None };
+        let (Step::Field(field), object) = error.steps.split_last()? else {
+            return None;
+        };
         return Some((error.steps.clone(), with(&object, field, Value::Null)?));
     }
-    let ReadErrorKind::MissingField(field) = error.kind else { return None };
+    let ReadErrorKind::MissingField(field) = error.kind else {
+        return None;
+    };
     let path = error.steps.clone().child(field.to_owned());
-    let fits = |changed: &Value| typed::<T>(changed.clone()).result.err().is_none_or(|next| next.steps != path);
-    let candidates = if field == "type" { type_candidates(&error.path, at) } else { vec!["".into(), 0.into()] };
-    let corrected = candidates.into_iter().filter_map(|content| with(&error.steps, field, content)).find(fits)?;
+    let fits = |changed: &Value| {
+        typed::<T>(changed.clone())
+            .result
+            .err()
+            .is_none_or(|next| next.steps != path)
+    };
+    let candidates = if field == "type" {
+        type_candidates(&error.path, at)
+    } else {
+        vec!["".into(), 0.into()]
+    };
+    let corrected = candidates
+        .into_iter()
+        .filter_map(|content| with(&error.steps, field, content))
+        .find(fits)?;
     Some((path, corrected))
 }
 
 /// The values that the missing `type` of `object` may have: the names of its blocks, then its default.
 fn type_candidates(path: &str, object: &Value) -> Vec<Value> {
-    let blocks = object.as_object().into_iter().flatten().filter(|(_, block)| block.is_object());
+    let blocks = object
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(_, block)| block.is_object());
     let named = blocks.filter_map(|(name, _)| {
         let (first, rest) = name.split_at_checked(1)?;
         Some(first.to_uppercase() + rest)

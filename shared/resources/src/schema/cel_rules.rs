@@ -31,7 +31,10 @@ const MAX_CACHED: usize = 1 << 16;
 impl CelRules {
     pub(super) fn new(rules: Option<&Value>) -> Self {
         let rules = rules.and_then(Value::as_array).into_iter().flatten();
-        Self { all: rules.filter_map(CelRule::new).collect(), passed: Mutex::default() }
+        Self {
+            all: rules.filter_map(CelRule::new).collect(),
+            passed: Mutex::default(),
+        }
     }
 
     /// The messages of the rules that `value` breaks. `to_cel` converts it to a CEL value, and is called at most once.
@@ -87,7 +90,9 @@ impl CelRule {
 
     /// The parsed rule; `None` if it doesn't parse, which a test rules out.
     pub(super) fn parsed(&self) -> Option<&Expression> {
-        self.parsed.get_or_init(|| PrattParser::new().parse(&self.text).ok()).as_ref()
+        self.parsed
+            .get_or_init(|| PrattParser::new().parse(&self.text).ok())
+            .as_ref()
     }
 
     /// The error message, if the rule is broken.
@@ -116,7 +121,10 @@ static ENVIRONMENT: LazyLock<Arc<Env>> = LazyLock::new(|| {
 
 /// A duration as nanoseconds, since rules only compare durations.
 fn duration(text: &CelString<'_>) -> Result<CelInt, ExecutionError> {
-    let duration: Duration = text.inner().parse().map_err(|fault| ExecutionError::function_error("duration", fault))?;
+    let duration: Duration = text
+        .inner()
+        .parse()
+        .map_err(|fault| ExecutionError::function_error("duration", fault))?;
     Ok(CelInt::from(duration.as_nanos()))
 }
 

@@ -22,14 +22,25 @@ pub(super) fn check(node: &SchemaNode, value: &Value, path: Cursor<'_>, faults: 
             Some(time) => format!("must be a duration with a unit, not {value}; write {time}"),
             None => wrong_type(node.type_, value),
         };
-        let instead =
-            fits.or(with_unit.map(Value::from)).map(|value| Suggestion { path: path.path().to_string(), value });
-        return faults.push(FieldError { instead, ..FieldError::new(path, message) });
+        let instead = fits.or(with_unit.map(Value::from)).map(|value| Suggestion {
+            path: path.path().to_string(),
+            value,
+        });
+        return faults.push(FieldError {
+            instead,
+            ..FieldError::new(path, message)
+        });
     }
     if !node.allowed.is_empty() && !node.allowed.contains(value) {
         let (message, near) = not_allowed(&node.allowed, value);
-        let instead = near.map(|value| Suggestion { path: path.path().to_string(), value });
-        faults.push(FieldError { instead, ..FieldError::new(path, message) });
+        let instead = near.map(|value| Suggestion {
+            path: path.path().to_string(),
+            value,
+        });
+        faults.push(FieldError {
+            instead,
+            ..FieldError::new(path, message)
+        });
     }
     if let Value::String(text) = value {
         check_pattern(node, text, path, faults);
@@ -60,7 +71,9 @@ pub(super) fn check(node: &SchemaNode, value: &Value, path: Cursor<'_>, faults: 
         }
         Value::Null | Value::Bool(_) => {}
     }
-    node.combinators.iter().for_each(|also| check_combinator(also, value, path, faults));
+    node.combinators
+        .iter()
+        .for_each(|also| check_combinator(also, value, path, faults));
 }
 
 fn has_type(type_: SchemaType, value: &Value) -> bool {
@@ -97,7 +110,10 @@ pub(super) fn coerced(node: &SchemaNode, value: &Value) -> Option<Value> {
 
 /// A number with the unit `s`, if `node` accepts that but not the bare number.
 fn in_seconds(node: &SchemaNode, value: &Value) -> Option<String> {
-    let time = value.as_u64().filter(|_| node.type_ == SchemaType::String).map(|number| format!("{number}s"))?;
+    let time = value
+        .as_u64()
+        .filter(|_| node.type_ == SchemaType::String)
+        .map(|number| format!("{number}s"))?;
     let mut faults = Vec::new();
     check(node, &Value::from(time.as_str()), Cursor::Root, &mut faults);
     faults.is_empty().then_some(time)
@@ -133,7 +149,11 @@ fn wrong_type(type_: SchemaType, found: &Value) -> String {
 fn abbreviated(value: &Value) -> String {
     const LONGEST: usize = 60;
     let text = value.to_string();
-    if text.chars().count() <= LONGEST { text } else { text.chars().take(LONGEST).chain("…".chars()).collect() }
+    if text.chars().count() <= LONGEST {
+        text
+    } else {
+        text.chars().take(LONGEST).chain("…".chars()).collect()
+    }
 }
 
 /// The `names` that `written` may stand for, the nearest first. One that differs only in case is certain.
@@ -147,11 +167,20 @@ pub(super) fn candidates<'a>(written: &str, names: impl IntoIterator<Item = &'a 
 
 /// The message for a value outside the enum, and the value that may have been meant.
 fn not_allowed(allowed: &[Value], found: &Value) -> (String, Option<Value>) {
-    let words: Vec<String> =
-        allowed.iter().map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned)).collect();
-    let near = found.as_str().map(|text| candidates(text, words.iter().map(String::as_str))).unwrap_or_default();
+    let words: Vec<String> = allowed
+        .iter()
+        .map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned))
+        .collect();
+    let near = found
+        .as_str()
+        .map(|text| candidates(text, words.iter().map(String::as_str)))
+        .unwrap_or_default();
     let instead = near.first().filter(|_| near.len() == 1).map(|only| Value::from(*only));
-    let near = if near.is_empty() { String::new() } else { format!("; did you mean {}?", near.join(" or ")) };
+    let near = if near.is_empty() {
+        String::new()
+    } else {
+        format!("; did you mean {}?", near.join(" or "))
+    };
     let words = match words.split_last() {
         Some((last, rest)) if !rest.is_empty() => format!("{} or {last}", rest.join(", ")),
         _ => words.concat(),
@@ -161,7 +190,10 @@ fn not_allowed(allowed: &[Value], found: &Value) -> (String, Option<Value>) {
 
 /// Descriptions of known patterns, by prefix of the pattern.
 const PATTERN_DESCRIPTIONS: &[(&str, &str)] = &[
-    ("^((25[0-5]|", "an IP address such as 10.0.0.1; put a hostname such as localhost in `fqdn`"),
+    (
+        "^((25[0-5]|",
+        "an IP address such as 10.0.0.1; put a hostname such as localhost in `fqdn`",
+    ),
     ("((25[0-5]|", "a CIDR such as 10.0.0.0/8"),
     (
         r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*\.?$",
@@ -171,8 +203,14 @@ const PATTERN_DESCRIPTIONS: &[(&str, &str)] = &[
     (r"^(\*|[A-Za-z]", "an origin such as https://www.example.com"),
     ("^[A-Za-z0-9!#$%&'*+", "a header name, such as x-request-id"),
     (r"^[!-~]+(", "a header value without leading or trailing whitespace"),
-    (r"^([0-9]{1,5}(h|m|s|ms)){1,4}$", "a duration such as 10s, 500ms or 1h30m"),
-    (r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$", "lowercase letters, digits and -, with a letter or digit at both ends"),
+    (
+        r"^([0-9]{1,5}(h|m|s|ms)){1,4}$",
+        "a duration such as 10s, 500ms or 1h30m",
+    ),
+    (
+        r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$",
+        "lowercase letters, digits and -, with a letter or digit at both ends",
+    ),
     (
         r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$",
         "lowercase letters, digits, - and ., with a letter or digit at both ends of each part",
@@ -185,14 +223,29 @@ const PATTERN_DESCRIPTIONS: &[(&str, &str)] = &[
 
 /// Checks `text` against the pattern of `node`, and suggests a fix if a small change makes it match.
 fn check_pattern(node: &SchemaNode, text: &str, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
-    let Some(pattern) = node.pattern.as_ref().filter(|pattern| !pattern.is_match(text)) else { return };
-    let form = PATTERN_DESCRIPTIONS.iter().find(|(form, _)| pattern.text.starts_with(form));
-    let form = form.map_or_else(|| format!("a string that matches {}", pattern.text), |(_, words)| (*words).to_owned());
+    let Some(pattern) = node.pattern.as_ref().filter(|pattern| !pattern.is_match(text)) else {
+        return;
+    };
+    let form = PATTERN_DESCRIPTIONS
+        .iter()
+        .find(|(form, _)| pattern.text.starts_with(form));
+    let form = form.map_or_else(
+        || format!("a string that matches {}", pattern.text),
+        |(_, words)| (*words).to_owned(),
+    );
     let message = format!("{} isn't allowed here: write {form}", abbreviated(&text.into()));
-    let address = text.parse::<IpAddr>().map(|address| if address.is_ipv4() { "/32" } else { "/128" });
+    let address = text
+        .parse::<IpAddr>()
+        .map(|address| if address.is_ipv4() { "/32" } else { "/128" });
     let near = address.map_or_else(|_| text.to_lowercase(), |length| format!("{text}{length}"));
-    let instead = pattern.is_match(&near).then(|| Suggestion { path: path.path().to_string(), value: near.into() });
-    faults.push(FieldError { instead, ..FieldError::new(path, message) });
+    let instead = pattern.is_match(&near).then(|| Suggestion {
+        path: path.path().to_string(),
+        value: near.into(),
+    });
+    faults.push(FieldError {
+        instead,
+        ..FieldError::new(path, message)
+    });
 }
 
 fn check_text(node: &SchemaNode, text: &str, fault: &mut impl FnMut(String)) {
@@ -229,10 +282,16 @@ fn check_size(node: &SchemaNode, size: usize, unit: &str, fault: &mut impl FnMut
     let size = size as u64;
     let plural_suffix = |count: u64| if count == 1 { String::new() } else { "s".to_owned() };
     if let Some(min) = min.filter(|min| size < *min) {
-        fault(format!("must have at least {min} {unit}{}, not {size}", plural_suffix(min)));
+        fault(format!(
+            "must have at least {min} {unit}{}, not {size}",
+            plural_suffix(min)
+        ));
     }
     if let Some(max) = max.filter(|max| size > *max) {
-        fault(format!("must have at most {max} {unit}{}, not {size}", plural_suffix(max)));
+        fault(format!(
+            "must have at most {max} {unit}{}, not {size}",
+            plural_suffix(max)
+        ));
     }
 }
 
@@ -247,7 +306,11 @@ fn check_unique(node: &SchemaNode, items: &[Value], path: Cursor<'_>, faults: &m
             _ => item.to_string(),
         };
         if !seen.insert(identity) {
-            let what = if keys.is_empty() { "it".to_owned() } else { format!("its {}", keys.join(", ")) };
+            let what = if keys.is_empty() {
+                "it".to_owned()
+            } else {
+                format!("its {}", keys.join(", "))
+            };
             let message = format!("{what} is already in this list; duplicates are not allowed");
             faults.push(FieldError::new(Cursor::Item(&path, index), message));
         }

@@ -13,7 +13,10 @@ pub(super) fn apply(schemas: &mut Map<String, Value>) {
     let max_size = "filters/items/properties/externalAuth/properties/forwardBody/properties/maxSize";
     let size = json!({"format": "int32", "minimum": 0});
     let changes = [
-        ("retry/properties/attempts".to_owned(), json!({"minimum": 0, "default": 1})),
+        (
+            "retry/properties/attempts".to_owned(),
+            json!({"minimum": 0, "default": 1}),
+        ),
         ("sessionPersistence/properties".to_owned(), session_fields()),
         (format!("sessionPersistence/{RULES}"), session_rules()),
         (max_size.to_owned(), size.clone()),

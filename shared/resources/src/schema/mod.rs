@@ -65,7 +65,11 @@ pub struct Suggestion {
 
 impl FieldError {
     fn new(path: Cursor<'_>, message: String) -> Self {
-        Self { path: path.path().to_string(), message, instead: None }
+        Self {
+            path: path.path().to_string(),
+            message,
+            instead: None,
+        }
     }
 }
 
@@ -75,14 +79,16 @@ impl CrdSchema {
         static CACHE: Mutex<SchemaCache> = Mutex::new(BTreeMap::new());
         let (group, version) = api_version.split_once('/')?;
         let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
-        let crd_schema = cache.entry((api_version.to_owned(), kind.to_owned())).or_insert_with(|| {
-            let schema = match (group, version) {
-                ("gateway.envoyproxy.io", "v1alpha1") => crds::schema_of(kind),
-                ("gateway.networking.k8s.io", _) => GATEWAY_API.get(&format!("{kind}/{version}")).cloned(),
-                _ => None,
-            };
-            schema.map(|schema| Arc::new(Self::new(schema)))
-        });
+        let crd_schema = cache
+            .entry((api_version.to_owned(), kind.to_owned()))
+            .or_insert_with(|| {
+                let schema = match (group, version) {
+                    ("gateway.envoyproxy.io", "v1alpha1") => crds::schema_of(kind),
+                    ("gateway.networking.k8s.io", _) => GATEWAY_API.get(&format!("{kind}/{version}")).cloned(),
+                    _ => None,
+                };
+                schema.map(|schema| Arc::new(Self::new(schema)))
+            });
         crd_schema.clone()
     }
 
@@ -90,7 +96,9 @@ impl CrdSchema {
         if let Some(Value::Object(properties)) = schema.get_mut("properties") {
             properties.insert("metadata".to_owned(), metadata());
         }
-        Self { root: SchemaNode::new(&schema) }
+        Self {
+            root: SchemaNode::new(&schema),
+        }
     }
 
     /// Prunes, defaults and validates an object (without `apiVersion` and `kind`) in place.
@@ -106,7 +114,10 @@ impl CrdSchema {
         }
         let mut admitted = AdmissionResult::default();
         let namespace = object.pointer("/metadata/namespace").cloned();
-        let pruned = prune::PrunedObject { consequence, namespace: namespace.as_ref() };
+        let pruned = prune::PrunedObject {
+            consequence,
+            namespace: namespace.as_ref(),
+        };
         prune::prune(&self.root, object, Cursor::Root, pruned, &mut admitted.unknown);
         prune::apply_defaults(&self.root, object);
         check::check(&self.root, object, Cursor::Root, &mut admitted.faults);
@@ -124,7 +135,10 @@ static GATEWAY_API: LazyLock<Map<String, Value>> = LazyLock::new(|| {
     let packed: &[u8] = include_bytes!("gateway_api/schemas.json.gz");
     // A test checks that the file can be read.
     let read = GzDecoder::new(packed).read_to_string(&mut text);
-    let mut schemas = read.ok().and_then(|_| serde_json::from_str(&text).ok()).unwrap_or_default();
+    let mut schemas = read
+        .ok()
+        .and_then(|_| serde_json::from_str(&text).ok())
+        .unwrap_or_default();
     gateway_api_changes::apply(&mut schemas);
     schemas
 });

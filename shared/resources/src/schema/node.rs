@@ -65,10 +65,18 @@ impl SchemaNode {
         let text = |keyword: &str| schema.get(keyword).and_then(Value::as_str).unwrap_or_default();
         let number = |keyword: &str| schema.get(keyword).and_then(Value::as_f64);
         let count = |keyword: &str| schema.get(keyword).and_then(Value::as_u64);
-        let inner = |keyword: &str| schema.get(keyword).filter(|it| it.is_object()).map(|it| Box::new(Self::new(it)));
+        let inner = |keyword: &str| {
+            schema
+                .get(keyword)
+                .filter(|it| it.is_object())
+                .map(|it| Box::new(Self::new(it)))
+        };
         let flag = |keyword: &str| schema.get(keyword).and_then(Value::as_bool).unwrap_or_default();
         let several = |keyword: &str| {
-            schema.get(keyword).and_then(Value::as_array).map(|all| all.iter().map(Self::new).collect::<Vec<_>>())
+            schema
+                .get(keyword)
+                .and_then(Value::as_array)
+                .map(|all| all.iter().map(Self::new).collect::<Vec<_>>())
         };
         let properties = schema.get("properties").and_then(Value::as_object);
         let type_ = match text("type") {
@@ -89,7 +97,11 @@ impl SchemaNode {
         ];
         Self {
             type_,
-            properties: properties.into_iter().flatten().map(|(name, it)| (name.clone(), Self::new(it))).collect(),
+            properties: properties
+                .into_iter()
+                .flatten()
+                .map(|(name, it)| (name.clone(), Self::new(it)))
+                .collect(),
             additional: inner("additionalProperties"),
             items: inner("items"),
             keeps_unknown: flag("x-kubernetes-preserve-unknown-fields"),
@@ -99,7 +111,11 @@ impl SchemaNode {
                 .filter_map(|(name, it)| Some((name.clone(), it.get("default")?.clone())))
                 .collect(),
             required: strings(schema.get("required")),
-            allowed: schema.get("enum").and_then(Value::as_array).cloned().unwrap_or_default(),
+            allowed: schema
+                .get("enum")
+                .and_then(Value::as_array)
+                .cloned()
+                .unwrap_or_default(),
             format: text("format").to_owned(),
             pattern: schema.get("pattern").and_then(Value::as_str).map(Pattern::new),
             range: (number("minimum"), number("maximum")),
@@ -125,5 +141,10 @@ impl SchemaNode {
 }
 
 fn strings(list: Option<&Value>) -> Vec<String> {
-    list.and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
+    list.and_then(Value::as_array)
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+        .map(str::to_owned)
+        .collect()
 }

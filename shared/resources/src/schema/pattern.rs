@@ -13,12 +13,18 @@ pub(super) struct Pattern {
 
 impl Pattern {
     pub(super) fn new(text: &str) -> Self {
-        Self { text: text.to_owned(), compiled: OnceLock::new() }
+        Self {
+            text: text.to_owned(),
+            compiled: OnceLock::new(),
+        }
     }
 
     /// Whether `text` matches. An invalid pattern matches nothing; a test checks that there is none.
     pub(super) fn is_match(&self, text: &str) -> bool {
-        self.compiled.get_or_init(|| compile_regex(&self.text)).as_ref().is_some_and(|it| it.is_match(text))
+        self.compiled
+            .get_or_init(|| compile_regex(&self.text))
+            .as_ref()
+            .is_some_and(|it| it.is_match(text))
     }
 }
 

@@ -89,18 +89,41 @@ fn unknown_field_error(
     {
         // Any other value may be the one that was meant, such as a Deny.
         if !is_redundant((name, value), nearest, object) {
-            return FieldError::new(path, format!("unknown field, {consequence}; move its contents, or remove it"));
+            return FieldError::new(
+                path,
+                format!("unknown field, {consequence}; move its contents, or remove it"),
+            );
         }
-        let instead = Some(Suggestion { path: path.path().to_string(), value: Value::Null });
-        return FieldError { instead, ..FieldError::new(path, format!("unknown field, {consequence}; remove it")) };
+        let instead = Some(Suggestion {
+            path: path.path().to_string(),
+            value: Value::Null,
+        });
+        return FieldError {
+            instead,
+            ..FieldError::new(path, format!("unknown field, {consequence}; remove it"))
+        };
     }
     if near.is_empty() {
-        return FieldError::new(path, format!("unknown field, {consequence}; check its spelling and indentation"));
+        return FieldError::new(
+            path,
+            format!("unknown field, {consequence}; check its spelling and indentation"),
+        );
     }
-    let error = FieldError::new(path, format!("unknown field, {consequence}; did you mean {}?", near.join(" or ")));
-    let ([meant], false) = (near.as_slice(), nearest.is_some()) else { return error };
-    let value = node.field(meant).and_then(|field| coerced(field, value)).filter(|value| !value.is_null());
-    let instead = value.map(|value| Suggestion { path: path.sibling_path(meant).to_string(), value });
+    let error = FieldError::new(
+        path,
+        format!("unknown field, {consequence}; did you mean {}?", near.join(" or ")),
+    );
+    let ([meant], false) = (near.as_slice(), nearest.is_some()) else {
+        return error;
+    };
+    let value = node
+        .field(meant)
+        .and_then(|field| coerced(field, value))
+        .filter(|value| !value.is_null());
+    let instead = value.map(|value| Suggestion {
+        path: path.sibling_path(meant).to_string(),
+        value,
+    });
     FieldError { instead, ..error }
 }
 

@@ -19,7 +19,11 @@ fn admit_spec(api_version: &str, kind: &str, spec: Value) -> (Value, AdmissionRe
 #[track_caller]
 fn assert_rejected(api_version: &str, kind: &str, spec: Value, faults: &[(&str, &str)]) {
     let (_, admitted) = admit_spec(api_version, kind, spec);
-    let found: Vec<_> = admitted.faults.iter().map(|it| (it.path.as_str(), it.message.as_str())).collect();
+    let found: Vec<_> = admitted
+        .faults
+        .iter()
+        .map(|it| (it.path.as_str(), it.message.as_str()))
+        .collect();
     assert_eq!(found, faults);
 }
 
@@ -61,15 +65,28 @@ fn unknown_fields_are_pruned_and_reported_with_a_suggestion() {
             "rules": [{"backendRef": [{"name": "cart"}], "matches": null, "colour": null}],
         }),
     );
-    assert_eq!(spec, json!({"rules": [{"matches": [{"path": {"type": "PathPrefix", "value": "/"}}]}]}));
-    let warnings: Vec<_> = admitted.unknown.iter().map(|it| (it.path.as_str(), it.message.as_str())).collect();
+    assert_eq!(
+        spec,
+        json!({"rules": [{"matches": [{"path": {"type": "PathPrefix", "value": "/"}}]}]})
+    );
+    let warnings: Vec<_> = admitted
+        .unknown
+        .iter()
+        .map(|it| (it.path.as_str(), it.message.as_str()))
+        .collect();
     let ignored = "unknown field, it is ignored, as it would be in a cluster";
     assert_eq!(
         warnings,
         [
             ("spec.hostname", format!("{ignored}; did you mean hostnames?").as_str()),
-            ("spec.rules[0].backendRef", &format!("{ignored}; did you mean backendRefs?")),
-            ("spec.rules[0].colour", &format!("{ignored}; check its spelling and indentation")),
+            (
+                "spec.rules[0].backendRef",
+                &format!("{ignored}; did you mean backendRefs?")
+            ),
+            (
+                "spec.rules[0].colour",
+                &format!("{ignored}; check its spelling and indentation")
+            ),
         ]
     );
 }
@@ -100,7 +117,10 @@ fn schema_or_cel_violation_is_rejected_with_its_field_path() {
                 "must be All, Selector or Same, not \"Al\"; did you mean All?",
             ),
             ("spec.listeners[1].port", "must be 65535 or less, not 70000"),
-            ("spec.listeners[1]", "its name is already in this list; duplicates are not allowed"),
+            (
+                "spec.listeners[1]",
+                "its name is already in this list; duplicates are not allowed",
+            ),
         ],
     );
     assert_rejected(
@@ -131,12 +151,21 @@ fn files_for_gateway_api_1_6_and_1_7_are_admitted() {
         spec["rules"][0][field].take()
     };
     assert_eq!(stored("HTTPRoute", "retry", json!({})), json!({"attempts": 1}));
-    assert_eq!(stored("HTTPRoute", "retry", json!({"attempts": 0})), json!({"attempts": 0}));
+    assert_eq!(
+        stored("HTTPRoute", "retry", json!({"attempts": 0})),
+        json!({"attempts": 0})
+    );
     for kind in ["HTTPRoute", "GRPCRoute"] {
         let session = |value| stored(kind, "sessionPersistence", value);
-        assert_eq!(session(json!({"sessionName": "s"})), json!({"sessionName": "s", "type": "Cookie"}));
+        assert_eq!(
+            session(json!({"sessionName": "s"})),
+            json!({"sessionName": "s", "type": "Cookie"})
+        );
         let cookie = json!({"path": "/", "lifetimeType": "Session"});
-        assert_eq!(session(json!({"cookie": {}})), json!({"cookie": cookie, "type": "Cookie"}));
+        assert_eq!(
+            session(json!({"cookie": {}})),
+            json!({"cookie": cookie, "type": "Cookie"})
+        );
         let without_type = json!({"rules": [{"sessionPersistence": {"header": {"name": "x-session"}}}]});
         assert_rejected(
             GATEWAY,
@@ -151,35 +180,64 @@ fn files_for_gateway_api_1_6_and_1_7_are_admitted() {
 fn cel_rules_with_is_ip_duration_and_string_functions_are_evaluated() {
     let route =
         |hostnames: Value| json!({"hostnames": hostnames, "rules": [{"backendRefs": [{"name": "a", "port": 1}]}]});
-    assert!(admit_spec(GATEWAY, "TLSRoute", route(json!(["*.example.com", "a.example"]))).1.faults.is_empty());
-    assert!(!admit_spec(GATEWAY, "TLSRoute", route(json!(["10.0.0.1"]))).1.faults.is_empty());
+    assert!(
+        admit_spec(GATEWAY, "TLSRoute", route(json!(["*.example.com", "a.example"])))
+            .1
+            .faults
+            .is_empty()
+    );
+    assert!(
+        !admit_spec(GATEWAY, "TLSRoute", route(json!(["10.0.0.1"])))
+            .1
+            .faults
+            .is_empty()
+    );
     let timeouts = |request: &str| json!({"rules": [{"timeouts": {"request": request, "backendRequest": "2s"}}]});
     assert!(admit_spec(GATEWAY, "HTTPRoute", timeouts("1m")).1.faults.is_empty());
     assert_rejected(
         GATEWAY,
         "HTTPRoute",
         timeouts("1s"),
-        &[("spec.rules[0].timeouts", "backendRequest timeout cannot be longer than request timeout")],
+        &[(
+            "spec.rules[0].timeouts",
+            "backendRequest timeout cannot be longer than request timeout",
+        )],
     );
     let listeners = json!([{"name": "a", "port": 1, "protocol": "HTTP"}]);
     let labels = |name: &str| json!({"gatewayClassName": "eg", "listeners": listeners, "infrastructure": {"labels": {name: "x"}}});
     assert!(admit_spec(GATEWAY, "Gateway", labels("namespace")).1.faults.is_empty());
-    assert!(!admit_spec(GATEWAY, "Gateway", labels(&format!("{}/a", "a".repeat(253)))).1.faults.is_empty());
+    assert!(
+        !admit_spec(GATEWAY, "Gateway", labels(&format!("{}/a", "a".repeat(253))))
+            .1
+            .faults
+            .is_empty()
+    );
 }
 
 #[test]
 fn every_cel_rule_and_pattern_in_the_crds_compiles() {
-    let ours = ["Backend", "BackendTrafficPolicy", "ClientTrafficPolicy", "EnvoyExtensionPolicy", "EnvoyPatchPolicy"];
+    let ours = [
+        "Backend",
+        "BackendTrafficPolicy",
+        "ClientTrafficPolicy",
+        "EnvoyExtensionPolicy",
+        "EnvoyPatchPolicy",
+    ];
     let more = ["EnvoyProxy", "HTTPRouteFilter", "SecurityPolicy"];
-    let mut definitions: Vec<_> =
-        ours.iter().chain(&more).map(|kind| CrdSchema::of(ENVOY_GATEWAY_V1ALPHA1, kind).unwrap()).collect();
+    let mut definitions: Vec<_> = ours
+        .iter()
+        .chain(&more)
+        .map(|kind| CrdSchema::of(ENVOY_GATEWAY_V1ALPHA1, kind).unwrap())
+        .collect();
     assert!(GATEWAY_API.len() > 10);
     for name in GATEWAY_API.keys() {
         let (kind, version) = name.split_once('/').unwrap();
         definitions.push(CrdSchema::of(&format!("gateway.networking.k8s.io/{version}"), kind).unwrap());
     }
     let mut rules = 0;
-    definitions.iter().for_each(|definition| assert_rules_and_patterns_compile(&definition.root, &mut rules));
+    definitions
+        .iter()
+        .for_each(|definition| assert_rules_and_patterns_compile(&definition.root, &mut rules));
     assert!(rules > 500, "{rules}");
 }
 
@@ -191,6 +249,10 @@ fn assert_rules_and_patterns_compile(node: &SchemaNode, rules: &mut usize) {
     if let Some(pattern) = &node.pattern {
         assert!(compile_regex(&pattern.text).is_some(), "{}", pattern.text);
     }
-    let inside = node.properties.values().chain(node.items.as_deref()).chain(node.additional.as_deref());
+    let inside = node
+        .properties
+        .values()
+        .chain(node.items.as_deref())
+        .chain(node.additional.as_deref());
     inside.for_each(|node| assert_rules_and_patterns_compile(node, rules));
 }

@@ -27,10 +27,15 @@ pub fn intersect(
     index: usize,
     neighbours: &[MergedGatewayListener],
 ) -> HostnameIntersection {
-    let Some(own) = listeners.get(index) else { return HostnameIntersection::default() };
+    let Some(own) = listeners.get(index) else {
+        return HostnameIntersection::default();
+    };
     let own_name = hostname(own);
     if route.is_empty() {
-        return HostnameIntersection { names: vec![own_name.unwrap_or(ANY).to_owned()], left_to: None };
+        return HostnameIntersection {
+            names: vec![own_name.unwrap_or(ANY).to_owned()],
+            left_to: None,
+        };
     }
     let mut names = BTreeSet::new();
     for wanted in route {
@@ -41,11 +46,16 @@ pub fn intersect(
     }
     // A listener of another parent claims no hostnames unless it is ready.
     let claims_hostnames = |it: &ListenerContext| it.ready || it.parent == own.parent;
-    let siblings = listeners.iter().enumerate().filter(|(other, it)| *other != index && claims_hostnames(it));
+    let siblings = listeners
+        .iter()
+        .enumerate()
+        .filter(|(other, it)| *other != index && claims_hostnames(it));
     let siblings = siblings.filter_map(|(_, other)| Some((other.listener.port, hostname(other)?, &other.ir_name)));
     let neighbours = neighbours.iter().map(|it| (it.port, it.hostname.as_str(), &it.ir_name));
     // Listeners with the same hostname conflict, which their status reports: neither is more specific.
-    let others = siblings.chain(neighbours).filter(|(_, hostname, _)| Some(*hostname) != own_name);
+    let others = siblings
+        .chain(neighbours)
+        .filter(|(_, hostname, _)| Some(*hostname) != own_name);
     let mut left_to = None;
     for (port, closer, ir_name) in others {
         if port == own.listener.port && own_name.is_none_or(|own_name| covers(own_name, closer)) {
@@ -56,7 +66,10 @@ pub fn intersect(
             }
         }
     }
-    HostnameIntersection { names: names.into_iter().map(str::to_owned).collect(), left_to }
+    HostnameIntersection {
+        names: names.into_iter().map(str::to_owned).collect(),
+        left_to,
+    }
 }
 
 /// How closely a route's hostnames match one that it serves. The closer one sorts first.
@@ -65,8 +78,21 @@ pub type Closeness = Reverse<u16>;
 /// The closeness of a route with the hostnames `route` to `served`: the exact name, then the longest wildcard, then no
 /// hostnames.
 pub fn closeness(route: &[String], served: &str) -> Closeness {
-    let length = |name: &String| if name.starts_with('*') { u16::try_from(name.len()).unwrap_or(0) } else { u16::MAX };
-    Reverse(route.iter().filter(|name| covers(name, served)).map(length).max().unwrap_or(0))
+    let length = |name: &String| {
+        if name.starts_with('*') {
+            u16::try_from(name.len()).unwrap_or(0)
+        } else {
+            u16::MAX
+        }
+    };
+    Reverse(
+        route
+            .iter()
+            .filter(|name| covers(name, served))
+            .map(length)
+            .max()
+            .unwrap_or(0),
+    )
 }
 
 /// The listener's hostname; `None` matches every hostname.
@@ -93,10 +119,14 @@ fn covers(wide: &str, narrow: &str) -> bool {
 /// Whether `wide` is a wildcard that includes the different name `narrow`. As in the Gateway API, `*` stands for any
 /// number of labels.
 fn includes(wide: &str, narrow: &str) -> bool {
-    let Some(suffix) = wide.strip_prefix('*') else { return false };
+    let Some(suffix) = wide.strip_prefix('*') else {
+        return false;
+    };
     match narrow.strip_prefix('*') {
         None => narrow.strip_suffix(suffix).is_some_and(|labels| !labels.is_empty()),
-        Some(narrow_suffix) => narrow_suffix.strip_suffix(suffix).is_some_and(|labels| labels.starts_with('.')),
+        Some(narrow_suffix) => narrow_suffix
+            .strip_suffix(suffix)
+            .is_some_and(|labels| labels.starts_with('.')),
     }
 }
 
@@ -115,7 +145,10 @@ mod tests {
     #[test]
     fn route_without_hostnames_inherits_listener_hostname() {
         assert_eq!(intersection_names(&[], None, &[]), ["*"]);
-        assert_eq!(intersection_names(&[], Some("*.example.com"), &["a.example.com"]), ["*.example.com"]);
+        assert_eq!(
+            intersection_names(&[], Some("*.example.com"), &["a.example.com"]),
+            ["*.example.com"]
+        );
     }
 
     #[test]
@@ -123,10 +156,22 @@ mod tests {
         assert_eq!(intersection_names(&["b.com", "a.com"], None, &[]), ["a.com", "b.com"]);
         assert_eq!(intersection_names(&["a.com"], Some("a.com"), &[]), ["a.com"]);
         assert_eq!(intersection_names(&["*.com"], Some("a.com"), &[]), ["a.com"]);
-        assert_eq!(intersection_names(&["a.example.com", "x.org"], Some("*.example.com"), &[]), ["a.example.com"]);
-        assert_eq!(intersection_names(&["a.b.example.com"], Some("*.example.com"), &[]), ["a.b.example.com"]);
-        assert_eq!(intersection_names(&["*.com"], Some("*.example.com"), &[]), ["*.example.com"]);
-        assert_eq!(intersection_names(&["*.a.example.com"], Some("*.example.com"), &[]), ["*.a.example.com"]);
+        assert_eq!(
+            intersection_names(&["a.example.com", "x.org"], Some("*.example.com"), &[]),
+            ["a.example.com"]
+        );
+        assert_eq!(
+            intersection_names(&["a.b.example.com"], Some("*.example.com"), &[]),
+            ["a.b.example.com"]
+        );
+        assert_eq!(
+            intersection_names(&["*.com"], Some("*.example.com"), &[]),
+            ["*.example.com"]
+        );
+        assert_eq!(
+            intersection_names(&["*.a.example.com"], Some("*.example.com"), &[]),
+            ["*.a.example.com"]
+        );
     }
 
     #[test]
@@ -139,18 +184,34 @@ mod tests {
     #[test]
     fn hostname_of_another_listener_on_same_port_is_excluded() {
         assert_eq!(
-            intersection_names(&["a.example.com", "b.example.com"], Some("*.example.com"), &["a.example.com"]),
+            intersection_names(
+                &["a.example.com", "b.example.com"],
+                Some("*.example.com"),
+                &["a.example.com"]
+            ),
             ["b.example.com"]
         );
         let listeners = [listener("own", 80, None), listener("other", 81, Some("a.com"))];
-        assert_eq!(intersect(&["a.com".to_owned()], &listeners, 0, &[]).names, ["a.com"], "another port is no rival");
+        assert_eq!(
+            intersect(&["a.com".to_owned()], &listeners, 0, &[]).names,
+            ["a.com"],
+            "another port is no rival"
+        );
     }
 
     #[test]
     fn hostname_is_served_only_by_most_specific_matching_listener() {
-        let names = [None, Some("*.example.com"), Some("*.dev.example.com"), Some("a.dev.example.com")];
-        let listeners: Vec<_> =
-            names.iter().zip(["any", "all", "dev", "a"]).map(|(name, it)| listener(it, 80, *name)).collect();
+        let names = [
+            None,
+            Some("*.example.com"),
+            Some("*.dev.example.com"),
+            Some("a.dev.example.com"),
+        ];
+        let listeners: Vec<_> = names
+            .iter()
+            .zip(["any", "all", "dev", "a"])
+            .map(|(name, it)| listener(it, 80, *name))
+            .collect();
         for (wanted, serving) in [
             ("x.org", 0),
             ("shop.example.com", 1),
@@ -162,7 +223,11 @@ mod tests {
         ] {
             for index in 0..listeners.len() {
                 let common = intersect(&[wanted.to_owned()], &listeners, index, &[]);
-                assert_eq!(common.names == [wanted], index == serving, "{wanted} on {index}: {common:?}");
+                assert_eq!(
+                    common.names == [wanted],
+                    index == serving,
+                    "{wanted} on {index}: {common:?}"
+                );
             }
         }
         let common = intersect(&["test.dev.example.com".to_owned()], &listeners, 1, &[]);
@@ -171,11 +236,16 @@ mod tests {
 
     #[test]
     fn more_specific_listener_of_merged_gateway_claims_hostname() {
-        let neighbour =
-            |hostname: &str| MergedGatewayListener { port: 80, hostname: hostname.to_owned(), ir_name: "other".into() };
+        let neighbour = |hostname: &str| MergedGatewayListener {
+            port: 80,
+            hostname: hostname.to_owned(),
+            ir_name: "other".into(),
+        };
         let served = |own: Option<&str>, other: &str| {
             let route = ["test.dev.example.com".to_owned()];
-            intersect(&route, &[listener("own", 80, own)], 0, &[neighbour(other)]).names.len()
+            intersect(&route, &[listener("own", 80, own)], 0, &[neighbour(other)])
+                .names
+                .len()
         };
         assert_eq!(served(Some("*.example.com"), "*.dev.example.com"), 0);
         assert_eq!(served(None, "*.example.com"), 0);

@@ -11,7 +11,10 @@ pub const ROUTE_GROUP: &str = "gateway.networking.k8s.io";
 
 /// The kinds of route that can be served on the listener's protocol; `None` when the protocol can't be served at all.
 pub fn supported_route_kinds(listener: &Listener) -> Option<&'static [&'static str]> {
-    let passthrough = listener.tls.as_ref().is_some_and(|tls| tls.mode == Some(TlsModeType::Passthrough));
+    let passthrough = listener
+        .tls
+        .as_ref()
+        .is_some_and(|tls| tls.mode == Some(TlsModeType::Passthrough));
     match listener.protocol {
         ProtocolType::Http | ProtocolType::Https => Some(&["HTTPRoute", "GRPCRoute"]),
         ProtocolType::Tls if passthrough => Some(&["TLSRoute"]),
@@ -32,5 +35,9 @@ pub fn allows_kind(listener: &ListenerContext, kind: RouteKind) -> bool {
 
 /// The names of the kinds the listener allows, for messages.
 pub fn names(listener: &ListenerContext) -> Vec<String> {
-    listener.supported_kinds.iter().map(|taken| taken.kind.clone()).collect()
+    listener
+        .supported_kinds
+        .iter()
+        .map(|taken| taken.kind.clone())
+        .collect()
 }

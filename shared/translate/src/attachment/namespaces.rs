@@ -25,7 +25,12 @@ pub fn describe(allowed: &AllowedNamespaces) -> String {
 }
 
 /// A selector in `kubectl get -l` syntax.
-fn format_selector(LabelSelector { match_labels, match_expressions }: &LabelSelector) -> String {
+fn format_selector(
+    LabelSelector {
+        match_labels,
+        match_expressions,
+    }: &LabelSelector,
+) -> String {
     let labels = match_labels.iter().map(|(key, value)| format!("{key}={value}"));
     let expressions = match_expressions.iter().map(|requirement| {
         let (key, operator) = (&requirement.key, requirement.operator.as_str());

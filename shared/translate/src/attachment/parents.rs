@@ -41,7 +41,9 @@ pub fn parent_outcome(
     route: AttachingRoute<'_>,
     reference: &ParentReference,
 ) -> ParentOutcome {
-    let Some(parent) = Parent::named(reference, route.namespace) else { return ParentOutcome::ForeignKind };
+    let Some(parent) = Parent::named(reference, route.namespace) else {
+        return ParentOutcome::ForeignKind;
+    };
     let gateway = match parent.kind {
         ParentKind::Gateway => parent.key.clone(),
         ParentKind::ListenerSet => match view.listener_set(&parent.key).and_then(|set| set.gateway()) {
@@ -59,7 +61,10 @@ pub fn parent_outcome(
             gateway,
         },
         None => match view.gateway(&gateway) {
-            Some(found) => ParentOutcome::ForeignClass { gateway, class: found.spec.gateway_class_name.clone() },
+            Some(found) => ParentOutcome::ForeignClass {
+                gateway,
+                class: found.spec.gateway_class_name.clone(),
+            },
             None if parent.kind == ParentKind::ListenerSet => ParentOutcome::UnattachedSet { set: parent.key },
             None => ParentOutcome::NoSuchGateway { gateway },
         },
@@ -74,7 +79,11 @@ fn listener_decisions(
     parent: &Parent,
     context: &GatewayContext,
 ) -> Vec<ListenerDecision> {
-    let listeners = context.listeners.iter().enumerate().filter(|(_, listener)| listener.parent == *parent);
+    let listeners = context
+        .listeners
+        .iter()
+        .enumerate()
+        .filter(|(_, listener)| listener.parent == *parent);
     let decide = |(index, listener): (usize, &ListenerContext)| ListenerDecision {
         listener: listener.listener.name.clone(),
         port: listener.listener.port,
@@ -102,24 +111,47 @@ fn listener_outcome(
     if !route.has_valid_rule_count() {
         return ListenerOutcome::NotOneRule { rules: route.rules };
     }
-    if reference.section_name.as_ref().is_some_and(|name| *name != listener.listener.name) {
+    if reference
+        .section_name
+        .as_ref()
+        .is_some_and(|name| *name != listener.listener.name)
+    {
         return ListenerOutcome::OtherSection;
     }
     if reference.port.is_some_and(|port| port != listener.listener.port) {
         return ListenerOutcome::OtherPort;
     }
     if !kinds::allows_kind(listener, route.kind) {
-        return ListenerOutcome::KindNotAllowed { allowed: kinds::names(listener) };
+        return ListenerOutcome::KindNotAllowed {
+            allowed: kinds::names(listener),
+        };
     }
-    if !namespaces::allows_namespace(view, &listener.namespaces, &listener.parent.key.namespace, route.namespace) {
-        return ListenerOutcome::NamespaceNotAllowed { allowed: namespaces::describe(&listener.namespaces) };
+    if !namespaces::allows_namespace(
+        view,
+        &listener.namespaces,
+        &listener.parent.key.namespace,
+        route.namespace,
+    ) {
+        return ListenerOutcome::NamespaceNotAllowed {
+            allowed: namespaces::describe(&listener.namespaces),
+        };
     }
-    let HostnameIntersection { names: hostnames, left_to } =
-        hostnames::intersect(route.hostnames, &context.listeners, index, &context.neighbours);
+    let HostnameIntersection {
+        names: hostnames,
+        left_to,
+    } = hostnames::intersect(route.hostnames, &context.listeners, index, &context.neighbours);
     if hostnames.is_empty() {
-        return ListenerOutcome::NoHostname { listener: listener.listener.hostname.clone(), left_to };
+        return ListenerOutcome::NoHostname {
+            listener: listener.listener.hostname.clone(),
+            left_to,
+        };
     }
-    ListenerOutcome::Attached { hostnames, listener_ready: listener.ready, routes: Vec::new(), layer4: None }
+    ListenerOutcome::Attached {
+        hostnames,
+        listener_ready: listener.ready,
+        routes: Vec::new(),
+        layer4: None,
+    }
 }
 
 #[cfg(test)]
@@ -148,7 +180,10 @@ pub(super) mod tests {
             },
             parent: Parent::gateway(ObjectKey::new("infra", "edge")),
             ir_name: Arc::from(format!("infra/edge/{name}")),
-            supported_kinds: vec![RouteGroupKind { group: String::new(), kind: "HTTPRoute".to_owned() }],
+            supported_kinds: vec![RouteGroupKind {
+                group: String::new(),
+                kind: "HTTPRoute".to_owned(),
+            }],
             namespaces: AllowedNamespaces::All,
             ready: true,
             conditions: Vec::new(),
@@ -191,7 +226,12 @@ pub(super) mod tests {
         let (resources, config) = (Resources::default(), Config::default());
         let view = TrackedResources::new(&resources, &attachments, &config);
         let hostnames = ["shop.example.com".to_owned()];
-        let route = AttachingRoute { kind: RouteKind::Http, namespace: "shop", hostnames: &hostnames, rules: 1 };
+        let route = AttachingRoute {
+            kind: RouteKind::Http,
+            namespace: "shop",
+            hostnames: &hostnames,
+            rules: 1,
+        };
         match parent_outcome(&view, route, parent) {
             ParentOutcome::Ours { listeners, .. } => listeners.into_iter().map(|decision| decision.outcome).collect(),
             other => panic!("not ours: {other:?}"),
@@ -199,13 +239,20 @@ pub(super) mod tests {
     }
 
     fn edge_parent_ref() -> ParentReference {
-        ParentReference { name: "edge".to_owned(), namespace: Some("infra".to_owned()), ..ParentReference::default() }
+        ParentReference {
+            name: "edge".to_owned(),
+            namespace: Some("infra".to_owned()),
+            ..ParentReference::default()
+        }
     }
 
     #[test]
     fn listener_outcome_is_the_first_failed_attachment_check() {
         let mut no_kind = listener("no-kind", 80, None);
-        no_kind.supported_kinds = vec![RouteGroupKind { group: String::new(), kind: "GRPCRoute".to_owned() }];
+        no_kind.supported_kinds = vec![RouteGroupKind {
+            group: String::new(),
+            kind: "GRPCRoute".to_owned(),
+        }];
         let mut same = listener("same", 80, None);
         same.namespaces = AllowedNamespaces::Same;
         let mut selected = listener("selected", 80, None);
@@ -218,10 +265,19 @@ pub(super) mod tests {
         assert_eq!(
             outcomes(listeners.clone(), &edge_parent_ref()),
             [
-                ListenerOutcome::KindNotAllowed { allowed: vec!["GRPCRoute".to_owned()] },
-                ListenerOutcome::NamespaceNotAllowed { allowed: "Same".to_owned() },
-                ListenerOutcome::NamespaceNotAllowed { allowed: "team=a".to_owned() },
-                ListenerOutcome::NoHostname { listener: Some("x.org".to_owned()), left_to: None },
+                ListenerOutcome::KindNotAllowed {
+                    allowed: vec!["GRPCRoute".to_owned()]
+                },
+                ListenerOutcome::NamespaceNotAllowed {
+                    allowed: "Same".to_owned()
+                },
+                ListenerOutcome::NamespaceNotAllowed {
+                    allowed: "team=a".to_owned()
+                },
+                ListenerOutcome::NoHostname {
+                    listener: Some("x.org".to_owned()),
+                    left_to: None
+                },
                 ListenerOutcome::Attached {
                     hostnames: vec!["shop.example.com".to_owned()],
                     listener_ready: true,
@@ -230,10 +286,21 @@ pub(super) mod tests {
                 },
             ]
         );
-        let by_port = outcomes(listeners.clone(), &ParentReference { port: Some(8080), ..edge_parent_ref() });
+        let by_port = outcomes(
+            listeners.clone(),
+            &ParentReference {
+                port: Some(8080),
+                ..edge_parent_ref()
+            },
+        );
         assert_eq!(by_port[..4], [const { ListenerOutcome::OtherPort }; 4]);
-        let by_section =
-            outcomes(listeners, &ParentReference { section_name: Some("same".to_owned()), ..edge_parent_ref() });
+        let by_section = outcomes(
+            listeners,
+            &ParentReference {
+                section_name: Some("same".to_owned()),
+                ..edge_parent_ref()
+            },
+        );
         assert_eq!(by_section[0], ListenerOutcome::OtherSection);
         assert!(matches!(by_section[1], ListenerOutcome::NamespaceNotAllowed { .. }));
     }
@@ -242,11 +309,22 @@ pub(super) mod tests {
     fn service_parent_is_foreign_kind_and_missing_gateway_is_reported() {
         let (resources, attachments, config) = (Resources::default(), Attachments::default(), Config::default());
         let view = TrackedResources::new(&resources, &attachments, &config);
-        let route = AttachingRoute { kind: RouteKind::Http, namespace: "shop", hostnames: &[], rules: 1 };
-        let mesh =
-            ParentReference { kind: Some("Service".to_owned()), group: Some(String::new()), ..edge_parent_ref() };
+        let route = AttachingRoute {
+            kind: RouteKind::Http,
+            namespace: "shop",
+            hostnames: &[],
+            rules: 1,
+        };
+        let mesh = ParentReference {
+            kind: Some("Service".to_owned()),
+            group: Some(String::new()),
+            ..edge_parent_ref()
+        };
         assert_eq!(parent_outcome(&view, route, &mesh), ParentOutcome::ForeignKind);
         let gateway = ObjectKey::new("infra", "edge");
-        assert_eq!(parent_outcome(&view, route, &edge_parent_ref()), ParentOutcome::NoSuchGateway { gateway });
+        assert_eq!(
+            parent_outcome(&view, route, &edge_parent_ref()),
+            ParentOutcome::NoSuchGateway { gateway }
+        );
     }
 }

@@ -44,7 +44,10 @@ mod tests {
         assert_eq!(of(&["grpc"]), (AppProtocol::Grpc, false));
         assert_eq!(of(&["kubernetes.io/wss"]), (AppProtocol::Http, true));
         assert_eq!(of(&["http"]), (AppProtocol::Http, false));
-        assert_eq!(of(&["gateway.envoyproxy.io/h2c", "gateway.envoyproxy.io/ws"]), (AppProtocol::Http2, true));
+        assert_eq!(
+            of(&["gateway.envoyproxy.io/h2c", "gateway.envoyproxy.io/ws"]),
+            (AppProtocol::Http2, true)
+        );
     }
 
     #[test]

@@ -21,9 +21,16 @@ pub fn setting(referrer: &Referrer<'_>, backend: &Arc<Backend>) -> Result<Destin
         referrer.speaks,
         backend.spec.app_protocols.iter().map(AppProtocolType::as_str),
     );
-    let bare = DestinationSetting { protocol: Some(protocol), force_http1_upstream, ..DestinationSetting::default() };
+    let bare = DestinationSetting {
+        protocol: Some(protocol),
+        force_http1_upstream,
+        ..DestinationSetting::default()
+    };
     if backend.spec.r#type == Some(BackendType::DynamicResolver) {
-        return Ok(DestinationSetting { is_dynamic_resolver: true, ..bare });
+        return Ok(DestinationSetting {
+            is_dynamic_resolver: true,
+            ..bare
+        });
     }
     let (kinds, endpoints): (Vec<_>, Vec<_>) = backend.spec.endpoints.iter().filter_map(endpoint).unzip();
     // IP addresses and Unix sockets can be mixed; FQDNs can't be mixed with either.
@@ -37,7 +44,11 @@ pub fn setting(referrer: &Referrer<'_>, backend: &Arc<Backend>) -> Result<Destin
         let message =
             "the Backend mixes FQDN endpoints with IP or Unix socket endpoints: use one Backend for each type";
         let fault = RouteFault::reference(FieldPath::field("name"), reason::UNSUPPORTED_ADDRESS_TYPE, message);
-        return Err(fault.with_origin(Backend::KIND, &backend.key(), FieldPath::field("endpoints").within("spec")));
+        return Err(fault.with_origin(
+            Backend::KIND,
+            &backend.key(),
+            FieldPath::field("endpoints").within("spec"),
+        ));
     }
     Ok(DestinationSetting {
         endpoints,
@@ -57,16 +68,37 @@ pub fn without_effect(spec: &BackendSpec) -> Option<&'static str> {
 
 /// One endpoint and the kind of its address.
 fn endpoint(endpoint: &BackendEndpoint) -> Option<(DestinationAddressType, DestinationEndpoint)> {
-    let BackendEndpoint { hostname, fqdn, ip, unix, zone } = endpoint;
+    let BackendEndpoint {
+        hostname,
+        fqdn,
+        ip,
+        unix,
+        zone,
+    } = endpoint;
     let number = |port| u32::try_from(port).unwrap_or(0);
     let (kind, host, port, path) = match (ip, fqdn, unix) {
         (Some(ip), _, _) => (DestinationAddressType::Ip, ip.address.clone(), number(ip.port), None),
-        (None, Some(fqdn), _) => (DestinationAddressType::Fqdn, fqdn.hostname.clone(), number(fqdn.port), None),
+        (None, Some(fqdn), _) => (
+            DestinationAddressType::Fqdn,
+            fqdn.hostname.clone(),
+            number(fqdn.port),
+            None,
+        ),
         (None, None, Some(unix)) => (DestinationAddressType::Uds, String::new(), 0, Some(unix.path.clone())),
         (None, None, None) => return None,
     };
     let (hostname, zone) = (hostname.clone(), zone.clone());
-    Some((kind, DestinationEndpoint { hostname, host, port, path, draining: false, zone }))
+    Some((
+        kind,
+        DestinationEndpoint {
+            hostname,
+            host,
+            port,
+            path,
+            draining: false,
+            zone,
+        },
+    ))
 }
 
 #[cfg(test)]
@@ -77,7 +109,11 @@ mod tests {
     use crate::reference_grants::ReferenceFrom;
 
     const REFERRER: Referrer<'static> = Referrer {
-        from: ReferenceFrom { group: "gateway.networking.k8s.io", kind: "HTTPRoute", namespace: "default" },
+        from: ReferenceFrom {
+            group: "gateway.networking.k8s.io",
+            kind: "HTTPRoute",
+            namespace: "default",
+        },
         name: "cart",
         speaks: AppProtocol::Http,
         gateway: None,
@@ -102,14 +138,24 @@ mod tests {
         };
         assert_eq!(kind(ip), Ok(Some(DestinationAddressType::Ip)));
         assert_eq!(kind(name), Ok(Some(DestinationAddressType::Fqdn)));
-        assert_eq!(kind(&format!("{ip},{socket}")), Ok(Some(DestinationAddressType::Static)));
-        assert_eq!(kind(&format!("{ip},{name}")).unwrap_err().diagnostic.reason, "UnsupportedAddressType");
+        assert_eq!(
+            kind(&format!("{ip},{socket}")),
+            Ok(Some(DestinationAddressType::Static))
+        );
+        assert_eq!(
+            kind(&format!("{ip},{name}")).unwrap_err().diagnostic.reason,
+            "UnsupportedAddressType"
+        );
     }
 
     #[test]
     fn fallback_backend_has_priority_1_and_dynamic_resolver_is_flagged() {
         assert_eq!(setting_for_spec(r#"{"fallback":true}"#).unwrap().priority, Some(1));
         assert_eq!(setting_for_spec(r#"{"fallback":false}"#).unwrap().priority, None);
-        assert!(setting_for_spec(r#"{"type":"DynamicResolver"}"#).unwrap().is_dynamic_resolver);
+        assert!(
+            setting_for_spec(r#"{"type":"DynamicResolver"}"#)
+                .unwrap()
+                .is_dynamic_resolver
+        );
     }
 }

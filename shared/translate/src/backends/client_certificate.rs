@@ -30,7 +30,9 @@ pub fn fault_of_proxy<'a>(
 ) -> Option<Diagnostic> {
     let reference = proxy.spec.backend_tls.as_ref()?.client_certificate_ref.as_ref()?;
     let fault = referenced(&proxy.key(), reference, config, secret).err()?;
-    let path = FieldPath::field("clientCertificateRef").within("backendTLS").within("spec");
+    let path = FieldPath::field("clientCertificateRef")
+        .within("backendTLS")
+        .within("spec");
     Some(Diagnostic::new(path, INVALID_PARAMETERS, fault))
 }
 
@@ -40,23 +42,41 @@ pub fn fault_of_proxy<'a>(
 /// # Errors
 /// The EnvoyProxy's certificate is missing. (A missing Gateway certificate is reported on the Gateway.)
 pub fn gateway_backend_tls(view: &TrackedResources<'_>, referrer: &Referrer<'_>) -> Result<TlsConfig, String> {
-    let of_gateway = referrer.gateway.and_then(|gateway| Some((gateway, gateway.spec.tls.as_ref()?.backend.as_ref()?)));
+    let of_gateway = referrer
+        .gateway
+        .and_then(|gateway| Some((gateway, gateway.spec.tls.as_ref()?.backend.as_ref()?)));
     if let Some((gateway, backend)) = of_gateway {
         let own = gateway.key();
         let certificate = backend.client_certificate_ref.as_ref().and_then(|reference| {
             let namespace = reference.namespace.as_deref().unwrap_or(&own.namespace);
-            let from = ReferenceFrom { group: ROUTE_GROUP, kind: "Gateway", namespace: &own.namespace };
-            let to = ReferenceTo { group: "", kind: "Secret", namespace, name: &reference.name };
+            let from = ReferenceFrom {
+                group: ROUTE_GROUP,
+                kind: "Gateway",
+                namespace: &own.namespace,
+            };
+            let to = ReferenceTo {
+                group: "",
+                kind: "Secret",
+                namespace,
+                name: &reference.name,
+            };
             if !permitted(view, from, to) {
                 return None;
             }
             let key = ObjectKey::new(namespace, &reference.name);
             certificate(&key, view.secret(&key), view.config()).ok()
         });
-        return Ok(TlsConfig { client_certificates: certificate.into_iter().collect(), ..TlsConfig::default() });
+        return Ok(TlsConfig {
+            client_certificates: certificate.into_iter().collect(),
+            ..TlsConfig::default()
+        });
     }
-    let Some(proxy) = referrer.envoy_proxy else { return Ok(TlsConfig::default()) };
-    let Some(settings) = &proxy.spec.backend_tls else { return Ok(TlsConfig::default()) };
+    let Some(proxy) = referrer.envoy_proxy else {
+        return Ok(TlsConfig::default());
+    };
+    let Some(settings) = &proxy.spec.backend_tls else {
+        return Ok(TlsConfig::default());
+    };
     let BackendTlsConfig {
         client_certificate_ref,
         min_version,
@@ -112,9 +132,16 @@ fn referenced<'a>(
     config: &Config,
     secret: impl FnOnce(&ObjectKey) -> Option<&'a Arc<Secret>>,
 ) -> Result<TlsCertificate, String> {
-    let namespace = reference.namespace.as_deref().filter(|name| !name.is_empty()).unwrap_or(&owner.namespace);
+    let namespace = reference
+        .namespace
+        .as_deref()
+        .filter(|name| !name.is_empty())
+        .unwrap_or(&owner.namespace);
     if *namespace != *owner.namespace {
-        return Err(format!("the Secret must be in namespace {}, not in {namespace}", owner.namespace));
+        return Err(format!(
+            "the Secret must be in namespace {}, not in {namespace}",
+            owner.namespace
+        ));
     }
     let key = ObjectKey::new(namespace, &reference.name);
     certificate(&key, secret(&key), config)
@@ -130,7 +157,10 @@ fn certificate(key: &ObjectKey, secret: Option<&Arc<Secret>>, config: &Config) -
             ));
         }
         let sds = sds::config(secret).map_err(|fault| format!("Secret {key} {fault}"))?;
-        return Ok(TlsCertificate { sds: Some(sds), ..TlsCertificate::default() });
+        return Ok(TlsCertificate {
+            sds: Some(sds),
+            ..TlsCertificate::default()
+        });
     }
     certificates::serving(secret, "", None).map_err(|fault| format!("Secret {key}: {}", fault.message))?;
     let bytes = |name: &str| secret.value(name).unwrap_or_default().to_vec();

@@ -36,7 +36,10 @@ pub fn endpoints(
     port: PortName<'_>,
 ) -> Result<(Vec<DestinationEndpoint>, Option<DestinationAddressType>), RouteFault> {
     let slices = view.endpoint_slices(owner, key);
-    if let Some(fault) = slices.iter().find_map(|slice| address_fault(slice, view.config().protects_loopback)) {
+    if let Some(fault) = slices
+        .iter()
+        .find_map(|slice| address_fault(slice, view.config().protects_loopback))
+    {
         return Err(fault);
     }
     let mut endpoints = Vec::with_capacity(slices.iter().map(|slice| slice.endpoints.len()).sum());
@@ -46,13 +49,19 @@ pub fn endpoints(
             format!("{kind} {key} has no endpoints for this port: check its selector, its targetPort and its pods");
         return Err(RouteFault::no_endpoints(FieldPath::field("name"), message));
     }
-    let address_type =
-        common_address_type(slices.iter().map(|slice| address_type(slice)), DestinationAddressType::Mixed);
+    let address_type = common_address_type(
+        slices.iter().map(|slice| address_type(slice)),
+        DestinationAddressType::Mixed,
+    );
     if address_type == Some(DestinationAddressType::Mixed) {
         let message = format!(
             "the EndpointSlices of {kind} {key} mix FQDNs and IP addresses; all must have the same address type"
         );
-        return Err(RouteFault::reference(FieldPath::field("name"), reason::UNSUPPORTED_ADDRESS_TYPE, message));
+        return Err(RouteFault::reference(
+            FieldPath::field("name"),
+            reason::UNSUPPORTED_ADDRESS_TYPE,
+            message,
+        ));
     }
     Ok((endpoints, address_type))
 }
@@ -64,7 +73,11 @@ pub fn common_address_type(
 ) -> Option<DestinationAddressType> {
     let mut kinds = kinds.into_iter();
     let first = kinds.next()?;
-    Some(if kinds.all(|kind| kind == first) { first } else { mixture })
+    Some(if kinds.all(|kind| kind == first) {
+        first
+    } else {
+        mixture
+    })
 }
 
 fn address_type(slice: &EndpointSlice) -> DestinationAddressType {
@@ -87,14 +100,22 @@ fn address_fault(slice: &EndpointSlice, protects_loopback: bool) -> Option<Route
             .is_err()
             .then_some("is not an IP address: correct it, or set addressType: FQDN for hostnames"),
     };
-    slice.endpoints.iter().enumerate().find_map(|(endpoint, Endpoint { addresses, .. })| {
-        let (index, text, fault) =
-            addresses.iter().enumerate().find_map(|(index, text)| Some((index, text, fault(text)?)))?;
-        let message = format!("{text:?} in EndpointSlice {} {fault}", slice.key());
-        let path = FieldPath::root().within_item("addresses", index).within_item("endpoints", endpoint);
-        let fault = RouteFault::reference(FieldPath::field("name"), reason::INVALID_ADDRESS, message);
-        Some(fault.with_origin(EndpointSlice::KIND, &slice.key(), path))
-    })
+    slice
+        .endpoints
+        .iter()
+        .enumerate()
+        .find_map(|(endpoint, Endpoint { addresses, .. })| {
+            let (index, text, fault) = addresses
+                .iter()
+                .enumerate()
+                .find_map(|(index, text)| Some((index, text, fault(text)?)))?;
+            let message = format!("{text:?} in EndpointSlice {} {fault}", slice.key());
+            let path = FieldPath::root()
+                .within_item("addresses", index)
+                .within_item("endpoints", endpoint);
+            let fault = RouteFault::reference(FieldPath::field("name"), reason::INVALID_ADDRESS, message);
+            Some(fault.with_origin(EndpointSlice::KIND, &slice.key(), path))
+        })
 }
 
 /// The endpoints of one slice for a port.
@@ -135,7 +156,11 @@ mod tests {
     use super::*;
 
     fn conditions(ready: Option<bool>, serving: Option<bool>, terminating: Option<bool>) -> EndpointConditions {
-        EndpointConditions { ready, serving, terminating }
+        EndpointConditions {
+            ready,
+            serving,
+            terminating,
+        }
     }
 
     #[test]
@@ -171,8 +196,18 @@ mod tests {
                 "ports":[{"name":"http","port":8080,"protocol":"TCP"},{"name":"http","port":8080,"protocol":"UDP"},{"name":"x","port":1}]}"#,
         )
         .unwrap();
-        let found: Vec<_> = slice_endpoints(&slice, PortName { name: "http", transport: "TCP" }).collect();
-        let shown: Vec<_> = found.iter().map(|e| (e.host.as_str(), e.port, e.draining, e.zone.as_deref())).collect();
+        let found: Vec<_> = slice_endpoints(
+            &slice,
+            PortName {
+                name: "http",
+                transport: "TCP",
+            },
+        )
+        .collect();
+        let shown: Vec<_> = found
+            .iter()
+            .map(|e| (e.host.as_str(), e.port, e.draining, e.zone.as_deref()))
+            .collect();
         assert_eq!(
             shown,
             [

@@ -26,24 +26,43 @@ pub fn destination(
 ) -> Result<RouteDestination, RouteFault> {
     let field = || FieldPath::field("backendRefs");
     if references.is_empty() {
-        return Err(RouteFault::reference(field(), reason::INVALID_BACKEND_REF, "at least one backend is required"));
+        return Err(RouteFault::reference(
+            field(),
+            reason::INVALID_BACKEND_REF,
+            "at least one backend is required",
+        ));
     }
     let mut settings = Vec::with_capacity(references.len());
     for (index, reference) in references.iter().enumerate() {
         let found = resolve(view, referrer, &BackendTarget::from(reference));
-        let Some(setting) = found.map_err(|fault| fault.within_item("backendRefs", index))? else { continue };
+        let Some(setting) = found.map_err(|fault| fault.within_item("backendRefs", index))? else {
+            continue;
+        };
         settings.push(DestinationSetting {
             name: format!("{name}/backend/{index}").into(),
             weight: Some(reference.weight.unwrap_or(1)),
-            priority: if reference.fallback == Some(true) { Some(1) } else { setting.priority },
+            priority: if reference.fallback == Some(true) {
+                Some(1)
+            } else {
+                setting.priority
+            },
             ..setting
         });
     }
     let metadata = Some(Arc::new(owner));
-    let destination = RouteDestination { name: name.into(), settings, metadata, ..RouteDestination::default() };
+    let destination = RouteDestination {
+        name: name.into(),
+        settings,
+        metadata,
+        ..RouteDestination::default()
+    };
     if destination.has_mixed_endpoints() {
         let message = "the backends mix FQDNs and IP addresses: all must have the same address type";
-        return Err(RouteFault::reference(field(), reason::UNSUPPORTED_ADDRESS_TYPE, message));
+        return Err(RouteFault::reference(
+            field(),
+            reason::UNSUPPORTED_ADDRESS_TYPE,
+            message,
+        ));
     }
     if destination.has_mixed_request_sni() && destination.settings.iter().any(is_verified_by_request_host) {
         let message = "a backend has TLS without a server name, and shares a cluster with backends that differ, so Envoy \
@@ -81,15 +100,29 @@ mod tests {
         let resources: Resources = [
             backend("address", "shop", address),
             backend("socket", "shop", r#"{"endpoints":[{"unix":{"path":"/run/s"}}]}"#),
-            backend("name", "shop", r#"{"endpoints":[{"fqdn":{"hostname":"auth.example.com","port":80}}]}"#),
+            backend(
+                "name",
+                "shop",
+                r#"{"endpoints":[{"fqdn":{"hostname":"auth.example.com","port":80}}]}"#,
+            ),
             backend("any", "shop", r#"{"type":"DynamicResolver"}"#),
             backend("far", "other", address),
         ]
         .into_iter()
         .collect();
-        let (attachments, config) = (Attachments::default(), Config { backend_enabled: true, ..Config::default() });
+        let (attachments, config) = (
+            Attachments::default(),
+            Config {
+                backend_enabled: true,
+                ..Config::default()
+            },
+        );
         let referrer = Referrer {
-            from: ReferenceFrom { group: Backend::GROUP, kind: "SecurityPolicy", namespace: "shop" },
+            from: ReferenceFrom {
+                group: Backend::GROUP,
+                kind: "SecurityPolicy",
+                namespace: "shop",
+            },
             name: "auth",
             speaks: AppProtocol::Grpc,
             gateway: None,
@@ -108,11 +141,17 @@ mod tests {
             r#"[{"name":"address"},{"name":"name","weight":0},{"name":"socket","weight":3,"fallback":true}]"#,
         );
         let settings = translated.unwrap().settings;
-        let shown: Vec<_> = settings.iter().map(|it| (&*it.name, it.weight, it.priority, it.protocol)).collect();
+        let shown: Vec<_> = settings
+            .iter()
+            .map(|it| (&*it.name, it.weight, it.priority, it.protocol))
+            .collect();
         let grpc = Some(AppProtocol::Grpc);
         assert_eq!(
             shown,
-            [("policy/0/backend/0", Some(1), None, grpc), ("policy/0/backend/2", Some(3), Some(1), grpc)]
+            [
+                ("policy/0/backend/0", Some(1), None, grpc),
+                ("policy/0/backend/2", Some(3), Some(1), grpc)
+            ]
         );
     }
 
@@ -120,13 +159,29 @@ mod tests {
     fn one_invalid_backend_ref_rejects_the_external_service() {
         for (references, reason, path) in [
             ("[]", "InvalidBackendRef", "backendRefs"),
-            (r#"[{"name":"address"},{"name":"gone"}]"#, "BackendNotFound", "backendRefs[1].name"),
+            (
+                r#"[{"name":"address"},{"name":"gone"}]"#,
+                "BackendNotFound",
+                "backendRefs[1].name",
+            ),
             (r#"[{"name":"any"}]"#, "UnsupportedValue", "backendRefs[0].name"),
-            (r#"[{"name":"far","namespace":"other"}]"#, "RefNotPermitted", "backendRefs[0].namespace"),
-            (r#"[{"name":"address"},{"name":"name"}]"#, "UnsupportedAddressType", "backendRefs"),
+            (
+                r#"[{"name":"far","namespace":"other"}]"#,
+                "RefNotPermitted",
+                "backendRefs[0].namespace",
+            ),
+            (
+                r#"[{"name":"address"},{"name":"name"}]"#,
+                "UnsupportedAddressType",
+                "backendRefs",
+            ),
         ] {
             let fault = destination_for_refs(references).unwrap_err().diagnostic;
-            assert_eq!((fault.reason, fault.path.to_string().as_str()), (reason, path), "{references}");
+            assert_eq!(
+                (fault.reason, fault.path.to_string().as_str()),
+                (reason, path),
+                "{references}"
+            );
         }
     }
 }

@@ -23,14 +23,29 @@ pub fn setting(
 ) -> Result<DestinationSetting, RouteFault> {
     let KubernetesService { name, port } = named;
     let key = backend.key();
-    let found = references::service(view, &ObjectKey::new(&key.namespace, name), (referrer.speaks.transport(), *port));
-    let found =
-        found.and_then(|(found, port)| service::setting(view, referrer, found, port)).map_err(|mut fault| {
+    let found = references::service(
+        view,
+        &ObjectKey::new(&key.namespace, name),
+        (referrer.speaks.transport(), *port),
+    );
+    let found = found
+        .and_then(|(found, port)| service::setting(view, referrer, found, port))
+        .map_err(|mut fault| {
             let field = std::mem::replace(&mut fault.diagnostic.path, FieldPath::field("name"));
             fault.diagnostic.message = format!("Backend {key}: {}", fault.diagnostic.message);
             fault.with_origin(Backend::KIND, &key, field.within("kubernetesService").within("spec"))
         })?;
-    let protocol_source = if backend.spec.app_protocols.is_empty() { &found } else { &own };
+    let protocol_source = if backend.spec.app_protocols.is_empty() {
+        &found
+    } else {
+        &own
+    };
     let (protocol, force_http1_upstream) = (protocol_source.protocol, protocol_source.force_http1_upstream);
-    Ok(DestinationSetting { protocol, force_http1_upstream, priority: own.priority, metadata: own.metadata, ..found })
+    Ok(DestinationSetting {
+        protocol,
+        force_http1_upstream,
+        priority: own.priority,
+        metadata: own.metadata,
+        ..found
+    })
 }

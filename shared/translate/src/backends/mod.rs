@@ -44,9 +44,13 @@ pub fn resolve(
             kubernetes_service::setting(view, referrer, backend, named, backend::setting(referrer, backend)?)?
         }
         ResolvedBackend::Backend(backend) => backend::setting(referrer, backend)?,
-        ResolvedBackend::Extension(_) => {
-            DestinationSetting { is_custom_backend: true, ..DestinationSetting::default() }
-        }
+        ResolvedBackend::Extension(_) => DestinationSetting {
+            is_custom_backend: true,
+            ..DestinationSetting::default()
+        },
     };
-    Ok(Some(DestinationSetting { tls: tls.map(Box::new), ..setting }))
+    Ok(Some(DestinationSetting {
+        tls: tls.map(Box::new),
+        ..setting
+    }))
 }

@@ -44,17 +44,34 @@ pub fn find<'a>(
     let kind = kind(target);
     let group = target.group.unwrap_or_default();
     let servers = &view.config().extension_servers;
-    let extension = referrer.is_route() && servers.iter().any(|server| server.handles_filter_or_backend(group, kind));
+    let extension = referrer.is_route()
+        && servers
+            .iter()
+            .any(|server| server.handles_filter_or_backend(group, kind));
     if !extension {
         check_group(group)?;
         check_kind(kind)?;
     }
-    let namespace = target.namespace.filter(|name| !name.is_empty()).unwrap_or(referrer.from.namespace);
+    let namespace = target
+        .namespace
+        .filter(|name| !name.is_empty())
+        .unwrap_or(referrer.from.namespace);
     let key = ObjectKey::new(namespace, target.name);
-    check_grant(view, referrer, ReferenceTo { group, kind, namespace, name: target.name })?;
+    check_grant(
+        view,
+        referrer,
+        ReferenceTo {
+            group,
+            kind,
+            namespace,
+            name: target.name,
+        },
+    )?;
     if extension {
         let found = view.extension_object(group, kind, &key);
-        return found.map(ResolvedBackend::Extension).ok_or_else(|| not_found(kind, &key));
+        return found
+            .map(ResolvedBackend::Extension)
+            .ok_or_else(|| not_found(kind, &key));
     }
     if kind == Backend::KIND {
         return backend(view, referrer, &key).map(ResolvedBackend::Backend);
@@ -81,7 +98,11 @@ fn fault(field: &'static str, reason: &'static str, message: String) -> RouteFau
 }
 
 fn not_found(kind: &str, key: &ObjectKey) -> RouteFault {
-    fault("name", reason::BACKEND_NOT_FOUND, format!("there is no {kind} {key}: create it, or correct the reference"))
+    fault(
+        "name",
+        reason::BACKEND_NOT_FOUND,
+        format!("there is no {kind} {key}: create it, or correct the reference"),
+    )
 }
 
 fn check_group(group: &str) -> Result<(), RouteFault> {
@@ -134,10 +155,17 @@ pub(super) fn service<'a>(
         return Err(fault("name", reason::UNSUPPORTED_VALUE, message));
     }
     let ports = service.spec.ports.as_deref().unwrap_or_default();
-    let port = ports.iter().find(|port| port.port == number && has_transport(transport, port.protocol.as_deref()));
+    let port = ports
+        .iter()
+        .find(|port| port.port == number && has_transport(transport, port.protocol.as_deref()));
     match port {
         Some(port) => Ok((service, port)),
-        None => Err(no_such_port(Service::KIND, key, (transport, number), ports.iter().map(|port| port.port))),
+        None => Err(no_such_port(
+            Service::KIND,
+            key,
+            (transport, number),
+            ports.iter().map(|port| port.port),
+        )),
     }
 }
 
@@ -146,11 +174,21 @@ fn service_import<'a>(
     key: &ObjectKey,
     (transport, number): (&str, i32),
 ) -> Result<ResolvedBackend<'a>, RouteFault> {
-    let import = view.service_import(key).ok_or_else(|| not_found(ServiceImport::KIND, key))?;
+    let import = view
+        .service_import(key)
+        .ok_or_else(|| not_found(ServiceImport::KIND, key))?;
     let ports = &import.spec.ports;
-    match ports.iter().find(|port| port.port == number && has_transport(transport, port.protocol.as_deref())) {
+    match ports
+        .iter()
+        .find(|port| port.port == number && has_transport(transport, port.protocol.as_deref()))
+    {
         Some(port) => Ok(ResolvedBackend::ServiceImport(import, port)),
-        None => Err(no_such_port(ServiceImport::KIND, key, (transport, number), ports.iter().map(|port| port.port))),
+        None => Err(no_such_port(
+            ServiceImport::KIND,
+            key,
+            (transport, number),
+            ports.iter().map(|port| port.port),
+        )),
     }
 }
 
@@ -194,9 +232,17 @@ fn backend<'a>(
 /// Why this referrer can't use an otherwise valid Backend.
 fn referrer_fault(referrer: &Referrer<'_>, backend: &Backend) -> Option<Diagnostic> {
     let (path, reason, message) = if referrer.is_route() {
-        let index = backend.spec.endpoints.iter().position(|endpoint| endpoint.unix.is_some())?;
+        let index = backend
+            .spec
+            .endpoints
+            .iter()
+            .position(|endpoint| endpoint.unix.is_some())?;
         let path = FieldPath::field("unix").within_item("endpoints", index);
-        (path, reason::UNSUPPORTED_ADDRESS_TYPE, "routes can't use Unix domain sockets")
+        (
+            path,
+            reason::UNSUPPORTED_ADDRESS_TYPE,
+            "routes can't use Unix domain sockets",
+        )
     } else if backend.spec.r#type == Some(BackendType::DynamicResolver) {
         let message = "only routes can use a DynamicResolver, because it resolves the host of the routed request";
         (FieldPath::field("type"), reason::UNSUPPORTED_VALUE, message)

@@ -36,7 +36,10 @@ pub fn setting(
         (vec![cluster_ip_endpoint(address, port.port)], None)
     } else {
         let name = port.name.as_deref().unwrap_or_default();
-        let port = PortName { name, transport: referrer.speaks.transport() };
+        let port = PortName {
+            name,
+            transport: referrer.speaks.transport(),
+        };
         endpoints::endpoints(view, ServiceOwner::Service, Service::KIND, &service.key(), port)?
     };
     Ok(DestinationSetting {
@@ -83,7 +86,9 @@ fn prefer_local(service: &Service) -> Option<PreferLocalZone> {
         return None;
     };
     Some(PreferLocalZone {
-        force: Some(ForceLocalZone { min_endpoints_in_zone_threshold: Some(endpoints) }),
+        force: Some(ForceLocalZone {
+            min_endpoints_in_zone_threshold: Some(endpoints),
+        }),
         min_endpoints_threshold: Some(endpoints.into()),
         fail_traffic_on_panic: None,
         percentage_enabled: None,

@@ -30,13 +30,32 @@ pub fn setting(
         app_protocol::upstream_protocol(referrer.speaks, port.app_protocol.as_deref());
     // The CRD doesn't validate these. In a pod, Envoy's admin interface is on loopback.
     let is_usable = |address: IpAddr| !view.config().protects_loopback || !local_address::is_loopback(address);
-    let mut addresses = import.spec.ips.iter().filter(|text| text.parse().is_ok_and(is_usable)).peekable();
+    let mut addresses = import
+        .spec
+        .ips
+        .iter()
+        .filter(|text| text.parse().is_ok_and(is_usable))
+        .peekable();
     let (endpoints, address_type) = if referrer.routes_to_services() && addresses.peek().is_some() {
-        (addresses.map(|address| cluster_ip_endpoint(address, port.port)).collect(), None)
+        (
+            addresses
+                .map(|address| cluster_ip_endpoint(address, port.port))
+                .collect(),
+            None,
+        )
     } else {
         let name = port.name.as_deref().unwrap_or_default();
-        let port = PortName { name, transport: referrer.speaks.transport() };
-        endpoints::endpoints(view, ServiceOwner::ServiceImport, ServiceImport::KIND, &import.key(), port)?
+        let port = PortName {
+            name,
+            transport: referrer.speaks.transport(),
+        };
+        endpoints::endpoints(
+            view,
+            ServiceOwner::ServiceImport,
+            ServiceImport::KIND,
+            &import.key(),
+            port,
+        )?
     };
     Ok(DestinationSetting {
         protocol: Some(protocol),

@@ -26,7 +26,15 @@ pub struct BackendTarget<'t> {
 
 impl<'t> From<&'t HttpBackendRef> for BackendTarget<'t> {
     fn from(reference: &'t HttpBackendRef) -> Self {
-        let HttpBackendRef { group, kind, name, namespace, port, weight, filters } = reference;
+        let HttpBackendRef {
+            group,
+            kind,
+            name,
+            namespace,
+            port,
+            weight,
+            filters,
+        } = reference;
         Self {
             group: group.as_deref(),
             kind: kind.as_deref(),
@@ -41,7 +49,13 @@ impl<'t> From<&'t HttpBackendRef> for BackendTarget<'t> {
 
 impl<'t> From<&'t BackendObjectReference> for BackendTarget<'t> {
     fn from(reference: &'t BackendObjectReference) -> Self {
-        let BackendObjectReference { group, kind, name, namespace, port } = reference;
+        let BackendObjectReference {
+            group,
+            kind,
+            name,
+            namespace,
+            port,
+        } = reference;
         Self {
             group: group.as_deref(),
             kind: kind.as_deref(),
@@ -56,7 +70,14 @@ impl<'t> From<&'t BackendObjectReference> for BackendTarget<'t> {
 
 impl<'t> From<&'t BackendRef> for BackendTarget<'t> {
     fn from(reference: &'t BackendRef) -> Self {
-        let BackendRef { group, kind, name, namespace, port, weight } = reference;
+        let BackendRef {
+            group,
+            kind,
+            name,
+            namespace,
+            port,
+            weight,
+        } = reference;
         Self {
             group: group.as_deref(),
             kind: kind.as_deref(),
@@ -71,7 +92,15 @@ impl<'t> From<&'t BackendRef> for BackendTarget<'t> {
 
 impl<'t> From<&'t EnvoyBackendRef> for BackendTarget<'t> {
     fn from(reference: &'t EnvoyBackendRef) -> Self {
-        let EnvoyBackendRef { group, kind, name, namespace, port, weight, fallback: _ } = reference;
+        let EnvoyBackendRef {
+            group,
+            kind,
+            name,
+            namespace,
+            port,
+            weight,
+            fallback: _,
+        } = reference;
         Self {
             group: group.as_deref(),
             kind: kind.as_deref(),

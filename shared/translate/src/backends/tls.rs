@@ -43,7 +43,9 @@ pub fn tls(
         Some((key, settings)) => Some(backend_validation(view, key, settings, of_policy.is_some())?),
         None => None,
     };
-    let Some(validation) = combine_validation(own_validation, of_policy) else { return Ok(None) };
+    let Some(validation) = combine_validation(own_validation, of_policy) else {
+        return Ok(None);
+    };
     let shared = client_certificate::gateway_backend_tls(view, referrer).map_err(|detail| {
         let message = format!("the client certificate for all backends can't be used: {detail}");
         RouteFault::reference(FieldPath::field("name"), reason::INVALID_BACKEND_TLS, message)
@@ -55,7 +57,15 @@ pub fn tls(
     let ca_certificate = validation.tls.ca_certificate;
     let min_version = client.min_version.or(Some(TlsVersion::V1_2));
     let max_version = client.max_version.or(Some(TlsVersion::V1_3));
-    Ok(Some(TlsUpstreamConfig { tls: TlsConfig { ca_certificate, min_version, max_version, ..client }, ..validation }))
+    Ok(Some(TlsUpstreamConfig {
+        tls: TlsConfig {
+            ca_certificate,
+            min_version,
+            max_version,
+            ..client
+        },
+        ..validation
+    }))
 }
 
 /// The validation settings of the BackendTLSPolicy that targets the backend.
@@ -72,7 +82,12 @@ fn policy_validation(
         // The extension server that builds the cluster also configures its TLS.
         ResolvedBackend::Extension(_) => return Ok(None),
     };
-    let target = BackendTlsTarget { kind, key: &key, port_name, port };
+    let target = BackendTlsTarget {
+        kind,
+        key: &key,
+        port_name,
+        port,
+    };
     backend_tls::validation(view, referrer, &target).map_err(|UnenforceablePolicy { policy, fault }| {
         let message = format!("{policy} has invalid TLS settings, so no traffic is sent to the backend: {fault}");
         let route_fault = RouteFault::reference(FieldPath::field("name"), reason::INVALID_BACKEND_TLS, message);
@@ -87,9 +102,10 @@ fn combine_validation(
 ) -> Option<TlsUpstreamConfig> {
     match (own, of_policy) {
         // As in Envoy Gateway, the Backend's `insecureSkipVerify` still applies.
-        (Some(own), Some(policy)) => {
-            Some(TlsUpstreamConfig { insecure_skip_verify: own.insecure_skip_verify, ..policy })
-        }
+        (Some(own), Some(policy)) => Some(TlsUpstreamConfig {
+            insecure_skip_verify: own.insecure_skip_verify,
+            ..policy
+        }),
         (own, of_policy) => of_policy.or(own),
     }
 }
@@ -116,7 +132,11 @@ fn backend_validation(
     } else if use_system_trust_store {
         Some(upstream_ca::of_system(view, key))
     } else {
-        let from = ReferenceFrom { group: Backend::GROUP, kind: Backend::KIND, namespace: &key.namespace };
+        let from = ReferenceFrom {
+            group: Backend::GROUP,
+            kind: Backend::KIND,
+            namespace: &key.namespace,
+        };
         let found = upstream_ca::referenced(view, from, key, &settings.ca_certificate_refs);
         Some(found.map_err(|found: Diagnostic| fault(key, "caCertificateRefs", &found.to_string()))?)
     };
@@ -124,7 +144,10 @@ fn backend_validation(
         sni: settings.sni.clone(),
         auto_sni_from_endpoint_hostname: settings.auto_sni_from_endpoint_hostname == Some(true),
         use_system_trust_store,
-        tls: TlsConfig { ca_certificate, ..TlsConfig::default() },
+        tls: TlsConfig {
+            ca_certificate,
+            ..TlsConfig::default()
+        },
         subject_alt_names: Vec::new(),
         insecure_skip_verify,
     })
@@ -174,7 +197,10 @@ fn client_tls_config(
         ciphers: or(ciphers, shared.ciphers),
         ecdh_curves: or(ecdh_curves, shared.ecdh_curves),
         signature_algorithms: or(signature_algorithms, shared.signature_algorithms),
-        alpn_protocols: alpn_protocols.as_deref().map(client_certificate::alpn_names).or(shared.alpn_protocols),
+        alpn_protocols: alpn_protocols
+            .as_deref()
+            .map(client_certificate::alpn_names)
+            .or(shared.alpn_protocols),
         ..TlsConfig::default()
     })
 }

@@ -18,16 +18,28 @@ use crate::secrets::ca_certificates;
 pub fn fault(view: &TrackedResources<'_>, backend: &Backend) -> Option<Diagnostic> {
     if let Some(path) = backend.metadata.unknown_fields.first() {
         let message = unknown_fields::message("the Backend gets no traffic");
-        return Some(Diagnostic::new(FieldPath::field(path), reason::UNSUPPORTED_VALUE, message));
+        return Some(Diagnostic::new(
+            FieldPath::field(path),
+            reason::UNSUPPORTED_VALUE,
+            message,
+        ));
     }
     if backend.spec.r#type == Some(BackendType::DynamicResolver) && !backend.spec.endpoints.is_empty() {
         let message = "a DynamicResolver resolves its endpoints at run time: remove the endpoints, or the type";
-        return Some(spec_fault(FieldPath::field("endpoints"), reason::INVALID_BACKEND_REF, message));
+        return Some(spec_fault(
+            FieldPath::field("endpoints"),
+            reason::INVALID_BACKEND_REF,
+            message,
+        ));
     }
     let is_service = backend.spec.r#type == Some(BackendType::KubernetesService);
     if is_service != backend.spec.kubernetes_service.is_some() || (is_service && !backend.spec.endpoints.is_empty()) {
         let message = "set kubernetesService when type is KubernetesService, and only then, and without endpoints";
-        return Some(spec_fault(FieldPath::field("kubernetesService"), reason::INVALID_BACKEND_REF, message));
+        return Some(spec_fault(
+            FieldPath::field("kubernetesService"),
+            reason::INVALID_BACKEND_REF,
+            message,
+        ));
     }
     tls_fault(view, backend).or_else(|| {
         backend
@@ -57,25 +69,49 @@ fn tls_fault(view: &TrackedResources<'_>, backend: &Backend) -> Option<Diagnosti
     if checked && !has_ca && !backend_tls::provides_ca(view, &backend.key(), &ports(backend)) {
         let message = "no trusted CA is configured: set caCertificateRefs or wellKnownCACertificates here or in a \
              BackendTLSPolicy, or set insecureSkipVerify";
-        return Some(spec_fault(FieldPath::field("tls"), reason::INVALID_BACKEND_REF, message));
+        return Some(spec_fault(
+            FieldPath::field("tls"),
+            reason::INVALID_BACKEND_REF,
+            message,
+        ));
     }
     let own = backend.metadata.namespace.as_deref().unwrap_or("default");
-    let other =
-        tls.client_certificate_ref.as_ref()?.namespace.as_deref().filter(|name| !name.is_empty() && *name != own)?;
-    let path = FieldPath::field("namespace").within("clientCertificateRef").within("tls");
+    let other = tls
+        .client_certificate_ref
+        .as_ref()?
+        .namespace
+        .as_deref()
+        .filter(|name| !name.is_empty() && *name != own)?;
+    let path = FieldPath::field("namespace")
+        .within("clientCertificateRef")
+        .within("tls");
     let message = format!("the Secret with the client certificate must be in namespace {own}, not in {other}");
     Some(spec_fault(path, reason::INVALID_BACKEND_REF, message))
 }
 
 fn ports(backend: &Backend) -> Vec<i32> {
-    let port = |BackendEndpoint { hostname: _, fqdn, ip, unix: _, zone: _ }: &BackendEndpoint| {
-        fqdn.as_ref().map(|it| it.port).or_else(|| ip.as_ref().map(|it| it.port))
+    let port = |BackendEndpoint {
+                    hostname: _,
+                    fqdn,
+                    ip,
+                    unix: _,
+                    zone: _,
+                }: &BackendEndpoint| {
+        fqdn.as_ref()
+            .map(|it| it.port)
+            .or_else(|| ip.as_ref().map(|it| it.port))
     };
     backend.spec.endpoints.iter().filter_map(port).collect()
 }
 
 fn endpoint_fault(index: usize, endpoint: &BackendEndpoint, config: &Config) -> Option<Diagnostic> {
-    let BackendEndpoint { hostname, fqdn, ip, unix: _, zone: _ } = endpoint;
+    let BackendEndpoint {
+        hostname,
+        fqdn,
+        ip,
+        unix: _,
+        zone: _,
+    } = endpoint;
     let fault =
         |path: FieldPath, message| spec_fault(path.within_item("endpoints", index), reason::INVALID_ADDRESS, message);
     if let Some(message) = hostname.as_deref().and_then(|name| hostname_fault(name, config)) {
@@ -96,7 +132,9 @@ fn hostname_fault(name: &str, config: &Config) -> Option<String> {
         && local_address::is_loopback_host(name)
         && !is_ip_address(name)
     {
-        Some(format!("{name:?} is a loopback hostname, which points to the proxy itself"))
+        Some(format!(
+            "{name:?} is a loopback hostname, which points to the proxy itself"
+        ))
     } else if !config.running_on_host && !name.contains('.') {
         Some(format!("{name:?} must have at least two labels separated by a dot"))
     } else if is_ip_address(name) {
@@ -125,14 +163,19 @@ mod tests {
 
     /// Where a Backend with this `spec` is at fault.
     fn fault_path(spec: &str, running_on_host: bool, policy: &str) -> Option<String> {
-        let backend: Backend =
-            serde_json::from_str(&format!(r#"{{"metadata":{{"name":"b","namespace":"shop"}},"spec":{spec}}}"#))
-                .unwrap();
+        let backend: Backend = serde_json::from_str(&format!(
+            r#"{{"metadata":{{"name":"b","namespace":"shop"}},"spec":{spec}}}"#
+        ))
+        .unwrap();
         let decoded = decode::manifests("test.yaml", policy);
         let resources: Resources = decoded.objects.into_iter().map(|found| found.object).collect();
         let (attachments, config) = (
             Attachments::default(),
-            Config { running_on_host, protects_loopback: !running_on_host, ..Config::default() },
+            Config {
+                running_on_host,
+                protects_loopback: !running_on_host,
+                ..Config::default()
+            },
         );
         fault(&TrackedResources::new(&resources, &attachments, &config), &backend).map(|fault| fault.path.to_string())
     }
@@ -144,11 +187,26 @@ mod tests {
                 r#"{"endpoints":[{"fqdn":{"hostname":"a.example.com","port":80}},{"ip":{"address":"10.0.0.1","port":80}}]}"#,
                 None,
             ),
-            (r#"{"endpoints":[{"fqdn":{"hostname":"a.example.com.","port":80}}]}"#, None),
-            (r#"{"endpoints":[{"fqdn":{"hostname":"jaeger","port":80}}]}"#, Some("spec.endpoints[0].fqdn.hostname")),
-            (r#"{"endpoints":[{"fqdn":{"hostname":"10.0.0.1","port":80}}]}"#, Some("spec.endpoints[0].fqdn.hostname")),
-            (r#"{"endpoints":[{"ip":{"address":"127.0.0.1","port":80}}]}"#, Some("spec.endpoints[0].ip.address")),
-            (r#"{"endpoints":[{"ip":{"address":"a","port":80}}]}"#, Some("spec.endpoints[0].ip.address")),
+            (
+                r#"{"endpoints":[{"fqdn":{"hostname":"a.example.com.","port":80}}]}"#,
+                None,
+            ),
+            (
+                r#"{"endpoints":[{"fqdn":{"hostname":"jaeger","port":80}}]}"#,
+                Some("spec.endpoints[0].fqdn.hostname"),
+            ),
+            (
+                r#"{"endpoints":[{"fqdn":{"hostname":"10.0.0.1","port":80}}]}"#,
+                Some("spec.endpoints[0].fqdn.hostname"),
+            ),
+            (
+                r#"{"endpoints":[{"ip":{"address":"127.0.0.1","port":80}}]}"#,
+                Some("spec.endpoints[0].ip.address"),
+            ),
+            (
+                r#"{"endpoints":[{"ip":{"address":"a","port":80}}]}"#,
+                Some("spec.endpoints[0].ip.address"),
+            ),
             (
                 r#"{"endpoints":[{"hostname":"A","ip":{"address":"10.0.0.1","port":80}}]}"#,
                 Some("spec.endpoints[0].hostname"),
@@ -157,9 +215,15 @@ mod tests {
                 r#"{"type":"DynamicResolver","endpoints":[{"ip":{"address":"10.0.0.1","port":80}}]}"#,
                 Some("spec.endpoints"),
             ),
-            (r#"{"type":"KubernetesService","kubernetesService":{"name":"cart","port":80}}"#, None),
+            (
+                r#"{"type":"KubernetesService","kubernetesService":{"name":"cart","port":80}}"#,
+                None,
+            ),
             (r#"{"type":"KubernetesService"}"#, Some("spec.kubernetesService")),
-            (r#"{"kubernetesService":{"name":"cart","port":80}}"#, Some("spec.kubernetesService")),
+            (
+                r#"{"kubernetesService":{"name":"cart","port":80}}"#,
+                Some("spec.kubernetesService"),
+            ),
             (r#"{"tls":{}}"#, Some("spec.tls")),
             (r#"{"tls":{"insecureSkipVerify":true}}"#, None),
             (
@@ -190,6 +254,9 @@ mod tests {
         assert_eq!(fault_path(spec, false, "").as_deref(), Some("spec.tls"));
         assert_eq!(fault_path(spec, false, &policy("")), None);
         assert_eq!(fault_path(spec, false, &policy(", sectionName: '443'")), None);
-        assert_eq!(fault_path(spec, false, &policy(", sectionName: '80'")).as_deref(), Some("spec.tls"));
+        assert_eq!(
+            fault_path(spec, false, &policy(", sectionName: '80'")).as_deref(),
+            Some("spec.tls")
+        );
     }
 }

@@ -92,7 +92,11 @@ impl ListenerSummary {
         owner: &'a RouteId,
         route: &ir::route::http::HttpRoute,
     ) -> impl Iterator<Item = &'a RouteId> {
-        self.overlaps.get(&overlap_key(route)).into_iter().flatten().filter(move |other| *other != owner)
+        self.overlaps
+            .get(&overlap_key(route))
+            .into_iter()
+            .flatten()
+            .filter(move |other| *other != owner)
     }
 
     /// The routes in overlap groups that changed since `earlier` and that have or had more than one member. Takes time
@@ -101,7 +105,10 @@ impl ListenerSummary {
         earlier.overlaps.diff(&self.overlaps).flat_map(|item| {
             let (old, new): (&[RouteId], &[RouteId]) = match item {
                 DiffItem::Add(_, new) => (&[], new),
-                DiffItem::Update { old: (_, old), new: (_, new) } => (old, new),
+                DiffItem::Update {
+                    old: (_, old),
+                    new: (_, new),
+                } => (old, new),
                 DiffItem::Remove(_, old) => (old, &[]),
             };
             old.iter().chain(new).filter(move |_| old.len() > 1 || new.len() > 1)
@@ -113,12 +120,18 @@ impl Assembly {
     /// Removes the entries of `fragment`, and adds the affected listeners to `touched`.
     pub(crate) fn remove(&mut self, fragment: &RouteFragment, touched: &mut FxHashSet<Arc<str>>) {
         for contribution in contributions(fragment) {
-            let Some(listener) = self.listeners.get_mut(contribution.listener) else { continue };
+            let Some(listener) = self.listeners.get_mut(contribution.listener) else {
+                continue;
+            };
             listener.attached -= 1;
             listener.unserved_protections -= i32::from(contribution.has_unserved_protection);
             listener.grpc_routes -= i32::from(fragment.kind == RouteKind::Grpc);
             for (index, route) in contribution.routes.iter().enumerate() {
-                if listener.entries.remove(&contribution.position(index, route, listener.keep_order)).is_some() {
+                if listener
+                    .entries
+                    .remove(&contribution.position(index, route, listener.keep_order))
+                    .is_some()
+                {
                     listener.control_plane_callers -= i32::from(calls_control_plane(route));
                     listener.forget_overlap(&contribution.owner(), route);
                 }
@@ -145,18 +158,27 @@ impl Assembly {
         touched: &mut FxHashSet<Arc<str>>,
     ) {
         for contribution in contributions(fragment) {
-            let listener = self.listeners.entry(Arc::clone(contribution.listener)).or_insert_with(|| ListenerRoutes {
-                keep_order: keeps_order(contribution.listener),
-                ..ListenerRoutes::default()
-            });
+            let listener = self
+                .listeners
+                .entry(Arc::clone(contribution.listener))
+                .or_insert_with(|| ListenerRoutes {
+                    keep_order: keeps_order(contribution.listener),
+                    ..ListenerRoutes::default()
+                });
             listener.attached += 1;
             listener.unserved_protections += i32::from(contribution.has_unserved_protection);
             listener.grpc_routes += i32::from(fragment.kind == RouteKind::Grpc);
             for (index, route) in contribution.routes.iter().enumerate() {
-                listener.entries.insert(contribution.position(index, route, listener.keep_order), Arc::clone(route));
+                listener.entries.insert(
+                    contribution.position(index, route, listener.keep_order),
+                    Arc::clone(route),
+                );
                 listener.control_plane_callers += i32::from(calls_control_plane(route));
                 // There is nearly always just one owner.
-                let owners = listener.overlaps.entry(overlap_key(route)).or_insert_with(|| Vec::with_capacity(1));
+                let owners = listener
+                    .overlaps
+                    .entry(overlap_key(route))
+                    .or_insert_with(|| Vec::with_capacity(1));
                 // Keep the owners sorted regardless of insertion order, so that full and incremental runs agree.
                 let owner = contribution.owner();
                 owners.insert(owners.partition_point(|other| *other <= owner), owner);
@@ -170,7 +192,9 @@ impl Assembly {
                 }
             }
             for (index, cluster) in contribution.clusters.iter().enumerate() {
-                listener.clusters.insert(contribution.position_at(index, None), Arc::clone(cluster));
+                listener
+                    .clusters
+                    .insert(contribution.position_at(index, None), Arc::clone(cluster));
             }
             touched.insert(Arc::clone(contribution.listener));
         }
@@ -178,7 +202,9 @@ impl Assembly {
 
     /// Sets whether `listener` preserves route order, and re-sorts its routes if that changed.
     pub(crate) fn set_keep_order(&mut self, listener: &str, keep_order: bool) {
-        let Some(listener) = self.listeners.get_mut(listener) else { return };
+        let Some(listener) = self.listeners.get_mut(listener) else {
+            return;
+        };
         if listener.keep_order != keep_order {
             listener.keep_order = keep_order;
             listener.entries = std::mem::take(&mut listener.entries)
@@ -193,42 +219,60 @@ impl Assembly {
 
     /// The routes of one listener, in order.
     pub(crate) fn routes(&self, listener: &str) -> Arc<[Arc<ir::route::http::HttpRoute>]> {
-        self.listeners.get(listener).map(|listener| listener.entries.values().cloned().collect()).unwrap_or_default()
+        self.listeners
+            .get(listener)
+            .map(|listener| listener.entries.values().cloned().collect())
+            .unwrap_or_default()
     }
 
     /// The clusters that routes of these listeners share, each once, in the order of the routes.
     pub(crate) fn clusters<'l>(&self, listeners: impl Iterator<Item = &'l str>) -> Vec<Arc<BackendCluster>> {
-        let found = listeners.filter_map(|name| self.listeners.get(name)).flat_map(|listener| &listener.clusters);
+        let found = listeners
+            .filter_map(|name| self.listeners.get(name))
+            .flat_map(|listener| &listener.clusters);
         let mut found: Vec<_> = found.collect();
         found.sort_by_key(|(position, _)| *position);
         let mut seen = FxHashSet::default();
-        found.into_iter().filter(|(_, it)| seen.insert(&it.name)).map(|(_, cluster)| Arc::clone(cluster)).collect()
+        found
+            .into_iter()
+            .filter(|(_, it)| seen.insert(&it.name))
+            .map(|(_, cluster)| Arc::clone(cluster))
+            .collect()
     }
 
     /// Whether GRPCRoutes are attached to the listener.
     pub(crate) fn has_grpc(&self, listener: &str) -> bool {
-        self.listeners.get(listener).is_some_and(|listener| listener.grpc_routes > 0)
+        self.listeners
+            .get(listener)
+            .is_some_and(|listener| listener.grpc_routes > 0)
     }
 
     /// Whether the listener isn't ready, and one of its routes would be protected.
     pub(crate) fn has_unserved_protection(&self, listener: &str) -> bool {
-        self.listeners.get(listener).is_some_and(|listener| listener.unserved_protections > 0)
+        self.listeners
+            .get(listener)
+            .is_some_and(|listener| listener.unserved_protections > 0)
     }
 
     /// Whether a route of the listener calls a service of the control plane.
     pub(crate) fn calls_control_plane(&self, listener: &str) -> bool {
-        self.listeners.get(listener).is_some_and(|listener| listener.control_plane_callers > 0)
+        self.listeners
+            .get(listener)
+            .is_some_and(|listener| listener.control_plane_callers > 0)
     }
 
     /// The routes one TCP or TLS listener serves: every TLSRoute, since SNI distinguishes them, or else the first
     /// TCPRoute, since nothing distinguishes those. If several TLSRoutes have the same server name, the first of those with
     /// the closest hostname wins. All count as attached.
     pub(crate) fn tcp_routes(&self, listener: &str) -> Vec<TcpRoute> {
-        let Some(listener) = self.listeners.get(listener) else { return Vec::new() };
+        let Some(listener) = self.listeners.get(listener) else {
+            return Vec::new();
+        };
         let tcp = |(position, route): (&Position, &Layer4Route)| match route {
-            Layer4Route::Tcp(route) => {
-                Some((position.kind, listener.without_more_specific_snis(position, (**route).clone())))
-            }
+            Layer4Route::Tcp(route) => Some((
+                position.kind,
+                listener.without_more_specific_snis(position, (**route).clone()),
+            )),
             Layer4Route::Udp(_) => None,
         };
         let mut routes = listener.layer4.iter().filter_map(tcp).peekable();
@@ -236,7 +280,9 @@ impl Assembly {
             Some((RouteKind::Tls, _)) => {
                 let mut taken = FxHashSet::default();
                 let routes = routes.take_while(|(kind, _)| *kind == RouteKind::Tls);
-                routes.filter_map(|(_, route)| without_duplicate_snis(route, &mut taken)).collect()
+                routes
+                    .filter_map(|(_, route)| without_duplicate_snis(route, &mut taken))
+                    .collect()
             }
             _ => routes.take(1).map(|(_, route)| route).collect(),
         }
@@ -244,25 +290,35 @@ impl Assembly {
 
     /// The route one UDP listener serves: the first UDPRoute. All count as attached.
     pub(crate) fn udp_route(&self, listener: &str) -> Option<ir::listener::udp::UdpRoute> {
-        self.listeners.get(listener)?.layer4.values().find_map(|route| match route {
-            Layer4Route::Udp(route) => Some((**route).clone()),
-            Layer4Route::Tcp(_) => None,
-        })
+        self.listeners
+            .get(listener)?
+            .layer4
+            .values()
+            .find_map(|route| match route {
+                Layer4Route::Udp(route) => Some((**route).clone()),
+                Layer4Route::Tcp(_) => None,
+            })
     }
 
     /// The summary of one listener.
     pub(crate) fn summary(&self, listener: &str) -> ListenerSummary {
-        self.listeners.get(listener).map_or_else(ListenerSummary::default, |listener| ListenerSummary {
-            attached: listener.attached,
-            overlaps: listener.overlaps.clone(),
-        })
+        self.listeners
+            .get(listener)
+            .map_or_else(ListenerSummary::default, |listener| ListenerSummary {
+                attached: listener.attached,
+                overlaps: listener.overlaps.clone(),
+            })
     }
 }
 
 impl ListenerRoutes {
     /// The route at `position`, without the server names that another route's hostnames match more closely.
     fn without_more_specific_snis(&self, position: &Position, mut route: TcpRoute) -> TcpRoute {
-        let own = self.layer4_hostnames.get(position).map(Vec::as_slice).unwrap_or_default();
+        let own = self
+            .layer4_hostnames
+            .get(position)
+            .map(Vec::as_slice)
+            .unwrap_or_default();
         if let Some(inspector) = route.tls.as_mut().and_then(|tls| tls.inspector.as_mut()) {
             // No route can match more closely than one that lists the name itself.
             inspector.snis.retain(|name| {
@@ -275,7 +331,9 @@ impl ListenerRoutes {
 
     fn forget_overlap(&mut self, owner: &RouteId, route: &ir::route::http::HttpRoute) {
         let key = overlap_key(route);
-        let Some(owners) = self.overlaps.get_mut(&key) else { return };
+        let Some(owners) = self.overlaps.get_mut(&key) else {
+            return;
+        };
         if let Some(at) = owners.iter().position(|other| other == owner) {
             owners.remove(at);
         }
@@ -289,7 +347,10 @@ impl ListenerRoutes {
 fn calls_control_plane(route: &ir::route::http::HttpRoute) -> bool {
     let limit = route.traffic.as_ref().and_then(|traffic| traffic.rate_limit.as_ref());
     limit.is_some_and(|limit| limit.global.is_some())
-        || route.envoy_extensions.as_ref().is_some_and(|it| it.wasms.iter().any(|wasm| wasm.http_wasm_code.is_some()))
+        || route
+            .envoy_extensions
+            .as_ref()
+            .is_some_and(|it| it.wasms.iter().any(|wasm| wasm.http_wasm_code.is_some()))
 }
 
 /// The route without the server names that are already `taken`; `None` if none is left. Envoy rejects a listener with
@@ -313,12 +374,18 @@ struct ListenerContribution<'a> {
 
 impl ListenerContribution<'_> {
     fn owner(&self) -> RouteId {
-        RouteId { kind: self.fragment.kind, key: self.fragment.key.clone() }
+        RouteId {
+            kind: self.fragment.kind,
+            key: self.fragment.key.clone(),
+        }
     }
 
     fn position(&self, index: usize, route: &ir::route::http::HttpRoute, keep_order: bool) -> Position {
         let hostname = closeness(&self.fragment.ranked_hostnames, &route.hostname);
-        Position { hostname, ..self.position_at(index, (!keep_order).then(|| Precedence::of(route))) }
+        Position {
+            hostname,
+            ..self.position_at(index, (!keep_order).then(|| Precedence::of(route)))
+        }
     }
 
     fn position_at(&self, index: usize, precedence: Option<Precedence>) -> Position {
@@ -336,9 +403,16 @@ impl ListenerContribution<'_> {
 
 fn contributions(fragment: &RouteFragment) -> impl Iterator<Item = ListenerContribution<'_>> {
     fragment.parents.iter().flat_map(move |parent| {
-        parent.listeners().iter().filter_map(move |decision| match &decision.outcome {
-            ListenerOutcome::Attached { routes, layer4, hostnames: _, listener_ready: _ } => {
-                Some(ListenerContribution {
+        parent
+            .listeners()
+            .iter()
+            .filter_map(move |decision| match &decision.outcome {
+                ListenerOutcome::Attached {
+                    routes,
+                    layer4,
+                    hostnames: _,
+                    listener_ready: _,
+                } => Some(ListenerContribution {
                     fragment,
                     parent: parent.index,
                     listener: &decision.ir_name,
@@ -346,9 +420,8 @@ fn contributions(fragment: &RouteFragment) -> impl Iterator<Item = ListenerContr
                     layer4: layer4.as_ref(),
                     clusters: &decision.clusters,
                     has_unserved_protection: decision.has_unserved_protection,
-                })
-            }
-            _ => None,
-        })
+                }),
+                _ => None,
+            })
     })
 }

@@ -62,7 +62,11 @@ struct Entry<V> {
 
 impl<K, V> Default for Memo<K, V> {
     fn default() -> Self {
-        Self { entries: FxHashMap::default(), readers: BTreeSet::new(), external_reads: FxHashMap::default() }
+        Self {
+            entries: FxHashMap::default(),
+            readers: BTreeSet::new(),
+            external_reads: FxHashMap::default(),
+        }
     }
 }
 
@@ -74,9 +78,15 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
 
     /// The sorted keys of the results that made any of the `changed` look-ups.
     pub fn readers_of(&self, changed: &FxHashSet<LookupKey>) -> Vec<K> {
-        let of = |read| self.readers.range((read, None)..).take_while(move |(other, _)| *other == read);
+        let of = |read| {
+            self.readers
+                .range((read, None)..)
+                .take_while(move |(other, _)| *other == read)
+        };
         let readers = changed.iter().map(Fingerprint::of).flat_map(of);
-        let mut keys: Vec<K> = readers.filter_map(|(_, reader)| Some(K::clone(&reader.as_ref()?.0))).collect();
+        let mut keys: Vec<K> = readers
+            .filter_map(|(_, reader)| Some(K::clone(&reader.as_ref()?.0)))
+            .collect();
         keys.sort_unstable();
         keys.dedup();
         keys
@@ -94,16 +104,34 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
         }
         self.remove(&key);
         let key = Arc::new(key);
-        self.readers.extend(reads.iter().map(|read| (*read, Some(Reader(Arc::clone(&key))))));
+        self.readers
+            .extend(reads.iter().map(|read| (*read, Some(Reader(Arc::clone(&key))))));
         for read in &external_reads {
             *self.external_reads.entry(read.clone()).or_default() += 1;
         }
-        self.entries.insert(key, Entry { value, reads, external_reads });
+        self.entries.insert(
+            key,
+            Entry {
+                value,
+                reads,
+                external_reads,
+            },
+        );
     }
 
     /// Removes the entry for `key`.
     pub fn remove(&mut self, key: &K) {
-        let Some((key, Entry { value: _, reads, external_reads })) = self.entries.remove_entry(key) else { return };
+        let Some((
+            key,
+            Entry {
+                value: _,
+                reads,
+                external_reads,
+            },
+        )) = self.entries.remove_entry(key)
+        else {
+            return;
+        };
         for read in reads {
             self.readers.remove(&(read, Some(Reader(Arc::clone(&key)))));
         }
@@ -134,13 +162,19 @@ mod tests {
 
     #[test]
     fn external_lookup_is_tracked_until_its_last_reader_is_removed() {
-        let issuer_lookup = [LookupKey::issuer(&Arc::new(Issuer { url: "https://a".into(), authorities: "".into() }))];
+        let issuer_lookup = [LookupKey::issuer(&Arc::new(Issuer {
+            url: "https://a".into(),
+            authorities: "".into(),
+        }))];
         let changed = issuer_lookup.iter().cloned().collect();
         let mut memo = Memo::default();
         for key in [2, 1, 1] {
             memo.put(key, Arc::new(()), &issuer_lookup);
         }
-        assert_eq!((memo.readers_of(&changed), memo.external_reads().count()), (vec![1, 2], 1));
+        assert_eq!(
+            (memo.readers_of(&changed), memo.external_reads().count()),
+            (vec![1, 2], 1)
+        );
         memo.put(1, Arc::new(()), &[]);
         assert_eq!((memo.readers_of(&changed), memo.external_reads().count()), (vec![2], 1));
         memo.remove(&2);

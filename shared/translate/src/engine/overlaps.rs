@@ -14,7 +14,11 @@ pub struct OverlapKey(u128);
 pub fn overlap_key(route: &HttpRoute) -> OverlapKey {
     let mut hash = Xxh3::new();
     text(&mut hash, &route.hostname);
-    if route.traffic.as_ref().is_some_and(|traffic| traffic.has_connect_upgrade()) {
+    if route
+        .traffic
+        .as_ref()
+        .is_some_and(|traffic| traffic.has_connect_upgrade())
+    {
         hash.update(b"C");
     } else {
         path(&mut hash, route.path_match.as_ref());
@@ -33,13 +37,23 @@ fn text(hash: &mut Xxh3, text: &str) {
 
 /// A missing path counts as the prefix `/`, and a prefix's trailing slash is ignored.
 fn path(hash: &mut Xxh3, path: Option<&StringMatch>) {
-    let root = || StringMatch { prefix: Some("/".to_owned()), ..StringMatch::default() };
+    let root = || StringMatch {
+        prefix: Some("/".to_owned()),
+        ..StringMatch::default()
+    };
     match path {
         None => condition(hash, &root(), false),
         Some(path) => match path.prefix.as_deref() {
             Some(prefix) if prefix != "/" && prefix.ends_with('/') => {
                 let trimmed = prefix.strip_suffix('/').unwrap_or(prefix).to_owned();
-                condition(hash, &StringMatch { prefix: Some(trimmed), ..path.clone() }, false);
+                condition(
+                    hash,
+                    &StringMatch {
+                        prefix: Some(trimmed),
+                        ..path.clone()
+                    },
+                    false,
+                );
             }
             _ => condition(hash, path, false),
         },
@@ -70,7 +84,15 @@ fn conditions(hash: &mut Xxh3, conditions: &[StringMatch], ignore_case: bool) {
 }
 
 fn condition(hash: &mut Xxh3, condition: &StringMatch, ignore_case: bool) {
-    let StringMatch { name, exact, prefix, suffix, safe_regex, distinct, invert } = condition;
+    let StringMatch {
+        name,
+        exact,
+        prefix,
+        suffix,
+        safe_regex,
+        distinct,
+        invert,
+    } = condition;
     if ignore_case {
         text(hash, &name.to_ascii_lowercase())
     } else {
@@ -94,30 +116,63 @@ mod tests {
     use super::*;
 
     fn header(name: &str, value: &str) -> StringMatch {
-        StringMatch { name: name.to_owned(), exact: Some(value.to_owned()), ..StringMatch::default() }
+        StringMatch {
+            name: name.to_owned(),
+            exact: Some(value.to_owned()),
+            ..StringMatch::default()
+        }
     }
 
     fn prefix(prefix: &str) -> HttpRoute {
-        let path = StringMatch { prefix: Some(prefix.to_owned()), ..StringMatch::default() };
-        HttpRoute { path_match: Some(path), ..HttpRoute::default() }
+        let path = StringMatch {
+            prefix: Some(prefix.to_owned()),
+            ..StringMatch::default()
+        };
+        HttpRoute {
+            path_match: Some(path),
+            ..HttpRoute::default()
+        }
     }
 
     #[test]
     fn equivalent_matches_have_the_same_overlap_key() {
         assert_eq!(overlap_key(&HttpRoute::default()), overlap_key(&prefix("/")));
         assert_eq!(overlap_key(&prefix("/a")), overlap_key(&prefix("/a/")));
-        let with = |headers: Vec<StringMatch>| overlap_key(&HttpRoute { header_matches: headers, ..prefix("/a") });
-        assert_eq!(with(vec![header("A", "1"), header("b", "2")]), with(vec![header("B", "2"), header("a", "1")]));
+        let with = |headers: Vec<StringMatch>| {
+            overlap_key(&HttpRoute {
+                header_matches: headers,
+                ..prefix("/a")
+            })
+        };
+        assert_eq!(
+            with(vec![header("A", "1"), header("b", "2")]),
+            with(vec![header("B", "2"), header("a", "1")])
+        );
     }
 
     #[test]
     fn different_matches_have_different_overlap_keys() {
         assert_ne!(overlap_key(&prefix("/a")), overlap_key(&prefix("/b")));
-        assert_ne!(overlap_key(&prefix("/a")), overlap_key(&HttpRoute { hostname: "a.com".into(), ..prefix("/a") }));
-        let header_route = HttpRoute { header_matches: vec![header("a", "1")], ..prefix("/a") };
-        let query_route = HttpRoute { query_param_matches: vec![header("a", "1")], ..prefix("/a") };
+        assert_ne!(
+            overlap_key(&prefix("/a")),
+            overlap_key(&HttpRoute {
+                hostname: "a.com".into(),
+                ..prefix("/a")
+            })
+        );
+        let header_route = HttpRoute {
+            header_matches: vec![header("a", "1")],
+            ..prefix("/a")
+        };
+        let query_route = HttpRoute {
+            query_param_matches: vec![header("a", "1")],
+            ..prefix("/a")
+        };
         assert_ne!(overlap_key(&header_route), overlap_key(&query_route));
-        let upper = HttpRoute { query_param_matches: vec![header("A", "1")], ..prefix("/a") };
+        let upper = HttpRoute {
+            query_param_matches: vec![header("A", "1")],
+            ..prefix("/a")
+        };
         assert_ne!(overlap_key(&query_route), overlap_key(&upper), "parameters have case");
     }
 }

@@ -45,7 +45,12 @@ impl PolicyIndex {
     /// Records the decisions and faults of the route `id`.
     pub(crate) fn add_route(&mut self, id: &RouteId, fragment: &RouteFragment) {
         self.add(&Decider::Route(id.clone()), &fragment.policies);
-        if fragment.policy_faults().chain(fragment.closing_policy_faults()).next().is_some() {
+        if fragment
+            .policy_faults()
+            .chain(fragment.closing_policy_faults())
+            .next()
+            .is_some()
+        {
             self.faulty_routes.insert(id.clone());
         }
     }
@@ -63,16 +68,23 @@ impl PolicyIndex {
 
     /// The fleets, then the routes, that decided about `policy`.
     pub fn of<'i>(&'i self, policy: &'i RawId) -> impl Iterator<Item = &'i Decider> {
-        self.starting_at(policy.clone()).take_while(move |(of, _)| of == policy).map(|(_, decider)| decider)
+        self.starting_at(policy.clone())
+            .take_while(move |(of, _)| of == policy)
+            .map(|(_, decider)| decider)
     }
 
     /// The routes that decided about policies of `kind`; may contain duplicates.
     pub fn routes(&self, kind: RawKind) -> impl Iterator<Item = &RouteId> {
-        let first = RawId { kind, key: ObjectKey::cluster("") };
-        self.starting_at(first).take_while(move |(of, _)| of.kind == kind).filter_map(|(_, decider)| match decider {
-            Decider::Route(id) => Some(id),
-            Decider::Fleet(_) => None,
-        })
+        let first = RawId {
+            kind,
+            key: ObjectKey::cluster(""),
+        };
+        self.starting_at(first)
+            .take_while(move |(of, _)| of.kind == kind)
+            .filter_map(|(_, decider)| match decider {
+                Decider::Route(id) => Some(id),
+                Decider::Fleet(_) => None,
+            })
     }
 
     /// The entries for `first` and all later entries.

@@ -52,7 +52,11 @@ fn path(path: &StringMatch) -> (PathPrecedence, usize) {
     } else if let Some(expression) = &path.safe_regex {
         (PathPrecedence::RegularExpression, expression.as_str().len())
     } else {
-        let length = path.prefix.as_deref().filter(|prefix| *prefix != "/").map_or(0, str::len);
+        let length = path
+            .prefix
+            .as_deref()
+            .filter(|prefix| *prefix != "/")
+            .map_or(0, str::len);
         (PathPrecedence::Prefix, length)
     }
 }
@@ -65,7 +69,10 @@ fn descending(count: usize) -> Reverse<u32> {
 impl Conditions {
     fn of(conditions: &[StringMatch]) -> Self {
         let exact = conditions.iter().filter(|condition| condition.exact.is_some()).count();
-        Self { all: descending(conditions.len()), exact: descending(exact) }
+        Self {
+            all: descending(conditions.len()),
+            exact: descending(exact),
+        }
     }
 }
 
@@ -87,9 +94,18 @@ mod tests {
         let none = StringMatch::default();
         HttpRoute {
             path_match: match path.split_at_checked(1) {
-                Some(("=", path)) => Some(StringMatch { exact: text(path), ..none }),
-                Some(("~", path)) => Some(StringMatch { safe_regex: RegularExpression::new(path).ok(), ..none }),
-                Some(_) => Some(StringMatch { prefix: text(path), ..none }),
+                Some(("=", path)) => Some(StringMatch {
+                    exact: text(path),
+                    ..none
+                }),
+                Some(("~", path)) => Some(StringMatch {
+                    safe_regex: RegularExpression::new(path).ok(),
+                    ..none
+                }),
+                Some(_) => Some(StringMatch {
+                    prefix: text(path),
+                    ..none
+                }),
                 None => None,
             },
             header_matches: headers,
@@ -121,6 +137,9 @@ mod tests {
 
     #[test]
     fn missing_path_match_has_precedence_of_root_prefix() {
-        assert_eq!(Precedence::of(&route("", ["", "", ""])), Precedence::of(&route("/", ["", "", ""])));
+        assert_eq!(
+            Precedence::of(&route("", ["", "", ""])),
+            Precedence::of(&route("/", ["", "", ""]))
+        );
     }
 }

@@ -75,7 +75,10 @@ impl<'a> TrackedResources<'a> {
     /// ignore connected proxies, and must not decide about a feature of Envoy.
     pub fn conventions(&self, gateway: Option<&Gateway>, envoy_proxy: Option<&EnvoyProxy>) -> Conventions {
         let note = |read| self.reads.borrow_mut().push(read);
-        let envoy = self.resources.older_proxies().fleet_version(self.config, gateway, envoy_proxy, note);
+        let envoy = self
+            .resources
+            .older_proxies()
+            .fleet_version(self.config, gateway, envoy_proxy, note);
         Conventions::new(self.config.behavior, envoy)
     }
 
@@ -86,7 +89,8 @@ impl<'a> TrackedResources<'a> {
 
     /// Records that the result may change at `moment` (Unix seconds), because something expires or becomes valid then.
     pub(crate) fn record_expiry(&self, moment: i64) {
-        self.expires_at.set(Some(self.expires_at.get().map_or(moment, |until| until.min(moment))));
+        self.expires_at
+            .set(Some(self.expires_at.get().map_or(moment, |until| until.min(moment))));
     }
 
     /// The earliest expiry time recorded.
@@ -164,12 +168,16 @@ impl<'a> TrackedResources<'a> {
     /// The first Service (by name) of `namespace` whose labels include all of `labels`.
     pub fn service_by_labels(&self, namespace: &str, labels: &BTreeMap<String, String>) -> Option<&'a Arc<Service>> {
         // Fleets share a namespace, so a fleet that depended on all its Services would be stale after each new fleet.
-        self.reads.borrow_mut().push(match OWNER_LABELS.into_iter().find_map(|label| labels.get(label)) {
-            Some(owner) => LookupKey::new(LookupKind::ServicesOfOwner, ObjectKey::new(namespace, owner)),
-            None => LookupKey::named(LookupKind::ServicesOfNamespace, namespace),
-        });
+        self.reads
+            .borrow_mut()
+            .push(match OWNER_LABELS.into_iter().find_map(|label| labels.get(label)) {
+                Some(owner) => LookupKey::new(LookupKind::ServicesOfOwner, ObjectKey::new(namespace, owner)),
+                None => LookupKey::named(LookupKind::ServicesOfNamespace, namespace),
+            });
         self.resources.services().in_namespace(namespace).find(|service| {
-            labels.iter().all(|(name, value)| service.metadata.labels.get(name) == Some(value.as_str()))
+            labels
+                .iter()
+                .all(|(name, value)| service.metadata.labels.get(name) == Some(value.as_str()))
         })
     }
 
@@ -202,7 +210,8 @@ impl<'a> TrackedResources<'a> {
     /// The labels of one Namespace; `None` when the Namespace isn't known.
     pub fn namespace_labels(&self, name: &str) -> Option<Cow<'a, Labels>> {
         let key = ObjectKey::new("", name);
-        self.look_up(self.resources.namespaces(), &key).map(|namespace| namespace.labels())
+        self.look_up(self.resources.namespaces(), &key)
+            .map(|namespace| namespace.labels())
     }
 
     /// The policies that target the object `key` by name.
@@ -212,7 +221,9 @@ impl<'a> TrackedResources<'a> {
         key: &ObjectKey,
     ) -> impl Iterator<Item = &'a Arc<RawObject>> + use<'a> {
         self.record_lookup(LookupKind::AttachedTo(target), key);
-        self.resources.raw_objects().looked_up(LookupKey::new(LookupKind::AttachedTo(target), key.clone()))
+        self.resources
+            .raw_objects()
+            .looked_up(LookupKey::new(LookupKind::AttachedTo(target), key.clone()))
     }
 
     /// The policies that select objects of a kind in `namespace` by labels: first the policies in that namespace, then
@@ -232,7 +243,10 @@ impl<'a> TrackedResources<'a> {
     pub fn extension_object(&self, group: &str, kind: &str, key: &ObjectKey) -> Option<&'a Arc<RawObject>> {
         let key = extension_key(group, kind, &key.namespace, &key.name);
         self.record_lookup(LookupKind::Object(ObjectKind::Extension), &key);
-        self.resources.raw_objects().with_id(&RawId { kind: RawKind::Extension, key })
+        self.resources.raw_objects().with_id(&RawId {
+            kind: RawKind::Extension,
+            key,
+        })
     }
 
     /// The result of OIDC discovery for an issuer; `None` if it hasn't been fetched yet.
@@ -251,7 +265,9 @@ impl<'a> TrackedResources<'a> {
 
     /// The ReferenceGrants of `namespace`, by name.
     pub fn grants_in<'n>(&self, namespace: &'n str) -> impl Iterator<Item = &'a Arc<ReferenceGrant>> + use<'a, 'n> {
-        self.reads.borrow_mut().push(LookupKey::named(LookupKind::Grants, namespace));
+        self.reads
+            .borrow_mut()
+            .push(LookupKey::named(LookupKind::Grants, namespace));
         self.resources.reference_grants().in_namespace(namespace)
     }
 }

@@ -112,7 +112,9 @@ fn parameters(
     config: &Config,
     class: &GatewayClass,
 ) -> Result<Option<Arc<EnvoyProxy>>, Diagnostic> {
-    let Some(reference) = &class.spec.parameters_ref else { return Ok(None) };
+    let Some(reference) = &class.spec.parameters_ref else {
+        return Ok(None);
+    };
     let key = parameters_key(reference).ok_or_else(|| {
         invalid(format!(
             "{}/{} {:?} is not supported as GatewayClass parameters; refer to an EnvoyProxy of group {}",
@@ -122,10 +124,11 @@ fn parameters(
             EnvoyProxy::GROUP
         ))
     })?;
-    let proxy = resources
-        .envoy_proxies()
-        .get(&key)
-        .ok_or_else(|| invalid(format!("there is no EnvoyProxy {key}; create it or correct the reference")))?;
+    let proxy = resources.envoy_proxies().get(&key).ok_or_else(|| {
+        invalid(format!(
+            "there is no EnvoyProxy {key}; create it or correct the reference"
+        ))
+    })?;
     if config.gateway_namespace_mode && proxy.spec.merge_gateways == Some(true) {
         return Err(invalid(format!(
             "EnvoyProxy {key} sets mergeGateways, but proxies run in their Gateway's namespace \
@@ -137,13 +140,22 @@ fn parameters(
 
 /// The key of the EnvoyProxy a `parametersRef` names; `None` when it names something else.
 fn parameters_key(reference: &ParametersReference) -> Option<ObjectKey> {
-    let ParametersReference { group, kind, name, namespace } = reference;
+    let ParametersReference {
+        group,
+        kind,
+        name,
+        namespace,
+    } = reference;
     (group == EnvoyProxy::GROUP && kind == EnvoyProxy::KIND && !name.is_empty())
         .then(|| ObjectKey::new(namespace.as_deref().unwrap_or("default"), name))
 }
 
 fn invalid(message: String) -> Diagnostic {
-    Diagnostic::new(FieldPath::field("parametersRef").within("spec"), INVALID_PARAMETERS, message)
+    Diagnostic::new(
+        FieldPath::field("parametersRef").within("spec"),
+        INVALID_PARAMETERS,
+        message,
+    )
 }
 
 #[cfg(test)]
@@ -160,7 +172,10 @@ mod tests {
     }
 
     fn class_decision(objects: Vec<AnyObject>) -> Option<ClassDecision> {
-        let config = Config { controller_name: "example.com/ours".into(), ..Config::default() };
+        let config = Config {
+            controller_name: "example.com/ours".into(),
+            ..Config::default()
+        };
         decide(&objects.into_iter().collect(), &config).remove("eg")
     }
 
@@ -168,8 +183,10 @@ mod tests {
         r#","parametersRef":{"group":"gateway.envoyproxy.io","kind":"EnvoyProxy","name":"p","namespace":"n"}"#;
 
     fn proxy(spec: &str) -> AnyObject {
-        let proxy: EnvoyProxy =
-            serde_json::from_str(&format!(r#"{{"metadata":{{"name":"p","namespace":"n"}},"spec":{spec}}}"#)).unwrap();
+        let proxy: EnvoyProxy = serde_json::from_str(&format!(
+            r#"{{"metadata":{{"name":"p","namespace":"n"}},"spec":{spec}}}"#
+        ))
+        .unwrap();
         proxy.into()
     }
 
@@ -185,7 +202,10 @@ mod tests {
     fn class_with_missing_envoy_proxy_has_invalid_parameters() {
         let decision = class_decision(vec![class(REF).into()]).unwrap();
         let fault = decision.fault.unwrap();
-        assert_eq!((fault.reason, fault.path.to_string().as_str()), (INVALID_PARAMETERS, "spec.parametersRef"));
+        assert_eq!(
+            (fault.reason, fault.path.to_string().as_str()),
+            (INVALID_PARAMETERS, "spec.parametersRef")
+        );
         assert!(fault.message.contains("no EnvoyProxy n/p"), "{}", fault.message);
     }
 
@@ -208,18 +228,34 @@ mod tests {
         let decision = class_decision(vec![class(REF).into(), proxy(named)]).unwrap();
         assert_eq!(decision.fault, None);
         let refusal = decision.refusal().unwrap();
-        assert_eq!((refusal.reason, refusal.path.to_string().as_str()), (INVALID_PARAMETERS, "spec.parametersRef"));
+        assert_eq!(
+            (refusal.reason, refusal.path.to_string().as_str()),
+            (INVALID_PARAMETERS, "spec.parametersRef")
+        );
         let words = "spec.backendTLS.clientCertificateRef: there is no Secret n/client";
         assert!(refusal.message.contains(words), "{}", refusal.message);
         let mut secret = crate::secrets::certificates::tests::secret("client", &["client.example.com"]);
         secret.metadata.namespace = Some("n".into());
-        assert_eq!(class_decision(vec![class(REF).into(), proxy(named), secret.into()]).unwrap().refusal(), None);
+        assert_eq!(
+            class_decision(vec![class(REF).into(), proxy(named), secret.into()])
+                .unwrap()
+                .refusal(),
+            None
+        );
     }
 
     #[test]
     fn class_takes_merge_gateways_from_its_envoy_proxy() {
-        assert!(!class_decision(vec![class(REF).into(), proxy("{}")]).unwrap().merge_gateways);
-        assert!(class_decision(vec![class(REF).into(), proxy(r#"{"mergeGateways":true}"#)]).unwrap().merge_gateways);
+        assert!(
+            !class_decision(vec![class(REF).into(), proxy("{}")])
+                .unwrap()
+                .merge_gateways
+        );
+        assert!(
+            class_decision(vec![class(REF).into(), proxy(r#"{"mergeGateways":true}"#)])
+                .unwrap()
+                .merge_gateways
+        );
     }
 
     #[test]
@@ -227,7 +263,11 @@ mod tests {
         let mut going = class(REF);
         going.metadata.deletion_timestamp = "2024-01-01T00:00:00Z".parse().ok();
         going.metadata.finalizers.push(FINALIZER.to_owned());
-        assert!(class_decision(vec![going.into(), proxy(r#"{"mergeGateways":true}"#)]).unwrap().merge_gateways);
+        assert!(
+            class_decision(vec![going.into(), proxy(r#"{"mergeGateways":true}"#)])
+                .unwrap()
+                .merge_gateways
+        );
     }
 
     #[test]

@@ -124,7 +124,8 @@ impl GatewayContext {
     /// The listeners of `parent`, which are stored contiguously.
     pub fn listeners_of(&self, parent: &Parent) -> &[ListenerContext] {
         let mut runs = self.listeners.chunk_by(|one, next| one.parent == next.parent);
-        runs.find(|run| run.first().is_some_and(|first| first.parent == *parent)).unwrap_or_default()
+        runs.find(|run| run.first().is_some_and(|first| first.parent == *parent))
+            .unwrap_or_default()
     }
 
     /// The listener with this name in the IR.
@@ -134,7 +135,9 @@ impl GatewayContext {
 
     /// Whether its listeners keep routes in the order of their objects (`EnvoyProxy.spec.preserveRouteOrder`).
     pub fn preserves_route_order(&self) -> bool {
-        self.envoy_proxy.as_ref().is_some_and(|proxy| proxy.spec.preserve_route_order == Some(true))
+        self.envoy_proxy
+            .as_ref()
+            .is_some_and(|proxy| proxy.spec.preserve_route_order == Some(true))
     }
 }
 

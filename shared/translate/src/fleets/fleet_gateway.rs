@@ -63,7 +63,10 @@ impl FleetGateway {
 
 /// Resolves one Gateway's EnvoyProxy and decides whether the Gateway can be used.
 pub(crate) fn evaluate(view: &TrackedResources<'_>, class: &ClassDecision, gateway: &Arc<Gateway>) -> FleetGateway {
-    let of_class = class.parameters().and_then(|key| view.envoy_proxy(&key)).filter(|_| class.envoy_proxy.is_some());
+    let of_class = class
+        .parameters()
+        .and_then(|key| view.envoy_proxy(&key))
+        .filter(|_| class.envoy_proxy.is_some());
     let (own, rejected) = match own_envoy_proxy(view, class, gateway) {
         Ok(own) => {
             let deleted = own.as_deref().and_then(deleted_envoy_proxy_fault);
@@ -81,7 +84,10 @@ pub(crate) fn evaluate(view: &TrackedResources<'_>, class: &ClassDecision, gatew
     });
     let rejected =
         rejected.or_else(|| super::labels::fault(class, gateway).filter(|_| !view.config().gateway_namespace_mode));
-    let own_faults = own.as_ref().map(|proxy| envoy_proxy::validate(&proxy.spec, view.config())).unwrap_or_default();
+    let own_faults = own
+        .as_ref()
+        .map(|proxy| envoy_proxy::validate(&proxy.spec, view.config()))
+        .unwrap_or_default();
     let default = view.config().default_envoy_proxy.as_deref();
     let (effective, unmergeable) = match envoy_proxy::effective(default, of_class, own.as_ref()) {
         Ok(effective) => (effective, None),
@@ -89,11 +95,19 @@ pub(crate) fn evaluate(view: &TrackedResources<'_>, class: &ClassDecision, gatew
     };
     // If the Gateway's EnvoyProxy doesn't set `mergeBackends`, the class's or the default still applies, even if
     // replaced.
-    let specs = [effective.as_deref().map(|proxy| &proxy.spec), of_class.map(|proxy| &proxy.spec), default];
+    let specs = [
+        effective.as_deref().map(|proxy| &proxy.spec),
+        of_class.map(|proxy| &proxy.spec),
+        default,
+    ];
     let merge_backends = specs.into_iter().flatten().find_map(|spec| spec.merge_backends.clone());
     let failed = merge_settings_conflict(view, class, effective.as_deref())
         .or(unmergeable)
-        .or_else(|| own.as_ref().zip(own_faults.first()).map(|(own, fault)| cannot_be_used(&own.key(), fault)))
+        .or_else(|| {
+            own.as_ref()
+                .zip(own_faults.first())
+                .map(|(own, fault)| cannot_be_used(&own.key(), fault))
+        })
         .or_else(|| class_fault(class, own.as_deref()))
         .or_else(|| unsupported_address(gateway));
     let gateway = Arc::clone(gateway);
@@ -111,7 +125,11 @@ pub(crate) fn evaluate(view: &TrackedResources<'_>, class: &ClassDecision, gatew
 }
 
 fn has_parameters_ref(gateway: &Gateway) -> bool {
-    gateway.spec.infrastructure.as_ref().is_some_and(|infrastructure| infrastructure.parameters_ref.is_some())
+    gateway
+        .spec
+        .infrastructure
+        .as_ref()
+        .is_some_and(|infrastructure| infrastructure.parameters_ref.is_some())
 }
 
 /// The fault for an EnvoyProxy that was deleted but is still referenced.
@@ -124,7 +142,9 @@ fn deleted_envoy_proxy_fault(own: &EnvoyProxy) -> Option<Diagnostic> {
 }
 
 fn parameters_path() -> FieldPath {
-    FieldPath::field("parametersRef").within("infrastructure").within("spec")
+    FieldPath::field("parametersRef")
+        .within("infrastructure")
+        .within("spec")
 }
 
 fn invalid(message: String) -> Diagnostic {
@@ -141,9 +161,14 @@ fn own_envoy_proxy(
     class: &ClassDecision,
     gateway: &Gateway,
 ) -> Result<Option<Arc<EnvoyProxy>>, Diagnostic> {
-    let reference =
-        gateway.spec.infrastructure.as_ref().and_then(|infrastructure| infrastructure.parameters_ref.as_ref());
-    let Some(LocalParametersReference { group, kind, name }) = reference else { return Ok(None) };
+    let reference = gateway
+        .spec
+        .infrastructure
+        .as_ref()
+        .and_then(|infrastructure| infrastructure.parameters_ref.as_ref());
+    let Some(LocalParametersReference { group, kind, name }) = reference else {
+        return Ok(None);
+    };
     if class.merge_gateways {
         return Err(invalid(format!(
             "the Gateways of class {} are merged and share its EnvoyProxy; remove parametersRef",
@@ -175,14 +200,22 @@ fn class_fault(class: &ClassDecision, own: Option<&EnvoyProxy>) -> Option<Diagno
         (Some(_), Some(_)) => return None,
         (Some(proxy), None) => {
             let fault = class.envoy_proxy_faults.first().unwrap_or(fault);
-            format!("EnvoyProxy {} of class {} can't be used: {fault}", proxy.key(), class.name)
+            format!(
+                "EnvoyProxy {} of class {} can't be used: {fault}",
+                proxy.key(),
+                class.name
+            )
         }
         (None, _) => format!(
             "GatewayClass {} is not accepted, so the Gateway keeps its current configuration and is not updated: {}",
             class.name, fault.message
         ),
     };
-    Some(Diagnostic::new(FieldPath::field("gatewayClassName").within("spec"), INVALID_PARAMETERS, message))
+    Some(Diagnostic::new(
+        FieldPath::field("gatewayClassName").within("spec"),
+        INVALID_PARAMETERS,
+        message,
+    ))
 }
 
 /// The fault for setting both `mergeGateways` and `mergeBackends`.
@@ -200,7 +233,11 @@ fn merge_settings_conflict(
     let merges_backends = specs.into_iter().any(|spec| spec.merge_backends.is_some());
     (class.merge_gateways && merges_backends).then(|| {
         let message = "the class's EnvoyProxy sets both mergeGateways and mergeBackends; only one of them can be used";
-        Diagnostic::new(FieldPath::field("gatewayClassName").within("spec"), INVALID_PARAMETERS, message)
+        Diagnostic::new(
+            FieldPath::field("gatewayClassName").within("spec"),
+            INVALID_PARAMETERS,
+            message,
+        )
     })
 }
 

@@ -38,16 +38,25 @@ pub(crate) fn infra(
 ) -> Infra {
     let (failed, accepted): (Vec<&FleetGateway>, Vec<&FleetGateway>) =
         members.iter().partition(|member| member.failed.is_some());
-    let Some(label_source) = failed.last().or(accepted.last()) else { return Infra::default() };
+    let Some(label_source) = failed.last().or(accepted.last()) else {
+        return Infra::default();
+    };
     let gateway = &label_source.gateway;
     let own_namespace = view.config().gateway_namespace_mode;
     let proxy = ProxyInfra {
         metadata: Some(metadata(plan, gateway, own_namespace)),
-        name: if own_namespace { gateway.key().name.to_string() } else { plan.ir_key.to_string() },
+        name: if own_namespace {
+            gateway.key().name.to_string()
+        } else {
+            plan.ir_key.to_string()
+        },
         namespace: namespace(view, gateway),
         config: accepted.last().and_then(|member| config(member)).map(Box::new),
         listeners: listeners.to_vec(),
-        addresses: accepted.last().map(|member| addresses(&member.gateway)).unwrap_or_default(),
+        addresses: accepted
+            .last()
+            .map(|member| addresses(&member.gateway))
+            .unwrap_or_default(),
         resolved_metric_sinks: observability.map(|it| it.metric_sinks.clone()).unwrap_or_default(),
     };
     Infra { proxy: Some(proxy) }
@@ -81,13 +90,22 @@ fn metadata(plan: &FleetPlan, gateway: &Gateway, own_namespace: bool) -> InfraMe
 fn config(member: &FleetGateway) -> Option<EnvoyProxy> {
     let mut proxy = member.envoy_proxy.as_deref()?.clone();
     proxy.status = member.own_envoy_proxy.as_ref().map(|own| EnvoyProxyStatus {
-        ancestors: vec![gateways::for_gateway(own, &member.own_faults, &[], &member.gateway.key())],
+        ancestors: vec![gateways::for_gateway(
+            own,
+            &member.own_faults,
+            &[],
+            &member.gateway.key(),
+        )],
     });
     Some(proxy)
 }
 
 /// The IP addresses the Gateway asks for.
 fn addresses(gateway: &Gateway) -> Vec<String> {
-    let of_ip = gateway.spec.addresses.iter().filter(|it| matches!(it.r#type, None | Some(AddressType::IpAddress)));
+    let of_ip = gateway
+        .spec
+        .addresses
+        .iter()
+        .filter(|it| matches!(it.r#type, None | Some(AddressType::IpAddress)));
     of_ip.filter_map(|address| address.value.clone()).collect()
 }

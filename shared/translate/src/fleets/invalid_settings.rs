@@ -12,11 +12,18 @@ use crate::telemetry;
 
 /// `member` without the invalid settings that may be ignored, and with a warning for each.
 pub(super) fn without_invalid(view: &TrackedResources<'_>, mut member: FleetGateway, merged: bool) -> FleetGateway {
-    let Some(proxy) = member.envoy_proxy.as_deref() else { return member };
+    let Some(proxy) = member.envoy_proxy.as_deref() else {
+        return member;
+    };
     let has_warnings = envoy_proxy::has_warnings(view.config());
     let mut faults = envoy_proxy::ignorable_faults(&proxy.spec, view.config()).into_iter();
-    let translation_fault =
-        |member: &FleetGateway| if has_warnings { telemetry::fault(view, member, merged) } else { None };
+    let translation_fault = |member: &FleetGateway| {
+        if has_warnings {
+            telemetry::fault(view, member, merged)
+        } else {
+            None
+        }
+    };
     // Translation stops at its first fault, so it runs again after each.
     while let Some(fault) = faults.next().or_else(|| translation_fault(&member)) {
         let Some(proxy) = &mut member.envoy_proxy else { break };
@@ -30,7 +37,12 @@ pub(super) fn without_invalid(view: &TrackedResources<'_>, mut member: FleetGate
         }
     }
     if has_warnings {
-        member.warnings.extend(member.own_envoy_proxy.iter().flat_map(|own| envoy_proxy::deprecated(&own.spec)));
+        member.warnings.extend(
+            member
+                .own_envoy_proxy
+                .iter()
+                .flat_map(|own| envoy_proxy::deprecated(&own.spec)),
+        );
     }
     member
 }
@@ -38,6 +50,8 @@ pub(super) fn without_invalid(view: &TrackedResources<'_>, mut member: FleetGate
 /// Removes the setting that `fault` is in.
 fn remove(spec: &mut EnvoyProxySpec, fault: &Diagnostic) {
     let path = fault.path.to_string();
-    let Some(path) = path.strip_prefix("spec.telemetry.") else { return spec.filter_order.clear() };
+    let Some(path) = path.strip_prefix("spec.telemetry.") else {
+        return spec.filter_order.clear();
+    };
     telemetry::invalid::remove(spec, path);
 }

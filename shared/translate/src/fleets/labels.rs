@@ -14,7 +14,10 @@ use super::classes::ClassDecision;
 
 /// The labels by which a fleet's objects are found.
 pub(super) fn owner_labels(class: &ClassDecision, gateway: &Gateway) -> BTreeMap<String, String> {
-    owner_names(class, gateway).into_iter().map(|(key, name)| (key, label_value(&name))).collect()
+    owner_names(class, gateway)
+        .into_iter()
+        .map(|(key, name)| (key, label_value(&name)))
+        .collect()
 }
 
 /// The names that are too long for their labels, under the same keys.
@@ -42,7 +45,18 @@ fn owner_names(class: &ClassDecision, gateway: &Gateway) -> BTreeMap<String, Str
 pub(super) fn fault(class: &ClassDecision, gateway: &Gateway) -> Option<Diagnostic> {
     let own = owner_labels(class, gateway);
     // The fleet's own values replace those with the same key.
-    let mut labels = gateway.spec.infrastructure.as_ref()?.labels.iter().filter(|(key, _)| !own.contains_key(*key));
+    let mut labels = gateway
+        .spec
+        .infrastructure
+        .as_ref()?
+        .labels
+        .iter()
+        .filter(|(key, _)| !own.contains_key(*key));
     let (key, value) = labels.find(|(key, value)| is_foreign_label(&own, key, value))?;
-    Some(foreign_label(key, value).within("labels").within("infrastructure").within("spec"))
+    Some(
+        foreign_label(key, value)
+            .within("labels")
+            .within("infrastructure")
+            .within("spec"),
+    )
 }

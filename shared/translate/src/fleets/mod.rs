@@ -54,14 +54,25 @@ pub struct FleetPlan {
 pub fn plan(resources: &Resources, classes: &BTreeMap<Arc<str>, ClassDecision>) -> Vec<FleetPlan> {
     let mut by_class: BTreeMap<&str, Vec<Arc<Gateway>>> = BTreeMap::new();
     for gateway in resources.gateways().by_age() {
-        by_class.entry(&gateway.spec.gateway_class_name).or_default().push(Arc::clone(gateway));
+        by_class
+            .entry(&gateway.spec.gateway_class_name)
+            .or_default()
+            .push(Arc::clone(gateway));
     }
     let mut plans = Vec::new();
     for class in classes.values() {
         let gateways = by_class.remove(&*class.name).unwrap_or_default();
-        let plan = |ir_key, gateways| FleetPlan { ir_key, class: class.clone(), gateways };
+        let plan = |ir_key, gateways| FleetPlan {
+            ir_key,
+            class: class.clone(),
+            gateways,
+        };
         if !class.merge_gateways {
-            plans.extend(gateways.into_iter().map(|it| plan(Arc::from(it.key().to_string()), vec![it])));
+            plans.extend(
+                gateways
+                    .into_iter()
+                    .map(|it| plan(Arc::from(it.key().to_string()), vec![it])),
+            );
         } else if !gateways.is_empty() {
             plans.push(plan(Arc::clone(&class.name), gateways));
         }
@@ -81,9 +92,17 @@ pub fn orphaned_ir_keys(
         !classes.contains_key(class)
             && (config.running_on_host || resources.gateway_classes().get(&ObjectKey::new("", class)).is_none())
     };
-    let lost = resources.gateways().iter().filter(|gateway| is_lost(&gateway.spec.gateway_class_name));
-    lost.flat_map(|gateway| [gateway.key().to_string().into(), gateway.spec.gateway_class_name.as_str().into()])
-        .collect()
+    let lost = resources
+        .gateways()
+        .iter()
+        .filter(|gateway| is_lost(&gateway.spec.gateway_class_name));
+    lost.flat_map(|gateway| {
+        [
+            gateway.key().to_string().into(),
+            gateway.spec.gateway_class_name.as_str().into(),
+        ]
+    })
+    .collect()
 }
 
 /// Makes a fleet, without routes.
@@ -97,19 +116,41 @@ pub fn fleet(view: &TrackedResources<'_>, plan: &FleetPlan) -> Fleet {
         .collect();
     let accepted: Vec<&FleetGateway> = members.iter().filter(|member| member.failed.is_none()).collect();
 
-    let tls: Vec<GatewayTls> = accepted.iter().map(|member| gateway_tls::read(view, &member.gateway)).collect();
+    let tls: Vec<GatewayTls> = accepted
+        .iter()
+        .map(|member| gateway_tls::read(view, &member.gateway))
+        .collect();
     let (class_policies, class_decisions) = extension_server::on_class(view, &plan.class.class, merged);
     let listeners = listeners::translate(view, &inputs(&accepted, &tls, &class_policies), merged);
-    let observability: Vec<FleetTelemetry> =
-        accepted.iter().map(|member| telemetry::translate(view, member, merged)).collect();
+    let observability: Vec<FleetTelemetry> = accepted
+        .iter()
+        .map(|member| telemetry::translate(view, member, merged))
+        .collect();
 
     let infra = infra::infra(view, plan, &members, &listeners.infra, observability.last());
-    let Listeners { gateways, xds, infra: _, mut policies, holds_until } = listeners;
+    let Listeners {
+        gateways,
+        xds,
+        infra: _,
+        mut policies,
+        holds_until,
+    } = listeners;
     policies.extend(class_decisions);
     policies.extend(view.take_decisions());
-    let Patches { policies: patches, decisions } = patch::of_fleet(view, &plan.class.name, merged, &plan.gateways);
-    let frame =
-        xds_without_routes(view, plan, &accepted, Xds { envoy_patch_policies: patches, ..xds }, observability.last());
+    let Patches {
+        policies: patches,
+        decisions,
+    } = patch::of_fleet(view, &plan.class.name, merged, &plan.gateways);
+    let frame = xds_without_routes(
+        view,
+        plan,
+        &accepted,
+        Xds {
+            envoy_patch_policies: patches,
+            ..xds
+        },
+        observability.last(),
+    );
     policies.extend(decisions);
     decision::sort(&mut policies);
     let gateways = contexts_of(plan, &members, tls, observability, gateways);
@@ -150,12 +191,16 @@ fn xds_without_routes(
     listeners: Xds,
     observability: Option<&FleetTelemetry>,
 ) -> Xds {
-    let (Some(first), Some(last)) = (accepted.first(), accepted.last()) else { return Xds::default() };
+    let (Some(first), Some(last)) = (accepted.first(), accepted.last()) else {
+        return Xds::default();
+    };
     let envoy_proxy = last.envoy_proxy.as_deref();
     let proxy_service = proxy_service::destination(view, plan, &first.gateway);
     let mut frame = Xds {
         ready_listener: Some(ready_listener(envoy_proxy)),
-        filter_order: envoy_proxy.map(|proxy| proxy.spec.filter_order.clone()).unwrap_or_default(),
+        filter_order: envoy_proxy
+            .map(|proxy| proxy.spec.filter_order.clone())
+            .unwrap_or_default(),
         global_resources: Some(GlobalResources {
             proxy_service_cluster: proxy_service.map(Arc::new),
             rate_limit_endpoints: proxy_service::rate_limit_endpoints(view),
@@ -164,8 +209,14 @@ fn xds_without_routes(
         }),
         ..listeners
     };
-    if let Some(FleetTelemetry { access_log, tracing, metrics, metric_sinks: _, health_check_log, fault: _ }) =
-        observability
+    if let Some(FleetTelemetry {
+        access_log,
+        tracing,
+        metrics,
+        metric_sinks: _,
+        health_check_log,
+        fault: _,
+    }) = observability
     {
         frame.access_log.clone_from(access_log);
         frame.tracing.clone_from(tracing);
@@ -199,8 +250,17 @@ fn contexts_of(
         .iter()
         .map(|member| {
             let served = if member.failed.is_none() { served.next() } else { None };
-            let (((tls, observability), GatewayListeners { listeners, listener_sets, traffic }), neighbours) =
-                served.unwrap_or_default();
+            let (
+                (
+                    (tls, observability),
+                    GatewayListeners {
+                        listeners,
+                        listener_sets,
+                        traffic,
+                    },
+                ),
+                neighbours,
+            ) = served.unwrap_or_default();
             Arc::new(GatewayContext {
                 ir_key: Arc::clone(&plan.ir_key),
                 rejected: member.rejected.clone().or(observability.fault),
@@ -218,13 +278,23 @@ fn contexts_of(
 /// For each Gateway, the ready listeners with a hostname on the other Gateways that share its ports.
 fn neighbours(gateways: &[GatewayListeners]) -> Vec<Vec<MergedGatewayListener>> {
     let neighbour = |it: &ListenerContext| {
-        let hostname = it.listener.hostname.clone().filter(|name| it.ready && !name.is_empty())?;
-        Some(MergedGatewayListener { port: it.listener.port, hostname, ir_name: Arc::clone(&it.ir_name) })
+        let hostname = it
+            .listener
+            .hostname
+            .clone()
+            .filter(|name| it.ready && !name.is_empty())?;
+        Some(MergedGatewayListener {
+            port: it.listener.port,
+            hostname,
+            ir_name: Arc::clone(&it.ir_name),
+        })
     };
     let others = |index: usize| gateways.iter().enumerate().filter(move |(other, _)| *other != index);
     (0..gateways.len())
         .map(|index| {
-            others(index).flat_map(|(_, of_gateway)| of_gateway.listeners.iter().filter_map(neighbour)).collect()
+            others(index)
+                .flat_map(|(_, of_gateway)| of_gateway.listeners.iter().filter_map(neighbour))
+                .collect()
         })
         .collect()
 }
@@ -245,7 +315,9 @@ mod tests {
             r#"{{"metadata":{{"name":"eg"}},"spec":{{"controllerName":"{CONTROLLER_NAME}"{}}}}}"#,
             if parameters { reference } else { "" }
         );
-        serde_json::from_str::<gateway_api::gateway_api::gateway_class::GatewayClass>(&json).unwrap().into()
+        serde_json::from_str::<gateway_api::gateway_api::gateway_class::GatewayClass>(&json)
+            .unwrap()
+            .into()
     }
 
     fn proxy(spec: &str) -> AnyObject {
@@ -266,7 +338,10 @@ mod tests {
         let (attachments, config) = (Attachments::default(), Config::default());
         let classes = classes::decide(&resources, &config);
         let plans = plan(&resources, &classes);
-        plans.iter().map(|plan| fleet(&TrackedResources::new(&resources, &attachments, &config), plan)).collect()
+        plans
+            .iter()
+            .map(|plan| fleet(&TrackedResources::new(&resources, &attachments, &config), plan))
+            .collect()
     }
 
     #[test]
@@ -284,17 +359,29 @@ mod tests {
 
     #[test]
     fn merged_gateways_share_a_fleet_and_its_ports() {
-        let objects = vec![class(true), proxy(r#"{"mergeGateways":true}"#), gateway("a", ""), gateway("b", "")];
+        let objects = vec![
+            class(true),
+            proxy(r#"{"mergeGateways":true}"#),
+            gateway("a", ""),
+            gateway("b", ""),
+        ];
         let fleets = fleets(objects);
         assert_eq!(fleets.len(), 1);
         assert_eq!(&*fleets[0].ir_key, "eg");
-        assert_eq!(fleets[0].frame.http.len(), 1, "the second has the port, protocol and hostname of the first");
+        assert_eq!(
+            fleets[0].frame.http.len(),
+            1,
+            "the second has the port, protocol and hostname of the first"
+        );
         assert!(!fleets[0].gateways[1].listeners[0].ready);
     }
 
     #[test]
     fn failed_gateway_has_infra_ir_but_no_listeners() {
-        let fleets = fleets(vec![class(false), gateway("a", r#","addresses":[{"type":"NamedAddress","value":"x"}]"#)]);
+        let fleets = fleets(vec![
+            class(false),
+            gateway("a", r#","addresses":[{"type":"NamedAddress","value":"x"}]"#),
+        ]);
         let context = &fleets[0].gateways[0];
         assert_eq!(context.failed.as_ref().unwrap().reason, "UnsupportedAddress");
         assert!(context.listeners.is_empty());
@@ -306,9 +393,16 @@ mod tests {
     fn gateway_with_missing_envoy_proxy_is_rejected_and_keeps_its_config() {
         let reference =
             r#","infrastructure":{"parametersRef":{"group":"gateway.envoyproxy.io","kind":"EnvoyProxy","name":"x"}}"#;
-        let fleets = fleets(vec![class(true), proxy(r#"{"ipFamily":"IPv6"}"#), gateway("a", reference)]);
+        let fleets = fleets(vec![
+            class(true),
+            proxy(r#"{"ipFamily":"IPv6"}"#),
+            gateway("a", reference),
+        ]);
         let context = &fleets[0].gateways[0];
-        assert_eq!(context.rejected.as_ref().unwrap().path.to_string(), "spec.infrastructure.parametersRef");
+        assert_eq!(
+            context.rejected.as_ref().unwrap().path.to_string(),
+            "spec.infrastructure.parametersRef"
+        );
         assert!(context.failed.is_none());
         // The IR falls back to the class's EnvoyProxy, as in Envoy Gateway.
         assert_eq!(fleets[0].frame.http[0].core.address, "::");
@@ -336,15 +430,37 @@ mod tests {
             gateway("d", &own("missing")),
         ]);
         let failed: Vec<_> = fleets.iter().map(|fleet| (&*fleet.ir_key, fleet.is_failed())).collect();
-        assert_eq!(failed, [("infra/a", true), ("infra/b", false), ("infra/c", true), ("infra/d", true)]);
+        assert_eq!(
+            failed,
+            [
+                ("infra/a", true),
+                ("infra/b", false),
+                ("infra/c", true),
+                ("infra/d", true)
+            ]
+        );
         let fault = fleets[0].gateways[0].failed.as_ref().unwrap();
-        assert_eq!((fault.reason, fault.path.to_string().as_str()), ("InvalidParameters", "spec.gatewayClassName"));
-        assert!(fault.message.contains("there is no EnvoyProxy n/p; create it"), "{}", fault.message);
+        assert_eq!(
+            (fault.reason, fault.path.to_string().as_str()),
+            ("InvalidParameters", "spec.gatewayClassName")
+        );
+        assert!(
+            fault.message.contains("there is no EnvoyProxy n/p; create it"),
+            "{}",
+            fault.message
+        );
     }
 
     #[test]
     fn invalid_class_envoy_proxy_fails_its_gateways() {
-        let fleets = fleets(vec![class(true), proxy(r#"{"provider":{"type":"Host"}}"#), gateway("a", "")]);
-        assert_eq!(fleets[0].gateways[0].failed.as_ref().unwrap().reason, "InvalidParameters");
+        let fleets = fleets(vec![
+            class(true),
+            proxy(r#"{"provider":{"type":"Host"}}"#),
+            gateway("a", ""),
+        ]);
+        assert_eq!(
+            fleets[0].gateways[0].failed.as_ref().unwrap().reason,
+            "InvalidParameters"
+        );
     }
 }

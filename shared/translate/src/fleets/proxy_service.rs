@@ -26,14 +26,23 @@ pub(crate) fn rate_limit_endpoints(view: &TrackedResources<'_>) -> Vec<Destinati
         config.rate_limit_service.filter(|_| !config.running_on_host)?;
         let found = view.service(&ObjectKey::new(namespace, RATE_LIMIT))?;
         let referrer = Referrer {
-            from: ReferenceFrom { group: EnvoyProxy::GROUP, kind: EnvoyProxy::KIND, namespace },
+            from: ReferenceFrom {
+                group: EnvoyProxy::GROUP,
+                kind: EnvoyProxy::KIND,
+                namespace,
+            },
             name: RATE_LIMIT,
             speaks: AppProtocol::Tcp,
             gateway: None,
             envoy_proxy: None,
             routing_type: None,
         };
-        let port = found.spec.ports.iter().flatten().find(|port| port.port == RATE_LIMIT_PORT)?;
+        let port = found
+            .spec
+            .ports
+            .iter()
+            .flatten()
+            .find(|port| port.port == RATE_LIMIT_PORT)?;
         Some(service::setting(view, &referrer, found, port).ok()?.endpoints)
     };
     unless_replacing(endpoints().unwrap_or_default())
@@ -42,12 +51,18 @@ pub(crate) fn rate_limit_endpoints(view: &TrackedResources<'_>) -> Vec<Destinati
 /// No endpoints while a pod starts or stops, so that proxies use the cluster IP. A pod closes its port as soon as it is
 /// deleted, and calls to its address would fail until the proxies have the new list.
 fn unless_replacing(pods: Vec<DestinationEndpoint>) -> Vec<DestinationEndpoint> {
-    if pods.iter().any(|pod| pod.draining) { Vec::new() } else { pods }
+    if pods.iter().any(|pod| pod.draining) {
+        Vec::new()
+    } else {
+        pods
+    }
 }
 
 /// The settings of the rate limit service's cluster. The agent doesn't start with invalid ones.
 pub(crate) fn rate_limit_traffic(view: &TrackedResources<'_>) -> Option<Arc<ClusterTrafficFeatures>> {
-    of_rate_limit_service(view.config().rate_limit_cluster.as_deref()?).ok().map(Arc::new)
+    of_rate_limit_service(view.config().rate_limit_cluster.as_deref()?)
+        .ok()
+        .map(Arc::new)
 }
 
 /// The fleet's own Service; none while there is no such Service, or it has no endpoints yet.
@@ -61,7 +76,11 @@ pub(crate) fn destination(
     let found = view.service_by_labels(&namespace, &labels)?;
     let port = found.spec.ports.as_deref().and_then(<[_]>::first)?;
     let referrer = Referrer {
-        from: ReferenceFrom { group: EnvoyProxy::GROUP, kind: EnvoyProxy::KIND, namespace: &namespace },
+        from: ReferenceFrom {
+            group: EnvoyProxy::GROUP,
+            kind: EnvoyProxy::KIND,
+            namespace: &namespace,
+        },
         name: &gateway.metadata.name,
         speaks: AppProtocol::Tcp,
         gateway: Some(gateway),
@@ -69,7 +88,10 @@ pub(crate) fn destination(
         routing_type: None,
     };
     let setting = service::setting(view, &referrer, found, port).ok()?;
-    let setting = DestinationSetting { name: Arc::clone(&plan.ir_key), ..setting };
+    let setting = DestinationSetting {
+        name: Arc::clone(&plan.ir_key),
+        ..setting
+    };
     Some(RouteDestination {
         name: Arc::clone(&plan.ir_key),
         metadata: setting.metadata.clone(),
@@ -85,7 +107,10 @@ mod tests {
     #[test]
     fn rate_limit_pods_are_used_only_while_all_are_ready() {
         let ready = DestinationEndpoint::at("10.0.0.1", 8081);
-        let starting = DestinationEndpoint { draining: true, ..DestinationEndpoint::at("10.0.0.2", 8081) };
+        let starting = DestinationEndpoint {
+            draining: true,
+            ..DestinationEndpoint::at("10.0.0.2", 8081)
+        };
         assert_eq!(unless_replacing(vec![ready.clone()]).len(), 1);
         assert_eq!(unless_replacing(vec![ready, starting]), []);
     }

@@ -16,26 +16,48 @@ pub(super) fn kinds(listener: &Listener, faults: &mut Vec<ListenerFault>) -> Vec
             ListenerCondition::Accepted,
             FieldPath::field("protocol"),
             "UnsupportedProtocol",
-            format!("{:?} is not supported; use HTTP, HTTPS, TLS, TCP or UDP", listener.protocol.as_str()),
+            format!(
+                "{:?} is not supported; use HTTP, HTTPS, TLS, TCP or UDP",
+                listener.protocol.as_str()
+            ),
         ));
         return Vec::new();
     };
-    let listed = listener.allowed_routes.as_ref().map(|routes| routes.kinds.as_slice()).unwrap_or_default();
+    let listed = listener
+        .allowed_routes
+        .as_ref()
+        .map(|routes| routes.kinds.as_slice())
+        .unwrap_or_default();
     if listed.is_empty() {
         return served
             .iter()
-            .map(|kind| RouteGroupKind { group: GROUP.to_owned(), kind: (*kind).to_owned() })
+            .map(|kind| RouteGroupKind {
+                group: GROUP.to_owned(),
+                kind: (*kind).to_owned(),
+            })
             .collect();
     }
     let mut allowed_kinds = Vec::new();
     for (index, listed) in listed.iter().enumerate() {
-        let path = |field: &str| FieldPath::field(field).within_item("kinds", index).within("allowedRoutes");
+        let path = |field: &str| {
+            FieldPath::field(field)
+                .within_item("kinds", index)
+                .within("allowedRoutes")
+        };
         let group = listed.group.as_deref();
         let fault = if group.is_some_and(|group| group != GROUP) {
-            Some((path("group"), format!("route group {:?} is not supported; use {GROUP}", group.unwrap_or_default())))
+            Some((
+                path("group"),
+                format!(
+                    "route group {:?} is not supported; use {GROUP}",
+                    group.unwrap_or_default()
+                ),
+            ))
         } else if served.contains(&listed.kind.as_str()) {
-            allowed_kinds
-                .push(RouteGroupKind { group: group.unwrap_or_default().to_owned(), kind: listed.kind.clone() });
+            allowed_kinds.push(RouteGroupKind {
+                group: group.unwrap_or_default().to_owned(),
+                kind: listed.kind.clone(),
+            });
             None
         } else {
             let message = format!(
@@ -47,7 +69,12 @@ pub(super) fn kinds(listener: &Listener, faults: &mut Vec<ListenerFault>) -> Vec
             Some((path("kind"), message))
         };
         if let Some((path, message)) = fault {
-            faults.push(ListenerFault::new(ListenerCondition::ResolvedRefs, path, "InvalidRouteKinds", message));
+            faults.push(ListenerFault::new(
+                ListenerCondition::ResolvedRefs,
+                path,
+                "InvalidRouteKinds",
+                message,
+            ));
         }
     }
     allowed_kinds
@@ -55,7 +82,11 @@ pub(super) fn kinds(listener: &Listener, faults: &mut Vec<ListenerFault>) -> Vec
 
 /// The namespaces the listener allows routes from.
 pub(super) fn namespaces(listener: &Listener, faults: &mut Vec<ListenerFault>) -> AllowedNamespaces {
-    let Some(namespaces) = listener.allowed_routes.as_ref().and_then(|routes| routes.namespaces.as_ref()) else {
+    let Some(namespaces) = listener
+        .allowed_routes
+        .as_ref()
+        .and_then(|routes| routes.namespaces.as_ref())
+    else {
         return AllowedNamespaces::Same;
     };
     match (&namespaces.from, &namespaces.selector) {
@@ -69,7 +100,9 @@ pub(super) fn namespaces(listener: &Listener, faults: &mut Vec<ListenerFault>) -
                     Some(fault) => format!("can't be used: {fault}"),
                 },
             };
-            let path = FieldPath::field("selector").within("namespaces").within("allowedRoutes");
+            let path = FieldPath::field("selector")
+                .within("namespaces")
+                .within("allowedRoutes");
             faults.push(ListenerFault::invalid(path, fault));
             AllowedNamespaces::None
         }
@@ -79,8 +112,14 @@ pub(super) fn namespaces(listener: &Listener, faults: &mut Vec<ListenerFault>) -
 
 /// The namespaces the Gateway allows ListenerSets from; none by default.
 pub(super) fn listener_set_namespaces(gateway: &Gateway) -> AllowedNamespaces {
-    let allowed = gateway.spec.allowed_listeners.as_ref().and_then(|allowed| allowed.namespaces.as_ref());
-    let Some(ListenerNamespaces { from, selector }) = allowed else { return AllowedNamespaces::None };
+    let allowed = gateway
+        .spec
+        .allowed_listeners
+        .as_ref()
+        .and_then(|allowed| allowed.namespaces.as_ref());
+    let Some(ListenerNamespaces { from, selector }) = allowed else {
+        return AllowedNamespaces::None;
+    };
     match (from, selector) {
         (Some(FromNamespaces::All), _) => AllowedNamespaces::All,
         (Some(FromNamespaces::Same), _) => AllowedNamespaces::Same,
@@ -102,8 +141,10 @@ mod tests {
     fn kinds_of(listener: &Listener) -> (Vec<String>, Vec<String>) {
         let mut faults = Vec::new();
         let kinds = kinds(listener, &mut faults);
-        let faults =
-            faults.iter().map(|fault| format!("{} {}", fault.diagnostic.reason, fault.diagnostic.path)).collect();
+        let faults = faults
+            .iter()
+            .map(|fault| format!("{} {}", fault.diagnostic.reason, fault.diagnostic.path))
+            .collect();
         (kinds.into_iter().map(|kind| kind.kind).collect(), faults)
     }
 
@@ -111,8 +152,14 @@ mod tests {
     fn default_route_kinds_follow_listener_protocol() {
         assert_eq!(kinds_of(&listener("HTTP", "")).0, ["HTTPRoute", "GRPCRoute"]);
         assert_eq!(kinds_of(&listener("TLS", "")).0, ["TCPRoute", "TLSRoute"]);
-        assert_eq!(kinds_of(&listener("TLS", r#","tls":{"mode":"Passthrough"}"#)).0, ["TLSRoute"]);
-        assert_eq!(kinds_of(&listener("example.com/X", "")), (vec![], vec!["UnsupportedProtocol protocol".to_owned()]));
+        assert_eq!(
+            kinds_of(&listener("TLS", r#","tls":{"mode":"Passthrough"}"#)).0,
+            ["TLSRoute"]
+        );
+        assert_eq!(
+            kinds_of(&listener("example.com/X", "")),
+            (vec![], vec!["UnsupportedProtocol protocol".to_owned()])
+        );
     }
 
     #[test]
@@ -123,7 +170,10 @@ mod tests {
         assert_eq!(kinds, ["HTTPRoute"]);
         assert_eq!(
             faults,
-            ["InvalidRouteKinds allowedRoutes.kinds[1].kind", "InvalidRouteKinds allowedRoutes.kinds[2].group"]
+            [
+                "InvalidRouteKinds allowedRoutes.kinds[1].kind",
+                "InvalidRouteKinds allowedRoutes.kinds[2].group"
+            ]
         );
     }
 
@@ -132,9 +182,15 @@ mod tests {
         let mut faults = Vec::new();
         let of = |namespaces: &str| listener("HTTP", &format!(r#","allowedRoutes":{{"namespaces":{namespaces}}}"#));
         assert_eq!(namespaces(&listener("HTTP", ""), &mut faults), AllowedNamespaces::Same);
-        assert_eq!(namespaces(&of(r#"{"from":"All"}"#), &mut faults), AllowedNamespaces::All);
+        assert_eq!(
+            namespaces(&of(r#"{"from":"All"}"#), &mut faults),
+            AllowedNamespaces::All
+        );
         assert!(faults.is_empty());
-        assert_eq!(namespaces(&of(r#"{"from":"Selector"}"#), &mut faults), AllowedNamespaces::None);
+        assert_eq!(
+            namespaces(&of(r#"{"from":"Selector"}"#), &mut faults),
+            AllowedNamespaces::None
+        );
         let broken = r#"{"from":"Selector","selector":{"matchExpressions":[{"key":"a","operator":"Near"}]}}"#;
         assert_eq!(namespaces(&of(broken), &mut faults), AllowedNamespaces::None);
         assert_eq!(faults.len(), 2);

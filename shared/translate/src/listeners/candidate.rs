@@ -78,7 +78,11 @@ impl Default for ValidatedListener {
 impl ListenerCandidate<'_> {
     /// The SecurityPolicy and the EnvoyExtensionPolicy that its routes inherit.
     pub(super) fn protecting_policies(&self) -> Vec<RawId> {
-        let inherited = self.spec.inherited_policies.iter().map(|inherited| &inherited.policy.id);
+        let inherited = self
+            .spec
+            .inherited_policies
+            .iter()
+            .map(|inherited| &inherited.policy.id);
         inherited
             .filter(|id| matches!(id.kind, RawKind::SecurityPolicy | RawKind::EnvoyExtensionPolicy))
             .cloned()

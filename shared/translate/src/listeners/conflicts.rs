@@ -17,11 +17,18 @@ const HOSTNAME_CONFLICT: &str = "HostnameConflict";
 /// The conflicts of each candidate, in the order of `candidates` (all listeners of one fleet).
 pub(super) fn find(candidates: &[ListenerCandidate<'_>], merged: bool) -> Vec<Vec<ListenerFault>> {
     let mut faults = vec![Vec::new(); candidates.len()];
-    let valid: Vec<usize> = (0..candidates.len()).filter(|index| is_conflict_candidate(candidates, *index)).collect();
-    find_protocol_conflicts(candidates, &group(&valid, |index| gateway_and_port(candidates, index)), &mut faults);
+    let valid: Vec<usize> = (0..candidates.len())
+        .filter(|index| is_conflict_candidate(candidates, *index))
+        .collect();
+    find_protocol_conflicts(
+        candidates,
+        &group(&valid, |index| gateway_and_port(candidates, index)),
+        &mut faults,
+    );
     if merged {
-        let ports =
-            group(&without_conflicts(&valid, &faults), |index| at(candidates, index).map(|it| it.listener.port));
+        let ports = group(&without_conflicts(&valid, &faults), |index| {
+            at(candidates, index).map(|it| it.listener.port)
+        });
         find_protocol_conflicts(candidates, &ports, &mut faults);
     }
     find_hostname_conflicts(candidates, &valid, &mut faults);
@@ -36,7 +43,11 @@ pub(super) fn find(candidates: &[ListenerCandidate<'_>], merged: bool) -> Vec<Ve
 
 /// A listener that has a conflict isn't served, so it must not displace a listener of another Gateway.
 fn without_conflicts(indexes: &[usize], faults: &[Vec<ListenerFault>]) -> Vec<usize> {
-    indexes.iter().copied().filter(|index| faults.get(*index).is_some_and(Vec::is_empty)).collect()
+    indexes
+        .iter()
+        .copied()
+        .filter(|index| faults.get(*index).is_some_and(Vec::is_empty))
+        .collect()
 }
 
 fn at<'c, 'a>(candidates: &'c [ListenerCandidate<'a>], index: usize) -> Option<&'c ListenerCandidate<'a>> {
@@ -65,7 +76,12 @@ fn group<K: Ord>(indexes: &[usize], key: impl Fn(usize) -> Option<K>) -> BTreeMa
 /// Records a conflict on one candidate.
 fn record_conflict(faults: &mut [Vec<ListenerFault>], index: usize, field: &str, reason: &'static str, message: &str) {
     if let Some(faults) = faults.get_mut(index) {
-        faults.push(ListenerFault::new(ListenerCondition::Conflicted, FieldPath::field(field), reason, message));
+        faults.push(ListenerFault::new(
+            ListenerCondition::Conflicted,
+            FieldPath::field(field),
+            reason,
+            message,
+        ));
     }
 }
 
@@ -79,7 +95,9 @@ fn reject_conflicting(
     message: &str,
 ) {
     record_conflict(faults, index, field, reason, message);
-    if let Some(faults) = faults.get_mut(index).filter(|_| has_parent_kind(candidates, index, ParentKind::ListenerSet))
+    if let Some(faults) = faults
+        .get_mut(index)
+        .filter(|_| has_parent_kind(candidates, index, ParentKind::ListenerSet))
     {
         let others = [ListenerCondition::Accepted, ListenerCondition::Programmed];
         faults.extend(others.map(|it| ListenerFault::new(it, FieldPath::field(field), reason, message)));
@@ -88,8 +106,11 @@ fn reject_conflicting(
 
 /// The IR names of the conflicting listeners, for messages.
 fn names(candidates: &[ListenerCandidate<'_>], indexes: &[usize]) -> String {
-    let names: BTreeSet<String> =
-        indexes.iter().filter_map(|index| at(candidates, *index)).map(ListenerCandidate::ir_name).collect();
+    let names: BTreeSet<String> = indexes
+        .iter()
+        .filter_map(|index| at(candidates, *index))
+        .map(ListenerCandidate::ir_name)
+        .collect();
     names.into_iter().collect::<Vec<_>>().join(", ")
 }
 
@@ -105,12 +126,19 @@ fn protocol_family(protocol: &ProtocolType) -> Option<&str> {
 /// The `key` that wins among conflicting listeners: the Gateway's own, or else the first ListenerSet's. An object whose
 /// own listeners differ in `key` can't win, and if that object is the Gateway there is no winner.
 fn winner<K: PartialEq>(candidates: &[ListenerCandidate<'_>], group: &[usize], key: impl Fn(usize) -> K) -> Option<K> {
-    let own = group.iter().copied().filter(|index| has_parent_kind(candidates, *index, ParentKind::Gateway));
+    let own = group
+        .iter()
+        .copied()
+        .filter(|index| has_parent_kind(candidates, *index, ParentKind::Gateway));
     let own: Vec<usize> = own.collect();
     if let Some((first, rest)) = own.split_first() {
         return rest.iter().all(|other| key(*other) == key(*first)).then(|| key(*first));
     }
-    group.iter().copied().find(|index| !conflicts_within_parent(candidates, group, *index, &key)).map(key)
+    group
+        .iter()
+        .copied()
+        .find(|index| !conflicts_within_parent(candidates, group, *index, &key))
+        .map(key)
 }
 
 fn has_parent_kind(candidates: &[ListenerCandidate<'_>], index: usize, kind: ParentKind) -> bool {
@@ -125,7 +153,9 @@ fn conflicts_within_parent<K: PartialEq>(
     key: impl Fn(usize) -> K,
 ) -> bool {
     let parent = |index: usize| at(candidates, index).map(|it| it.parent);
-    group.iter().any(|other| parent(*other) == parent(index) && key(*other) != key(index))
+    group
+        .iter()
+        .any(|other| parent(*other) == parent(index) && key(*other) != key(index))
 }
 
 /// Finds listeners on the same port with incompatible protocols.
@@ -149,7 +179,9 @@ fn find_protocol_conflicts<K>(
         let winner = winner(candidates, &stacked, protocol).flatten();
         // A ListenerSet whose own listeners conflict keeps the matching ones only if the Gateway has a listener on the
         // port.
-        let beside_gateway = stacked.iter().any(|index| has_parent_kind(candidates, *index, ParentKind::Gateway));
+        let beside_gateway = stacked
+            .iter()
+            .any(|index| has_parent_kind(candidates, *index, ParentKind::Gateway));
         for index in &stacked {
             let conflicts_within_parent =
                 !beside_gateway && conflicts_within_parent(candidates, &stacked, *index, protocol);
@@ -190,7 +222,9 @@ fn find_hostname_conflicts(candidates: &[ListenerCandidate<'_>], valid: &[usize]
 /// The listener that gets a hostname: the Gateway's own, or else the first ListenerSet's. If that object lists the
 /// hostname twice, there is no winner, so that its mistake doesn't hand its requests to a later ListenerSet.
 fn hostname_winner(candidates: &[ListenerCandidate<'_>], group: &[usize]) -> Option<usize> {
-    let own = group.iter().find(|index| has_parent_kind(candidates, **index, ParentKind::Gateway));
+    let own = group
+        .iter()
+        .find(|index| has_parent_kind(candidates, **index, ParentKind::Gateway));
     let first = *own.or(group.first())?;
     // The index is the key, so that every listener differs from the others.
     if conflicts_within_parent(candidates, group, first, |index| index) {
@@ -214,7 +248,9 @@ fn find_layer4_conflicts(
         .copied()
         .collect();
     for group in group(&same, |index| gateway_and_port(candidates, index)).values() {
-        let Some((first, later)) = group.split_first() else { continue };
+        let Some((first, later)) = group.split_first() else {
+            continue;
+        };
         let message = format!(
             "only one {protocol} listener can use a port, and {} takes precedence",
             names(candidates, std::slice::from_ref(first))
@@ -233,7 +269,9 @@ fn find_merged_duplicates(candidates: &[ListenerCandidate<'_>], valid: &[usize],
         Some((listener.port, stack, listener.hostname.as_deref().unwrap_or_default()))
     });
     for group in groups.values() {
-        let Some((first, later)) = group.split_first() else { continue };
+        let Some((first, later)) = group.split_first() else {
+            continue;
+        };
         let message = format!(
             "the Gateways of this class are merged, and {} has the same port and hostname",
             names(candidates, std::slice::from_ref(first))
@@ -267,7 +305,10 @@ mod tests {
                     None => (place, Parent::gateway(ObjectKey::new("infra", place))),
                 };
                 let (protocol, port) = (words.next().unwrap(), words.next().unwrap());
-                let hostname = words.next().map(|name| format!(r#","hostname":"{name}""#)).unwrap_or_default();
+                let hostname = words
+                    .next()
+                    .map(|name| format!(r#","hostname":"{name}""#))
+                    .unwrap_or_default();
                 let json = format!(r#"{{"name":"l","port":{port},"protocol":"{protocol}"{hostname}}}"#);
                 (gateway.parse().unwrap(), parent, serde_json::from_str(&json).unwrap())
             })
@@ -288,7 +329,13 @@ mod tests {
         let faults = find(&candidates, merged);
         faults
             .iter()
-            .map(|faults| faults.last().map(|fault| fault.diagnostic.reason).unwrap_or("-").to_owned())
+            .map(|faults| {
+                faults
+                    .last()
+                    .map(|fault| fault.diagnostic.reason)
+                    .unwrap_or("-")
+                    .to_owned()
+            })
             .collect()
     }
 
@@ -298,51 +345,108 @@ mod tests {
             conflict_reasons(&["0 HTTP 80", "0 TCP 80", "0 UDP 80"], false),
             ["ProtocolConflict", "ProtocolConflict", "-"]
         );
-        assert_eq!(conflict_reasons(&["0 HTTPS 443 a.b", "0 TLS 443 c.d"], false), ["-", "-"]);
+        assert_eq!(
+            conflict_reasons(&["0 HTTPS 443 a.b", "0 TLS 443 c.d"], false),
+            ["-", "-"]
+        );
         assert_eq!(conflict_reasons(&["0 HTTP 80", "0 HTTPS 81"], false), ["-", "-"]);
     }
 
     #[test]
     fn duplicate_hostname_on_one_port_conflicts_both_listeners() {
         let conflict = "HostnameConflict";
-        assert_eq!(conflict_reasons(&["0 HTTP 80", "0 HTTP 80 a.b", "0 HTTP 80"], false), [conflict, "-", conflict]);
-        assert_eq!(conflict_reasons(&["0 HTTPS 443 a.b", "0 TLS 443 a.b"], false), [conflict, conflict]);
-        assert_eq!(conflict_reasons(&["0 HTTP 80 a.b", "0 HTTP 81 a.b", "1 HTTP 80 a.b"], false), ["-", "-", "-"]);
+        assert_eq!(
+            conflict_reasons(&["0 HTTP 80", "0 HTTP 80 a.b", "0 HTTP 80"], false),
+            [conflict, "-", conflict]
+        );
+        assert_eq!(
+            conflict_reasons(&["0 HTTPS 443 a.b", "0 TLS 443 a.b"], false),
+            [conflict, conflict]
+        );
+        assert_eq!(
+            conflict_reasons(&["0 HTTP 80 a.b", "0 HTTP 81 a.b", "1 HTTP 80 a.b"], false),
+            ["-", "-", "-"]
+        );
     }
 
     #[test]
     fn listener_conflict_is_won_by_gateway_then_first_listener_set() {
         let (protocol, hostname) = ("ProtocolConflict", "HostnameConflict");
-        assert_eq!(conflict_reasons(&["0 HTTP 80", "0/a HTTP 80", "0/b HTTP 80 a.b"], false), ["-", hostname, "-"]);
-        assert_eq!(conflict_reasons(&["0/a HTTP 80", "0/b HTTP 80"], false), ["-", hostname]);
-        assert_eq!(conflict_reasons(&["0 HTTP 80", "0/a TCP 80", "0/b HTTP 80 a.b"], false), ["-", protocol, "-"]);
-        assert_eq!(conflict_reasons(&["0/a HTTPS 443 a.b", "0/b HTTP 443 a.b"], false), ["-", protocol]);
+        assert_eq!(
+            conflict_reasons(&["0 HTTP 80", "0/a HTTP 80", "0/b HTTP 80 a.b"], false),
+            ["-", hostname, "-"]
+        );
+        assert_eq!(
+            conflict_reasons(&["0/a HTTP 80", "0/b HTTP 80"], false),
+            ["-", hostname]
+        );
+        assert_eq!(
+            conflict_reasons(&["0 HTTP 80", "0/a TCP 80", "0/b HTTP 80 a.b"], false),
+            ["-", protocol, "-"]
+        );
+        assert_eq!(
+            conflict_reasons(&["0/a HTTPS 443 a.b", "0/b HTTP 443 a.b"], false),
+            ["-", protocol]
+        );
         // A ListenerSet whose own listeners conflict loses the port to another one.
-        assert_eq!(conflict_reasons(&["0/a HTTP 80", "0/a TCP 80", "0/b TCP 80"], false), [protocol, protocol, "-"]);
-        assert_eq!(conflict_reasons(&["0 HTTP 80", "0 TCP 80", "0/a HTTP 80 a.b"], false), [protocol; 3]);
+        assert_eq!(
+            conflict_reasons(&["0/a HTTP 80", "0/a TCP 80", "0/b TCP 80"], false),
+            [protocol, protocol, "-"]
+        );
+        assert_eq!(
+            conflict_reasons(&["0 HTTP 80", "0 TCP 80", "0/a HTTP 80 a.b"], false),
+            [protocol; 3]
+        );
     }
 
     #[test]
     fn hostname_that_a_listener_set_repeats_goes_only_to_an_earlier_parent() {
         let conflict = "HostnameConflict";
-        assert_eq!(conflict_reasons(&["0/a HTTP 80", "0/a HTTP 80", "0/b HTTP 80"], false), [conflict; 3]);
-        assert_eq!(conflict_reasons(&["0/a HTTP 80", "0/b HTTP 80", "0/b HTTP 80"], false), ["-", conflict, conflict]);
-        assert_eq!(conflict_reasons(&["0 HTTP 80", "0/a HTTP 80", "0/a HTTP 80"], false), ["-", conflict, conflict]);
+        assert_eq!(
+            conflict_reasons(&["0/a HTTP 80", "0/a HTTP 80", "0/b HTTP 80"], false),
+            [conflict; 3]
+        );
+        assert_eq!(
+            conflict_reasons(&["0/a HTTP 80", "0/b HTTP 80", "0/b HTTP 80"], false),
+            ["-", conflict, conflict]
+        );
+        assert_eq!(
+            conflict_reasons(&["0 HTTP 80", "0/a HTTP 80", "0/a HTTP 80"], false),
+            ["-", conflict, conflict]
+        );
     }
 
     #[test]
     fn first_tcp_or_udp_listener_on_a_port_wins_the_conflict() {
         let conflict = "ProtocolConflict";
-        assert_eq!(conflict_reasons(&["0 UDP 53", "0 UDP 53", "0 UDP 54"], false), ["-", conflict, "-"]);
-        assert_eq!(conflict_reasons(&["0 TCP 53", "0 UDP 53", "0 TCP 53"], false), ["-", "-", conflict]);
+        assert_eq!(
+            conflict_reasons(&["0 UDP 53", "0 UDP 53", "0 UDP 54"], false),
+            ["-", conflict, "-"]
+        );
+        assert_eq!(
+            conflict_reasons(&["0 TCP 53", "0 UDP 53", "0 TCP 53"], false),
+            ["-", "-", conflict]
+        );
     }
 
     #[test]
     fn listeners_of_merged_gateways_conflict_with_each_other() {
-        assert_eq!(conflict_reasons(&["0 HTTP 80 a.b", "1 HTTP 80 a.b"], true), ["-", "HostnameConflict"]);
-        assert_eq!(conflict_reasons(&["0 HTTPS 443 a.b", "1 TLS 443 a.b"], true), ["-", "HostnameConflict"]);
-        assert_eq!(conflict_reasons(&["0 HTTPS 443", "1 TLS 443", "1 UDP 443"], true), ["-", "HostnameConflict", "-"]);
-        assert_eq!(conflict_reasons(&["0 HTTP 80", "1 TCP 80"], true), ["ProtocolConflict", "ProtocolConflict"]);
+        assert_eq!(
+            conflict_reasons(&["0 HTTP 80 a.b", "1 HTTP 80 a.b"], true),
+            ["-", "HostnameConflict"]
+        );
+        assert_eq!(
+            conflict_reasons(&["0 HTTPS 443 a.b", "1 TLS 443 a.b"], true),
+            ["-", "HostnameConflict"]
+        );
+        assert_eq!(
+            conflict_reasons(&["0 HTTPS 443", "1 TLS 443", "1 UDP 443"], true),
+            ["-", "HostnameConflict", "-"]
+        );
+        assert_eq!(
+            conflict_reasons(&["0 HTTP 80", "1 TCP 80"], true),
+            ["ProtocolConflict", "ProtocolConflict"]
+        );
         assert_eq!(conflict_reasons(&["0 HTTP 80", "1 TCP 80"], false), ["-", "-"]);
     }
 }

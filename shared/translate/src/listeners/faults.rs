@@ -50,7 +50,10 @@ impl ListenerFault {
         reason: &'static str,
         message: impl Into<String>,
     ) -> Self {
-        Self { condition, diagnostic: Diagnostic::new(path, reason, message) }
+        Self {
+            condition,
+            diagnostic: Diagnostic::new(path, reason, message),
+        }
     }
 
     /// A fault for an invalid listener spec.
@@ -64,7 +67,12 @@ fn reported_faults(faults: &[ListenerFault]) -> impl Iterator<Item = &ListenerFa
     faults
         .iter()
         .enumerate()
-        .filter(|(index, fault)| !faults.iter().skip(index + 1).any(|later| later.condition == fault.condition))
+        .filter(|(index, fault)| {
+            !faults
+                .iter()
+                .skip(index + 1)
+                .any(|later| later.condition == fault.condition)
+        })
         .map(|(_, fault)| fault)
 }
 
@@ -98,18 +106,30 @@ pub(super) fn conditions(faults: &[ListenerFault], parent: ParentKind, generatio
     }
     if accepted {
         let message = "the listener is valid";
-        status::set(&mut conditions, status::true_condition("Accepted", "Accepted", message, generation));
+        status::set(
+            &mut conditions,
+            status::true_condition("Accepted", "Accepted", message, generation),
+        );
     }
     if ready {
         let message = "the listener is being sent to the proxies";
-        status::set(&mut conditions, status::true_condition("Programmed", "Programmed", message, generation));
+        status::set(
+            &mut conditions,
+            status::true_condition("Programmed", "Programmed", message, generation),
+        );
     } else if status::find(&conditions, "Programmed").is_none() {
         let message = "the listener is not sent to the proxies; see its other conditions";
-        status::set(&mut conditions, status::false_condition("Programmed", INVALID, message, generation));
+        status::set(
+            &mut conditions,
+            status::false_condition("Programmed", INVALID, message, generation),
+        );
     }
     if status::find(&conditions, "ResolvedRefs").is_none() {
         let message = "all references of the listener are resolved";
-        status::set(&mut conditions, status::true_condition("ResolvedRefs", "ResolvedRefs", message, generation));
+        status::set(
+            &mut conditions,
+            status::true_condition("ResolvedRefs", "ResolvedRefs", message, generation),
+        );
     }
     if parent == ParentKind::ListenerSet {
         adapt_for_listener_set(&mut conditions, faults.is_empty(), generation);
@@ -122,7 +142,10 @@ pub(super) fn conditions(faults: &[ListenerFault], parent: ParentKind, generatio
 fn adapt_for_listener_set(conditions: &mut Vec<Condition>, is_valid: bool, generation: i64) {
     if is_valid {
         let message = "the listener has no conflicts";
-        status::set(conditions, status::false_condition("Conflicted", "NoConflicts", message, generation));
+        status::set(
+            conditions,
+            status::false_condition("Conflicted", "NoConflicts", message, generation),
+        );
     }
     for condition in conditions.iter_mut().filter(|condition| condition.reason == INVALID) {
         "ListenersNotValid".clone_into(&mut condition.reason);
@@ -143,7 +166,13 @@ mod tests {
 
     fn listener_conditions(parent: ParentKind, faults: &[ListenerFault]) -> (Vec<String>, bool) {
         let (conditions, ready) = conditions(faults, parent, 1);
-        (conditions.iter().map(|c| format!("{}={}/{}", c.r#type, c.status, c.reason)).collect(), ready)
+        (
+            conditions
+                .iter()
+                .map(|c| format!("{}={}/{}", c.r#type, c.status, c.reason))
+                .collect(),
+            ready,
+        )
     }
 
     #[test]
@@ -152,13 +181,20 @@ mod tests {
         assert!(ready);
         assert_eq!(
             conditions,
-            ["Accepted=True/Accepted", "Programmed=True/Programmed", "ResolvedRefs=True/ResolvedRefs"]
+            [
+                "Accepted=True/Accepted",
+                "Programmed=True/Programmed",
+                "ResolvedRefs=True/ResolvedRefs"
+            ]
         );
     }
 
     #[test]
     fn listener_with_partially_invalid_certificates_is_programmed() {
-        let faults = [fault(ListenerCondition::ResolvedRefs, PARTIALLY_INVALID_CERTIFICATE_REF)];
+        let faults = [fault(
+            ListenerCondition::ResolvedRefs,
+            PARTIALLY_INVALID_CERTIFICATE_REF,
+        )];
         let (conditions, ready) = gateway_listener_conditions(&faults);
         assert!(ready && is_conflict_candidate(&faults));
         assert_eq!(conditions[0], "ResolvedRefs=False/PartiallyInvalidCertificateRef");
@@ -172,7 +208,11 @@ mod tests {
         assert!(!ready && !is_conflict_candidate(&faults));
         assert_eq!(
             conditions,
-            ["ResolvedRefs=False/InvalidCertificateRef", "Accepted=True/Accepted", "Programmed=False/Invalid"]
+            [
+                "ResolvedRefs=False/InvalidCertificateRef",
+                "Accepted=True/Accepted",
+                "Programmed=False/Invalid"
+            ]
         );
     }
 
@@ -183,7 +223,11 @@ mod tests {
         assert!(!ready);
         assert_eq!(
             conditions,
-            ["Conflicted=True/HostnameConflict", "Programmed=False/Invalid", "ResolvedRefs=True/ResolvedRefs"]
+            [
+                "Conflicted=True/HostnameConflict",
+                "Programmed=False/Invalid",
+                "ResolvedRefs=True/ResolvedRefs"
+            ]
         );
     }
 
@@ -193,16 +237,24 @@ mod tests {
             fault(ListenerCondition::Conflicted, "HostnameConflict"),
             fault(ListenerCondition::Conflicted, "ProtocolConflict"),
         ];
-        assert_eq!(gateway_listener_conditions(&faults).0[0], "Conflicted=True/ProtocolConflict");
+        assert_eq!(
+            gateway_listener_conditions(&faults).0[0],
+            "Conflicted=True/ProtocolConflict"
+        );
     }
 
     #[test]
     fn listener_set_uses_listeners_not_valid_and_no_conflicts_reasons() {
         let invalid = [fault(ListenerCondition::Programmed, INVALID)];
         let wanted = ["Programmed=False/ListenersNotValid", "ResolvedRefs=True/ResolvedRefs"];
-        assert_eq!(listener_conditions(ParentKind::ListenerSet, &invalid), (wanted.map(str::to_owned).to_vec(), false));
+        assert_eq!(
+            listener_conditions(ParentKind::ListenerSet, &invalid),
+            (wanted.map(str::to_owned).to_vec(), false)
+        );
         assert!(
-            listener_conditions(ParentKind::ListenerSet, &[]).0.contains(&"Conflicted=False/NoConflicts".to_owned())
+            listener_conditions(ParentKind::ListenerSet, &[])
+                .0
+                .contains(&"Conflicted=False/NoConflicts".to_owned())
         );
     }
 }

@@ -15,12 +15,18 @@ pub(crate) fn enable_filters(listeners: &mut [HttpListener], has_grpc_route: imp
     for listener in listeners {
         let has_own = has_grpc_route(&listener.core.name);
         let shares_chain = listener.tls.is_none() && plain_ports_with_grpc.contains(&listener.core.port);
-        let is_set_by_policy = listener.grpc.as_ref().is_some_and(|grpc| grpc.enable_grpc_web.is_some());
+        let is_set_by_policy = listener
+            .grpc
+            .as_ref()
+            .is_some_and(|grpc| grpc.enable_grpc_web.is_some());
         if (has_own || shares_chain) && !is_set_by_policy {
             listener.grpc_web_for_grpc_routes_only = listener.routes.iter().any(|route| !route.is_http2);
         }
         if has_own {
-            let GrpcSettings { enable_grpc_web, enable_grpc_stats } = listener.grpc.get_or_insert_default();
+            let GrpcSettings {
+                enable_grpc_web,
+                enable_grpc_stats,
+            } = listener.grpc.get_or_insert_default();
             enable_grpc_web.get_or_insert(true);
             enable_grpc_stats.get_or_insert(true);
         }

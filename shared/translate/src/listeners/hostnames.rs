@@ -9,7 +9,10 @@ use super::faults::ListenerFault;
 pub(super) fn check(listener: &Listener) -> Option<ListenerFault> {
     let without = matches!(listener.protocol, ProtocolType::Udp | ProtocolType::Tcp);
     (without && listener.hostname.is_some()).then(|| {
-        let message = format!("a listener of protocol {} does not support a hostname; remove it", listener.protocol);
+        let message = format!(
+            "a listener of protocol {} does not support a hostname; remove it",
+            listener.protocol
+        );
         ListenerFault::invalid(FieldPath::field("hostname"), message)
     })
 }
@@ -60,8 +63,10 @@ mod tests {
     #[test]
     fn hostname_on_tcp_or_udp_listener_is_rejected() {
         let listener = |protocol: &str| -> Listener {
-            serde_json::from_str(&format!(r#"{{"name":"l","port":80,"protocol":"{protocol}","hostname":"a.b"}}"#))
-                .unwrap()
+            serde_json::from_str(&format!(
+                r#"{{"name":"l","port":80,"protocol":"{protocol}","hostname":"a.b"}}"#
+            ))
+            .unwrap()
         };
         assert_eq!(check(&listener("TCP")).unwrap().diagnostic.path.to_string(), "hostname");
         assert!(check(&listener("UDP")).is_some());

@@ -52,7 +52,10 @@ impl IrListener {
             return Err("geolocation is supported only on HTTP and HTTPS listeners");
         };
         let databases = geo_ip::databases(envoy_proxy, listener.client_ip_detection.as_ref());
-        listener.geo_ip_provider = databases.clone().ok().map(|found| GeoIpProvider { max_mind: Some(found) });
+        listener.geo_ip_provider = databases
+            .clone()
+            .ok()
+            .map(|found| GeoIpProvider { max_mind: Some(found) });
         databases
     }
 
@@ -88,13 +91,25 @@ pub(super) fn ir_listener(
         ProtocolType::Http | ProtocolType::Https => {
             let tls = tls(candidate, validation);
             let tls_overlaps = overlap.is_some_and(|overlap| overlap.of_certificates);
-            IrListener::Http(Box::new(http(core, candidate.listener, input.envoy_proxy, tls, tls_overlaps)))
+            IrListener::Http(Box::new(http(
+                core,
+                candidate.listener,
+                input.envoy_proxy,
+                tls,
+                tls_overlaps,
+            )))
         }
         ProtocolType::Tcp | ProtocolType::Tls => {
             // No ALPN by default: the protocol inside the connection is unknown.
-            let tls = tls(candidate, validation)
-                .map(|tls| TlsConfig { alpn_protocols: Some(tls.alpn_protocols.unwrap_or_default()), ..tls });
-            IrListener::Tcp(Box::new(TcpListener { core, tls, ..TcpListener::default() }))
+            let tls = tls(candidate, validation).map(|tls| TlsConfig {
+                alpn_protocols: Some(tls.alpn_protocols.unwrap_or_default()),
+                ..tls
+            });
+            IrListener::Tcp(Box::new(TcpListener {
+                core,
+                tls,
+                ..TcpListener::default()
+            }))
         }
         ProtocolType::Udp => IrListener::Udp(Box::new(UdpListener { core, route: None })),
         ProtocolType::Other(_) => return None,
@@ -109,7 +124,10 @@ fn core(candidate: &ListenerCandidate<'_>, family: Option<IpFamily>, port: i32) 
         port: u32::try_from(port).unwrap_or_default(),
         external_port: u32::try_from(candidate.listener.port).unwrap_or_default(),
         extension_refs: candidate.spec.extension_policies.clone(),
-        metadata: Some(Arc::new(resource_metadata(gateway, Some(candidate.listener.name.clone())))),
+        metadata: Some(Arc::new(resource_metadata(
+            gateway,
+            Some(candidate.listener.name.clone()),
+        ))),
         ip_family: family,
     }
 }
@@ -133,7 +151,10 @@ fn http(
             merge_slashes: true,
             escaped_slashes_action: Some(PathEscapedSlashAction::UnescapeAndRedirect),
         },
-        grpc: grpc_stats.map(|stats| GrpcSettings { enable_grpc_stats: Some(stats), ..GrpcSettings::default() }),
+        grpc: grpc_stats.map(|stats| GrpcSettings {
+            enable_grpc_stats: Some(stats),
+            ..GrpcSettings::default()
+        }),
         preserve_route_order: spec.and_then(|spec| spec.preserve_route_order).unwrap_or(false),
         request_id: telemetry.and_then(|telemetry| telemetry.request_id.as_ref()?.tracing),
         ..HttpListener::default()
@@ -145,7 +166,9 @@ fn tls(candidate: &ListenerCandidate<'_>, validation: Option<&ClientValidation>)
     let mut certificates = candidate.spec.tls.certificates.clone();
     for certificate in &mut certificates {
         // An extension server may resolve one object differently for each listener.
-        let Some(extension) = &mut certificate.extension else { continue };
+        let Some(extension) = &mut certificate.extension else {
+            continue;
+        };
         let gateway = candidate.gateway.key();
         extension.gateway_namespace = gateway.namespace.to_string();
         extension.gateway_name = gateway.name.to_string();
@@ -156,7 +179,10 @@ fn tls(candidate: &ListenerCandidate<'_>, validation: Option<&ClientValidation>)
     if certificates.is_empty() && validation.is_none() {
         return None;
     }
-    let mut tls = TlsConfig { certificates, ..TlsConfig::default() };
+    let mut tls = TlsConfig {
+        certificates,
+        ..TlsConfig::default()
+    };
     if let Some(ClientValidation { ca, insecure_fallback }) = validation {
         tls.ca_certificate = Some(ca.clone());
         tls.client_validation_enabled = true;
@@ -169,7 +195,10 @@ fn tls(candidate: &ListenerCandidate<'_>, validation: Option<&ClientValidation>)
 /// A listener's client certificate validation; only HTTPS listeners have it.
 fn validation<'f>(listener: &Listener, frontend: &'f FrontendValidation) -> Option<&'f ClientValidation> {
     let https = listener.protocol == ProtocolType::Https;
-    frontend.on_port(listener.port).filter(|_| https).and_then(|validation| validation.as_ref().ok())
+    frontend
+        .on_port(listener.port)
+        .filter(|_| https)
+        .and_then(|validation| validation.as_ref().ok())
 }
 
 /// The faults of a listener whose client validation can't be set up: it must not serve without it.
@@ -178,7 +207,10 @@ pub(super) fn frontend_fault(listener: &Listener, frontend: &FrontendValidation)
         Some(Err(fault)) if listener.protocol == ProtocolType::Https => fault,
         _ => return Vec::new(),
     };
-    let message = format!("client certificates on port {} can't be validated: {fault}", listener.port);
+    let message = format!(
+        "client certificates on port {} can't be validated: {fault}",
+        listener.port
+    );
     let reasons = [
         (ListenerCondition::ResolvedRefs, fault.reason),
         (ListenerCondition::Programmed, fault.reason),

@@ -84,14 +84,21 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
     let ready: Vec<bool> = validity.iter().map(|validity| validity.ready).collect();
     let overlaps = overlaps::find(&candidates, &ready, merged);
 
-    let mut listeners = Listeners { gateways: attached_listener_sets(gateways, &parents), ..Listeners::default() };
+    let mut listeners = Listeners {
+        gateways: attached_listener_sets(gateways, &parents),
+        ..Listeners::default()
+    };
     let mut ports = ports::Ports::default();
     for ((candidate, validity), overlap) in candidates.iter().zip(validity).zip(overlaps) {
         listeners.holds_until = tls::earliest(listeners.holds_until, candidate.spec.tls.expires_at);
-        let Some(input) = gateways.get(candidate.gateway_index) else { continue };
+        let Some(input) = gateways.get(candidate.gateway_index) else {
+            continue;
+        };
         let (mut fail_closed_cause, mut http1) = (None, None);
         let mut geo_ip = Err("the listener isn't ready");
-        let port = validity.ready.then(|| ports.container(candidate.listener.port, input.envoy_proxy, view.config()));
+        let port = validity
+            .ready
+            .then(|| ports.container(candidate.listener.port, input.envoy_proxy, view.config()));
         if let Some(port) = port
             && let Some(mut frame) = ir_listener::ir_listener(candidate, input, port, overlap.as_ref(), view.config())
         {
@@ -100,8 +107,14 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
             } else {
                 listeners_on_same_port(candidate, &candidates, &ready)
             };
-            fail_closed_cause =
-                client_traffic.apply_to(view, input, candidate.parent, candidate.listener, &neighbours, &mut frame);
+            fail_closed_cause = client_traffic.apply_to(
+                view,
+                input,
+                candidate.parent,
+                candidate.listener,
+                &neighbours,
+                &mut frame,
+            );
             geo_ip = frame.resolve_geo_ip_databases(input.envoy_proxy);
             let opened = ports.open(candidate.listener, candidate.ir_name(), port);
             listeners.infra.extend(opened);
@@ -111,26 +124,38 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
             if let ir_listener::IrListener::Http(http_listener) = &mut frame {
                 http_listener.protecting_policies = candidate.protecting_policies();
                 http_listener.http1_for_clients_only = view.config().http1_for_clients_only;
-                http1 = http_listener.http1.clone().filter(|_| !http_listener.http1_for_clients_only);
+                http1 = http_listener
+                    .http1
+                    .clone()
+                    .filter(|_| !http_listener.http1_for_clients_only);
             }
             frame.add_to(&mut listeners.xds);
         }
         if !validity.ready {
-            listeners.xds.unready_listeners.extend(unready::ir_listener(candidate, input, &parents));
+            listeners
+                .xds
+                .unready_listeners
+                .extend(unready::ir_listener(candidate, input, &parents));
         }
         if let Some(of_gateway) = listeners.gateways.get_mut(candidate.gateway_index) {
-            of_gateway
-                .listeners
-                .push(ListenerContext { http1, ..context(candidate, validity, overlap, fail_closed_cause, geo_ip) });
+            of_gateway.listeners.push(ListenerContext {
+                http1,
+                ..context(candidate, validity, overlap, fail_closed_cause, geo_ip)
+            });
         }
     }
     listeners.policies = client_traffic.decisions().collect();
     let (mut extension_policies, decisions) = extension_server::on_gateways(view, &parents);
-    extension_server::extend(&mut extension_policies, gateways.iter().flat_map(|it| it.class_policies).cloned());
+    extension_server::extend(
+        &mut extension_policies,
+        gateways.iter().flat_map(|it| it.class_policies).cloned(),
+    );
     listeners.xds.extension_server_policies = extension_policies;
     listeners.policies.extend(decisions);
     for policies in &policies {
-        let Some(of_gateway) = listeners.gateways.get_mut(policies.parent.gateway_index) else { continue };
+        let Some(of_gateway) = listeners.gateways.get_mut(policies.parent.gateway_index) else {
+            continue;
+        };
         listeners.policies.extend(policies.decisions(&of_gateway.listeners));
         if policies.parent.name.kind == ParentKind::Gateway {
             of_gateway.traffic = policies.traffic();
@@ -142,7 +167,10 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
 /// For each Gateway, an entry with its attached ListenerSets and no listeners yet.
 fn attached_listener_sets(gateways: &[GatewayInput<'_>], parents: &[ListenerParent<'_>]) -> Vec<GatewayListeners> {
     let mut found = vec![GatewayListeners::default(); gateways.len()];
-    for parent in parents.iter().filter(|parent| parent.is_allowed && parent.name.kind == ParentKind::ListenerSet) {
+    for parent in parents
+        .iter()
+        .filter(|parent| parent.is_allowed && parent.name.kind == ParentKind::ListenerSet)
+    {
         if let Some(of_gateway) = found.get_mut(parent.gateway_index) {
             of_gateway.listener_sets.push(parent.name.key.clone());
         }
@@ -181,7 +209,9 @@ fn candidates<'p>(
     // A Gateway comes before its ListenerSets.
     let mut of_gateway = None;
     for (parent, policies) in parents.iter().zip(policies) {
-        let Some(input) = gateways.get(parent.gateway_index) else { continue };
+        let Some(input) = gateways.get(parent.gateway_index) else {
+            continue;
+        };
         if parent.name.kind == ParentKind::Gateway {
             of_gateway = Some(policies);
         }
@@ -223,7 +253,13 @@ fn check(
     faults.extend(ir_listener::frontend_fault(listener, input.frontend));
     faults.extend(hostnames::check(listener));
     faults.extend(ports::fault(listener, input.envoy_proxy, view.config()));
-    ValidatedListener { namespaces, kinds, tls, faults, ..ValidatedListener::default() }
+    ValidatedListener {
+        namespaces,
+        kinds,
+        tls,
+        faults,
+        ..ValidatedListener::default()
+    }
 }
 
 /// A listener's status after conflict detection.
@@ -239,9 +275,18 @@ fn listener_validity(candidate: &ListenerCandidate<'_>, conflicts: Vec<ListenerF
     let (conditions, ready) = faults::conditions(&faults, candidate.parent.kind, candidate.generation);
     let faults = faults
         .into_iter()
-        .map(|fault| fault.diagnostic.within_item("listeners", candidate.index).within("spec"))
+        .map(|fault| {
+            fault
+                .diagnostic
+                .within_item("listeners", candidate.index)
+                .within("spec")
+        })
         .collect();
-    ListenerValidity { conditions, ready, faults }
+    ListenerValidity {
+        conditions,
+        ready,
+        faults,
+    }
 }
 
 fn context(
@@ -251,8 +296,17 @@ fn context(
     fail_closed_cause: Option<FailClosedCause>,
     geo_ip: Databases,
 ) -> ListenerContext {
-    let ListenerValidity { mut conditions, ready, faults } = validity;
-    if let Some(Overlap { reason, message, of_certificates: _ }) = overlap {
+    let ListenerValidity {
+        mut conditions,
+        ready,
+        faults,
+    } = validity;
+    if let Some(Overlap {
+        reason,
+        message,
+        of_certificates: _,
+    }) = overlap
+    {
         status::set(
             &mut conditions,
             status::true_condition("OverlappingTLSConfig", reason, message, candidate.generation),
@@ -270,7 +324,10 @@ fn context(
         ready,
         conditions,
         faults,
-        closing_routes: fail_closed_cause.into_iter().chain(candidate.spec.unknown_field.clone()).collect(),
+        closing_routes: fail_closed_cause
+            .into_iter()
+            .chain(candidate.spec.unknown_field.clone())
+            .collect(),
         above: candidate.spec.inherited_policies.clone(),
         geo_ip,
         shapes_clusters: candidate.spec.shapes_clusters,

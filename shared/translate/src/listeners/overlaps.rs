@@ -24,10 +24,14 @@ pub(super) struct Overlap {
 pub(super) fn find(candidates: &[ListenerCandidate<'_>], ready: &[bool], merged: bool) -> Vec<Option<Overlap>> {
     let https = |index: usize| {
         ready.get(index).copied().unwrap_or(false)
-            && candidates.get(index).is_some_and(|it| it.listener.protocol == ProtocolType::Https)
+            && candidates
+                .get(index)
+                .is_some_and(|it| it.listener.protocol == ProtocolType::Https)
     };
     let https_pair_on_same_port = |one: usize, other: usize| {
-        let (Some(one_it), Some(other_it)) = (candidates.get(one), candidates.get(other)) else { return None };
+        let (Some(one_it), Some(other_it)) = (candidates.get(one), candidates.get(other)) else {
+            return None;
+        };
         let same_port = one_it.listener.port == other_it.listener.port;
         let together = merged || one_it.gateway_index == other_it.gateway_index;
         (https(one) && https(other) && same_port && together).then_some((one_it, other_it))
@@ -44,11 +48,19 @@ pub(super) fn find(candidates: &[ListenerCandidate<'_>], ready: &[bool], merged:
         let (one, other) = https_pair_on_same_port(one, other)?;
         let theirs = &other.spec.tls.dns_names;
         one.spec.tls.dns_names.iter().find_map(|mine| {
-            let theirs = theirs.iter().find(|theirs| hostnames::overlap(Some(mine), Some(theirs)))?;
+            let theirs = theirs
+                .iter()
+                .find(|theirs| hostnames::overlap(Some(mine), Some(theirs)))?;
             Some((mine.clone(), theirs.clone()))
         })
     });
-    record_overlaps(candidates, &mut overlaps, by_certificate, "OverlappingCertificates", true);
+    record_overlaps(
+        candidates,
+        &mut overlaps,
+        by_certificate,
+        "OverlappingCertificates",
+        true,
+    );
     overlaps
 }
 
@@ -71,7 +83,10 @@ fn pair(count: usize, overlap: impl Fn(usize, usize) -> Option<(String, String)>
                 continue;
             }
             if let Some((mine, theirs)) = overlap(one, other) {
-                for (index, pair) in [(one, (other, mine.clone(), theirs.clone())), (other, (one, theirs, mine))] {
+                for (index, pair) in [
+                    (one, (other, mine.clone(), theirs.clone())),
+                    (other, (one, theirs, mine)),
+                ] {
                     if let Some(slot) = pairs.get_mut(index) {
                         *slot = Some(pair);
                     }
@@ -96,7 +111,10 @@ fn record_overlaps(
 ) {
     for (overlap, pair) in overlaps.iter_mut().zip(pairs) {
         let Some((other, mine, theirs)) = pair else { continue };
-        let other = candidates.get(other).map(ListenerCandidate::ir_name).unwrap_or_default();
+        let other = candidates
+            .get(other)
+            .map(ListenerCandidate::ir_name)
+            .unwrap_or_default();
         let message = if certificates {
             format!(
                 "the certificate name {mine} overlaps with {theirs} of listener {other}; HTTP/2 clients that reuse a \
@@ -108,7 +126,11 @@ fn record_overlaps(
                  one for requests to the other"
             )
         };
-        *overlap = Some(Overlap { reason, message, of_certificates: certificates });
+        *overlap = Some(Overlap {
+            reason,
+            message,
+            of_certificates: certificates,
+        });
     }
 }
 
@@ -129,7 +151,12 @@ fn record_sds_overlaps<'c, 'a: 'c>(
             own.spec.tls.has_sds_certificate
                 || other.spec.tls.has_sds_certificate
                     && (hostname.is_none()
-                        || own.spec.tls.dns_names.iter().any(|name| hostnames::overlap(hostname, Some(name))))
+                        || own
+                            .spec
+                            .tls
+                            .dns_names
+                            .iter()
+                            .any(|name| hostnames::overlap(hostname, Some(name))))
         });
         if shares {
             *overlap = Some(Overlap {
@@ -170,22 +197,24 @@ mod tests {
             .iter()
             .zip(&listeners)
             .enumerate()
-            .map(|(index, (Case(gateway_index, _, names, opaque), listener))| ListenerCandidate {
-                gateway: &gateway,
-                gateway_index: *gateway_index,
-                parent: &parent,
-                index,
-                generation: 1,
-                listener,
-                spec: ValidatedListener {
-                    tls: Termination {
-                        dns_names: names.iter().map(|name| (*name).to_owned()).collect(),
-                        has_sds_certificate: *opaque,
-                        ..Termination::default()
+            .map(
+                |(index, (Case(gateway_index, _, names, opaque), listener))| ListenerCandidate {
+                    gateway: &gateway,
+                    gateway_index: *gateway_index,
+                    parent: &parent,
+                    index,
+                    generation: 1,
+                    listener,
+                    spec: ValidatedListener {
+                        tls: Termination {
+                            dns_names: names.iter().map(|name| (*name).to_owned()).collect(),
+                            has_sds_certificate: *opaque,
+                            ..Termination::default()
+                        },
+                        ..ValidatedListener::default()
                     },
-                    ..ValidatedListener::default()
                 },
-            })
+            )
             .collect();
         let ready = vec![true; candidates.len()];
         find(&candidates, &ready, merged)
@@ -196,7 +225,11 @@ mod tests {
 
     #[test]
     fn overlapping_hostnames_are_reported_without_certificate_overlap() {
-        let cases = [Case(0, "*.b.c", &[], false), Case(0, "a.b.c", &[], false), Case(0, "x.y", &[], false)];
+        let cases = [
+            Case(0, "*.b.c", &[], false),
+            Case(0, "a.b.c", &[], false),
+            Case(0, "x.y", &[], false),
+        ];
         let overlap = Some(("OverlappingHostnames", false));
         assert_eq!(overlap_reasons(&cases, false), [overlap, overlap, None]);
     }
@@ -204,7 +237,10 @@ mod tests {
     #[test]
     fn overlapping_certificate_names_are_reported_on_both_listeners() {
         let cases = [Case(0, "a.b.c", &["*.b.c"], false), Case(0, "d.b.c", &["d.b.c"], false)];
-        assert_eq!(overlap_reasons(&cases, false), [Some(("OverlappingCertificates", true)); 2]);
+        assert_eq!(
+            overlap_reasons(&cases, false),
+            [Some(("OverlappingCertificates", true)); 2]
+        );
     }
 
     #[test]
@@ -214,19 +250,29 @@ mod tests {
             Case(0, "x.b.c", &["*.b.c"], false),
             Case(0, "d.b.c", &["d.b.c"], false),
         ];
-        assert_eq!(overlap_reasons(&cases, false), [Some(("OverlappingCertificates", true)); 3]);
+        assert_eq!(
+            overlap_reasons(&cases, false),
+            [Some(("OverlappingCertificates", true)); 3]
+        );
     }
 
     #[test]
     fn listeners_of_different_gateways_overlap_only_when_merged() {
         let cases = [Case(0, "a.b", &[], false), Case(1, "a.b", &[], false)];
         assert_eq!(overlap_reasons(&cases, false), [None, None]);
-        assert_eq!(overlap_reasons(&cases, true), [Some(("OverlappingHostnames", false)); 2]);
+        assert_eq!(
+            overlap_reasons(&cases, true),
+            [Some(("OverlappingHostnames", false)); 2]
+        );
     }
 
     #[test]
     fn sds_certificate_is_assumed_to_cover_its_listener_hostname() {
-        let cases = [Case(0, "a.b", &[], true), Case(0, "c.d", &["a.b"], false), Case(0, "e.f", &["e.f"], false)];
+        let cases = [
+            Case(0, "a.b", &[], true),
+            Case(0, "c.d", &["a.b"], false),
+            Case(0, "e.f", &["e.f"], false),
+        ];
         let overlap = Some(("SDSCertificateOpaque", true));
         assert_eq!(overlap_reasons(&cases, false), [overlap, overlap, None]);
         assert_eq!(overlap_reasons(&cases[..1], false), [None]);

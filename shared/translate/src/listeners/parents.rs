@@ -36,7 +36,12 @@ impl ListenerParent<'_> {
     /// Whether its listener `name` has the protocol TLS, TCP or UDP.
     pub(crate) fn is_layer4_listener(&self, name: &str) -> bool {
         let mut named = self.listeners.iter().filter(|listener| listener.name == name);
-        named.any(|listener| matches!(listener.protocol, ProtocolType::Tls | ProtocolType::Tcp | ProtocolType::Udp))
+        named.any(|listener| {
+            matches!(
+                listener.protocol,
+                ProtocolType::Tls | ProtocolType::Tcp | ProtocolType::Udp
+            )
+        })
     }
 }
 
@@ -45,17 +50,38 @@ pub(super) fn find<'a>(view: &TrackedResources<'a>, gateways: &[GatewayInput<'a>
     let mut parents = Vec::with_capacity(gateways.len());
     for (gateway_index, GatewayInput { gateway, .. }) in gateways.iter().enumerate() {
         let parent = |name: Parent, metadata: &'a ObjectMeta, listeners: &'a [Listener], is_allowed| {
-            let holder = TargetObject { kind: name.kind.target(), key: &name.key, labels: &metadata.labels };
+            let holder = TargetObject {
+                kind: name.kind.target(),
+                key: &name.key,
+                labels: &metadata.labels,
+            };
             let attached = attached(view, holder);
-            ListenerParent { name, gateway_index, metadata, listeners, is_allowed, attached }
+            ListenerParent {
+                name,
+                gateway_index,
+                metadata,
+                listeners,
+                is_allowed,
+                attached,
+            }
         };
         let own = gateway.key();
         let allowed = allowed_routes::listener_set_namespaces(gateway);
-        parents.push(parent(Parent::gateway(own.clone()), &gateway.metadata, &gateway.spec.listeners, true));
+        parents.push(parent(
+            Parent::gateway(own.clone()),
+            &gateway.metadata,
+            &gateway.spec.listeners,
+            true,
+        ));
         for set in view.listener_sets_of(&own) {
             let key = set.key();
             let is_allowed = namespaces::allows_namespace(view, &allowed, &own.namespace, &key.namespace);
-            parents.push(parent(Parent::listener_set(key), &set.metadata, &set.spec.listeners, is_allowed));
+            parents.push(parent(
+                Parent::listener_set(key),
+                &set.metadata,
+                &set.spec.listeners,
+                is_allowed,
+            ));
         }
     }
     parents

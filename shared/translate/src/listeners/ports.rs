@@ -48,7 +48,9 @@ impl Ports {
         let first = if port < FIRST_UNPRIVILEGED { port + SHIFT } else { port };
         let is_free =
             |port: &i32| !PORTS_OF_THE_PROXY.contains(port) && !self.containers.values().any(|taken| taken == port);
-        let shifted = [first, first + SHIFT, first + 2 * SHIFT].into_iter().filter(|port| *port <= LAST);
+        let shifted = [first, first + SHIFT, first + 2 * SHIFT]
+            .into_iter()
+            .filter(|port| *port <= LAST);
         let chosen = shifted.chain(FIRST_UNPRIVILEGED..=LAST).find(is_free).unwrap_or(first);
         self.containers.insert(port, chosen);
         chosen
@@ -67,8 +69,17 @@ impl Ports {
         let service_port = listener.port;
         self.open.insert((class, service_port)).then(|| {
             let name_of_port = format!("{prefix}-{service_port}");
-            let port = ListenerPort { name: name_of_port, protocol, service_port, container_port };
-            ProxyListener { name, ports: vec![port], http3: None }
+            let port = ListenerPort {
+                name: name_of_port,
+                protocol,
+                service_port,
+                container_port,
+            };
+            ProxyListener {
+                name,
+                ports: vec![port],
+                http3: None,
+            }
         })
     }
 }
@@ -79,7 +90,10 @@ pub(super) fn add_http3(exposed: &mut [ProxyListener], number: i32, http3: Http3
     if let Some(listener) = exposed.iter_mut().find(|it| it.ports.iter().any(is_it)) {
         listener.http3 = Some(http3);
         // A TLS listener may have exposed the port, and only HTTPS ports have HTTP/3.
-        listener.ports.iter_mut().for_each(|port| port.protocol = infra::ProtocolType::Https);
+        listener
+            .ports
+            .iter_mut()
+            .for_each(|port| port.protocol = infra::ProtocolType::Https);
     }
 }
 
@@ -99,7 +113,12 @@ pub(super) fn fault(listener: &Listener, envoy_proxy: Option<&EnvoyProxy>, confi
             "port {port} is reserved by the proxy, and useListenerPortAsContainerPort prevents mapping the listener \
              to another container port"
         );
-        ListenerFault::new(ListenerCondition::Accepted, FieldPath::field("port"), "PortUnavailable", message)
+        ListenerFault::new(
+            ListenerCondition::Accepted,
+            FieldPath::field("port"),
+            "PortUnavailable",
+            message,
+        )
     })
 }
 
@@ -118,7 +137,13 @@ mod tests {
     fn a_privileged_port_is_shifted_in_a_container() {
         let container_port =
             |port, proxy: Option<&EnvoyProxy>, config: &Config| Ports::default().container(port, proxy, config);
-        let (config, host) = (Config::default(), Config { running_on_host: true, ..Config::default() });
+        let (config, host) = (
+            Config::default(),
+            Config {
+                running_on_host: true,
+                ..Config::default()
+            },
+        );
         assert_eq!(container_port(80, None, &config), 10_080);
         assert_eq!(container_port(1023, None, &config), 11_023);
         assert_eq!(container_port(1024, None, &config), 1024);

@@ -90,7 +90,10 @@ fn terminate(
 ) -> Termination {
     if config.certificate_refs.is_empty() {
         let path = FieldPath::field("certificateRefs").within("tls");
-        faults.push(ListenerFault::invalid(path, "must name at least one Secret with a certificate"));
+        faults.push(ListenerFault::invalid(
+            path,
+            "must name at least one Secret with a certificate",
+        ));
         return Termination::default();
     }
     let mut termination = Termination::default();
@@ -140,18 +143,36 @@ fn terminate(
 
 /// Combines the rejected certificateRefs into one listener fault, with the path of the first.
 fn refs_fault(refused: Vec<Diagnostic>, none_is_left: bool) -> Option<ListenerFault> {
-    let Diagnostic { path, reason: _, message: _, origin, remedy } = refused.first()?.clone();
+    let Diagnostic {
+        path,
+        reason: _,
+        message: _,
+        origin,
+        remedy,
+    } = refused.first()?.clone();
     let details: Vec<&str> = refused.iter().map(|fault| fault.message.as_str()).collect();
     let details = details.join("; ");
     let (reason, message) = if !none_is_left {
-        (PARTIALLY_INVALID_CERTIFICATE_REF, format!("the listener uses its other certificates: {details}"))
+        (
+            PARTIALLY_INVALID_CERTIFICATE_REF,
+            format!("the listener uses its other certificates: {details}"),
+        )
     } else if refused.iter().all(|fault| fault.reason == REF_NOT_PERMITTED) {
         (REF_NOT_PERMITTED, details)
     } else {
         (INVALID_CERTIFICATE_REF, details)
     };
-    let diagnostic = Diagnostic { path, reason, message, origin, remedy };
-    Some(ListenerFault { condition: ListenerCondition::ResolvedRefs, diagnostic })
+    let diagnostic = Diagnostic {
+        path,
+        reason,
+        message,
+        origin,
+        remedy,
+    };
+    Some(ListenerFault {
+        condition: ListenerCondition::ResolvedRefs,
+        diagnostic,
+    })
 }
 
 /// The earlier of two times.
@@ -169,18 +190,48 @@ fn secret<'a>(
     referrer: ReferenceFrom<'_>,
     reference: &SecretObjectReference,
 ) -> Result<ResolvedCertificate<'a>, Diagnostic> {
-    let SecretObjectReference { group, kind, name, namespace } = reference;
-    let (group, kind) = (group.as_deref().unwrap_or_default(), kind.as_deref().unwrap_or("Secret"));
+    let SecretObjectReference {
+        group,
+        kind,
+        name,
+        namespace,
+    } = reference;
+    let (group, kind) = (
+        group.as_deref().unwrap_or_default(),
+        kind.as_deref().unwrap_or("Secret"),
+    );
     let is_secret = group.is_empty() && kind == "Secret";
-    if !is_secret && !view.config().extension_servers.iter().any(|server| server.handles_certificate(group, kind)) {
+    if !is_secret
+        && !view
+            .config()
+            .extension_servers
+            .iter()
+            .any(|server| server.handles_certificate(group, kind))
+    {
         return Err(invalid_certificate_ref(format!(
             "{group}/{kind} is not supported as a certificate reference; refer to a Secret of the core group, or to a \
              kind in secretResources of an extension server with the Secret hook"
         )));
     }
-    let ReferenceFrom { group: _, kind: holders, namespace: own } = referrer;
-    let namespace = namespace.as_deref().filter(|namespace| !namespace.is_empty()).unwrap_or(own);
-    if !permitted(view, referrer, ReferenceTo { group, kind, namespace, name }) {
+    let ReferenceFrom {
+        group: _,
+        kind: holders,
+        namespace: own,
+    } = referrer;
+    let namespace = namespace
+        .as_deref()
+        .filter(|namespace| !namespace.is_empty())
+        .unwrap_or(own);
+    if !permitted(
+        view,
+        referrer,
+        ReferenceTo {
+            group,
+            kind,
+            namespace,
+            name,
+        },
+    ) {
         return Err(Diagnostic::new(
             FieldPath::root(),
             REF_NOT_PERMITTED,
@@ -223,8 +274,9 @@ fn secret<'a>(
             Err(fault) => Err(wrong(format!("Secret {key} {fault}"), FieldPath::root())),
         },
         Some(TLS_SECRET_TYPE) => {
-            let missing =
-                [CERTIFICATE, PRIVATE_KEY].into_iter().find(|name| secret.value(name).is_none_or(<[u8]>::is_empty));
+            let missing = [CERTIFICATE, PRIVATE_KEY]
+                .into_iter()
+                .find(|name| secret.value(name).is_none_or(<[u8]>::is_empty));
             match missing {
                 Some(missing) => Err(wrong(format!("Secret {key} has no {missing}"), FieldPath::root())),
                 None => Ok(ResolvedCertificate::Certificate(key, secret)),
@@ -254,13 +306,22 @@ mod tests {
         let resources: Resources = objects.into_iter().collect();
         let (attachments, config) = (Attachments::default(), Config::default());
         let view = TrackedResources::new(&resources, &attachments, &config);
-        let referrer = ReferenceFrom { group: Gateway::GROUP, kind: Gateway::KIND, namespace: "infra" };
+        let referrer = ReferenceFrom {
+            group: Gateway::GROUP,
+            kind: Gateway::KIND,
+            namespace: "infra",
+        };
         let listener = format!(r#"{{"name":"l","port":443,{listener}}}"#);
         let mut faults = Vec::new();
         let termination = check(&view, referrer, &serde_json::from_str(&listener).unwrap(), &mut faults);
         let faults = faults
             .iter()
-            .map(|fault| format!("{:?} {} {}", fault.condition, fault.diagnostic.reason, fault.diagnostic.path))
+            .map(|fault| {
+                format!(
+                    "{:?} {} {}",
+                    fault.condition, fault.diagnostic.reason, fault.diagnostic.path
+                )
+            })
             .collect();
         (termination, faults)
     }
@@ -271,15 +332,37 @@ mod tests {
 
     #[test]
     fn listener_tls_that_contradicts_its_protocol_is_rejected() {
-        assert_eq!(check_listener(r#""protocol":"HTTP","tls":{}"#, vec![]).1, ["Programmed Invalid tls"]);
-        assert_eq!(check_listener(r#""protocol":"HTTPS""#, vec![]).1, ["Programmed Invalid tls"]);
-        assert_eq!(check_listener(r#""protocol":"TLS""#, vec![]).1, ["Programmed Invalid tls"]);
-        assert_eq!(check_listener(&https(""), vec![]).1, ["Programmed Invalid tls.certificateRefs"]);
+        assert_eq!(
+            check_listener(r#""protocol":"HTTP","tls":{}"#, vec![]).1,
+            ["Programmed Invalid tls"]
+        );
+        assert_eq!(
+            check_listener(r#""protocol":"HTTPS""#, vec![]).1,
+            ["Programmed Invalid tls"]
+        );
+        assert_eq!(
+            check_listener(r#""protocol":"TLS""#, vec![]).1,
+            ["Programmed Invalid tls"]
+        );
+        assert_eq!(
+            check_listener(&https(""), vec![]).1,
+            ["Programmed Invalid tls.certificateRefs"]
+        );
         let passthrough = r#""protocol":"HTTPS","tls":{"mode":"Passthrough"}"#;
-        assert_eq!(check_listener(passthrough, vec![]).1, ["Programmed UnsupportedTLSMode tls.mode"]);
+        assert_eq!(
+            check_listener(passthrough, vec![]).1,
+            ["Programmed UnsupportedTLSMode tls.mode"]
+        );
         let refs = r#""protocol":"TLS","tls":{"mode":"Passthrough","certificateRefs":[{"name":"a"}]}"#;
-        assert_eq!(check_listener(refs, vec![]).1, ["Programmed Invalid tls.certificateRefs"]);
-        assert!(check_listener(r#""protocol":"TLS","tls":{"mode":"Passthrough"}"#, vec![]).1.is_empty());
+        assert_eq!(
+            check_listener(refs, vec![]).1,
+            ["Programmed Invalid tls.certificateRefs"]
+        );
+        assert!(
+            check_listener(r#""protocol":"TLS","tls":{"mode":"Passthrough"}"#, vec![])
+                .1
+                .is_empty()
+        );
     }
 
     #[test]
@@ -306,7 +389,10 @@ mod tests {
     fn listener_with_one_invalid_certificate_ref_keeps_the_valid_one() {
         let objects = vec![certificate("good", &["a.example.com"]).into()];
         let (termination, faults) = check_listener(&https(r#"{"name":"bad"},{"name":"good"}"#), objects);
-        assert_eq!(faults, ["ResolvedRefs PartiallyInvalidCertificateRef tls.certificateRefs[0]"]);
+        assert_eq!(
+            faults,
+            ["ResolvedRefs PartiallyInvalidCertificateRef tls.certificateRefs[0]"]
+        );
         assert_eq!(termination.certificates.len(), 1);
         assert_eq!(termination.dns_names, ["a.example.com"]);
     }

@@ -32,13 +32,26 @@ pub(super) fn fail_closed_cause(
             (FailClosedOwner::Parent(ObjectKind::Gateway, gateway.key()), field)
         }
     };
-    Some(FailClosedCause { by, field: field.to_owned(), covered: FailClosedScope::Routes, fault: None })
+    Some(FailClosedCause {
+        by,
+        field: field.to_owned(),
+        covered: FailClosedScope::Routes,
+        fault: None,
+    })
 }
 
 /// Reports `cause` in the listener's conditions.
 pub(super) fn report(cause: &FailClosedCause, conditions: &mut Vec<Condition>, generation: i64) {
-    let message = format!("{}, {}: {}", cause.by, cause.field, message("the listener's routes fail closed"));
+    let message = format!(
+        "{}, {}: {}",
+        cause.by,
+        cause.field,
+        message("the listener's routes fail closed")
+    );
     for (condition, reason) in [("Accepted", "UnsupportedValue"), ("Programmed", "Invalid")] {
-        status::set(conditions, status::false_condition(condition, reason, message.clone(), generation));
+        status::set(
+            conditions,
+            status::false_condition(condition, reason, message.clone(), generation),
+        );
     }
 }

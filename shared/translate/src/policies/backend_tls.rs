@@ -59,7 +59,9 @@ pub fn validation(
 ) -> Result<Option<TlsUpstreamConfig>, UnenforceablePolicy> {
     let mut attached = attached_by_name(view, target.kind, target.key);
     attached.retain(|it| it.policy.id.kind == RawKind::BackendTlsPolicy);
-    let on_port = attached.iter().find(|it| it.section.is_some_and(|section| target.is_at(section)));
+    let on_port = attached
+        .iter()
+        .find(|it| it.section.is_some_and(|section| target.is_at(section)));
     let Some(&AttachedPolicy { policy, section }) = on_port.or_else(|| attached.iter().find(|it| it.section.is_none()))
     else {
         return Ok(None);
@@ -69,21 +71,31 @@ pub fn validation(
         decision.faults.extend(fault);
         view.record_decision(decision);
     };
-    for rival in attached.iter().filter(|it| it.section == section && it.policy.id != policy.id) {
+    for rival in attached
+        .iter()
+        .filter(|it| it.section == section && it.policy.id != policy.id)
+    {
         let message = format!("{} is older and has the same target", policy.id);
         let path = FieldPath::field("targetRefs").within("spec");
         record(rival.policy, Some(Diagnostic::new(path, reason::CONFLICTED, message)));
     }
     let translated = read(view, policy);
     record(policy, translated.as_ref().err().cloned());
-    translated.map(Some).map_err(|fault| UnenforceablePolicy { policy: policy.id.clone(), fault })
+    translated.map(Some).map_err(|fault| UnenforceablePolicy {
+        policy: policy.id.clone(),
+        fault,
+    })
 }
 
 /// Whether policies provide CAs for a Backend: one policy on the whole Backend, or one on each of its ports.
 pub fn provides_ca(view: &TrackedResources<'_>, backend: &ObjectKey, ports: &[i32]) -> bool {
     let attached = attached_by_name(view, TargetKind::Backend, backend);
     let has_ca = |it: &AttachedPolicy<'_>| {
-        let refs = it.policy.spec.pointer("/validation/caCertificateRefs").and_then(Value::as_array);
+        let refs = it
+            .policy
+            .spec
+            .pointer("/validation/caCertificateRefs")
+            .and_then(Value::as_array);
         let of_system = it.policy.spec.pointer("/validation/wellKnownCACertificates");
         it.policy.id.kind == RawKind::BackendTlsPolicy
             && (of_system.is_some() || refs.is_some_and(|refs| !refs.is_empty()))
@@ -99,11 +111,23 @@ fn read(view: &TrackedResources<'_>, policy: &RawObject) -> Result<TlsUpstreamCo
         return Err(fault);
     }
     // `options` are for other implementations; `explain` reports them.
-    let BackendTlsPolicySpec { target_refs: _, validation, options: _ } = value;
-    let BackendTlsPolicyValidation { ca_certificate_refs, well_known_ca_certificates, hostname, subject_alt_names } =
-        validation;
+    let BackendTlsPolicySpec {
+        target_refs: _,
+        validation,
+        options: _,
+    } = value;
+    let BackendTlsPolicyValidation {
+        ca_certificate_refs,
+        well_known_ca_certificates,
+        hostname,
+        subject_alt_names,
+    } = validation;
     let invalid = |field: &str, message: String| {
-        Err(Diagnostic::new(FieldPath::field(field).within("validation").within("spec"), INVALID, message))
+        Err(Diagnostic::new(
+            FieldPath::field(field).within("validation").within("spec"),
+            INVALID,
+            message,
+        ))
     };
     if hostname.is_empty() {
         return invalid(
@@ -115,20 +139,32 @@ fn read(view: &TrackedResources<'_>, policy: &RawObject) -> Result<TlsUpstreamCo
     let use_system_trust_store = match &well_known_ca_certificates {
         None => false,
         Some(WellKnownCaCertificatesType::System) => true,
-        Some(other) => return invalid("wellKnownCACertificates", format!("{other} is not supported: use System")),
+        Some(other) => {
+            return invalid(
+                "wellKnownCACertificates",
+                format!("{other} is not supported: use System"),
+            );
+        }
     };
     let ca_certificate = if use_system_trust_store {
         upstream_ca::of_system(view, owner)
     } else {
         let names = policy.id.kind.names();
-        let from = ReferenceFrom { group: names.group, kind: names.kind, namespace: &owner.namespace };
+        let from = ReferenceFrom {
+            group: names.group,
+            kind: names.kind,
+            namespace: &owner.namespace,
+        };
         upstream_ca::referenced(view, from, owner, &ca_certificate_refs)
             .map_err(|fault| fault.within("validation").within("spec"))?
     };
     Ok(TlsUpstreamConfig {
         sni: Some(hostname),
         use_system_trust_store,
-        tls: TlsConfig { ca_certificate: Some(ca_certificate), ..TlsConfig::default() },
+        tls: TlsConfig {
+            ca_certificate: Some(ca_certificate),
+            ..TlsConfig::default()
+        },
         subject_alt_names: subject_alt_names.into_iter().map(subject_alt_name).collect(),
         ..TlsUpstreamConfig::default()
     })
@@ -136,7 +172,13 @@ fn read(view: &TrackedResources<'_>, policy: &RawObject) -> Result<TlsUpstreamCo
 
 fn subject_alt_name(NameSpec { r#type, hostname, uri }: NameSpec) -> SubjectAltName {
     match r#type {
-        SubjectAltNameType::Hostname => SubjectAltName { hostname: hostname.or(Some(String::new())), uri: None },
-        SubjectAltNameType::Uri => SubjectAltName { hostname: None, uri: uri.or(Some(String::new())) },
+        SubjectAltNameType::Hostname => SubjectAltName {
+            hostname: hostname.or(Some(String::new())),
+            uri: None,
+        },
+        SubjectAltNameType::Uri => SubjectAltName {
+            hostname: None,
+            uri: uri.or(Some(String::new())),
+        },
     }
 }

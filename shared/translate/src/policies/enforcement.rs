@@ -38,9 +38,14 @@ fn known_fields(kind: RawKind) -> Option<&'static [&'static str]> {
 
 /// The fields of a policy that this version doesn't know.
 pub fn unknown_fields(policy: &RawObject) -> Vec<String> {
-    let Some(known) = known_fields(policy.id.kind) else { return Vec::new() };
+    let Some(known) = known_fields(policy.id.kind) else {
+        return Vec::new();
+    };
     let fields = policy.spec.as_object().into_iter().flatten();
-    fields.filter(|(field, _)| !known.contains(&field.as_str())).map(|(field, _)| format!("spec.{field}")).collect()
+    fields
+        .filter(|(field, _)| !known.contains(&field.as_str()))
+        .map(|(field, _)| format!("spec.{field}"))
+        .collect()
 }
 
 /// Fields below `spec` that have no effect in Envoy Gateway either. Statuses match Envoy Gateway's, so only `explain`
@@ -85,9 +90,14 @@ pub const IGNORED_FIELDS: &[(RawKind, &[&str])] = &[
 
 /// The fields without effect that a policy sets.
 pub fn ignored_fields(policy: &RawObject) -> impl Iterator<Item = String> {
-    let fields = IGNORED_FIELDS.iter().filter(|(kind, _)| *kind == policy.id.kind).flat_map(|(_, fields)| *fields);
+    let fields = IGNORED_FIELDS
+        .iter()
+        .filter(|(kind, _)| *kind == policy.id.kind)
+        .flat_map(|(_, fields)| *fields);
     let set = fields.flat_map(|field| set_fields(&policy.spec, field));
-    set.map(|path| format!("spec.{path}")).chain(without_codec(policy)).chain(unselected_rate_limit(policy))
+    set.map(|path| format!("spec.{path}"))
+        .chain(without_codec(policy))
+        .chain(unselected_rate_limit(policy))
 }
 
 /// The rate limit of a BackendTrafficPolicy that its `rateLimit.type` doesn't select.
@@ -108,7 +118,11 @@ fn without_codec(policy: &RawObject) -> impl Iterator<Item = String> {
         let kind = it.get("type").and_then(Value::as_str);
         kind.is_some_and(|kind| it.get(kind.to_ascii_lowercase()).is_none())
     };
-    let incomplete = compressors.into_iter().flatten().enumerate().filter(move |(_, it)| lacks_it(it));
+    let incomplete = compressors
+        .into_iter()
+        .flatten()
+        .enumerate()
+        .filter(move |(_, it)| lacks_it(it));
     incomplete.map(|(index, _)| format!("spec.compressor[{index}]"))
 }
 
@@ -175,7 +189,12 @@ impl FailClosedCause {
     /// The cause for a fault of a policy.
     pub fn because_of(policy: &RawId, covered: FailClosedScope, fault: &Diagnostic) -> Self {
         let field = fault.path.to_string();
-        Self { by: FailClosedOwner::Policy(policy.clone()), field, covered, fault: Some(Box::new(fault.clone())) }
+        Self {
+            by: FailClosedOwner::Policy(policy.clone()),
+            field,
+            covered,
+            fault: Some(Box::new(fault.clone())),
+        }
     }
 }
 
@@ -192,8 +211,12 @@ impl fmt::Display for FailClosedCause {
 /// One cause for each unknown field of a policy.
 pub fn unknown_field_causes(policy: &RawObject) -> Vec<FailClosedCause> {
     let covered = widest_scope(policy.id.kind);
-    let closing =
-        |field| FailClosedCause { by: FailClosedOwner::Policy(policy.id.clone()), field, covered, fault: None };
+    let closing = |field| FailClosedCause {
+        by: FailClosedOwner::Policy(policy.id.clone()),
+        field,
+        covered,
+        fault: None,
+    };
     unknown_fields(policy).into_iter().map(closing).collect()
 }
 
@@ -226,7 +249,9 @@ mod tests {
     }
 
     fn ignored_paths(kind: RawKind, spec: &Value) -> Vec<String> {
-        let policy = Document::deserialize(json!({"metadata": {"name": "p"}, "spec": spec})).unwrap().of(kind);
+        let policy = Document::deserialize(json!({"metadata": {"name": "p"}, "spec": spec}))
+            .unwrap()
+            .of(kind);
         ignored_fields(&policy).collect()
     }
 
@@ -234,9 +259,15 @@ mod tests {
     fn global_only_fields_are_listed_as_ignored_in_local_rate_limits() {
         let rules = json!({"rules": [{"shared": false}, {"shared": true, "cost": {}}]});
         let paths = |limit: Value| ignored_paths(RawKind::BackendTrafficPolicy, &json!({"rateLimit": limit}));
-        let expected = ["spec.rateLimit.local.rules[1].cost", "spec.rateLimit.local.rules[1].shared"];
+        let expected = [
+            "spec.rateLimit.local.rules[1].cost",
+            "spec.rateLimit.local.rules[1].shared",
+        ];
         assert_eq!(paths(json!({"local": rules, "global": rules})), expected);
-        assert_eq!(paths(json!({"type": "Global", "local": {}, "global": rules})), ["spec.rateLimit.local"]);
+        assert_eq!(
+            paths(json!({"type": "Global", "local": {}, "global": rules})),
+            ["spec.rateLimit.local"]
+        );
     }
 
     #[test]
@@ -250,7 +281,10 @@ mod tests {
 
     #[test]
     fn every_ignored_policy_field_exists_in_the_crd_schema() {
-        for (kind, paths) in IGNORED_FIELDS.iter().filter(|(kind, _)| *kind != RawKind::BackendTlsPolicy) {
+        for (kind, paths) in IGNORED_FIELDS
+            .iter()
+            .filter(|(kind, _)| *kind != RawKind::BackendTlsPolicy)
+        {
             let schema = crds::schema_of(kind.names().kind).unwrap();
             for path in *paths {
                 let mut field = &schema["properties"]["spec"];
@@ -264,7 +298,10 @@ mod tests {
 
     #[test]
     fn known_policy_fields_equal_those_of_the_crd_schema() {
-        for (kind, known) in RawKind::ALL.iter().filter_map(|kind| Some((kind, known_fields(*kind)?))) {
+        for (kind, known) in RawKind::ALL
+            .iter()
+            .filter_map(|kind| Some((kind, known_fields(*kind)?)))
+        {
             // The other definition is the Gateway API's.
             let Some(schema) = crds::schema_of(kind.names().kind) else {
                 assert_eq!(*kind, RawKind::BackendTlsPolicy);
@@ -273,7 +310,12 @@ mod tests {
             };
             let fields = schema["properties"]["spec"]["properties"].as_object().unwrap();
             let fields: BTreeSet<&str> = fields.keys().map(String::as_str).collect();
-            assert_eq!(known.iter().copied().collect::<BTreeSet<_>>(), fields, "{}", kind.names().kind);
+            assert_eq!(
+                known.iter().copied().collect::<BTreeSet<_>>(),
+                fields,
+                "{}",
+                kind.names().kind
+            );
         }
     }
 }

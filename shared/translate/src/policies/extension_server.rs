@@ -17,7 +17,10 @@ use crate::policies::attachment::spec::INVALID;
 
 /// Whether any extension server registers the object's kind as a policy.
 fn is_policy(config: &Config, object: &RawObject) -> bool {
-    config.extension_servers.iter().any(|server| server.handles_policy(object.id.group_kind()))
+    config
+        .extension_servers
+        .iter()
+        .any(|server| server.handles_policy(object.id.group_kind()))
 }
 
 fn fault(reason: &'static str, message: String) -> Diagnostic {
@@ -33,7 +36,12 @@ pub struct ExtensionServerPolicies<'a> {
 impl<'a> ExtensionServerPolicies<'a> {
     /// Looks up the policies attached to the route.
     pub fn find(view: &TrackedResources<'a>, route: TargetObject<'_>) -> Self {
-        if view.config().extension_servers.iter().all(|server| server.policies.is_empty()) {
+        if view
+            .config()
+            .extension_servers
+            .iter()
+            .all(|server| server.policies.is_empty())
+        {
             return Self::default();
         }
         let mut attached = attached(view, route);
@@ -43,7 +51,10 @@ impl<'a> ExtensionServerPolicies<'a> {
 
     /// The policies passed to servers with a rule: those on the rule, then those on the whole route.
     pub fn of_rule(&self, rule: Option<&str>) -> Vec<UnstructuredRef> {
-        let on_rule = self.attached.iter().filter(|it| it.section.is_some() && it.section == rule);
+        let on_rule = self
+            .attached
+            .iter()
+            .filter(|it| it.section.is_some() && it.section == rule);
         let on_all = self.attached.iter().filter(|it| it.section.is_none());
         on_rule.chain(on_all).map(|it| it.policy.into()).collect()
     }
@@ -61,13 +72,28 @@ impl<'a> ExtensionServerPolicies<'a> {
             let fault = if !kind.is_http() {
                 Some(fault(
                     INVALID,
-                    format!("extension server policies can target HTTPRoutes and GRPCRoutes, not a {}", kind.kind()),
+                    format!(
+                        "extension server policies can target HTTPRoutes and GRPCRoutes, not a {}",
+                        kind.kind()
+                    ),
                 ))
             } else {
-                missing.map(|section| fault(reason::TARGET_NOT_FOUND, format!("the route has no rule named {section}")))
+                missing.map(|section| {
+                    fault(
+                        reason::TARGET_NOT_FOUND,
+                        format!("the route has no rule named {section}"),
+                    )
+                })
             };
             for parent in parents {
-                let ParentOutcome::Ours { parent: named, listeners, .. } = &parent.outcome else { continue };
+                let ParentOutcome::Ours {
+                    parent: named,
+                    listeners,
+                    ..
+                } = &parent.outcome
+                else {
+                    continue;
+                };
                 if fault.is_some() || listeners.iter().any(|listener| listener.is_attached()) {
                     let place = named.ancestor(parent.parent.section_name.as_deref());
                     let mut decision = PolicyDecision::accepted(policy.id.clone(), place);
@@ -87,13 +113,23 @@ pub(crate) fn on_class(
     merged: bool,
 ) -> (Vec<UnstructuredRef>, Vec<PolicyDecision>) {
     let (mut policies, mut decisions) = (Vec::new(), Vec::new());
-    if view.config().extension_servers.iter().all(|server| server.policies.is_empty()) {
+    if view
+        .config()
+        .extension_servers
+        .iter()
+        .all(|server| server.policies.is_empty())
+    {
         return (policies, decisions);
     }
     let key = class.key();
-    let holder = TargetObject { kind: TargetKind::GatewayClass, key: &key, labels: &class.metadata.labels };
-    for AttachedPolicy { policy, section } in
-        attached(view, holder).iter().filter(|it| is_policy(view.config(), it.policy))
+    let holder = TargetObject {
+        kind: TargetKind::GatewayClass,
+        key: &key,
+        labels: &class.metadata.labels,
+    };
+    for AttachedPolicy { policy, section } in attached(view, holder)
+        .iter()
+        .filter(|it| is_policy(view.config(), it.policy))
     {
         let mut decision = PolicyDecision::accepted(policy.id.clone(), ancestor(GatewayClass::KIND, &key, None));
         if section.is_some() {
@@ -129,11 +165,17 @@ pub(crate) fn on_listener(
     listener: &str,
 ) -> Vec<UnstructuredRef> {
     let on = |holder: &ListenerParent<'_>, section: Option<&str>| -> Vec<UnstructuredRef> {
-        let here = holder.attached.iter().filter(|it| it.section == section && is_policy(view.config(), it.policy));
+        let here = holder
+            .attached
+            .iter()
+            .filter(|it| it.section == section && is_policy(view.config(), it.policy));
         here.map(|it| it.policy.into()).collect()
     };
     let mut policies = [on(parent, Some(listener)), on(parent, None)].concat();
-    extend(&mut policies, on(gateway, None).into_iter().chain(of_class.iter().cloned()));
+    extend(
+        &mut policies,
+        on(gateway, None).into_iter().chain(of_class.iter().cloned()),
+    );
     policies
 }
 

@@ -50,18 +50,30 @@ struct TargetedPatchPolicy<'p> {
 /// The patches for a fleet of Gateways of this class; `merged` is whether all the class's Gateways share the fleet.
 pub(crate) fn of_fleet(view: &TrackedResources<'_>, class: &str, merged: bool, gateways: &[Arc<Gateway>]) -> Patches {
     let mut patches = Patches::default();
-    for TargetedPatchPolicy { policy, ancestor_ref, refusal, is_in_fleet } in
-        targeting_policies(view, class, merged, gateways)
+    for TargetedPatchPolicy {
+        policy,
+        ancestor_ref,
+        refusal,
+        is_in_fleet,
+    } in targeting_policies(view, class, merged, gateways)
     {
         let mut decision = PolicyDecision::accepted(policy.id.clone(), ancestor_ref);
-        let refusal = if targets_a_fleet(&policy.spec) { refusal } else { Some(OTHER_KIND) };
+        let refusal = if targets_a_fleet(&policy.spec) {
+            refusal
+        } else {
+            Some(OTHER_KIND)
+        };
         let spec = if !view.config().envoy_patch_policy_enabled {
             let message = "EnvoyPatchPolicy is disabled: set extensionApis.enableEnvoyPatchPolicy in the EnvoyGateway \
                  configuration";
             let fault = Diagnostic::new(FieldPath::root(), DISABLED, message);
             Err(fault.with_remedy(Remedy::SwitchOn("extensionApis.enableEnvoyPatchPolicy")))
         } else if let Some(refusal) = refusal {
-            Err(Diagnostic::new(FieldPath::field("targetRef").within("spec"), INVALID, refusal))
+            Err(Diagnostic::new(
+                FieldPath::field("targetRef").within("spec"),
+                INVALID,
+                refusal,
+            ))
         } else if let Some(refusal) = policy.refusals.first() {
             Err(validation_fault(refusal))
         } else {
@@ -69,16 +81,22 @@ pub(crate) fn of_fleet(view: &TrackedResources<'_>, class: &str, merged: bool, g
                 .map_err(|misfit| misfit_fault(misfit.path(), format!("can't be read: {}", misfit.message())))
         };
         let json_patches = match spec {
-            Ok(EnvoyPatchPolicySpec { r#type: _, json_patches, target_ref: _, priority: _ }) => {
-                json_patches.iter().map(patch).collect()
-            }
+            Ok(EnvoyPatchPolicySpec {
+                r#type: _,
+                json_patches,
+                target_ref: _,
+                priority: _,
+            }) => json_patches.iter().map(patch).collect(),
             Err(fault) => {
                 decision.faults.push(fault);
                 Vec::new()
             }
         };
         if is_in_fleet {
-            patches.policies.push(EnvoyPatchPolicy { status: status(view, policy, &decision), json_patches });
+            patches.policies.push(EnvoyPatchPolicy {
+                status: status(view, policy, &decision),
+                json_patches,
+            });
         }
         patches.decisions.push(decision);
     }
@@ -95,12 +113,19 @@ fn targeting_policies<'a>(
     let class = ObjectKey::cluster(class);
     let named = |kind: TargetKind, key: &ObjectKey| {
         let attached = attached_by_name(view, kind, key).into_iter().map(|it| it.policy);
-        attached.filter(|policy| policy.id.kind == RawKind::EnvoyPatchPolicy).collect::<Vec<_>>()
+        attached
+            .filter(|policy| policy.id.kind == RawKind::EnvoyPatchPolicy)
+            .collect::<Vec<_>>()
     };
     let mut found: Vec<TargetedPatchPolicy<'a>> = Vec::new();
     let mut add = |policy: &'a RawObject, ancestor_ref, refusal, is_in_fleet| {
         if !found.iter().any(|there| there.policy.id == policy.id) {
-            found.push(TargetedPatchPolicy { policy, ancestor_ref, refusal, is_in_fleet });
+            found.push(TargetedPatchPolicy {
+                policy,
+                ancestor_ref,
+                refusal,
+                is_in_fleet,
+            });
         }
     };
     for gateway in gateways {
@@ -108,12 +133,19 @@ fn targeting_policies<'a>(
         if merged {
             let refusal = "Gateways of this class are merged, so target the GatewayClass";
             for policy in named(TargetKind::Gateway, &key) {
-                add(policy, ancestor(GatewayClass::KIND, &ObjectKey::cluster(&key.name), None), Some(refusal), false);
+                add(
+                    policy,
+                    ancestor(GatewayClass::KIND, &ObjectKey::cluster(&key.name), None),
+                    Some(refusal),
+                    false,
+                );
             }
             continue;
         }
         let ancestor_ref = || ancestor(Gateway::KIND, &key, None);
-        named(TargetKind::Gateway, &key).into_iter().for_each(|policy| add(policy, ancestor_ref(), None, true));
+        named(TargetKind::Gateway, &key)
+            .into_iter()
+            .for_each(|policy| add(policy, ancestor_ref(), None, true));
         let refusal = Some("Gateways of this class aren't merged, so target a Gateway");
         // Policies that name this Gateway but with kind GatewayClass.
         let of_kind = named(TargetKind::GatewayClass, &ObjectKey::cluster(&key.name)).into_iter();
@@ -126,16 +158,32 @@ fn targeting_policies<'a>(
     }
     if merged {
         let ancestor_ref = || ancestor(GatewayClass::KIND, &class, None);
-        named(TargetKind::GatewayClass, &class).into_iter().for_each(|policy| add(policy, ancestor_ref(), None, true));
+        named(TargetKind::GatewayClass, &class)
+            .into_iter()
+            .for_each(|policy| add(policy, ancestor_ref(), None, true));
     }
     let priority = |policy: &RawObject| policy.spec.get("priority").and_then(Value::as_i64).unwrap_or_default();
-    found.sort_by_key(|it| (priority(it.policy), it.policy.metadata.creation_timestamp, &it.policy.id));
+    found.sort_by_key(|it| {
+        (
+            priority(it.policy),
+            it.policy.metadata.creation_timestamp,
+            &it.policy.id,
+        )
+    });
     found
 }
 
 fn patch(written: &EnvoyJsonPatchConfig) -> JsonPatchConfig {
-    let EnvoyJsonPatchConfig { r#type, name, operation } = written;
-    JsonPatchConfig { r#type: r#type.to_string(), name: name.clone(), operation: operation.into() }
+    let EnvoyJsonPatchConfig {
+        r#type,
+        name,
+        operation,
+    } = written;
+    JsonPatchConfig {
+        r#type: r#type.to_string(),
+        name: name.clone(),
+        operation: operation.into(),
+    }
 }
 
 /// The policy's IR identity and its status so far; the messages are left to the object's own status.
@@ -154,6 +202,8 @@ fn status(view: &TrackedResources<'_>, policy: &RawObject, decision: &PolicyDeci
         name: policy.id.key.name.to_string(),
         namespace: policy.id.key.namespace.to_string(),
         generation,
-        status: Some(PolicyStatus { ancestors: vec![ancestor] }),
+        status: Some(PolicyStatus {
+            ancestors: vec![ancestor],
+        }),
     }
 }

@@ -17,17 +17,32 @@ use crate::policies::attachment::spec::INVALID;
 pub(super) fn string_match(name: &str, spec: &RawObject) -> Result<StringMatch, Diagnostic> {
     let RawObject { r#type, value } = spec;
     let text = || Some(value.clone());
-    let translated = StringMatch { name: name.to_owned(), ..StringMatch::default() };
+    let translated = StringMatch {
+        name: name.to_owned(),
+        ..StringMatch::default()
+    };
     Ok(match r#type {
-        None | Some(StringMatchType::Exact) => StringMatch { exact: text(), ..translated },
-        Some(StringMatchType::Prefix) => StringMatch { prefix: text(), ..translated },
-        Some(StringMatchType::Suffix) => StringMatch { suffix: text(), ..translated },
+        None | Some(StringMatchType::Exact) => StringMatch {
+            exact: text(),
+            ..translated
+        },
+        Some(StringMatchType::Prefix) => StringMatch {
+            prefix: text(),
+            ..translated
+        },
+        Some(StringMatchType::Suffix) => StringMatch {
+            suffix: text(),
+            ..translated
+        },
         Some(StringMatchType::RegularExpression) => {
             let expression = RegularExpression::new(value.as_str()).map_err(|fault| {
                 let suggestion = RegularExpression::suggest_correction(value).map(String::from);
                 Diagnostic::new(FieldPath::field("value"), INVALID, fault).with_suggestion(suggestion)
             })?;
-            StringMatch { safe_regex: Some(expression), ..translated }
+            StringMatch {
+                safe_regex: Some(expression),
+                ..translated
+            }
         }
     })
 }
@@ -40,7 +55,9 @@ pub(super) fn string_matches(
     mut refused: impl FnMut(Diagnostic),
 ) -> Vec<StringMatch> {
     let translated = spec.iter().enumerate().filter_map(|(index, it)| {
-        string_match(name, it).map_err(|fault| refused(fault.within_item(field, index))).ok()
+        string_match(name, it)
+            .map_err(|fault| refused(fault.within_item(field, index)))
+            .ok()
     });
     translated.collect()
 }
@@ -51,18 +68,29 @@ pub(super) fn string_matches(
 /// A message, if Envoy wouldn't accept the expression.
 pub(super) fn path_match(spec: &PathMatch) -> Result<StringMatch, String> {
     let PathMatch { r#type, value, invert } = spec;
-    let translated = StringMatch { invert: *invert, ..StringMatch::default() };
+    let translated = StringMatch {
+        invert: *invert,
+        ..StringMatch::default()
+    };
     Ok(match r#type {
-        Some(PathMatchType::Exact) => StringMatch { exact: Some(value.clone()), ..translated },
-        Some(PathMatchType::RegularExpression) => {
-            StringMatch { safe_regex: Some(RegularExpression::new(value.as_str())?), ..translated }
-        }
-        Some(PathMatchType::PathPrefix) | None if value == "/" => {
-            StringMatch { prefix: Some(value.clone()), ..translated }
-        }
+        Some(PathMatchType::Exact) => StringMatch {
+            exact: Some(value.clone()),
+            ..translated
+        },
+        Some(PathMatchType::RegularExpression) => StringMatch {
+            safe_regex: Some(RegularExpression::new(value.as_str())?),
+            ..translated
+        },
+        Some(PathMatchType::PathPrefix) | None if value == "/" => StringMatch {
+            prefix: Some(value.clone()),
+            ..translated
+        },
         Some(PathMatchType::PathPrefix) | None => {
             let expression = of_path(value, true);
-            StringMatch { safe_regex: Some(RegularExpression::new(expression)?), ..translated }
+            StringMatch {
+                safe_regex: Some(RegularExpression::new(expression)?),
+                ..translated
+            }
         }
         Some(PathMatchType::Other(name)) => return Err(format!("{name:?} is not a supported path match type")),
     })
@@ -71,8 +99,14 @@ pub(super) fn path_match(spec: &PathMatch) -> Result<StringMatch, String> {
 /// A matcher for a CORS or CSRF origin, in which `*` matches anything.
 pub(crate) fn origin_match(origin: &str) -> StringMatch {
     if origin.contains('*') {
-        StringMatch { safe_regex: Some(RegularExpression::of_wildcard(origin)), ..StringMatch::default() }
+        StringMatch {
+            safe_regex: Some(RegularExpression::of_wildcard(origin)),
+            ..StringMatch::default()
+        }
     } else {
-        StringMatch { exact: Some(origin.to_owned()), ..StringMatch::default() }
+        StringMatch {
+            exact: Some(origin.to_owned()),
+            ..StringMatch::default()
+        }
     }
 }

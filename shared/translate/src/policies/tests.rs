@@ -66,8 +66,11 @@ spec:
 
 /// A policy of this kind and name with these targets and settings, in the namespace `shop`.
 fn policy(kind: &str, name: &str, spec: &str) -> String {
-    let group =
-        if kind == "BackendTLSPolicy" { "gateway.networking.k8s.io/v1" } else { "gateway.envoyproxy.io/v1alpha1" };
+    let group = if kind == "BackendTLSPolicy" {
+        "gateway.networking.k8s.io/v1"
+    } else {
+        "gateway.envoyproxy.io/v1alpha1"
+    };
     format!("---\napiVersion: {group}\nkind: {kind}\nmetadata: {{name: {name}, namespace: shop}}\nspec: {{{spec}}}\n")
 }
 
@@ -75,8 +78,14 @@ fn policy(kind: &str, name: &str, spec: &str) -> String {
 fn target_refs(target: &str) -> String {
     let mut expected = target.split(' ');
     let (kind, name, section) = (expected.next().unwrap(), expected.next().unwrap(), expected.next());
-    let group = if kind == "Service" { "''" } else { "gateway.networking.k8s.io" };
-    let section = section.map(|section| format!(", sectionName: {section}")).unwrap_or_default();
+    let group = if kind == "Service" {
+        "''"
+    } else {
+        "gateway.networking.k8s.io"
+    };
+    let section = section
+        .map(|section| format!(", sectionName: {section}"))
+        .unwrap_or_default();
     format!("targetRefs: [{{group: {group}, kind: {kind}, name: {name}{section}}}]")
 }
 
@@ -96,9 +105,17 @@ fn fixture_with_externals(more: &str, externals: Externals) -> Fixture {
     assert_eq!(decoded.errors, []);
     let mut resources: Resources = decoded.objects.into_iter().map(|found| found.object).collect();
     resources.set_externals(Arc::new(externals));
-    let config = Config { sds_secret_ref_enabled: true, envoy_patch_policy_enabled: true, ..Config::default() };
+    let config = Config {
+        sds_secret_ref_enabled: true,
+        envoy_patch_policy_enabled: true,
+        ..Config::default()
+    };
     let translation = translate(&resources, &config, &mut TranslationCache::default());
-    Fixture { resources, config, translation }
+    Fixture {
+        resources,
+        config,
+        translation,
+    }
 }
 
 impl Fixture {
@@ -124,15 +141,36 @@ impl Fixture {
 
     /// The status of an object: the first condition of each parent or ancestor, one a line.
     fn status_summary(&self, kind: &str, name: &str) -> String {
-        let statuses =
-            object_statuses(&self.resources, &self.config, &self.translation, None, &XdsBuildReport::default());
-        let found = statuses.iter().find(|it| it.kind == kind && &*it.metadata["name"] == name);
-        let Some(found) = found else { return "nothing".to_owned() };
-        let text =
-            |value: &Value, path: &str| value.pointer(path).and_then(Value::as_str).unwrap_or_default().to_owned();
-        let entries = ["ancestors", "parents"].iter().filter_map(|list| found.status.get(*list)?.as_array()).flatten();
+        let statuses = object_statuses(
+            &self.resources,
+            &self.config,
+            &self.translation,
+            None,
+            &XdsBuildReport::default(),
+        );
+        let found = statuses
+            .iter()
+            .find(|it| it.kind == kind && &*it.metadata["name"] == name);
+        let Some(found) = found else {
+            return "nothing".to_owned();
+        };
+        let text = |value: &Value, path: &str| {
+            value
+                .pointer(path)
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+                .to_owned()
+        };
+        let entries = ["ancestors", "parents"]
+            .iter()
+            .filter_map(|list| found.status.get(*list)?.as_array())
+            .flatten();
         let entries = entries.map(|entry| {
-            let reference = if entry.get("ancestorRef").is_some() { "/ancestorRef" } else { "/parentRef" };
+            let reference = if entry.get("ancestorRef").is_some() {
+                "/ancestorRef"
+            } else {
+                "/parentRef"
+            };
             let (section, condition) = (text(entry, &format!("{reference}/sectionName")), "/conditions/0");
             format!(
                 "{}:{section} {} {}: {}",
@@ -156,18 +194,48 @@ fn all_routes_are_served_without_policies() {
 #[test]
 fn unenforceable_policy_fails_closed_for_exactly_its_targets() {
     for (kind, target, setting, open) in [
-        ("SecurityPolicy", target_refs("HTTPRoute home"), "apiKeyAuth: {}", "tcp tls"),
-        ("SecurityPolicy", target_refs("HTTPRoute home first"), "jwt: {}", "a2 b2 tcp tls"),
-        ("SecurityPolicy", target_refs("Gateway edge"), "basicAuth: {}", "tcp tls"),
-        ("SecurityPolicy", target_refs("Gateway edge"), "authorization: {rules: [{action: Allow, cel: '('}]}", "tls"),
+        (
+            "SecurityPolicy",
+            target_refs("HTTPRoute home"),
+            "apiKeyAuth: {}",
+            "tcp tls",
+        ),
+        (
+            "SecurityPolicy",
+            target_refs("HTTPRoute home first"),
+            "jwt: {}",
+            "a2 b2 tcp tls",
+        ),
+        (
+            "SecurityPolicy",
+            target_refs("Gateway edge"),
+            "basicAuth: {}",
+            "tcp tls",
+        ),
+        (
+            "SecurityPolicy",
+            target_refs("Gateway edge"),
+            "authorization: {rules: [{action: Allow, cel: '('}]}",
+            "tls",
+        ),
         (
             "SecurityPolicy",
             target_refs("Gateway edge"),
             "jwt: {providers: [{name: a}]}, authorization: {rules: [{action: Allow, principal: {jwt: {provider: a, scopes: [b]}}}]}",
             "tls",
         ),
-        ("SecurityPolicy", target_refs("Gateway edge a"), "oidc: {}", "b1 b2 tcp tls"),
-        ("SecurityPolicy", target_refs("TCPRoute till"), "jwt: {}", "a1 a2 b1 b2 tls"),
+        (
+            "SecurityPolicy",
+            target_refs("Gateway edge a"),
+            "oidc: {}",
+            "b1 b2 tcp tls",
+        ),
+        (
+            "SecurityPolicy",
+            target_refs("TCPRoute till"),
+            "jwt: {}",
+            "a1 a2 b1 b2 tls",
+        ),
         ("SecurityPolicy", target_refs("HTTPRoute other"), "jwt: {}", ALL_SERVED),
         ("SecurityPolicy", target_refs("HTTPRoute home"), "cors: {}", ALL_SERVED),
         (
@@ -190,19 +258,36 @@ fn unenforceable_policy_fails_closed_for_exactly_its_targets() {
         ),
         (
             "SecurityPolicy",
-            target_refs("HTTPRoute home").replace("targetRefs: [", "targetRef: ").replace(']', ""),
+            target_refs("HTTPRoute home")
+                .replace("targetRefs: [", "targetRef: ")
+                .replace(']', ""),
             "jwt: {}",
             "tcp tls",
         ),
-        ("SecurityPolicy", target_refs("HTTPRoute home"), "unheardOf: {}", "tcp tls"),
+        (
+            "SecurityPolicy",
+            target_refs("HTTPRoute home"),
+            "unheardOf: {}",
+            "tcp tls",
+        ),
         (
             "BackendTrafficPolicy",
             target_refs("Gateway edge b"),
             "rateLimit: {type: Global, global: {rules: [{limit: {requests: 1, unit: Hour}}]}}",
             "a1 a2 tcp tls",
         ),
-        ("BackendTrafficPolicy", target_refs("HTTPRoute home"), "retry: {}", ALL_SERVED),
-        ("EnvoyExtensionPolicy", target_refs("HTTPRoute home"), "extProc: [{}]", "tcp tls"),
+        (
+            "BackendTrafficPolicy",
+            target_refs("HTTPRoute home"),
+            "retry: {}",
+            ALL_SERVED,
+        ),
+        (
+            "EnvoyExtensionPolicy",
+            target_refs("HTTPRoute home"),
+            "extProc: [{}]",
+            "tcp tls",
+        ),
         (
             "EnvoyExtensionPolicy",
             target_refs("HTTPRoute home first"),
@@ -221,21 +306,85 @@ fn unenforceable_policy_fails_closed_for_exactly_its_targets() {
             "lua: [{inline: 'function envoy_on_request(h) end'}]",
             "tcp tls",
         ),
-        ("EnvoyExtensionPolicy", target_refs("Gateway edge a"), "dynamicModule: [{name: unknown}]", "b1 b2 tcp tls"),
-        ("EnvoyExtensionPolicy", target_refs("TCPRoute till"), "extProc: [{}]", "a1 a2 b1 b2 tls"),
-        ("EnvoyPatchPolicy", target_refs("Gateway edge"), "type: JSONPatch, jsonPatches: [{}]", ALL_SERVED),
-        ("EnvoyPatchPolicy", target_refs("GatewayClass eg"), "type: JSONPatch, jsonPatches: [{}]", ALL_SERVED),
-        ("ClientTrafficPolicy", target_refs("Gateway edge a"), "headers: {earlyRequestHeaders: {}}", "b1 b2 tcp tls"),
-        ("ClientTrafficPolicy", target_refs("Gateway edge"), "headers: {earlyRequestHeaders: {}}", "tcp tls"),
-        ("ClientTrafficPolicy", target_refs("Gateway edge"), "connection: {bufferLimit: 500m}", "tls"),
-        ("ClientTrafficPolicy", target_refs("Gateway edge"), "connection: {connectionLimit: {value: 1}}", ALL_SERVED),
-        ("ClientTrafficPolicy", target_refs("Gateway edge"), "timeout: {}", ALL_SERVED),
-        ("BackendTLSPolicy", target_refs("Service cart"), "validation: {hostname: cart}", "tls"),
-        ("BackendTLSPolicy", target_refs("Service cart http"), "validation: {hostname: cart}", "tls"),
-        ("BackendTLSPolicy", target_refs("Service cart other"), "validation: {hostname: cart}", ALL_SERVED),
+        (
+            "EnvoyExtensionPolicy",
+            target_refs("Gateway edge a"),
+            "dynamicModule: [{name: unknown}]",
+            "b1 b2 tcp tls",
+        ),
+        (
+            "EnvoyExtensionPolicy",
+            target_refs("TCPRoute till"),
+            "extProc: [{}]",
+            "a1 a2 b1 b2 tls",
+        ),
+        (
+            "EnvoyPatchPolicy",
+            target_refs("Gateway edge"),
+            "type: JSONPatch, jsonPatches: [{}]",
+            ALL_SERVED,
+        ),
+        (
+            "EnvoyPatchPolicy",
+            target_refs("GatewayClass eg"),
+            "type: JSONPatch, jsonPatches: [{}]",
+            ALL_SERVED,
+        ),
+        (
+            "ClientTrafficPolicy",
+            target_refs("Gateway edge a"),
+            "headers: {earlyRequestHeaders: {}}",
+            "b1 b2 tcp tls",
+        ),
+        (
+            "ClientTrafficPolicy",
+            target_refs("Gateway edge"),
+            "headers: {earlyRequestHeaders: {}}",
+            "tcp tls",
+        ),
+        (
+            "ClientTrafficPolicy",
+            target_refs("Gateway edge"),
+            "connection: {bufferLimit: 500m}",
+            "tls",
+        ),
+        (
+            "ClientTrafficPolicy",
+            target_refs("Gateway edge"),
+            "connection: {connectionLimit: {value: 1}}",
+            ALL_SERVED,
+        ),
+        (
+            "ClientTrafficPolicy",
+            target_refs("Gateway edge"),
+            "timeout: {}",
+            ALL_SERVED,
+        ),
+        (
+            "BackendTLSPolicy",
+            target_refs("Service cart"),
+            "validation: {hostname: cart}",
+            "tls",
+        ),
+        (
+            "BackendTLSPolicy",
+            target_refs("Service cart http"),
+            "validation: {hostname: cart}",
+            "tls",
+        ),
+        (
+            "BackendTLSPolicy",
+            target_refs("Service cart other"),
+            "validation: {hostname: cart}",
+            ALL_SERVED,
+        ),
     ] {
         let spec = format!("{target}, {setting}");
-        assert_eq!(fixture(&policy(kind, "p", &spec)).served_routes(), open, "{kind} {spec}");
+        assert_eq!(
+            fixture(&policy(kind, "p", &spec)).served_routes(),
+            open,
+            "{kind} {spec}"
+        );
     }
 }
 
@@ -245,7 +394,12 @@ fn unavailable_wasm_module_fails_closed_unless_fail_open() {
     for (fail_open, answer, runs, summary) in [
         (false, "sha256: '00'", Some((1, 1)), "edge:a True Accepted: "),
         (true, "sha256: '00'", Some((1, 1)), "edge:a True Accepted: "),
-        (true, down, Some((1, 0)), "edge:a False Invalid: spec.wasm[0].code.http: "),
+        (
+            true,
+            down,
+            Some((1, 0)),
+            "edge:a False Invalid: spec.wasm[0].code.http: ",
+        ),
         (false, down, None, "edge:a False Invalid: spec.wasm[0].code.http: "),
     ] {
         let wasm = format!("wasm: [{{failOpen: {fail_open}, code: {{type: HTTP, http: {{url: 'http://a/b'}}}}}}]");
@@ -255,36 +409,82 @@ fn unavailable_wasm_module_fails_closed_unless_fail_open() {
         );
         let externals = Externals::read(&format!("wasm: {{'http://a/b': {{{answer}}}}}")).unwrap();
         let world = fixture_with_externals(&policy("EnvoyExtensionPolicy", "p", &spec), externals);
-        for route in world.translation.xds["shop/edge"].http.iter().flat_map(|listener| listener.routes.iter()) {
-            let extensions = route.envoy_extensions.as_ref().filter(|_| route.direct_response.is_none());
-            assert_eq!(extensions.map(|it| (it.ext_procs.len(), it.wasms.len())), runs, "{fail_open} {answer}");
+        for route in world.translation.xds["shop/edge"]
+            .http
+            .iter()
+            .flat_map(|listener| listener.routes.iter())
+        {
+            let extensions = route
+                .envoy_extensions
+                .as_ref()
+                .filter(|_| route.direct_response.is_none());
+            assert_eq!(
+                extensions.map(|it| (it.ext_procs.len(), it.wasms.len())),
+                runs,
+                "{fail_open} {answer}"
+            );
         }
         let status = world.status_summary("EnvoyExtensionPolicy", "p");
         assert!(status.starts_with(summary), "{status}");
     }
     // Before the first download, the status is pending and the routes fail closed.
-    let spec =
-        format!("{}, wasm: [{{code: {{type: HTTP, http: {{url: 'http://a/b'}}}}}}]", target_refs("HTTPRoute home"));
+    let spec = format!(
+        "{}, wasm: [{{code: {{type: HTTP, http: {{url: 'http://a/b'}}}}}}]",
+        target_refs("HTTPRoute home")
+    );
     let world = fixture(&policy("EnvoyExtensionPolicy", "p", &spec));
-    assert!(world.status_summary("EnvoyExtensionPolicy", "p").starts_with("edge:a Unknown Pending: "));
+    assert!(
+        world
+            .status_summary("EnvoyExtensionPolicy", "p")
+            .starts_with("edge:a Unknown Pending: ")
+    );
     assert_eq!(world.served_routes(), "tcp tls");
 }
 
 #[test]
 fn most_specific_then_oldest_policy_takes_precedence() {
-    let on_route =
-        |spec: &str| policy("SecurityPolicy", "on-route", &format!("{}, {spec}", target_refs("HTTPRoute home")));
-    let on_gateway = policy("SecurityPolicy", "on-gateway", &format!("{}, jwt: {{}}", target_refs("Gateway edge")));
-    let on_listener =
-        policy("SecurityPolicy", "on-listener", &format!("{}, cors: {{}}", target_refs("Gateway edge a")));
-    let on_rule = policy("SecurityPolicy", "on-rule", &format!("{}, cors: {{}}", target_refs("HTTPRoute home first")));
-    assert_eq!(fixture(&format!("{on_gateway}{on_listener}")).served_routes(), "a1 a2 tcp tls");
-    assert_eq!(fixture(&format!("{on_gateway}{}", on_route("cors: {}"))).served_routes(), ALL_SERVED);
+    let on_route = |spec: &str| {
+        policy(
+            "SecurityPolicy",
+            "on-route",
+            &format!("{}, {spec}", target_refs("HTTPRoute home")),
+        )
+    };
+    let on_gateway = policy(
+        "SecurityPolicy",
+        "on-gateway",
+        &format!("{}, jwt: {{}}", target_refs("Gateway edge")),
+    );
+    let on_listener = policy(
+        "SecurityPolicy",
+        "on-listener",
+        &format!("{}, cors: {{}}", target_refs("Gateway edge a")),
+    );
+    let on_rule = policy(
+        "SecurityPolicy",
+        "on-rule",
+        &format!("{}, cors: {{}}", target_refs("HTTPRoute home first")),
+    );
     assert_eq!(
-        fixture(&format!("{on_gateway}{}", on_route("mergeType: StrategicMerge, cors: {}"))).served_routes(),
+        fixture(&format!("{on_gateway}{on_listener}")).served_routes(),
+        "a1 a2 tcp tls"
+    );
+    assert_eq!(
+        fixture(&format!("{on_gateway}{}", on_route("cors: {}"))).served_routes(),
+        ALL_SERVED
+    );
+    assert_eq!(
+        fixture(&format!(
+            "{on_gateway}{}",
+            on_route("mergeType: StrategicMerge, cors: {}")
+        ))
+        .served_routes(),
         "tcp tls"
     );
-    assert_eq!(fixture(&format!("{on_rule}{}", on_route("jwt: {}"))).served_routes(), "a1 b1 tcp tls");
+    assert_eq!(
+        fixture(&format!("{on_rule}{}", on_route("jwt: {}"))).served_routes(),
+        "a1 b1 tcp tls"
+    );
     let older = on_route("cors: {}").replace("name: on-route", "name: z, creationTimestamp: '2024-01-01T00:00:00Z'");
     let younger = on_route("jwt: {}").replace("name: on-route", "name: a, creationTimestamp: '2025-01-01T00:00:00Z'");
     assert_eq!(fixture(&format!("{younger}{older}")).served_routes(), ALL_SERVED);
@@ -307,7 +507,11 @@ fn most_specific_then_oldest_policy_takes_precedence() {
 fn security_policy_with_failed_merge_fails_closed() {
     let extensions =
         |place: &str, summary: &str| format!("{}, extAuth: {{contextExtensions: [{summary}]}}", target_refs(place));
-    let above = policy("SecurityPolicy", "above", &extensions("Gateway edge b", "{name: a, type: Value, value: x}"));
+    let above = policy(
+        "SecurityPolicy",
+        "above",
+        &extensions("Gateway edge b", "{name: a, type: Value, value: x}"),
+    );
     let own = extensions("HTTPRoute home", "{value: x}") + ", mergeType: StrategicMerge";
     let world = fixture(&format!("{above}{}", policy("SecurityPolicy", "own", &own)));
     assert_eq!(world.served_routes(), "tcp tls");
@@ -324,12 +528,26 @@ fn gateway_cidr_authorization_applies_to_tcp_and_fails_udp_closed() {
                      spec: {parentRefs: [{name: edge, sectionName: udp}], rules: [{backendRefs: [{name: cart, port: 80}]}]}\n";
     let rules =
         "authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientCIDRs: [10.1.2.3/8]}}]}";
-    let guard = policy("SecurityPolicy", "p", &format!("{}, {rules}", target_refs("Gateway edge")));
+    let guard = policy(
+        "SecurityPolicy",
+        "p",
+        &format!("{}, {rules}", target_refs("Gateway edge")),
+    );
     let world = fixture(&format!("{datagrams}{guard}"));
     let xds = &world.translation.xds["shop/edge"];
     let rules = xds.tcp[0].routes[0].authorization.as_ref().unwrap();
     assert_eq!(rules.rules[0].principal.client_cidrs[0].cidr, "10.0.0.0/8");
-    assert_eq!(xds.udp[0].route.as_ref().unwrap().destination.as_ref().unwrap().settings, []);
+    assert_eq!(
+        xds.udp[0]
+            .route
+            .as_ref()
+            .unwrap()
+            .destination
+            .as_ref()
+            .unwrap()
+            .settings,
+        []
+    );
 }
 
 #[test]
@@ -337,11 +555,18 @@ fn a_policy_on_a_tcp_route_is_translated_although_its_listener_is_conflicted() {
     let conflicted = "---\napiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {name: edge, namespace: shop}\n\
                       spec: {gatewayClassName: eg, listeners: [{name: a, protocol: HTTP, port: 80}, \
                       {name: b, protocol: HTTP, port: 5000}, {name: tcp, protocol: TCP, port: 5000}]}\n";
-    let spec = format!("{}, authorization: {{defaultAction: Deny}}", target_refs("TCPRoute till"));
+    let spec = format!(
+        "{}, authorization: {{defaultAction: Deny}}",
+        target_refs("TCPRoute till")
+    );
     let world = fixture(&format!("{conflicted}{}", policy("SecurityPolicy", "p", &spec)));
     let open = world.served_routes();
     assert!(open.starts_with("a1 a2") && !open.contains("tcp"), "{open}");
-    assert!(world.status_summary("SecurityPolicy", "p").starts_with("edge:tcp True Accepted"));
+    assert!(
+        world
+            .status_summary("SecurityPolicy", "p")
+            .starts_with("edge:tcp True Accepted")
+    );
 }
 
 #[test]
@@ -361,31 +586,55 @@ fn cross_namespace_target_selector_requires_reference_grant() {
 
 #[test]
 fn invalid_policy_status_names_the_field_at_each_ancestor() {
-    let spec = format!("{}, basicAuth: {{users: {{name: gone}}}}", target_refs("HTTPRoute home"));
+    let spec = format!(
+        "{}, basicAuth: {{users: {{name: gone}}}}",
+        target_refs("HTTPRoute home")
+    );
     let expected =
         "False Invalid: spec.basicAuth.users: there is no Secret shop/gone; create it or correct the reference";
     let both = format!("edge:a {expected}\nedge:b {expected}");
-    assert_eq!(fixture(&policy("SecurityPolicy", "p", &spec)).status_summary("SecurityPolicy", "p"), both);
-    let tls = policy("BackendTLSPolicy", "t", &format!("{}, validation: {{}}", target_refs("Service cart")));
+    assert_eq!(
+        fixture(&policy("SecurityPolicy", "p", &spec)).status_summary("SecurityPolicy", "p"),
+        both
+    );
+    let tls = policy(
+        "BackendTLSPolicy",
+        "t",
+        &format!("{}, validation: {{}}", target_refs("Service cart")),
+    );
     let world_with_tls = fixture(&tls);
     let expected = "False Invalid: spec.validation.hostname: is required: set the hostname that the backend's certificate must match";
     let each = ["a", "b", "tcp"].map(|section| format!("edge:{section} {expected}"));
     assert_eq!(world_with_tls.status_summary("BackendTLSPolicy", "t"), each.join("\n"));
-    assert!(world_with_tls.status_summary("HTTPRoute", "home").contains("edge:a True Accepted"));
-    let elsewhere = policy("SecurityPolicy", "p", &format!("{}, jwt: {{}}", target_refs("HTTPRoute other")));
+    assert!(
+        world_with_tls
+            .status_summary("HTTPRoute", "home")
+            .contains("edge:a True Accepted")
+    );
+    let elsewhere = policy(
+        "SecurityPolicy",
+        "p",
+        &format!("{}, jwt: {{}}", target_refs("HTTPRoute other")),
+    );
     assert_eq!(
         fixture(&elsewhere).status_summary("SecurityPolicy", "p"),
         "",
         "its status is empty: it is attached to nothing"
     );
     let empty = policy("SecurityPolicy", "p", &target_refs("Gateway edge b"));
-    assert!(fixture(&empty).status_summary("SecurityPolicy", "p").starts_with("edge:b True Accepted"));
+    assert!(
+        fixture(&empty)
+            .status_summary("SecurityPolicy", "p")
+            .starts_with("edge:b True Accepted")
+    );
 }
 
 /// A BackendTLSPolicy on `target` for this host name, from this year.
 fn backend_tls_policy(target: &str, hostname: &str, year: u16) -> String {
-    let spec =
-        format!("{}, validation: {{hostname: {hostname}, wellKnownCACertificates: System}}", target_refs(target));
+    let spec = format!(
+        "{}, validation: {{hostname: {hostname}, wellKnownCACertificates: System}}",
+        target_refs(target)
+    );
     let aged = format!("name: {hostname}, creationTimestamp: '{year}-01-01T00:00:00Z'");
     policy("BackendTLSPolicy", hostname, &spec)
         .replace(&format!("name: {hostname}, namespace"), &format!("{aged}, namespace"))
@@ -395,8 +644,12 @@ impl Fixture {
     /// The upstream SNIs on the first listener, one for each rule.
     fn server_names(&self) -> Vec<Option<&str>> {
         let routes = &self.translation.xds["shop/edge"].http[0].routes;
-        let settings = routes.iter().map(|route| &route.destination.as_ref().unwrap().settings[0]);
-        settings.map(|setting| setting.tls.as_ref().and_then(|tls| tls.sni.as_deref())).collect()
+        let settings = routes
+            .iter()
+            .map(|route| &route.destination.as_ref().unwrap().settings[0]);
+        settings
+            .map(|setting| setting.tls.as_ref().and_then(|tls| tls.sni.as_deref()))
+            .collect()
     }
 }
 
@@ -404,13 +657,22 @@ impl Fixture {
 fn backend_tls_policy_on_port_overrides_older_one_on_service() {
     let whole = backend_tls_policy("Service cart", "whole", 2020);
     assert_eq!(fixture(&whole).server_names(), [Some("whole"); 2]);
-    let both = fixture(&format!("{whole}{}", backend_tls_policy("Service cart http", "port", 2025)));
+    let both = fixture(&format!(
+        "{whole}{}",
+        backend_tls_policy("Service cart http", "port", 2025)
+    ));
     assert_eq!(both.server_names(), [Some("port"); 2]);
     // No route uses the Service's other ports.
     assert_eq!(both.status_summary("BackendTLSPolicy", "whole"), "");
-    let elsewhere = fixture(&format!("{whole}{}", backend_tls_policy("Service cart other", "port", 2019)));
+    let elsewhere = fixture(&format!(
+        "{whole}{}",
+        backend_tls_policy("Service cart other", "port", 2019)
+    ));
     assert_eq!(elsewhere.server_names(), [Some("whole"); 2]);
-    assert_eq!(fixture(&backend_tls_policy("Service cart other", "port", 2019)).server_names(), [None; 2]);
+    assert_eq!(
+        fixture(&backend_tls_policy("Service cart other", "port", 2019)).server_names(),
+        [None; 2]
+    );
 }
 
 #[test]
@@ -421,8 +683,10 @@ fn newer_backend_tls_policy_on_same_port_is_conflicted() {
         backend_tls_policy("Service cart http", "a", 2025)
     ));
     assert_eq!(world.server_names(), [Some("b"); 2]);
-    let (kept, refused) =
-        (world.status_summary("BackendTLSPolicy", "b"), world.status_summary("BackendTLSPolicy", "a"));
+    let (kept, refused) = (
+        world.status_summary("BackendTLSPolicy", "b"),
+        world.status_summary("BackendTLSPolicy", "a"),
+    );
     for place in ["edge:a", "edge:b", "edge:tcp"] {
         assert!(kept.contains(&format!("{place} True ResolvedRefs")), "{kept}");
         assert!(refused.contains(&format!("{place} False Conflicted")), "{refused}");
@@ -451,17 +715,34 @@ spec: {{parentRefs: [{{name: g{number}}}], rules: [{{backendRefs: [{{name: cart,
 fn policy_status_keeps_the_same_16_ancestors_in_any_input_order() {
     let mut edges: Vec<String> = (20..40).map(gateway_with_route).collect();
     let ancestors = |edges: &[String]| {
-        let world = fixture(&format!("{}{}", edges.concat(), backend_tls_policy("Service cart", "cart", 2020)));
-        let statuses =
-            object_statuses(&world.resources, &world.config, &world.translation, None, &XdsBuildReport::default());
-        let status = statuses.into_iter().find(|it| it.kind == "BackendTLSPolicy").unwrap().status;
+        let world = fixture(&format!(
+            "{}{}",
+            edges.concat(),
+            backend_tls_policy("Service cart", "cart", 2020)
+        ));
+        let statuses = object_statuses(
+            &world.resources,
+            &world.config,
+            &world.translation,
+            None,
+            &XdsBuildReport::default(),
+        );
+        let status = statuses
+            .into_iter()
+            .find(|it| it.kind == "BackendTLSPolicy")
+            .unwrap()
+            .status;
         status["ancestors"].as_array().unwrap().clone()
     };
     let summary = ancestors(&edges);
     let in_words = |ancestor: &Value| {
         let conditions = ancestor["conditions"].as_array().unwrap();
         let is_last = conditions.iter().any(|condition| condition["type"] == "Aggregated");
-        format!("{}{}", ancestor["ancestorRef"]["name"].as_str().unwrap(), if is_last { " and more" } else { "" })
+        format!(
+            "{}{}",
+            ancestor["ancestorRef"]["name"].as_str().unwrap(),
+            if is_last { " and more" } else { "" }
+        )
     };
     let expected: Vec<String> = summary.iter().map(in_words).collect();
     assert_eq!(
@@ -475,26 +756,41 @@ fn policy_status_keeps_the_same_16_ancestors_in_any_input_order() {
 #[test]
 fn routing_type_comes_from_most_specific_backend_traffic_policy() {
     let on = |target: &str, spec: &str, name: &str| {
-        policy("BackendTrafficPolicy", name, &format!("{}, {spec}", target_refs(target)))
+        policy(
+            "BackendTrafficPolicy",
+            name,
+            &format!("{}, {spec}", target_refs(target)),
+        )
     };
     let addresses = |policies: &[String]| {
         let made = fixture(&format!("{}{}", SERVICE_WITH_CLUSTER_IP, policies.concat()));
         let routes = &made.translation.xds["shop/edge"].http[0].routes;
-        let hosts = routes.iter().map(|route| &route.destination.as_ref().unwrap().settings[0].endpoints[0].host);
+        let hosts = routes
+            .iter()
+            .map(|route| &route.destination.as_ref().unwrap().settings[0].endpoints[0].host);
         hosts.cloned().collect::<Vec<_>>().join(" ")
     };
     let gateway = on("Gateway edge", "routingType: Service", "g");
     let (pod, service) = ("10.0.0.1", "10.96.0.1");
     assert_eq!(addresses(&[]), format!("{pod} {pod}"));
-    assert_eq!(addresses(std::slice::from_ref(&gateway)), format!("{service} {service}"));
+    assert_eq!(
+        addresses(std::slice::from_ref(&gateway)),
+        format!("{service} {service}")
+    );
     // A route's policy inherits the Gateway's routing type only if it is merged.
-    assert_eq!(addresses(&[gateway.clone(), on("HTTPRoute home", "retry: {}", "r")]), format!("{pod} {pod}"));
+    assert_eq!(
+        addresses(&[gateway.clone(), on("HTTPRoute home", "retry: {}", "r")]),
+        format!("{pod} {pod}")
+    );
     let merged = on("HTTPRoute home", "mergeType: StrategicMerge, retry: {}", "r");
     assert_eq!(addresses(&[gateway.clone(), merged]), format!("{service} {service}"));
     let rule = on("HTTPRoute home first", "routingType: Endpoint", "r");
     // The longer path comes first: that of the second rule.
     assert_eq!(addresses(&[gateway, rule]), format!("{service} {pod}"));
-    assert_eq!(addresses(&[on("Gateway edge a", "routingType: Service", "l")]), format!("{service} {service}"));
+    assert_eq!(
+        addresses(&[on("Gateway edge a", "routingType: Service", "l")]),
+        format!("{service} {service}")
+    );
 }
 
 /// Replaces the Service in [`EDGE`] with one that has a ClusterIP.
@@ -522,8 +818,15 @@ fn traffic_policy_on_grpc_route_overrides_policy_on_gateway() {
     );
     let world = fixture(&format!("{route}{above}{own}"));
     let routes = &world.translation.xds["shop/edge"].http[1].routes;
-    let route = routes.iter().find(|route| &*route.hostname == "rpc.example.com").unwrap();
+    let route = routes
+        .iter()
+        .find(|route| &*route.hostname == "rpc.example.com")
+        .unwrap();
     let keepalive = route.traffic.as_ref().unwrap().cluster.tcp_keepalive.as_ref().unwrap();
     assert_eq!(keepalive.probes, Some(3));
-    assert!(world.status_summary("BackendTrafficPolicy", "own").starts_with("edge:b True Accepted"));
+    assert!(
+        world
+            .status_summary("BackendTrafficPolicy", "own")
+            .starts_with("edge:b True Accepted")
+    );
 }

@@ -41,26 +41,47 @@ pub(super) fn separate<'l>(
     parents: &mut [ParentDecision],
     context: impl Fn(&ObjectKey, &str) -> Option<&'l ListenerContext>,
 ) {
-    if parents.iter().flat_map(ParentDecision::listeners).filter(|listener| listener.is_attached()).nth(1).is_none() {
+    if parents
+        .iter()
+        .flat_map(ParentDecision::listeners)
+        .filter(|listener| listener.is_attached())
+        .nth(1)
+        .is_none()
+    {
         return;
     }
     let mut variants: Vec<ClusterVariant> = Vec::new();
     for parent in parents {
-        let ParentOutcome::Ours { ir_key, gateway, listeners, .. } = &mut parent.outcome else { continue };
+        let ParentOutcome::Ours {
+            ir_key,
+            gateway,
+            listeners,
+            ..
+        } = &mut parent.outcome
+        else {
+            continue;
+        };
         for ListenerDecision { ir_name, outcome, .. } in listeners {
-            let ListenerOutcome::Attached { routes, layer4, .. } = outcome else { continue };
+            let ListenerOutcome::Attached { routes, layer4, .. } = outcome else {
+                continue;
+            };
             let mut renamed = |destination: Option<&Arc<RouteDestination>>, settings: ClusterSettingsKey| {
                 let destination =
                     destination.filter(|it| it.backend_cluster_refs.is_empty() || !it.settings.is_empty())?;
-                let others =
-                    || variants.iter().filter(|it| it.ir_key == *ir_key && it.destination.name == destination.name);
+                let others = || {
+                    variants
+                        .iter()
+                        .filter(|it| it.ir_key == *ir_key && it.destination.name == destination.name)
+                };
                 if let Some(known) =
                     others().find(|it| it.settings == settings && has_same_endpoints(&it.destination, destination))
                 {
                     return Some(renamed_for_listener(destination, known.listener.as_ref()?));
                 }
                 let listener = others().next().map(|_| Arc::clone(ir_name));
-                let variant_destination = listener.as_ref().map(|listener| renamed_for_listener(destination, listener));
+                let variant_destination = listener
+                    .as_ref()
+                    .map(|listener| renamed_for_listener(destination, listener));
                 variants.push(ClusterVariant {
                     ir_key: Arc::clone(ir_key),
                     destination: Arc::clone(destination),
@@ -82,7 +103,11 @@ pub(super) fn separate<'l>(
                     }
                 }
                 Some(Layer4Route::Udp(route)) => {
-                    let bare = UdpRoute { destination: None, authorization: None, ..UdpRoute::clone(route) };
+                    let bare = UdpRoute {
+                        destination: None,
+                        authorization: None,
+                        ..UdpRoute::clone(route)
+                    };
                     let settings = ClusterSettingsKey::Udp(bare, is_closed(route.destination.as_deref()));
                     if let Some(destination) = renamed(route.destination.as_ref(), settings) {
                         Arc::make_mut(route).destination = Some(destination);
@@ -101,11 +126,25 @@ fn has_same_endpoints(one: &RouteDestination, other: &RouteDestination) -> bool 
 }
 
 fn http_settings(route: &HttpRoute, http1: Option<&Http1Settings>) -> ClusterSettingsKey {
-    let Http1Settings { enable_trailers, preserve_header_case, http10, .. } = http1.cloned().unwrap_or_default();
+    let Http1Settings {
+        enable_trailers,
+        preserve_header_case,
+        http10,
+        ..
+    } = http1.cloned().unwrap_or_default();
     ClusterSettingsKey::Http {
-        traffic: route.traffic.as_ref().map(|traffic| traffic.cluster.clone()).unwrap_or_default(),
+        traffic: route
+            .traffic
+            .as_ref()
+            .map(|traffic| traffic.cluster.clone())
+            .unwrap_or_default(),
         use_client_protocol: route.use_client_protocol.unwrap_or_default(),
-        http1: Http1Settings { enable_trailers, preserve_header_case, http10, ..Http1Settings::default() },
+        http1: Http1Settings {
+            enable_trailers,
+            preserve_header_case,
+            http10,
+            ..Http1Settings::default()
+        },
     }
 }
 
@@ -127,7 +166,13 @@ fn is_closed(destination: Option<&RouteDestination>) -> bool {
 
 fn renamed_for_listener(destination: &RouteDestination, listener: &str) -> Arc<RouteDestination> {
     let renamed = |name: &str| Arc::from(format!("{name}/listener/{listener}"));
-    let mut variant_destination = RouteDestination { name: renamed(&destination.name), ..destination.clone() };
-    variant_destination.settings.iter_mut().for_each(|setting| setting.name = renamed(&setting.name));
+    let mut variant_destination = RouteDestination {
+        name: renamed(&destination.name),
+        ..destination.clone()
+    };
+    variant_destination
+        .settings
+        .iter_mut()
+        .for_each(|setting| setting.name = renamed(&setting.name));
     Arc::new(variant_destination)
 }

@@ -24,7 +24,12 @@ impl ListenerRulePolicies<'_> {
         let same = |one: &RulePolicies, other: &RulePolicies| {
             one.len() == other.len() && one.iter().zip(other).all(|(one, other)| Arc::ptr_eq(one, other))
         };
-        let same_rules = || self.counting.iter().zip(other.counting).all(|(one, other)| same(one, other));
+        let same_rules = || {
+            self.counting
+                .iter()
+                .zip(other.counting)
+                .all(|(one, other)| same(one, other))
+        };
         self.closed == other.closed
             && self.apart == other.apart
             && self.counting.len() == other.counting.len()
@@ -56,7 +61,11 @@ impl<'r> FanOut<'r> {
     pub fn new(rules: &'r [RuleRoutes]) -> Self {
         let mut routes = rules.iter().flat_map(|rule| &rule.routes);
         let needs_port = routes.any(|route| route.redirect.as_ref().is_some_and(|redirect| redirect.port.is_none()));
-        Self { rules, needs_port, cache: Vec::new() }
+        Self {
+            rules,
+            needs_port,
+            cache: Vec::new(),
+        }
     }
 
     /// The routes for `hostnames` on a listener with this port, grouped by hostname. Routes of closed rules respond
@@ -65,13 +74,19 @@ impl<'r> FanOut<'r> {
         if self.needs_port {
             return self.build(hostnames, port, &policies);
         }
-        if let Some(cached) =
-            self.cache.iter().find(|cached| cached.hostnames == hostnames && cached.policies.has_same_effect(&policies))
+        if let Some(cached) = self
+            .cache
+            .iter()
+            .find(|cached| cached.hostnames == hostnames && cached.policies.has_same_effect(&policies))
         {
             return cached.routes.clone();
         }
         let routes = self.build(hostnames, port, &policies);
-        self.cache.push(CachedRoutes { hostnames: hostnames.to_vec(), policies, routes: routes.clone() });
+        self.cache.push(CachedRoutes {
+            hostnames: hostnames.to_vec(),
+            policies,
+            routes: routes.clone(),
+        });
         routes
     }
 
@@ -99,7 +114,12 @@ impl<'r> FanOut<'r> {
                 {
                     route.destination = Some(Arc::clone(&shared.destination));
                 }
-                policies.counting.get(index).into_iter().flatten().for_each(|policy| policy.apply_to_route(&mut route));
+                policies
+                    .counting
+                    .get(index)
+                    .into_iter()
+                    .flatten()
+                    .for_each(|policy| policy.apply_to_route(&mut route));
                 if policies.closed.contains(&index) {
                     route.direct_response = Some(direct_response(500));
                 }
@@ -126,7 +146,10 @@ mod tests {
     use super::*;
 
     fn rule(route: IrRoute) -> RuleRoutes {
-        RuleRoutes { routes: vec![route], shared: None }
+        RuleRoutes {
+            routes: vec![route],
+            shared: None,
+        }
     }
 
     fn hostnames(names: &[&str]) -> Vec<String> {
@@ -135,30 +158,51 @@ mod tests {
 
     #[test]
     fn fan_out_builds_one_ir_route_per_hostname_and_rule() {
-        let rules = ["r/0", "r/1"].map(|name| rule(IrRoute { name: name.into(), ..IrRoute::default() }));
+        let rules = ["r/0", "r/1"].map(|name| {
+            rule(IrRoute {
+                name: name.into(),
+                ..IrRoute::default()
+            })
+        });
         let mut fan_out = FanOut::new(&rules);
         let routes = fan_out.on(&hostnames(&["*.a.com", "b.com"]), 80, ListenerRulePolicies::default());
         let names: Vec<_> = routes.iter().map(|route| (&*route.name, &*route.hostname)).collect();
         assert_eq!(
             names,
-            [("r/0/*_a_com", "*.a.com"), ("r/1/*_a_com", "*.a.com"), ("r/0/b_com", "b.com"), ("r/1/b_com", "b.com")]
+            [
+                ("r/0/*_a_com", "*.a.com"),
+                ("r/1/*_a_com", "*.a.com"),
+                ("r/0/b_com", "b.com"),
+                ("r/1/b_com", "b.com")
+            ]
         );
         let again = fan_out.on(&hostnames(&["*.a.com", "b.com"]), 8080, ListenerRulePolicies::default());
         assert!(Arc::ptr_eq(&routes[0], &again[0]), "the same on every listener");
         let closed = fan_out.on(
             &hostnames(&["*.a.com", "b.com"]),
             8080,
-            ListenerRulePolicies { closed: vec![1], ..ListenerRulePolicies::default() },
+            ListenerRulePolicies {
+                closed: vec![1],
+                ..ListenerRulePolicies::default()
+            },
         );
-        let answers = closed.iter().map(|route| route.direct_response.as_ref().and_then(|it| it.status_code));
+        let answers = closed
+            .iter()
+            .map(|route| route.direct_response.as_ref().and_then(|it| it.status_code));
         assert_eq!(answers.collect::<Vec<_>>(), [None, Some(500), None, Some(500)]);
     }
 
     #[test]
     fn redirect_port_defaults_to_scheme_port_or_listener_port() {
         let redirect = |scheme: Option<&str>| {
-            let redirect = Redirect { scheme: scheme.map(str::to_owned), ..Redirect::default() };
-            rule(IrRoute { redirect: Some(Box::new(redirect)), ..IrRoute::default() })
+            let redirect = Redirect {
+                scheme: scheme.map(str::to_owned),
+                ..Redirect::default()
+            };
+            rule(IrRoute {
+                redirect: Some(Box::new(redirect)),
+                ..IrRoute::default()
+            })
         };
         let rules = [redirect(None), redirect(Some("https"))];
         let mut fan_out = FanOut::new(&rules);

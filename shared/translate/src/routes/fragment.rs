@@ -62,19 +62,42 @@ pub fn fragment<'a, T>(
     rules: impl Fn(&RouteScope<'_, 'a>) -> TranslatedRules<T>,
     place: impl Fn(&T, Option<&GatewayContext>, &mut [ListenerDecision]) -> Option<RouteFault>,
 ) -> RouteFragment {
-    let &RouteInput { kind, key, metadata, parents, hostnames, rules: names } = route;
+    let &RouteInput {
+        kind,
+        key,
+        metadata,
+        parents,
+        hostnames,
+        rules: names,
+    } = route;
     let number = names.len();
     let policies = RoutePolicies::find(view, kind, key, &metadata.labels);
-    let extension_policies =
-        ExtensionServerPolicies::find(view, TargetObject { kind: target_kind(kind), key, labels: &metadata.labels });
-    let attaching_route = AttachingRoute { kind, namespace: &key.namespace, hostnames, rules: number };
+    let extension_policies = ExtensionServerPolicies::find(
+        view,
+        TargetObject {
+            kind: target_kind(kind),
+            key,
+            labels: &metadata.labels,
+        },
+    );
+    let attaching_route = AttachingRoute {
+        kind,
+        namespace: &key.namespace,
+        hostnames,
+        rules: number,
+    };
     let mut cache: Vec<CachedRules<'_, T>> = Vec::new();
     let mut decisions = Vec::with_capacity(parents.len());
     for (index, parent) in parents.iter().enumerate() {
         let mut outcome = parent_outcome(view, attaching_route, parent);
         let mut faults = Vec::new();
         let mut dropped_rules = Vec::new();
-        if let ParentOutcome::Ours { parent: named, gateway, listeners, .. } = &mut outcome
+        if let ParentOutcome::Ours {
+            parent: named,
+            gateway,
+            listeners,
+            ..
+        } = &mut outcome
             && attaching_route.has_valid_rule_count()
         {
             let allowed = listeners.iter().any(|decision| is_allowed(&decision.outcome));
@@ -82,8 +105,9 @@ pub fn fragment<'a, T>(
             record_effective_policies(listeners, context.map(|context| &**context), &policies, names);
             for group in by_routing_type(listeners, context.map(|context| &**context)) {
                 let section = group.first().map(|decision| &*decision.listener);
-                let routing =
-                    context.map(|context| policies.routing(names, context, named, section)).unwrap_or_default();
+                let routing = context
+                    .map(|context| policies.routing(names, context, named, section))
+                    .unwrap_or_default();
                 let cache_index = cache.iter().position(|(other, of_other, _)| {
                     other.map(Arc::as_ptr) == context.map(Arc::as_ptr) && *of_other == routing
                 });
@@ -102,7 +126,9 @@ pub fn fragment<'a, T>(
                     cache.push((context, routing, rules));
                     cache.len() - 1
                 });
-                let Some((.., rules)) = cache.get(cache_index) else { continue };
+                let Some((.., rules)) = cache.get(cache_index) else {
+                    continue;
+                };
                 let context = context.map(|context| &**context);
                 let mut refusal = place(&rules.pieces, context, group);
                 if kind.is_http() && grpc_health_check::close_rules(group, context) {
@@ -141,7 +167,10 @@ pub fn fragment<'a, T>(
         });
     }
     let context = |gateway: &ObjectKey, listener: &str| {
-        view.attachment(gateway)?.listeners.iter().find(|context| &*context.ir_name == listener)
+        view.attachment(gateway)?
+            .listeners
+            .iter()
+            .find(|context| &*context.ir_name == listener)
     };
     cluster_variants::separate(&mut decisions, context);
     let mut policies = policies.decisions(names, &decisions, context);
@@ -154,7 +183,11 @@ pub fn fragment<'a, T>(
         key: key.clone(),
         generation: metadata.generation,
         created: metadata.creation_timestamp,
-        ranked_hostnames: if view.config().route_hostname_precedence { hostnames.to_vec() } else { Vec::new() },
+        ranked_hostnames: if view.config().route_hostname_precedence {
+            hostnames.to_vec()
+        } else {
+            Vec::new()
+        },
         parents: decisions,
         policies,
     }
@@ -171,13 +204,22 @@ fn by_routing_type<'d>(
     decisions: &'d mut [ListenerDecision],
     gateway: Option<&GatewayContext>,
 ) -> Vec<&'d mut [ListenerDecision]> {
-    let Some(gateway) = gateway.filter(|_| decisions.len() > 1) else { return vec![decisions] };
+    let Some(gateway) = gateway.filter(|_| decisions.len() > 1) else {
+        return vec![decisions];
+    };
     let routing_type = |decision: &ListenerDecision| {
-        routing_type_at(gateway.listeners.iter().find(|listener| listener.ir_name == decision.ir_name)?)
+        routing_type_at(
+            gateway
+                .listeners
+                .iter()
+                .find(|listener| listener.ir_name == decision.ir_name)?,
+        )
     };
     let has_attached = |group: &[ListenerDecision]| group.iter().any(ListenerDecision::is_attached);
     let is_attached = has_attached(decisions);
-    let mut groups: Vec<_> = decisions.chunk_by_mut(|one, next| routing_type(one) == routing_type(next)).collect();
+    let mut groups: Vec<_> = decisions
+        .chunk_by_mut(|one, next| routing_type(one) == routing_type(next))
+        .collect();
     if is_attached {
         groups.retain(|group| has_attached(group));
     }
@@ -216,10 +258,18 @@ fn backend_policy_decisions(
             continue;
         }
         for parent in parents {
-            let ParentOutcome::Ours { gateway, .. } = &parent.outcome else { continue };
+            let ParentOutcome::Ours { gateway, .. } = &parent.outcome else {
+                continue;
+            };
             let namespace = Some(gateway.namespace.to_string());
-            let ancestor = ParentReference { namespace, ..parent.parent.clone() };
-            decisions.push(PolicyDecision { ancestor, ..decision.clone() });
+            let ancestor = ParentReference {
+                namespace,
+                ..parent.parent.clone()
+            };
+            decisions.push(PolicyDecision {
+                ancestor,
+                ..decision.clone()
+            });
         }
     }
     decisions
@@ -234,15 +284,23 @@ fn record_effective_policies(
     names: &[Option<&str>],
 ) {
     for decision in decisions {
-        let listener = gateway.into_iter().flat_map(|it| &it.listeners).find(|it| it.ir_name == decision.ir_name);
+        let listener = gateway
+            .into_iter()
+            .flat_map(|it| &it.listeners)
+            .find(|it| it.ir_name == decision.ir_name);
         if let (Some(listener), ListenerOutcome::Attached { .. }) = (listener, &decision.outcome) {
-            PoliciesAtListener { rules: decision.policies, closed: decision.closed } =
-                policies.at(names, gateway, listener);
+            PoliciesAtListener {
+                rules: decision.policies,
+                closed: decision.closed,
+            } = policies.at(names, gateway, listener);
         }
     }
 }
 
 /// Whether a listener allows the route, ignoring hostnames.
 const fn is_allowed(outcome: &ListenerOutcome) -> bool {
-    matches!(outcome, ListenerOutcome::Attached { .. } | ListenerOutcome::NoHostname { .. })
+    matches!(
+        outcome,
+        ListenerOutcome::Attached { .. } | ListenerOutcome::NoHostname { .. }
+    )
 }

@@ -17,7 +17,14 @@ impl RequestMatch for GrpcRouteMatch {
     fn put_on(&self, route: &mut IrRoute) -> Result<(), RouteFault> {
         let Self { method, headers } = self;
         route.header_matches = header_matches(headers)?;
-        let Some(GrpcMethodMatch { r#type, service, method }) = method else { return Ok(()) };
+        let Some(GrpcMethodMatch {
+            r#type,
+            service,
+            method,
+        }) = method
+        else {
+            return Ok(());
+        };
         let named = |name: &Option<String>| name.clone().filter(|name| !name.is_empty());
         let (service, method) = (named(service), named(method));
         match r#type.as_ref().unwrap_or(&GrpcMethodMatchType::Exact) {
@@ -38,9 +45,17 @@ fn add_exact_method_match(route: &mut IrRoute, service: Option<String>, method: 
     let none = StringMatch::default();
     match (service, method) {
         (Some(service), Some(method)) => {
-            route.path_match = Some(StringMatch { exact: Some(format!("/{service}/{method}")), ..none });
+            route.path_match = Some(StringMatch {
+                exact: Some(format!("/{service}/{method}")),
+                ..none
+            });
         }
-        (Some(service), None) => route.path_match = Some(StringMatch { prefix: Some(format!("/{service}")), ..none }),
+        (Some(service), None) => {
+            route.path_match = Some(StringMatch {
+                prefix: Some(format!("/{service}")),
+                ..none
+            })
+        }
         // Path matches don't support suffixes, but a match on the `:path` header does.
         (None, Some(method)) => {
             let (name, suffix) = (":path".to_owned(), Some(format!("/{method}")));
@@ -64,13 +79,20 @@ fn add_regex_method_match(
         Some(name) => {
             expression(&name, || FieldPath::field(field))?;
             // Group alternations so that they don't extend beyond the name.
-            Ok(if name.contains('|') { format!("(?:{name})") } else { name })
+            Ok(if name.contains('|') {
+                format!("(?:{name})")
+            } else {
+                name
+            })
         }
     };
     let service = part(service, "service", ANY_SERVICE)?;
     let method = part(method, "method", ANY_METHOD)?;
     let safe_regex = Some(expression(&format!("/{service}/{method}"), FieldPath::root)?);
-    route.path_match = Some(StringMatch { safe_regex, ..StringMatch::default() });
+    route.path_match = Some(StringMatch {
+        safe_regex,
+        ..StringMatch::default()
+    });
     Ok(())
 }
 
@@ -81,30 +103,52 @@ mod tests {
     fn translate_match(json: serde_json::Value) -> Result<IrRoute, String> {
         let mut route = IrRoute::default();
         let matched: GrpcRouteMatch = serde_json::from_value(json).unwrap();
-        matched.put_on(&mut route).map_err(|fault| fault.diagnostic.path.to_string())?;
+        matched
+            .put_on(&mut route)
+            .map_err(|fault| fault.diagnostic.path.to_string())?;
         Ok(route)
     }
 
     #[test]
     fn grpc_method_match_becomes_a_path_match() {
-        let path = |method| translate_match(serde_json::json!({ "method": method })).unwrap().path_match.unwrap();
+        let path = |method| {
+            translate_match(serde_json::json!({ "method": method }))
+                .unwrap()
+                .path_match
+                .unwrap()
+        };
         let both = path(serde_json::json!({"service": "shop.Cart", "method": "Add"}));
         assert_eq!(both.exact.as_deref(), Some("/shop.Cart/Add"));
-        assert_eq!(path(serde_json::json!({"service": "shop.Cart"})).prefix.as_deref(), Some("/shop.Cart"));
+        assert_eq!(
+            path(serde_json::json!({"service": "shop.Cart"})).prefix.as_deref(),
+            Some("/shop.Cart")
+        );
         let either = path(serde_json::json!({"type": "RegularExpression", "service": "a|b", "method": "Get.*"}));
         assert_eq!(either.safe_regex.unwrap().as_str(), "/(?:a|b)/Get.*");
         let method = translate_match(serde_json::json!({"method": {"method": "Add", "service": ""}})).unwrap();
-        assert_eq!((method.path_match, method.header_matches[0].suffix.as_deref()), (None, Some("/Add")));
+        assert_eq!(
+            (method.path_match, method.header_matches[0].suffix.as_deref()),
+            (None, Some("/Add"))
+        );
     }
 
     #[test]
     fn invalid_grpc_method_match_is_reported_at_its_field() {
         for (method, path) in [
-            (serde_json::json!({"type": "RegularExpression", "service": "a("}), "method.service"),
-            (serde_json::json!({"type": "RegularExpression", "method": "a("}), "method.method"),
+            (
+                serde_json::json!({"type": "RegularExpression", "service": "a("}),
+                "method.service",
+            ),
+            (
+                serde_json::json!({"type": "RegularExpression", "method": "a("}),
+                "method.method",
+            ),
             (serde_json::json!({"type": "Magic", "method": "a"}), "method.type"),
         ] {
-            assert_eq!(translate_match(serde_json::json!({ "method": method })).unwrap_err(), path);
+            assert_eq!(
+                translate_match(serde_json::json!({ "method": method })).unwrap_err(),
+                path
+            );
         }
     }
 }

@@ -15,7 +15,9 @@ pub fn fault(hostname: &str) -> Option<String> {
         Some(format!("{hostname:?} is an IP address, but a hostname is required"))
     } else {
         let label = hostname.split('.').find(|label| label.len() > MAX_LABEL)?;
-        Some(format!("the label {label:?} of {hostname:?} is longer than {MAX_LABEL} characters"))
+        Some(format!(
+            "the label {label:?} of {hostname:?} is longer than {MAX_LABEL} characters"
+        ))
     }
 }
 
@@ -53,7 +55,17 @@ mod tests {
         for good in ["shop.example.com", "a", "1a.b-c", &"a".repeat(63)] {
             assert_eq!(fault(good), None, "{good}");
         }
-        for bad in ["", "Shop.com", "a_b.com", "a..b", "-a.com", "a-.com", "*.com", "192.168.0.1", &"a".repeat(64)] {
+        for bad in [
+            "",
+            "Shop.com",
+            "a_b.com",
+            "a..b",
+            "-a.com",
+            "a-.com",
+            "*.com",
+            "192.168.0.1",
+            &"a".repeat(64),
+        ] {
             assert!(fault(bad).is_some(), "{bad}");
         }
     }

@@ -43,21 +43,32 @@ where
                     let policies = decision.policies.get(rule).map(Vec::as_slice).unwrap_or_default();
                     context.is_some_and(|context| shared_clusters::needs_own_clusters(context, policies))
                 };
-                let sharing = translated.iter().enumerate().filter_map(|(rule, it)| Some((rule, it.shared.as_ref()?)));
+                let sharing = translated
+                    .iter()
+                    .enumerate()
+                    .filter_map(|(rule, it)| Some((rule, it.shared.as_ref()?)));
                 let (apart, sharing): (Vec<_>, Vec<_>) = sharing.partition(|(rule, _)| is_apart(*rule));
                 let policies = ListenerRulePolicies {
                     closed: decision.closed.iter().map(|closed| closed.rule).collect(),
                     counting: &decision.policies,
                     apart: apart.into_iter().map(|(rule, _)| rule).collect(),
                 };
-                let ListenerOutcome::Attached { hostnames, listener_ready, routes, layer4: _ } = &mut decision.outcome
+                let ListenerOutcome::Attached {
+                    hostnames,
+                    listener_ready,
+                    routes,
+                    layer4: _,
+                } = &mut decision.outcome
                 else {
                     continue;
                 };
                 let built = fan_out.on(hostnames, decision.port, policies);
                 if *listener_ready {
                     *routes = built;
-                    decision.clusters = sharing.into_iter().flat_map(|(_, shared)| shared.clusters.clone()).collect();
+                    decision.clusters = sharing
+                        .into_iter()
+                        .flat_map(|(_, shared)| shared.clusters.clone())
+                        .collect();
                 } else {
                     decision.has_unserved_protection =
                         built.iter().any(|route| route.is_protected() || route.may_be_closed());

@@ -59,7 +59,12 @@ pub fn forwarding<'r>(
                     if fault.condition != FaultCondition::BackendsAvailable {
                         fault = fault.as_reference();
                     }
-                    faults.push(fault.within_item("backendRefs", index).within_item("rules", rule).within("spec"));
+                    faults.push(
+                        fault
+                            .within_item("backendRefs", index)
+                            .within_item("rules", rule)
+                            .within("spec"),
+                    );
                 }
                 None if setting.weight == Some(0) => {}
                 None => {
@@ -81,12 +86,27 @@ pub fn forwarding<'r>(
         metadata: Some(Arc::clone(metadata)),
     };
     let shared = shared_clusters::shared(scope, &destination, &clusters);
-    TranslatedRules { pieces: Forwarding { destination: Arc::new(destination), shared }, faults, dropped: Vec::new() }
+    TranslatedRules {
+        pieces: Forwarding {
+            destination: Arc::new(destination),
+            shared,
+        },
+        faults,
+        dropped: Vec::new(),
+    }
 }
 
 /// Whether both refer to the same port of the same object.
 fn is_same(one: &BackendRef, other: &BackendRef) -> bool {
-    let place = |it: &BackendRef| (it.group.clone(), it.kind.clone(), it.name.clone(), it.namespace.clone(), it.port);
+    let place = |it: &BackendRef| {
+        (
+            it.group.clone(),
+            it.kind.clone(),
+            it.name.clone(),
+            it.namespace.clone(),
+            it.port,
+        )
+    };
     place(one) == place(other)
 }
 
@@ -101,29 +121,43 @@ pub fn build_listener_routes(
     mut make: impl FnMut(&ListenerContext, &[String], Arc<RouteDestination>) -> Option<Layer4Route>,
 ) -> Option<RouteFault> {
     if let Some(AdmissionError { path: _, message }) = metadata.refused.as_deref() {
-        return Some(RouteFault::accepted(FieldPath::field("spec"), reason::UNSUPPORTED_VALUE, message.clone()));
+        return Some(RouteFault::accepted(
+            FieldPath::field("spec"),
+            reason::UNSUPPORTED_VALUE,
+            message.clone(),
+        ));
     }
     let unknown_field = metadata.unknown_fields.first();
     let contexts = gateway.map(|gateway| gateway.listeners.as_slice()).unwrap_or_default();
     for decision in decisions {
-        if let ListenerOutcome::Attached { hostnames, listener_ready: true, routes: _, layer4 } = &mut decision.outcome
+        if let ListenerOutcome::Attached {
+            hostnames,
+            listener_ready: true,
+            routes: _,
+            layer4,
+        } = &mut decision.outcome
             && let Some(context) = contexts.iter().find(|context| context.ir_name == decision.ir_name)
         {
             // Admit no clients if their ClientTrafficPolicy can't be enforced.
-            if decision
-                .closed
-                .iter()
-                .any(|closed| closed.because.by.policy().is_some_and(|it| it.kind == RawKind::ClientTrafficPolicy))
-            {
+            if decision.closed.iter().any(|closed| {
+                closed
+                    .because
+                    .by
+                    .policy()
+                    .is_some_and(|it| it.kind == RawKind::ClientTrafficPolicy)
+            }) {
                 continue;
             }
             let Forwarding { destination, shared } = forwarding;
             let policies = decision.policies.first().map(Vec::as_slice).unwrap_or_default();
-            let shared = shared.as_ref().filter(|_| !shared_clusters::needs_own_clusters(context, policies));
+            let shared = shared
+                .as_ref()
+                .filter(|_| !shared_clusters::needs_own_clusters(context, policies));
             let destination = match shared {
-                _ if !decision.closed.is_empty() || unknown_field.is_some() => {
-                    Arc::new(RouteDestination { settings: Vec::new(), ..(**destination).clone() })
-                }
+                _ if !decision.closed.is_empty() || unknown_field.is_some() => Arc::new(RouteDestination {
+                    settings: Vec::new(),
+                    ..(**destination).clone()
+                }),
                 Some(shared) => {
                     decision.clusters.clone_from(&shared.clusters);
                     Arc::clone(&shared.destination)
@@ -133,7 +167,12 @@ pub fn build_listener_routes(
             *layer4 = make(context, hostnames, destination);
             // There is one rule.
             if let Some(ir_route) = layer4 {
-                decision.policies.iter().take(1).flatten().for_each(|policy| policy.apply_to_layer4_route(ir_route));
+                decision
+                    .policies
+                    .iter()
+                    .take(1)
+                    .flatten()
+                    .for_each(|policy| policy.apply_to_layer4_route(ir_route));
             }
         }
     }
@@ -204,7 +243,10 @@ spec: {type: DynamicResolver}
 
     /// A route of `kind` in the namespace `shop` on one listener, with a rule for each of `rules`: backendRefs.
     fn route(kind: &str, name: &str, listener: &str, hostnames: &str, rules: &[&str]) -> String {
-        let rules: String = rules.iter().map(|refs| format!("  - backendRefs: [{refs}]\n")).collect();
+        let rules: String = rules
+            .iter()
+            .map(|refs| format!("  - backendRefs: [{refs}]\n"))
+            .collect();
         format!(
             "---\napiVersion: gateway.networking.k8s.io/v1\nkind: {kind}\nmetadata: {{name: {name}, namespace: shop}}\n\
              spec:\n  parentRefs: [{{name: edge, sectionName: {listener}}}]\n{hostnames}  rules:\n{rules}"
@@ -212,20 +254,33 @@ spec: {type: DynamicResolver}
     }
 
     fn tls(name: &str, listener: &str, hostnames: &str, rules: &[&str]) -> String {
-        route("TLSRoute", name, listener, &format!("  hostnames: [{hostnames}]\n"), rules)
+        route(
+            "TLSRoute",
+            name,
+            listener,
+            &format!("  hostnames: [{hostnames}]\n"),
+            rules,
+        )
     }
 
     fn translated(routes: &[String]) -> Translation {
         let decoded = decode::manifests("test.yaml", &format!("{EDGE}{}", routes.concat()));
         assert_eq!((&*decoded.errors, &*decoded.warnings), (&[][..], &[][..]));
         let resources: Resources = decoded.objects.into_iter().map(|found| found.object).collect();
-        let config = Config { backend_enabled: true, sds_secret_ref_enabled: true, ..Config::default() };
+        let config = Config {
+            backend_enabled: true,
+            sds_secret_ref_enabled: true,
+            ..Config::default()
+        };
         translate(&resources, &config, &mut TranslationCache::default())
     }
 
     /// The conditions under the only parent: `Accepted=True Accepted`.
     fn conditions(translation: &Translation, kind: RouteKind, name: &str) -> Vec<String> {
-        let fragment = &translation.routes[&RouteId { kind, key: ObjectKey::new("shop", name) }];
+        let fragment = &translation.routes[&RouteId {
+            kind,
+            key: ObjectKey::new("shop", name),
+        }];
         let status = route_status(fragment, &translation.listeners, "us");
         let shown = |it: &gateway_api::kubernetes::condition::Condition| {
             format!("{}={} {}", it.r#type, it.status.as_str(), it.reason)
@@ -234,12 +289,19 @@ spec: {type: DynamicResolver}
     }
 
     fn attached_route_count(translation: &Translation, listener: &str) -> i32 {
-        translation.listeners.get(&*format!("shop/edge/{listener}")).map_or(0, |summary| summary.attached)
+        translation
+            .listeners
+            .get(&*format!("shop/edge/{listener}"))
+            .map_or(0, |summary| summary.attached)
     }
 
     fn served_routes<'t>(translation: &'t Translation, listener: &str) -> &'t [TcpRoute] {
         let listeners = &translation.xds["shop/edge"].tcp;
-        &listeners.iter().find(|found| found.core.name == format!("shop/edge/{listener}")).unwrap().routes
+        &listeners
+            .iter()
+            .find(|found| found.core.name == format!("shop/edge/{listener}"))
+            .unwrap()
+            .routes
     }
 
     fn names(routes: &[TcpRoute]) -> Vec<&str> {
@@ -248,7 +310,9 @@ spec: {type: DynamicResolver}
 
     fn snis(route: &TcpRoute) -> Vec<&str> {
         let inspector = route.tls.as_ref().and_then(|tls| tls.inspector.as_ref());
-        inspector.map(|inspector| inspector.snis.iter().map(String::as_str).collect()).unwrap_or_default()
+        inspector
+            .map(|inspector| inspector.snis.iter().map(String::as_str).collect())
+            .unwrap_or_default()
     }
 
     const ACCEPTED_AND_RESOLVED: [&str; 2] = ["Accepted=True Accepted", "ResolvedRefs=True ResolvedRefs"];
@@ -264,12 +328,19 @@ spec: {type: DynamicResolver}
         assert_eq!(conditions(&it, RouteKind::Tcp, "t"), ["Accepted=False InvalidRule"]);
         assert_eq!(conditions(&it, RouteKind::Udp, "u"), ["Accepted=False InvalidRule"]);
         assert_eq!(
-            (attached_route_count(&it, "tcp"), served_routes(&it, "tcp").len(), attached_route_count(&it, "udp")),
+            (
+                attached_route_count(&it, "tcp"),
+                served_routes(&it, "tcp").len(),
+                attached_route_count(&it, "udp")
+            ),
             (0, 0, 0)
         );
         assert_eq!(conditions(&it, RouteKind::Tls, "s"), ACCEPTED_AND_RESOLVED);
         let destination = served_routes(&it, "through")[0].destination.as_ref().unwrap();
-        assert_eq!((&*destination.name, destination.settings.len()), ("tlsroute/shop/s/rule/-1", 2));
+        assert_eq!(
+            (&*destination.name, destination.settings.len()),
+            ("tlsroute/shop/s/rule/-1", 2)
+        );
     }
 
     #[test]
@@ -284,12 +355,16 @@ spec: {type: DynamicResolver}
             *route = route.replace("namespace: shop", age);
         }
         let by_age = translated(&routes);
-        for (it, tcp, udp) in
-            [(by_name, "tcproute/shop/a", "udproute/shop/c"), (by_age, "tcproute/shop/b", "udproute/shop/d")]
-        {
+        for (it, tcp, udp) in [
+            (by_name, "tcproute/shop/a", "udproute/shop/c"),
+            (by_age, "tcproute/shop/b", "udproute/shop/d"),
+        ] {
             assert_eq!(names(served_routes(&it, "tcp")), [tcp]);
             assert_eq!(it.xds["shop/edge"].udp[0].route.as_ref().unwrap().name, udp);
-            assert_eq!((attached_route_count(&it, "tcp"), attached_route_count(&it, "udp")), (2, 2));
+            assert_eq!(
+                (attached_route_count(&it, "tcp"), attached_route_count(&it, "udp")),
+                (2, 2)
+            );
             assert_eq!(conditions(&it, RouteKind::Tcp, "a"), ACCEPTED_AND_RESOLVED);
             assert_eq!(conditions(&it, RouteKind::Udp, "d"), ACCEPTED_AND_RESOLVED);
         }
@@ -310,7 +385,10 @@ spec: {type: DynamicResolver}
         );
         assert!(routes[0].tls.as_ref().unwrap().terminate.is_none());
         assert_eq!(attached_route_count(&it, "through"), 2);
-        let refused = ["Accepted=False NoMatchingListenerHostname", "ResolvedRefs=True ResolvedRefs"];
+        let refused = [
+            "Accepted=False NoMatchingListenerHostname",
+            "ResolvedRefs=True ResolvedRefs",
+        ];
         assert_eq!(conditions(&it, RouteKind::Tls, "none"), refused);
     }
 
@@ -320,14 +398,19 @@ spec: {type: DynamicResolver}
         let alone = translated(std::slice::from_ref(&tcp));
         let both = translated(&[tcp, tls("s", "ending", "in.example.com", &[DNS])]);
         for (it, name) in [(&alone, "tcproute/shop/t"), (&both, "tlsroute/shop/s")] {
-            let [route] = served_routes(it, "ending") else { panic!("one route") };
+            let [route] = served_routes(it, "ending") else {
+                panic!("one route")
+            };
             assert_eq!((route.name.as_str(), snis(route)), (name, vec!["in.example.com"]));
             let certificates = &route.tls.as_ref().unwrap().terminate.as_ref().unwrap().certificates;
             assert_eq!(certificates[0].name, "shop/web");
         }
         assert_eq!(attached_route_count(&both, "ending"), 2);
         let passed = translated(&[route("TCPRoute", "t", "through", "", &[DNS])]);
-        assert_eq!(conditions(&passed, RouteKind::Tcp, "t")[0], "Accepted=False NotAllowedByListeners");
+        assert_eq!(
+            conditions(&passed, RouteKind::Tcp, "t")[0],
+            "Accepted=False NotAllowedByListeners"
+        );
     }
 
     #[test]
@@ -344,7 +427,11 @@ spec: {type: DynamicResolver}
         );
         assert_eq!(
             conditions(&it, RouteKind::Tls, "s"),
-            ["Accepted=True Accepted", "ResolvedRefs=True ResolvedRefs", "BackendsAvailable=False EndpointsNotFound"]
+            [
+                "Accepted=True Accepted",
+                "ResolvedRefs=True ResolvedRefs",
+                "BackendsAvailable=False EndpointsNotFound"
+            ]
         );
         let [setting] = &*served_routes(&it, "tcp")[0].destination.as_ref().unwrap().settings else {
             panic!("one setting")
@@ -354,9 +441,25 @@ spec: {type: DynamicResolver}
             (setting.weight, &setting.protocol, setting.endpoints[0].port),
             (Some(3), &Some(AppProtocol::Tcp), 5353)
         );
-        assert!(served_routes(&it, "through")[0].destination.as_ref().unwrap().settings.is_empty());
-        let udp = it.xds["shop/edge"].udp[0].route.as_ref().unwrap().destination.as_ref().unwrap();
-        assert_eq!((&udp.settings[0].protocol, udp.settings[0].endpoints[0].port), (&Some(AppProtocol::Udp), 5454));
+        assert!(
+            served_routes(&it, "through")[0]
+                .destination
+                .as_ref()
+                .unwrap()
+                .settings
+                .is_empty()
+        );
+        let udp = it.xds["shop/edge"].udp[0]
+            .route
+            .as_ref()
+            .unwrap()
+            .destination
+            .as_ref()
+            .unwrap();
+        assert_eq!(
+            (&udp.settings[0].protocol, udp.settings[0].endpoints[0].port),
+            (&Some(AppProtocol::Udp), 5454)
+        );
     }
 
     #[test]
@@ -366,11 +469,26 @@ spec: {type: DynamicResolver}
             tls("beside", "through", "b.example.com", &[ANY, DNS]),
             tls("ended", "ending", "in.example.com", &[ANY]),
         ]);
-        let settings = |index: usize| &served_routes(&it, "through")[index].destination.as_ref().unwrap().settings;
+        let settings = |index: usize| {
+            &served_routes(&it, "through")[index]
+                .destination
+                .as_ref()
+                .unwrap()
+                .settings
+        };
         assert!(settings(0)[0].is_dynamic_resolver && settings(1).is_empty());
         assert_eq!(conditions(&it, RouteKind::Tls, "alone"), ACCEPTED_AND_RESOLVED);
-        assert_eq!(conditions(&it, RouteKind::Tls, "beside")[1], "ResolvedRefs=False InvalidBackendRef");
-        assert_eq!(conditions(&it, RouteKind::Tls, "ended")[1], "ResolvedRefs=False UnsupportedValue");
-        assert_eq!((attached_route_count(&it, "ending"), served_routes(&it, "ending").len()), (1, 0));
+        assert_eq!(
+            conditions(&it, RouteKind::Tls, "beside")[1],
+            "ResolvedRefs=False InvalidBackendRef"
+        );
+        assert_eq!(
+            conditions(&it, RouteKind::Tls, "ended")[1],
+            "ResolvedRefs=False UnsupportedValue"
+        );
+        assert_eq!(
+            (attached_route_count(&it, "ending"), served_routes(&it, "ending").len()),
+            (1, 0)
+        );
     }
 }

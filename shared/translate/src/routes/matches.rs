@@ -35,12 +35,19 @@ pub struct Combination<'r, M> {
 pub fn combinations<'r, M>(rule: &'r [M], filters: &'r [HttpRouteMatchFilter]) -> Vec<Combination<'r, M>> {
     let of_rule = |rule: Option<(usize, &'r M)>| {
         let alone = filters.is_empty().then_some(Combination { rule, cookies: &[] });
-        alone.into_iter().chain(filters.iter().map(move |filter| Combination { rule, cookies: &filter.cookies }))
+        alone.into_iter().chain(filters.iter().map(move |filter| Combination {
+            rule,
+            cookies: &filter.cookies,
+        }))
     };
     match rule {
         [] if filters.is_empty() => Vec::new(),
         [] => of_rule(None).collect(),
-        matches => matches.iter().enumerate().flat_map(|pair| of_rule(Some(pair))).collect(),
+        matches => matches
+            .iter()
+            .enumerate()
+            .flat_map(|pair| of_rule(Some(pair)))
+            .collect(),
     }
 }
 
@@ -53,7 +60,8 @@ pub fn apply_combination<M: RequestMatch>(
     combination: Combination<'_, M>,
 ) -> Result<(), RouteFault> {
     if let Some((index, rule)) = combination.rule {
-        rule.put_on(route).map_err(|fault| fault.within_item("matches", index))?;
+        rule.put_on(route)
+            .map_err(|fault| fault.within_item("matches", index))?;
     }
     route.cookie_matches = cookie_matches(combination.cookies)?;
     Ok(())
@@ -66,16 +74,23 @@ pub fn apply_combination<M: RequestMatch>(
 fn cookie_matches(cookies: &[HttpCookieMatch]) -> Result<Vec<StringMatch>, RouteFault> {
     cookies
         .iter()
-        .map(|HttpCookieMatch { r#type, name, value }| match r#type.unwrap_or(CookieMatchType::Exact) {
-            CookieMatchType::Exact => Ok(exact(name, value)),
-            CookieMatchType::RegularExpression => regex_match(name, value, || FieldPath::field("filters")),
-        })
+        .map(
+            |HttpCookieMatch { r#type, name, value }| match r#type.unwrap_or(CookieMatchType::Exact) {
+                CookieMatchType::Exact => Ok(exact(name, value)),
+                CookieMatchType::RegularExpression => regex_match(name, value, || FieldPath::field("filters")),
+            },
+        )
         .collect()
 }
 
 impl RequestMatch for HttpRouteMatch {
     fn put_on(&self, route: &mut IrRoute) -> Result<(), RouteFault> {
-        let Self { path, headers, query_params, method } = self;
+        let Self {
+            path,
+            headers,
+            query_params,
+            method,
+        } = self;
         route.path_match = path.as_ref().map(path_match).transpose()?;
         route.header_matches = header_matches(headers)?;
         for (place, param) in query_params.iter().enumerate() {
@@ -101,11 +116,20 @@ fn path_match(path: &HttpPathMatch) -> Result<StringMatch, RouteFault> {
     let HttpPathMatch { r#type, value } = path;
     let none = StringMatch::default();
     match r#type.as_ref().unwrap_or(&PathMatchType::PathPrefix) {
-        PathMatchType::PathPrefix => Ok(StringMatch { prefix: value.clone(), ..none }),
-        PathMatchType::Exact => Ok(StringMatch { exact: value.clone(), ..none }),
+        PathMatchType::PathPrefix => Ok(StringMatch {
+            prefix: value.clone(),
+            ..none
+        }),
+        PathMatchType::Exact => Ok(StringMatch {
+            exact: value.clone(),
+            ..none
+        }),
         PathMatchType::RegularExpression => {
             let path = || FieldPath::field("value").within("path");
-            Ok(StringMatch { safe_regex: Some(expression(value.as_deref().unwrap_or_default(), path)?), ..none })
+            Ok(StringMatch {
+                safe_regex: Some(expression(value.as_deref().unwrap_or_default(), path)?),
+                ..none
+            })
         }
         PathMatchType::Other(other) => {
             Err(unknown_type(other, "PathPrefix, Exact or RegularExpression").within("path"))
@@ -138,7 +162,11 @@ pub(in crate::routes) fn unknown_type(written: &str, known: &str) -> RouteFault 
 
 /// An exact match on `value`.
 pub(in crate::routes) fn exact(name: &str, value: &str) -> StringMatch {
-    StringMatch { name: name.to_owned(), exact: Some(value.to_owned()), ..StringMatch::default() }
+    StringMatch {
+        name: name.to_owned(),
+        exact: Some(value.to_owned()),
+        ..StringMatch::default()
+    }
 }
 
 /// A match of the regular expression `value`, or a fault at `path`.
@@ -147,7 +175,11 @@ pub(super) fn regex_match(
     value: &str,
     path: impl FnOnce() -> FieldPath,
 ) -> Result<StringMatch, RouteFault> {
-    Ok(StringMatch { name: name.to_owned(), safe_regex: Some(expression(value, path)?), ..StringMatch::default() })
+    Ok(StringMatch {
+        name: name.to_owned(),
+        safe_regex: Some(expression(value, path)?),
+        ..StringMatch::default()
+    })
 }
 
 /// The regular expression `value`, or a fault at `path` if Envoy would reject it.
@@ -172,26 +204,41 @@ mod tests {
     fn rule_matches_and_filter_matches_combine_as_cross_product() {
         let rule = [HttpRouteMatch::default(), HttpRouteMatch::default()];
         let cookie = |name: &str| HttpRouteMatchFilter {
-            cookies: vec![HttpCookieMatch { name: name.to_owned(), ..HttpCookieMatch::default() }],
+            cookies: vec![HttpCookieMatch {
+                name: name.to_owned(),
+                ..HttpCookieMatch::default()
+            }],
         };
         let filters = [cookie("a"), cookie("b"), cookie("c")];
         assert_eq!(combinations::<HttpRouteMatch>(&[], &[]).len(), 0);
         assert_eq!(combinations(&rule, &[]).len(), 2);
         assert_eq!(combinations::<HttpRouteMatch>(&[], &filters).len(), 3);
-        let both: Vec<_> =
-            combinations(&rule, &filters).iter().map(|c| (c.rule.unwrap().0, c.cookies[0].name.as_str())).collect();
+        let both: Vec<_> = combinations(&rule, &filters)
+            .iter()
+            .map(|c| (c.rule.unwrap().0, c.cookies[0].name.as_str()))
+            .collect();
         assert_eq!(both, [(0, "a"), (0, "b"), (0, "c"), (1, "a"), (1, "b"), (1, "c")]);
     }
 
     #[test]
     fn method_match_becomes_a_method_pseudo_header_match() {
         let rule = HttpRouteMatch {
-            path: Some(HttpPathMatch { r#type: None, value: Some("/a".to_owned()) }),
+            path: Some(HttpPathMatch {
+                r#type: None,
+                value: Some("/a".to_owned()),
+            }),
             method: Some(HttpMethod::Get),
             ..HttpRouteMatch::default()
         };
         let mut route = IrRoute::default();
-        apply_combination(&mut route, Combination { rule: Some((0, &rule)), cookies: &[] }).unwrap();
+        apply_combination(
+            &mut route,
+            Combination {
+                rule: Some((0, &rule)),
+                cookies: &[],
+            },
+        )
+        .unwrap();
         assert_eq!(route.path_match.unwrap().prefix.as_deref(), Some("/a"));
         assert_eq!(route.header_matches, [exact(":method", "GET")]);
     }
@@ -203,9 +250,18 @@ mod tests {
             name: "x".to_owned(),
             value: "a(".to_owned(),
         };
-        let rule = HttpRouteMatch { headers: vec![header], ..HttpRouteMatch::default() };
-        let fault = apply_combination(&mut IrRoute::default(), Combination { rule: Some((2, &rule)), cookies: &[] })
-            .unwrap_err();
+        let rule = HttpRouteMatch {
+            headers: vec![header],
+            ..HttpRouteMatch::default()
+        };
+        let fault = apply_combination(
+            &mut IrRoute::default(),
+            Combination {
+                rule: Some((2, &rule)),
+                cookies: &[],
+            },
+        )
+        .unwrap_err();
         assert_eq!(fault.diagnostic.path.to_string(), "matches[2].headers[0].value");
         assert_eq!(fault.diagnostic.reason, "UnsupportedValue");
     }

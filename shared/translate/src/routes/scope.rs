@@ -36,13 +36,18 @@ pub struct RouteScope<'s, 'a> {
 impl<'s> RouteScope<'s, '_> {
     /// The effective EnvoyProxy of the Gateway.
     pub fn envoy_proxy(&self) -> Option<&'s EnvoyProxySpec> {
-        self.gateway.and_then(|gateway| gateway.envoy_proxy.as_deref()).map(|proxy| &proxy.spec)
+        self.gateway
+            .and_then(|gateway| gateway.envoy_proxy.as_deref())
+            .map(|proxy| &proxy.spec)
     }
 
     /// This scope, narrowed to one rule.
     #[must_use]
     pub const fn of_rule(&self, rule: usize) -> Self {
-        Self { rule: Some(rule), ..*self }
+        Self {
+            rule: Some(rule),
+            ..*self
+        }
     }
 
     /// The routing type that policies set for this rule, if any.
@@ -53,14 +58,21 @@ impl<'s> RouteScope<'s, '_> {
 
     /// Whether a policy below the Gateway level gives this rule a different routing type than the Gateway's.
     pub fn overrides_routing_type(&self) -> bool {
-        let otherwise = Referrer { routing_type: self.routing.default, ..self.referrer() };
+        let otherwise = Referrer {
+            routing_type: self.routing.default,
+            ..self.referrer()
+        };
         otherwise.routes_to_services() != self.referrer().routes_to_services()
     }
 
     /// The route as a referrer of backends.
     pub fn referrer(&self) -> Referrer<'s> {
         Referrer {
-            from: ReferenceFrom { group: ROUTE_GROUP, kind: self.kind.kind(), namespace: &self.route.namespace },
+            from: ReferenceFrom {
+                group: ROUTE_GROUP,
+                kind: self.kind.kind(),
+                namespace: &self.route.namespace,
+            },
             name: &self.route.name,
             speaks: self.kind.upstream_protocol(),
             gateway: self.gateway.map(|context| &*context.gateway),

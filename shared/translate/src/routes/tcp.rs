@@ -15,7 +15,11 @@ use crate::routes::layer4;
 /// Translates a route into its decisions and IR. It must have exactly one rule to be accepted.
 pub fn tcp_route(view: &TrackedResources<'_>, route: &Arc<TcpRoute>) -> RouteFragment {
     let key = route.key();
-    let TcpRouteSpec { parent_refs, use_default_gateways: _, rules } = &route.spec;
+    let TcpRouteSpec {
+        parent_refs,
+        use_default_gateways: _,
+        rules,
+    } = &route.spec;
     let names: Vec<Option<&str>> = rules.iter().map(|rule| rule.name.as_deref()).collect();
     let input = RouteInput {
         kind: RouteKind::Tcp,

@@ -24,7 +24,12 @@ struct TlsForwarding {
 /// Translates a route into its decisions and IR. Its rules have no matches, so their backends are combined.
 pub fn tls_route(view: &TrackedResources<'_>, route: &Arc<TlsRoute>) -> RouteFragment {
     let key = route.key();
-    let TlsRouteSpec { parent_refs, use_default_gateways: _, hostnames, rules } = &route.spec;
+    let TlsRouteSpec {
+        parent_refs,
+        use_default_gateways: _,
+        hostnames,
+        rules,
+    } = &route.spec;
     let names: Vec<Option<&str>> = rules.iter().map(|rule| rule.name.as_deref()).collect();
     let input = RouteInput {
         kind: RouteKind::Tls,
@@ -55,7 +60,9 @@ pub fn tls_route(view: &TrackedResources<'_>, route: &Arc<TlsRoute>) -> RouteFra
                     Some(Layer4Route::Tcp(Arc::new(TcpRoute {
                         name: layer4::route_name(RouteKind::Tls, &key),
                         tls: Some(Tls {
-                            inspector: Some(TlsInspectorConfig { snis: hostnames.to_vec() }),
+                            inspector: Some(TlsInspectorConfig {
+                                snis: hostnames.to_vec(),
+                            }),
                             terminate: None,
                         }),
                         destination: Some(destination),
@@ -71,7 +78,11 @@ pub fn tls_route(view: &TrackedResources<'_>, route: &Arc<TlsRoute>) -> RouteFra
 
 /// A dynamic resolver must be the only backend; otherwise no backend is used.
 fn check_dynamic_resolver(rules: TranslatedRules<Forwarding>) -> TranslatedRules<TlsForwarding> {
-    let TranslatedRules { pieces: mut forwarding, mut faults, dropped } = rules;
+    let TranslatedRules {
+        pieces: mut forwarding,
+        mut faults,
+        dropped,
+    } = rules;
     let destination = &mut forwarding.destination;
     let by_server_name = destination.settings.iter().any(|setting| setting.is_dynamic_resolver);
     if by_server_name && destination.settings.len() > 1 {
@@ -80,7 +91,14 @@ fn check_dynamic_resolver(rules: TranslatedRules<Forwarding>) -> TranslatedRules
         faults.push(RouteFault::reference(path, reason::INVALID_BACKEND_REF, message));
         Arc::make_mut(destination).settings.clear();
     }
-    TranslatedRules { pieces: TlsForwarding { forwarding, by_server_name }, faults, dropped }
+    TranslatedRules {
+        pieces: TlsForwarding {
+            forwarding,
+            by_server_name,
+        },
+        faults,
+        dropped,
+    }
 }
 
 fn not_on_a_terminating_listener(listener: &str) -> RouteFault {
@@ -88,5 +106,9 @@ fn not_on_a_terminating_listener(listener: &str) -> RouteFault {
         "a dynamic resolver needs the SNI of a passthrough connection, but listener {listener} terminates TLS: \
          attach to a listener with tls.mode Passthrough"
     );
-    RouteFault::reference(FieldPath::field("rules").within("spec"), reason::UNSUPPORTED_VALUE, message)
+    RouteFault::reference(
+        FieldPath::field("rules").within("spec"),
+        reason::UNSUPPORTED_VALUE,
+        message,
+    )
 }

@@ -43,7 +43,16 @@ pub(crate) fn read(
         let namespace = reference.namespace.as_deref().unwrap_or(from.namespace);
         let ObjectReference { group, kind, name, .. } = reference;
         check_kind(group, kind).map_err(at)?;
-        if !permitted(view, from, ReferenceTo { group, kind, namespace, name }) {
+        if !permitted(
+            view,
+            from,
+            ReferenceTo {
+                group,
+                kind,
+                namespace,
+                name,
+            },
+        ) {
             let message = format!(
                 "{kind} {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow {}s \
                  in {} to refer to it",
@@ -55,7 +64,10 @@ pub(crate) fn read(
         let found = match kind.as_str() {
             "ClusterTrustBundle" => trust_bundle(view, name),
             "ConfigMap" => config_map(view, &key),
-            _ => match view.secret(&key).filter(|secret| secret.r#type.as_deref() == Some(SDS_SECRET_TYPE)) {
+            _ => match view
+                .secret(&key)
+                .filter(|secret| secret.r#type.as_deref() == Some(SDS_SECRET_TYPE))
+            {
                 Some(secret) => {
                     if sds.replace(of_sds_server(view, &key, secret).map_err(at)?).is_some() {
                         return Err(at(invalid_ref(format!(
@@ -74,10 +86,14 @@ pub(crate) fn read(
     match (pem.is_empty(), sds) {
         (false, None) => Ok(CaCertificates::Pem(pem.join("\n"))),
         (true, Some(sds)) => Ok(CaCertificates::Sds(sds)),
-        (false, Some(_)) => {
-            Err(list_fault(INVALID_REF, "must not mix an SDS reference with other CA certificate references"))
-        }
-        (true, None) => Err(list_fault(INVALID_KIND, "must refer to ConfigMaps, Secrets or ClusterTrustBundles")),
+        (false, Some(_)) => Err(list_fault(
+            INVALID_REF,
+            "must not mix an SDS reference with other CA certificate references",
+        )),
+        (true, None) => Err(list_fault(
+            INVALID_KIND,
+            "must refer to ConfigMaps, Secrets or ClusterTrustBundles",
+        )),
     }
 }
 
@@ -110,7 +126,9 @@ fn check(bundle: &str) -> Result<(), String> {
         return Err("it contains no PEM certificate".to_owned());
     }
     blocks.iter().try_for_each(|block| {
-        check_certificate_block("a CA certificate", block.contents(), None).map(drop).map_err(|refusal| refusal.message)
+        check_certificate_block("a CA certificate", block.contents(), None)
+            .map(drop)
+            .map_err(|refusal| refusal.message)
     })
 }
 
@@ -124,28 +142,41 @@ fn invalid_ref(message: String) -> Diagnostic {
 
 fn config_map(view: &TrackedResources<'_>, key: &ObjectKey) -> Result<String, Diagnostic> {
     let Some(object) = view.config_map(key) else {
-        return Err(invalid_ref(format!("there is no ConfigMap {key}; create it or correct the reference")));
+        return Err(invalid_ref(format!(
+            "there is no ConfigMap {key}; create it or correct the reference"
+        )));
     };
     let ConfigMap { data, .. } = object.as_ref();
     let only = || data.values().next().filter(|_| data.len() == 1);
     let found = KEYS.iter().find_map(|name| data.get(*name)).or_else(only);
-    found.cloned().ok_or_else(|| invalid_ref(format!("ConfigMap {key} has no ca.crt")))
+    found
+        .cloned()
+        .ok_or_else(|| invalid_ref(format!("ConfigMap {key} has no ca.crt")))
 }
 
 fn trust_bundle(view: &TrackedResources<'_>, name: &str) -> Result<String, Diagnostic> {
-    let found = view.cluster_trust_bundle(name).map(|bundle| bundle.spec.trust_bundle.clone());
+    let found = view
+        .cluster_trust_bundle(name)
+        .map(|bundle| bundle.spec.trust_bundle.clone());
     found.ok_or_else(|| {
-        invalid_ref(format!("there is no ClusterTrustBundle {name}; create it or correct the reference"))
+        invalid_ref(format!(
+            "there is no ClusterTrustBundle {name}; create it or correct the reference"
+        ))
     })
 }
 
 fn secret(view: &TrackedResources<'_>, key: &ObjectKey) -> Result<String, Diagnostic> {
     let Some(object) = view.secret(key) else {
-        return Err(invalid_ref(format!("there is no Secret {key}; create it or correct the reference")));
+        return Err(invalid_ref(format!(
+            "there is no Secret {key}; create it or correct the reference"
+        )));
     };
     let mut keys = object.data.keys().chain(object.string_data.keys());
     let only = keys.next().filter(|_| keys.next().is_none());
-    let found = KEYS.iter().find_map(|name| object.value(name)).or_else(|| object.value(only?));
+    let found = KEYS
+        .iter()
+        .find_map(|name| object.value(name))
+        .or_else(|| object.value(only?));
     let found = found.map(|bytes| String::from_utf8_lossy(bytes).into_owned());
     found.ok_or_else(|| invalid_ref(format!("Secret {key} has no ca.crt")))
 }
@@ -176,8 +207,17 @@ mod tests {
         let resources: Resources = objects.into_iter().collect();
         let (attachments, config) = (Attachments::default(), Config::default());
         let view = TrackedResources::new(&resources, &attachments, &config);
-        let from = ReferenceFrom { group: "gateway.networking.k8s.io", kind: "Gateway", namespace: "infra" };
-        read(&view, from, &serde_json::from_str::<Vec<ObjectReference>>(refs).unwrap()).map_err(|fault| fault.reason)
+        let from = ReferenceFrom {
+            group: "gateway.networking.k8s.io",
+            kind: "Gateway",
+            namespace: "infra",
+        };
+        read(
+            &view,
+            from,
+            &serde_json::from_str::<Vec<ObjectReference>>(refs).unwrap(),
+        )
+        .map_err(|fault| fault.reason)
     }
 
     fn config_map(name: &str, key: &str, pem: &str) -> AnyObject {
@@ -189,7 +229,10 @@ mod tests {
     fn several_ca_certificate_refs_are_concatenated() {
         let refs = r#"[{"group":"","kind":"ConfigMap","name":"a"},{"group":"","kind":"ConfigMap","name":"b"}]"#;
         let (a, b) = (pem("a.example.com"), pem("b.example.com"));
-        let read = read_refs(refs, vec![config_map("a", "ca.crt", a.trim_end()), config_map("b", "any", &b)]);
+        let read = read_refs(
+            refs,
+            vec![config_map("a", "ca.crt", a.trim_end()), config_map("b", "any", &b)],
+        );
         assert_eq!(read, Ok(CaCertificates::Pem(format!("{}\n{b}", a.trim_end()))));
     }
 
@@ -208,7 +251,10 @@ mod tests {
         let one = |kind: &str, rest: &str| format!(r#"[{{"group":"","kind":"{kind}","name":"a"{rest}}}]"#);
         assert_eq!(read_refs(&one("ConfigMap", ""), vec![]), Err(INVALID_REF));
         assert_eq!(read_refs(&one("Service", ""), vec![]), Err("InvalidCACertificateKind"));
-        assert_eq!(read_refs(&one("Secret", r#","namespace":"other""#), vec![]), Err("RefNotPermitted"));
+        assert_eq!(
+            read_refs(&one("Secret", r#","namespace":"other""#), vec![]),
+            Err("RefNotPermitted")
+        );
     }
 
     #[test]

@@ -58,7 +58,10 @@ pub(crate) struct CertificateError {
 
 impl From<String> for CertificateError {
     fn from(message: String) -> Self {
-        Self { message, valid_from: None }
+        Self {
+            message,
+            valid_from: None,
+        }
     }
 }
 
@@ -98,7 +101,11 @@ pub(crate) fn serving(
         ocsp_response::check(staple, leaf.raw_serial()).map_err(|fault| format!("{OCSP_STAPLE} {fault}"))?;
     }
     let dns_names = dns_names(&leaf);
-    let domains = if dns_names.is_empty() { common_name(&leaf).into_iter().collect() } else { dns_names.clone() };
+    let domains = if dns_names.is_empty() {
+        common_name(&leaf).into_iter().collect()
+    } else {
+        dns_names.clone()
+    };
     Ok(ServingCertificate {
         certificate: TlsCertificate {
             name: name.to_owned(),
@@ -120,14 +127,17 @@ fn check_key(key: &SubjectPublicKeyInfo<'_>) -> Result<(), String> {
     const SMALLEST: usize = 2_048;
     let curve = key.algorithm.parameters.as_ref().and_then(|curve| curve.as_oid().ok());
     match (key.algorithm.algorithm.to_id_string().as_str(), key.parsed()) {
-        (RSA, Ok(PublicKey::RSA(key))) if key.key_size() < SMALLEST => {
-            Err(format!("{CERTIFICATE} has an RSA key of {} bits; Envoy requires {SMALLEST} or more", key.key_size()))
-        }
-        (EC, _) if !curve.is_some_and(|curve| CURVES.contains(&curve.to_id_string().as_str())) => {
-            Err(format!("{CERTIFICATE} has a key on a curve that Envoy does not support; use P-256, P-384 or P-521"))
-        }
+        (RSA, Ok(PublicKey::RSA(key))) if key.key_size() < SMALLEST => Err(format!(
+            "{CERTIFICATE} has an RSA key of {} bits; Envoy requires {SMALLEST} or more",
+            key.key_size()
+        )),
+        (EC, _) if !curve.is_some_and(|curve| CURVES.contains(&curve.to_id_string().as_str())) => Err(format!(
+            "{CERTIFICATE} has a key on a curve that Envoy does not support; use P-256, P-384 or P-521"
+        )),
         (RSA | EC | ED25519, _) => Ok(()),
-        _ => Err(format!("{CERTIFICATE} has a key type that Envoy does not support; use RSA, P-256 or Ed25519")),
+        _ => Err(format!(
+            "{CERTIFICATE} has a key type that Envoy does not support; use RSA, P-256 or Ed25519"
+        )),
     }
 }
 
@@ -147,7 +157,11 @@ pub(crate) fn quic_key_support(certificate: &TlsCertificate) -> Option<QuicKeySu
     let chain = pem_blocks::blocks(certificate.certificate.as_slice());
     let (_, leaf) = X509Certificate::from_der(chain.first()?.contents()).ok()?;
     let key = &leaf.public_key().algorithm;
-    let curve = key.parameters.as_ref().and_then(|curve| curve.as_oid().ok()).map(|curve| curve.to_id_string());
+    let curve = key
+        .parameters
+        .as_ref()
+        .and_then(|curve| curve.as_oid().ok())
+        .map(|curve| curve.to_id_string());
     Some(match (key.algorithm.to_id_string().as_str(), curve.as_deref()) {
         (RSA, _) | (EC, Some(P256)) => QuicKeySupport::Always,
         (EC, _) => QuicKeySupport::LargerCurve,
@@ -175,7 +189,10 @@ pub(super) fn check_certificate_block(
             }
             if now < from {
                 let message = format!("certificate {:?} isn't valid before {}", subject(), time(from));
-                return Err(CertificateError { message, valid_from: Some(from) });
+                return Err(CertificateError {
+                    message,
+                    valid_from: Some(from),
+                });
             }
         }
         first_expiry = first_expiry.min(until.saturating_add(1));
@@ -266,7 +283,9 @@ pub(crate) mod tests {
         secret.metadata.name = name.to_owned();
         secret.metadata.namespace = Some("infra".to_owned());
         secret.r#type = Some("kubernetes.io/tls".to_owned());
-        secret.string_data.insert(CERTIFICATE.to_owned(), certificate.to_owned());
+        secret
+            .string_data
+            .insert(CERTIFICATE.to_owned(), certificate.to_owned());
         secret.string_data.insert(PRIVATE_KEY.to_owned(), key.to_owned());
         secret
     }
@@ -282,7 +301,10 @@ pub(crate) mod tests {
         assert_eq!(serving.certificate.name, "infra/tls");
         assert_eq!(serving.dns_names, ["a.example.com", "b.example.com"]);
         assert_eq!(serving.algorithm, "ECDSA");
-        assert_eq!(serving.expires_at, at("2030-01-01T00:00:01Z").map(|time| time.unix_seconds()));
+        assert_eq!(
+            serving.expires_at,
+            at("2030-01-01T00:00:01Z").map(|time| time.unix_seconds())
+        );
     }
 
     #[test]
@@ -296,10 +318,21 @@ pub(crate) mod tests {
     fn expired_or_not_yet_valid_certificate_is_rejected() {
         let secret = secret("tls", &["a.example.com"]);
         let late = serving(&secret, "infra/tls", at("2030-01-01T00:00:01Z")).unwrap_err();
-        assert!(late.message.contains("expired at 2030-01-01T00:00:00Z"), "{}", late.message);
+        assert!(
+            late.message.contains("expired at 2030-01-01T00:00:00Z"),
+            "{}",
+            late.message
+        );
         let early = serving(&secret, "infra/tls", at("2019-12-31T23:59:59Z")).unwrap_err();
-        assert!(early.message.contains("isn't valid before 2020-01-01T00:00:00Z"), "{}", early.message);
-        assert_eq!(early.valid_from, at("2020-01-01T00:00:00Z").map(|time| time.unix_seconds()));
+        assert!(
+            early.message.contains("isn't valid before 2020-01-01T00:00:00Z"),
+            "{}",
+            early.message
+        );
+        assert_eq!(
+            early.valid_from,
+            at("2020-01-01T00:00:00Z").map(|time| time.unix_seconds())
+        );
         assert!(serving(&secret, "infra/tls", None).is_ok());
     }
 
@@ -308,18 +341,33 @@ pub(crate) mod tests {
         let (one, two) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
         let secret = secret_with("tls", &chain(&["a.example.com"], &one), &two.serialize_pem());
         let refused = serving(&secret, "infra/tls", None).unwrap_err();
-        assert_eq!(refused.message, "tls.key does not match the first certificate in tls.crt");
+        assert_eq!(
+            refused.message,
+            "tls.key does not match the first certificate in tls.crt"
+        );
     }
 
     #[test]
     fn chain_with_one_unparsable_certificate_is_rejected() {
         let key = KeyPair::generate().unwrap();
         let broken = "-----BEGIN CERTIFICATE-----\nAQID\n-----END CERTIFICATE-----\n";
-        let secret = secret_with("tls", &format!("{}{broken}", chain(&["a.example.com"], &key)), &key.serialize_pem());
-        assert!(serving(&secret, "infra/tls", None).unwrap_err().message.starts_with("tls.crt can't be read"));
+        let secret = secret_with(
+            "tls",
+            &format!("{}{broken}", chain(&["a.example.com"], &key)),
+            &key.serialize_pem(),
+        );
+        assert!(
+            serving(&secret, "infra/tls", None)
+                .unwrap_err()
+                .message
+                .starts_with("tls.crt can't be read")
+        );
         let empty = secret_with("tls", "nothing", "nothing");
         assert!(
-            serving(&empty, "infra/tls", None).unwrap_err().message.starts_with("tls.crt contains no PEM certificate")
+            serving(&empty, "infra/tls", None)
+                .unwrap_err()
+                .message
+                .starts_with("tls.crt contains no PEM certificate")
         );
     }
 
@@ -328,7 +376,9 @@ pub(crate) mod tests {
         let key_error = |certificate: &str| {
             let pem = format!("-----BEGIN CERTIFICATE-----\n{certificate}\n-----END CERTIFICATE-----\n");
             let block = pem::parse(pem).unwrap();
-            check_key(X509Certificate::from_der(block.contents()).unwrap().1.public_key()).err().unwrap_or_default()
+            check_key(X509Certificate::from_der(block.contents()).unwrap().1.public_key())
+                .err()
+                .unwrap_or_default()
         };
         assert!(key_error(RSA_1024).contains("1024 bits"), "{}", key_error(RSA_1024));
         assert!(key_error(P_224).contains("curve"), "{}", key_error(P_224));

@@ -25,7 +25,10 @@ pub(super) fn value(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
             return None;
         }
         let (digits, der) = der.split_at_checked(count)?;
-        (digits.iter().fold(0, |length, digit| length << 8 | usize::from(*digit)), der)
+        (
+            digits.iter().fold(0, |length, digit| length << 8 | usize::from(*digit)),
+            der,
+        )
     };
     let (content, rest) = der.split_at_checked(length)?;
     Some((tag, content, rest))

@@ -67,7 +67,10 @@ pub(crate) fn read(view: &TrackedResources<'_>, gateway: &Gateway) -> FrontendVa
         });
         (entry.port, validation)
     });
-    FrontendValidation { default, per_port: per_port.collect() }
+    FrontendValidation {
+        default,
+        per_port: per_port.collect(),
+    }
 }
 
 fn client_validation(
@@ -77,14 +80,24 @@ fn client_validation(
     suffix: &str,
 ) -> Result<ClientValidation, Diagnostic> {
     let key = gateway.key();
-    let from = ReferenceFrom { group: Gateway::GROUP, kind: Gateway::KIND, namespace: &key.namespace };
+    let from = ReferenceFrom {
+        group: Gateway::GROUP,
+        kind: Gateway::KIND,
+        namespace: &key.namespace,
+    };
     let ca_certs = ca_certificates::read(view, from, &validation.ca_certificate_refs)?;
     let name = format!("gateway/{key}/{suffix}/ca.crt");
     let ca = match ca_certs {
-        CaCertificates::Pem(pem) => {
-            TlsCaCertificate { name, certificate: Bytes::from(pem.into_bytes()), ..TlsCaCertificate::default() }
-        }
-        CaCertificates::Sds(sds) => TlsCaCertificate { name, sds: Some(sds), ..TlsCaCertificate::default() },
+        CaCertificates::Pem(pem) => TlsCaCertificate {
+            name,
+            certificate: Bytes::from(pem.into_bytes()),
+            ..TlsCaCertificate::default()
+        },
+        CaCertificates::Sds(sds) => TlsCaCertificate {
+            name,
+            sds: Some(sds),
+            ..TlsCaCertificate::default()
+        },
     };
     let insecure_fallback = validation.mode == Some(FrontendValidationModeType::AllowInsecureFallback);
     Ok(ClientValidation { ca, insecure_fallback })
@@ -117,11 +130,17 @@ mod tests {
         let (attachments, config) = (Attachments::default(), Config::default());
         let read = read(&TrackedResources::new(&resources, &attachments, &config), &gateway);
         let default = read.on_port(443).unwrap().as_ref().unwrap();
-        assert_eq!((default.ca.name.as_str(), default.insecure_fallback), ("gateway/infra/edge/default/ca.crt", false));
+        assert_eq!(
+            (default.ca.name.as_str(), default.insecure_fallback),
+            ("gateway/infra/edge/default/ca.crt", false)
+        );
         assert_eq!(read.on_port(8443), None);
         assert!(read.on_port(9443).unwrap().is_err());
         let faults: Vec<_> = read.faults().map(|fault| fault.path.to_string()).collect();
-        assert_eq!(faults, ["spec.tls.frontend.perPort[1].tls.validation.caCertificateRefs[0]"]);
+        assert_eq!(
+            faults,
+            ["spec.tls.frontend.perPort[1].tls.validation.caCertificateRefs[0]"]
+        );
         assert!(!read.has_insecure_fallback());
     }
 }

@@ -25,16 +25,26 @@ pub(crate) struct GatewayTls {
 
 /// Reads `spec.tls` of a Gateway.
 pub(crate) fn read(view: &TrackedResources<'_>, gateway: &Gateway) -> GatewayTls {
-    let Some(tls) = &gateway.spec.tls else { return GatewayTls::default() };
+    let Some(tls) = &gateway.spec.tls else {
+        return GatewayTls::default();
+    };
     let generation = gateway.metadata.generation;
     let frontend = frontend_validation::read(view, gateway);
-    let client = tls.backend.as_ref().and_then(|backend| backend.client_certificate_ref.as_ref());
+    let client = tls
+        .backend
+        .as_ref()
+        .and_then(|backend| backend.client_certificate_ref.as_ref());
     let client = client.and_then(|reference| client_certificate_fault(view, gateway, reference));
     let mut conditions = Vec::new();
     if frontend.has_insecure_fallback() {
         let message = "clients without a valid certificate are allowed (mode AllowInsecureFallback)";
         let kind = "InsecureFrontendValidationMode";
-        conditions.push(status::true_condition(kind, "ConfigurationChanged", message, generation));
+        conditions.push(status::true_condition(
+            kind,
+            "ConfigurationChanged",
+            message,
+            generation,
+        ));
     }
     let fault = match (&client, frontend.faults().last()) {
         (Some(fault), _) => Some((fault.reason, fault)),
@@ -59,9 +69,22 @@ fn client_certificate_fault(
     gateway: &Gateway,
     reference: &SecretObjectReference,
 ) -> Option<Diagnostic> {
-    let path = || FieldPath::field("clientCertificateRef").within("backend").within("tls").within("spec");
-    let SecretObjectReference { group, kind, name, namespace } = reference;
-    let (group, kind) = (group.as_deref().unwrap_or_default(), kind.as_deref().unwrap_or("Secret"));
+    let path = || {
+        FieldPath::field("clientCertificateRef")
+            .within("backend")
+            .within("tls")
+            .within("spec")
+    };
+    let SecretObjectReference {
+        group,
+        kind,
+        name,
+        namespace,
+    } = reference;
+    let (group, kind) = (
+        group.as_deref().unwrap_or_default(),
+        kind.as_deref().unwrap_or("Secret"),
+    );
     if kind != "Secret" || !group.is_empty() {
         let message =
             format!("{group}/{kind} is not supported as a certificate reference; refer to a Secret of the core group");
@@ -69,8 +92,21 @@ fn client_certificate_fault(
     }
     let own = gateway.key().namespace;
     let namespace = namespace.as_deref().unwrap_or(&own);
-    let from = ReferenceFrom { group: Gateway::GROUP, kind: Gateway::KIND, namespace: &own };
-    if !permitted(view, from, ReferenceTo { group, kind, namespace, name }) {
+    let from = ReferenceFrom {
+        group: Gateway::GROUP,
+        kind: Gateway::KIND,
+        namespace: &own,
+    };
+    if !permitted(
+        view,
+        from,
+        ReferenceTo {
+            group,
+            kind,
+            namespace,
+            name,
+        },
+    ) {
         let message = format!(
             "Secret {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow Gateways \
              in {own} to refer to it"
@@ -81,7 +117,9 @@ fn client_certificate_fault(
     let message = match view.secret(&key) {
         None => format!("there is no Secret {key}; create it or correct the reference"),
         Some(secret) => {
-            let missing = ["tls.crt", "tls.key"].into_iter().find(|name| secret.value(name).is_none())?;
+            let missing = ["tls.crt", "tls.key"]
+                .into_iter()
+                .find(|name| secret.value(name).is_none())?;
             format!("Secret {key} has no {missing}")
         }
     };
@@ -109,8 +147,17 @@ mod tests {
 
     #[test]
     fn invalid_backend_client_certificate_ref_sets_resolved_refs_reason() {
-        assert_eq!(resolved_refs(r#"{"name":"c"}"#).as_deref(), Some(INVALID_CLIENT_CERTIFICATE_REF));
-        assert_eq!(resolved_refs(r#"{"name":"c","kind":"Service"}"#).as_deref(), Some(INVALID_CLIENT_CERTIFICATE_REF));
-        assert_eq!(resolved_refs(r#"{"name":"c","namespace":"other"}"#).as_deref(), Some("RefNotPermitted"));
+        assert_eq!(
+            resolved_refs(r#"{"name":"c"}"#).as_deref(),
+            Some(INVALID_CLIENT_CERTIFICATE_REF)
+        );
+        assert_eq!(
+            resolved_refs(r#"{"name":"c","kind":"Service"}"#).as_deref(),
+            Some(INVALID_CLIENT_CERTIFICATE_REF)
+        );
+        assert_eq!(
+            resolved_refs(r#"{"name":"c","namespace":"other"}"#).as_deref(),
+            Some("RefNotPermitted")
+        );
     }
 }

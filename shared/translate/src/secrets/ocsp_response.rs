@@ -17,24 +17,27 @@ pub(super) fn check(response: &[u8], serial: &[u8]) -> Result<(), String> {
     }
     match answers.as_slice() {
         [only] if significant(only) == significant(serial) => Ok(()),
-        [_] => {
-            Err("is the OCSP response for another certificate; request one for the first certificate in tls.crt"
-                .to_owned())
-        }
+        [_] => Err(
+            "is the OCSP response for another certificate; request one for the first certificate in tls.crt".to_owned(),
+        ),
         _ => Err("covers several certificates; request one for only the first certificate in tls.crt".to_owned()),
     }
 }
 
 /// The status of a response, and the serial numbers of the certificates it is about.
 fn read(response: &[u8]) -> Option<(&[u8], Vec<&[u8]>)> {
-    let (response, []) = expect(SEQUENCE, response)? else { return None };
+    let (response, []) = expect(SEQUENCE, response)? else {
+        return None;
+    };
     let (status, rest) = expect(ENUMERATED, response)?;
     if rest.is_empty() {
         return (status != [0]).then(|| (status, Vec::new()));
     }
     let (body, _) = expect(field(0), rest)?;
     let (body, _) = expect(SEQUENCE, body)?;
-    let (BASIC, body) = expect(OBJECT_IDENTIFIER, body)? else { return None };
+    let (BASIC, body) = expect(OBJECT_IDENTIFIER, body)? else {
+        return None;
+    };
     let (body, _) = expect(OCTET_STRING, body)?;
     let (body, _) = expect(SEQUENCE, body)?;
     let (data, _) = expect(SEQUENCE, body)?;
@@ -77,9 +80,15 @@ mod tests {
         };
         let answers = serials.iter().map(answer).collect::<Vec<_>>().concat();
         let by = der(field(2), &[&der(OCTET_STRING, &[&[1; 4]])]);
-        let data = der(SEQUENCE, &[&by, &der(0x18, &[b"20260101000000Z"]), &der(SEQUENCE, &[&answers])]);
+        let data = der(
+            SEQUENCE,
+            &[&by, &der(0x18, &[b"20260101000000Z"]), &der(SEQUENCE, &[&answers])],
+        );
         let basic = der(OCTET_STRING, &[&der(SEQUENCE, &[&data])]);
-        let body = der(field(0), &[&der(SEQUENCE, &[&der(OBJECT_IDENTIFIER, &[BASIC]), &basic])]);
+        let body = der(
+            field(0),
+            &[&der(SEQUENCE, &[&der(OBJECT_IDENTIFIER, &[BASIC]), &basic])],
+        );
         der(SEQUENCE, &[&der(ENUMERATED, &[&[0]]), &body])
     }
 
@@ -90,7 +99,10 @@ mod tests {
             (response(&[&[2]]), "another certificate"),
             (response(&[&[0x81], &[2]]), "several certificates"),
             (der(SEQUENCE, &[&der(ENUMERATED, &[&[3]])]), "is an error response"),
-            ([response(&[&[0x81]]), vec![0]].concat(), "not a DER-encoded OCSP response"),
+            (
+                [response(&[&[0x81]]), vec![0]].concat(),
+                "not a DER-encoded OCSP response",
+            ),
             (
                 b"OCSP Response Data:\n    OCSP Response Status: successful (0x0)".to_vec(),
                 "not a DER-encoded OCSP response",

@@ -16,7 +16,10 @@ pub(super) fn blocks(text: &[u8]) -> Vec<Pem> {
         if let Some((_, after_end)) = body.split_once(END) {
             let end_line = after_end.split(['\r', '\n']).next().unwrap_or_default();
             let length = body.len() - after_end.len() + end_line.len();
-            if let Some(block) = body.get(..length).and_then(|block| pem::parse(format!("{BEGIN}{block}")).ok()) {
+            if let Some(block) = body
+                .get(..length)
+                .and_then(|block| pem::parse(format!("{BEGIN}{block}")).ok())
+            {
                 found.push(block);
             }
         }
@@ -31,7 +34,11 @@ pub(super) fn blocks(text: &[u8]) -> Vec<Pem> {
 /// Why Envoy would reject it: Envoy doesn't skip broken blocks or recognize indented ones.
 pub(super) fn strict_blocks(text: &[u8]) -> Result<Vec<Pem>, String> {
     let found = blocks(text);
-    match String::from_utf8_lossy(text).lines().filter(|line| line.starts_with(BEGIN)).count() {
+    match String::from_utf8_lossy(text)
+        .lines()
+        .filter(|line| line.starts_with(BEGIN))
+        .count()
+    {
         0 if !found.is_empty() => Err(format!("no line begins with {BEGIN}…: remove the characters before it")),
         begun if begun > found.len() => Err("one of its PEM blocks is truncated or corrupt".to_owned()),
         _ => Ok(found),

@@ -32,8 +32,15 @@ pub(crate) fn value(
     let value = entries.remove(key);
     // A ClusterTrustBundle holds only CAs, so it never serves as the fallback for another key.
     let may_fall_back = entries.len() == 1 && reference.kind.as_deref() != Some("ClusterTrustBundle");
-    let only = if may_fall_back { entries.pop_first().map(|(_, only)| only) } else { None };
-    value.or(only).filter(|value| !value.is_empty()).ok_or_else(|| missing_key_fault(from, reference, key))
+    let only = if may_fall_back {
+        entries.pop_first().map(|(_, only)| only)
+    } else {
+        None
+    };
+    value
+        .or(only)
+        .filter(|value| !value.is_empty())
+        .ok_or_else(|| missing_key_fault(from, reference, key))
 }
 
 /// [`value`] for a reference to CAs or CRLs.
@@ -46,7 +53,10 @@ pub(crate) fn trust_value(
     reference: &SecretObjectReference,
     key: &str,
 ) -> Result<Vec<u8>, Diagnostic> {
-    let (group, kind) = (reference.group.as_deref().unwrap_or_default(), reference.kind.as_deref().unwrap_or("Secret"));
+    let (group, kind) = (
+        reference.group.as_deref().unwrap_or_default(),
+        reference.kind.as_deref().unwrap_or("Secret"),
+    );
     ca_certificates::check_kind(group, kind).map_err(|fault| Diagnostic::new(fault.path, INVALID, fault.message))?;
     value(view, from, reference, key)
 }
@@ -62,7 +72,9 @@ pub(crate) fn entry(
     key: &str,
 ) -> Result<Vec<u8>, Diagnostic> {
     let value = entries(view, from, reference)?.remove(key);
-    value.filter(|value| !value.is_empty()).ok_or_else(|| missing_key_fault(from, reference, key))
+    value
+        .filter(|value| !value.is_empty())
+        .ok_or_else(|| missing_key_fault(from, reference, key))
 }
 
 /// The fault for an object that lacks `key`, attributed to that object.
@@ -72,7 +84,10 @@ fn missing_key_fault(from: ReferenceFrom<'_>, reference: &SecretObjectReference,
         Some("ClusterTrustBundle") => "ClusterTrustBundle",
         _ => "Secret",
     };
-    let object = ObjectKey::new(reference.namespace.as_deref().unwrap_or(from.namespace), &reference.name);
+    let object = ObjectKey::new(
+        reference.namespace.as_deref().unwrap_or(from.namespace),
+        &reference.name,
+    );
     let fault = Diagnostic::new(FieldPath::root(), INVALID, format!("{kind} {object} has no {key}"));
     fault.with_origin(kind, &object, FieldPath::root())
 }
@@ -87,12 +102,26 @@ pub(crate) fn entries(
     from: ReferenceFrom<'_>,
     reference: &SecretObjectReference,
 ) -> Result<BTreeMap<String, Vec<u8>>, Diagnostic> {
-    let SecretObjectReference { group, kind, name, namespace } = reference;
+    let SecretObjectReference {
+        group,
+        kind,
+        name,
+        namespace,
+    } = reference;
     let kind = kind.as_deref().unwrap_or("Secret");
     let namespace = namespace.as_deref().unwrap_or(from.namespace);
     // The grant has to be for the object that is read, whatever group the reference names.
-    let group = if matches!(kind, "Secret" | "ConfigMap") { "" } else { group.as_deref().unwrap_or_default() };
-    let to = ReferenceTo { group, kind, namespace, name };
+    let group = if matches!(kind, "Secret" | "ConfigMap") {
+        ""
+    } else {
+        group.as_deref().unwrap_or_default()
+    };
+    let to = ReferenceTo {
+        group,
+        kind,
+        namespace,
+        name,
+    };
     let fault = |message: String| Diagnostic::new(FieldPath::root(), INVALID, message);
     if !permitted(view, from, to) {
         return Err(fault(format!(
@@ -106,18 +135,32 @@ pub(crate) fn entries(
     let found = match kind {
         "Secret" => view.secret(&object).map(|secret| {
             let data = secret.data.iter().map(|(key, value)| (key.clone(), value.0.clone()));
-            let text = secret.string_data.iter().map(|(key, value)| (key.clone(), value.clone().into_bytes()));
+            let text = secret
+                .string_data
+                .iter()
+                .map(|(key, value)| (key.clone(), value.clone().into_bytes()));
             data.chain(text).collect()
         }),
-        "ConfigMap" => view
-            .config_map(&object)
-            .map(|map| map.data.iter().map(|(key, value)| (key.clone(), value.clone().into_bytes())).collect()),
+        "ConfigMap" => view.config_map(&object).map(|map| {
+            map.data
+                .iter()
+                .map(|(key, value)| (key.clone(), value.clone().into_bytes()))
+                .collect()
+        }),
         "ClusterTrustBundle" => view
             .cluster_trust_bundle(name)
             .map(|bundle| BTreeMap::from([(CA_KEY.to_owned(), bundle.spec.trust_bundle.clone().into_bytes())])),
-        _ => return Err(fault(format!("kind {kind} is not supported here; refer to a Secret or a ConfigMap"))),
+        _ => {
+            return Err(fault(format!(
+                "kind {kind} is not supported here; refer to a Secret or a ConfigMap"
+            )));
+        }
     };
-    found.ok_or_else(|| fault(format!("there is no {kind} {object}; create it or correct the reference")))
+    found.ok_or_else(|| {
+        fault(format!(
+            "there is no {kind} {object}; create it or correct the reference"
+        ))
+    })
 }
 
 /// Adds a bundle's currently valid certificates, skipping duplicates. The CAs in a bundle are independent, so an
@@ -143,7 +186,10 @@ pub(crate) fn add_ca_certificates(
                 }
             }
             Err(refusal) => {
-                refusal.valid_from.into_iter().for_each(|until| view.record_expiry(until));
+                refusal
+                    .valid_from
+                    .into_iter()
+                    .for_each(|until| view.record_expiry(until));
                 refused.get_or_insert(refusal.message);
             }
         }
@@ -166,10 +212,14 @@ pub(crate) fn encode(certificates: &[Pem]) -> String {
 /// Why it can't be used now.
 pub(crate) fn check_crl(view: &TrackedResources<'_>, list: &[u8]) -> Result<(), String> {
     let blocks = pem_blocks::strict_blocks(list)?;
-    let block = blocks.first().ok_or("it contains no PEM certificate revocation list (CRL)")?;
+    let block = blocks
+        .first()
+        .ok_or("it contains no PEM certificate revocation list (CRL)")?;
     let (_, list) = CertificateRevocationList::from_der(block.contents())
         .map_err(|error| format!("the certificate revocation list (CRL) can't be read: {error}"))?;
-    let Some(now) = view.now().map(|now| now.unix_seconds()) else { return Ok(()) };
+    let Some(now) = view.now().map(|now| now.unix_seconds()) else {
+        return Ok(());
+    };
     if let Some(next) = list.next_update().map(|time| time.timestamp()) {
         if now > next {
             return Err("the certificate revocation list (CRL) has expired; renew it".to_owned());

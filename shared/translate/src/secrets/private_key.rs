@@ -73,7 +73,9 @@ pub(crate) fn parse(block: &Pem) -> Result<PublicHalf, String> {
         "EC PRIVATE KEY" => (sec1(der), "SEC 1"),
         REDACTED => (Some(PublicHalf::Redacted(der.to_vec())), ""),
         other => {
-            return Err(format!("contains {other:?}; a private key in PKCS#8, PKCS#1 or SEC 1 format is required"));
+            return Err(format!(
+                "contains {other:?}; a private key in PKCS#8, PKCS#1 or SEC 1 format is required"
+            ));
         }
     };
     half.ok_or_else(|| format!("is labeled as a {form} key but can't be parsed as one"))
@@ -140,7 +142,10 @@ fn pkcs1(der: &[u8]) -> Option<PublicHalf> {
         fields = rest;
     }
     match numbers.as_slice() {
-        [_, modulus, exponent, ..] => Some(PublicHalf::Rsa { modulus: modulus.to_vec(), exponent: exponent.to_vec() }),
+        [_, modulus, exponent, ..] => Some(PublicHalf::Rsa {
+            modulus: modulus.to_vec(),
+            exponent: exponent.to_vec(),
+        }),
         _ => None,
     }
 }
@@ -166,21 +171,38 @@ mod tests {
 
     #[test]
     fn private_key_block_is_found_after_ec_parameters() {
-        let blocks = vec![Pem::new("EC PARAMETERS", vec![6, 1, 1]), Pem::new("EC PRIVATE KEY", vec![1])];
+        let blocks = vec![
+            Pem::new("EC PARAMETERS", vec![6, 1, 1]),
+            Pem::new("EC PRIVATE KEY", vec![1]),
+        ];
         assert_eq!(key_block(blocks).unwrap().tag(), "EC PRIVATE KEY");
-        assert_eq!(key_block(vec![Pem::new("CERTIFICATE", vec![1])]).unwrap().tag(), "CERTIFICATE");
+        assert_eq!(
+            key_block(vec![Pem::new("CERTIFICATE", vec![1])]).unwrap().tag(),
+            "CERTIFICATE"
+        );
         assert_eq!(key_block(Vec::new()), None);
     }
 
     #[test]
     fn unparsable_private_key_error_names_the_pem_format() {
-        assert!(parse(&Pem::new("CERTIFICATE", vec![1])).unwrap_err().contains("CERTIFICATE"));
-        assert!(parse(&Pem::new("RSA PRIVATE KEY", vec![0x30, 0x82, 0xff, 0xff, 1])).unwrap_err().contains("PKCS#1"));
+        assert!(
+            parse(&Pem::new("CERTIFICATE", vec![1]))
+                .unwrap_err()
+                .contains("CERTIFICATE")
+        );
+        assert!(
+            parse(&Pem::new("RSA PRIVATE KEY", vec![0x30, 0x82, 0xff, 0xff, 1]))
+                .unwrap_err()
+                .contains("PKCS#1")
+        );
     }
 
     /// Whether the key, as `written`, belongs to the certificate of `owner`.
     fn belongs(written: &Pem, owner: &rcgen::KeyPair) -> bool {
-        let certificate = rcgen::CertificateParams::new(Vec::new()).unwrap().self_signed(owner).unwrap();
+        let certificate = rcgen::CertificateParams::new(Vec::new())
+            .unwrap()
+            .self_signed(owner)
+            .unwrap();
         let (_, certificate) = x509_parser::parse_x509_certificate(certificate.der()).unwrap();
         belongs_to(&parse(written).unwrap(), certificate.public_key())
     }
@@ -199,7 +221,15 @@ mod tests {
             let (_, fields) = expect(INTEGER, fields).unwrap();
             let (number, _) = expect(OCTET_STRING, fields).unwrap();
             let length = |length: usize| u8::try_from(length).unwrap();
-            let mut bare = vec![SEQUENCE, length(number.len() + 5), INTEGER, 1, 1, OCTET_STRING, length(number.len())];
+            let mut bare = vec![
+                SEQUENCE,
+                length(number.len() + 5),
+                INTEGER,
+                1,
+                1,
+                OCTET_STRING,
+                length(number.len()),
+            ];
             bare.extend(number);
             let bare = Pem::new("EC PRIVATE KEY", bare);
             assert!(matches!(parse(&bare), Ok(PublicHalf::EcNumber(_))));

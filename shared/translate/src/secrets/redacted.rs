@@ -25,10 +25,22 @@ pub fn redacted(secret: &Secret) -> Secret {
     keys.sort_unstable();
     keys.dedup();
     let mut placeholders = PlaceholderNumbers::default();
-    let data = keys.into_iter().map(|key| (key.clone(), ByteString(value(secret, key, &mut placeholders))));
-    let ObjectMeta { name, namespace, creation_timestamp, .. } = secret.metadata.clone();
+    let data = keys
+        .into_iter()
+        .map(|key| (key.clone(), ByteString(value(secret, key, &mut placeholders))));
+    let ObjectMeta {
+        name,
+        namespace,
+        creation_timestamp,
+        ..
+    } = secret.metadata.clone();
     Secret {
-        metadata: ObjectMeta { name, namespace, creation_timestamp, ..ObjectMeta::default() },
+        metadata: ObjectMeta {
+            name,
+            namespace,
+            creation_timestamp,
+            ..ObjectMeta::default()
+        },
         r#type: secret.r#type.clone(),
         data: data.collect(),
         ..Secret::default()
@@ -93,7 +105,11 @@ fn users(file: &str) -> String {
     let lines = file.lines().map(str::trim).map(|line| match line.split_once(':') {
         _ if line.is_empty() || line.starts_with('#') => "\n".to_owned(),
         Some((name, password)) => {
-            let password = if password.starts_with("{SHA}") { NO_PASSWORD } else { "redacted" };
+            let password = if password.starts_with("{SHA}") {
+                NO_PASSWORD
+            } else {
+                "redacted"
+            };
             format!("user-{}:{password}\n", names.of(name.as_bytes()))
         }
         None => "redacted\n".to_owned(),
@@ -110,14 +126,21 @@ mod tests {
     fn redacted_tls_secret_has_no_private_key_but_validates_the_same() {
         let secret = certificates::secret("tls", &["a.example.com"]);
         let mut other = certificates::secret("tls", &["b.example.com"]);
-        other.string_data.insert("tls.key".to_owned(), secret.string_data["tls.key"].clone());
+        other
+            .string_data
+            .insert("tls.key".to_owned(), secret.string_data["tls.key"].clone());
         for (secret, is_good) in [(secret, true), (other, false)] {
             let key = secret.string_data["tls.key"].clone();
             let mut copy = redacted(&secret);
             let text = String::from_utf8(copy.data["tls.key"].0.clone()).unwrap();
             assert!(text.starts_with("-----BEGIN REDACTED PRIVATE KEY-----"), "{text}");
             assert!(key.lines().skip(1).take(1).all(|line| !text.contains(line)));
-            assert!(serving(&copy, "n/tls", None).unwrap_err().message.contains("was redacted"));
+            assert!(
+                serving(&copy, "n/tls", None)
+                    .unwrap_err()
+                    .message
+                    .contains("was redacted")
+            );
             copy.redacted = true;
             assert_eq!(serving(&copy, "n/tls", None).is_ok(), is_good);
         }
@@ -126,14 +149,26 @@ mod tests {
     #[test]
     fn redacted_values_become_placeholders_that_preserve_equality() {
         let mut secret = Secret::default();
-        for (key, value) in [("a", "one"), ("b", "two"), ("c", "one"), (".htpasswd", "joe:{SHA}x\neve:$apr1$y\n\nz")] {
+        for (key, value) in [
+            ("a", "one"),
+            ("b", "two"),
+            ("c", "one"),
+            (".htpasswd", "joe:{SHA}x\neve:$apr1$y\n\nz"),
+        ] {
             secret.string_data.insert(key.to_owned(), value.to_owned());
         }
         secret.metadata.annotations = [("last-applied".to_owned(), "one".to_owned())].into_iter().collect();
         let copy = redacted(&secret);
         let of = |key: &str| String::from_utf8(copy.data[key].0.clone()).unwrap();
-        assert!(of("a") == of("c") && of("a") != of("b") && of("a").starts_with("redacted"), "{}", of("a"));
-        assert_eq!(of(".htpasswd"), format!("user-0:{NO_PASSWORD}\nuser-1:redacted\n\nredacted\n"));
+        assert!(
+            of("a") == of("c") && of("a") != of("b") && of("a").starts_with("redacted"),
+            "{}",
+            of("a")
+        );
+        assert_eq!(
+            of(".htpasswd"),
+            format!("user-0:{NO_PASSWORD}\nuser-1:redacted\n\nredacted\n")
+        );
         assert!(copy.metadata.annotations.is_empty());
     }
 }

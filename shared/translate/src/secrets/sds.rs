@@ -13,12 +13,18 @@ pub const SDS_SECRET_TYPE: &str = "gateway.envoyproxy.io/sds";
 pub(crate) fn config(secret: &Secret) -> Result<SdsConfig, String> {
     let text = |key: &str| {
         let value = secret.value(key).filter(|value| !value.is_empty());
-        value.map(|value| String::from_utf8_lossy(value).into_owned()).ok_or_else(|| format!("has no {key:?}"))
+        value
+            .map(|value| String::from_utf8_lossy(value).into_owned())
+            .ok_or_else(|| format!("has no {key:?}"))
     };
     let (secret_name, url) = (text("secretName")?, text("url")?);
     let address = socket(&url)
         .ok_or_else(|| format!("has the url {url:?}; write it as unix:///path/to/socket or unix://./path/to/socket"))?;
-    Ok(SdsConfig { secret_name, scheme: "unix".to_owned(), address: address.to_owned() })
+    Ok(SdsConfig {
+        secret_name,
+        scheme: "unix".to_owned(),
+        address: address.to_owned(),
+    })
 }
 
 /// The path of a `unix:` URL: absolute, or relative when it begins with a dot.

@@ -14,8 +14,15 @@ use crate::reference_grants::ReferenceFrom;
 
 /// The system trust store, for the object `owner`.
 pub(crate) fn of_system(view: &TrackedResources<'_>, owner: &ObjectKey) -> TlsCaCertificate {
-    let name = if view.config().per_resource_system_ca_secret { name(owner) } else { SYSTEM_TRUST_STORE.to_owned() };
-    TlsCaCertificate { name, ..TlsCaCertificate::default() }
+    let name = if view.config().per_resource_system_ca_secret {
+        name(owner)
+    } else {
+        SYSTEM_TRUST_STORE.to_owned()
+    };
+    TlsCaCertificate {
+        name,
+        ..TlsCaCertificate::default()
+    }
 }
 
 /// The CAs that `references` of the object `owner` resolve to, all in its own namespace.

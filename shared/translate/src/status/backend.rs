@@ -25,5 +25,7 @@ pub fn backend_status(resources: &Resources, config: &Config, backend: &Backend)
         Some(fault) => false_condition("Invalid", "Accepted", fault, generation),
         None => true_condition("Accepted", "Accepted", "The Backend is valid", generation),
     };
-    BackendStatus { conditions: vec![condition] }
+    BackendStatus {
+        conditions: vec![condition],
+    }
 }

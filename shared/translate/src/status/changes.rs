@@ -40,10 +40,20 @@ impl Statuses<'_> {
         changed.extend(backends.map(|change| StatusSubject::new(StatusSubjectKind::Backend, change.key.clone())));
         let (old, new) = (before.resources.raw_objects(), self.resources.raw_objects());
         for id in old.changed(new).filter(|id| id.kind == RawKind::BackendTlsPolicy) {
-            let targets = [old, new].into_iter().filter_map(|objects| objects.with_id(id)).flat_map(|it| &it.targets);
+            let targets = [old, new]
+                .into_iter()
+                .filter_map(|objects| objects.with_id(id))
+                .flat_map(|it| &it.targets);
             changed.extend(targets.filter_map(|target| match target {
-                PolicyTarget::Named { kind: TargetKind::Backend, name, section: _ } => {
-                    let key = ObjectKey { namespace: Arc::clone(&id.key.namespace), name: Arc::clone(name) };
+                PolicyTarget::Named {
+                    kind: TargetKind::Backend,
+                    name,
+                    section: _,
+                } => {
+                    let key = ObjectKey {
+                        namespace: Arc::clone(&id.key.namespace),
+                        name: Arc::clone(name),
+                    };
                     Some(StatusSubject::new(StatusSubjectKind::Backend, key))
                 }
                 _ => None,
@@ -69,9 +79,16 @@ impl Statuses<'_> {
         for item in old.routes.diff(&new.routes) {
             let fragments = match item {
                 DiffItem::Add(_, it) | DiffItem::Remove(_, it) => [Some(it), None],
-                DiffItem::Update { old: (_, old), new: (_, new) } => [Some(old), Some(new)],
+                DiffItem::Update {
+                    old: (_, old),
+                    new: (_, new),
+                } => [Some(old), Some(new)],
             };
-            for fragment in fragments.into_iter().flatten().filter(|fragment| !fragment.policies.is_empty()) {
+            for fragment in fragments
+                .into_iter()
+                .flatten()
+                .filter(|fragment| !fragment.policies.is_empty())
+            {
                 changed.extend(fragment.policies.iter().map(|decision| subject(&decision.policy)));
                 // The statuses of parent policies list the routes that have their own policies.
                 let above = fragment.parents.iter().filter_map(|parent| match &parent.outcome {
@@ -81,8 +98,15 @@ impl Statuses<'_> {
                 fleets.extend(above.map(|(key, fleet)| (&**key, &**fleet)));
             }
         }
-        let fleets = fleets.into_values().chain(retranslated_fleets(old, new)).chain(retranslated_fleets(new, old));
-        changed.extend(fleets.flat_map(|fleet| &fleet.policies).map(|decision| subject(&decision.policy)));
+        let fleets = fleets
+            .into_values()
+            .chain(retranslated_fleets(old, new))
+            .chain(retranslated_fleets(new, old));
+        changed.extend(
+            fleets
+                .flat_map(|fleet| &fleet.policies)
+                .map(|decision| subject(&decision.policy)),
+        );
     }
 
     /// Routes that were retranslated, and routes that began or ceased to overlap with another route.
@@ -91,7 +115,10 @@ impl Statuses<'_> {
         for item in before.translation.routes.diff(&self.translation.routes) {
             match item {
                 DiffItem::Add(id, _) | DiffItem::Remove(id, _) => drop(changed.insert(subject(id))),
-                DiffItem::Update { old: (_, old), new: (id, new) } => {
+                DiffItem::Update {
+                    old: (_, old),
+                    new: (id, new),
+                } => {
                     if !Arc::ptr_eq(old, new) {
                         changed.insert(subject(id));
                     }
@@ -141,14 +168,20 @@ impl Statuses<'_> {
                 None => changed.extend(gateways_of(fleet)),
             }
         }
-        changed.extend(old.iter().filter(|(key, _)| !new.contains_key(*key)).flat_map(|(_, gone)| gateways_of(gone)));
+        changed.extend(
+            old.iter()
+                .filter(|(key, _)| !new.contains_key(*key))
+                .flat_map(|(_, gone)| gateways_of(gone)),
+        );
     }
 
     /// ListenerSets that changed, or whose Gateway did.
     fn listener_sets(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let (old, new) = (before.resources.listener_sets(), self.resources.listener_sets());
         let subject = |key: ObjectKey| StatusSubject::new(StatusSubjectKind::ListenerSet, key);
-        let gateways = changed.iter().filter(|subject| subject.kind == StatusSubjectKind::Gateway);
+        let gateways = changed
+            .iter()
+            .filter(|subject| subject.kind == StatusSubjectKind::Gateway);
         let of_gateways = gateways.flat_map(|gateway| self.resources.listener_sets_of(&gateway.key));
         let of_gateways: Vec<ObjectKey> = of_gateways.map(|set| set.key()).collect();
         changed.extend(of_gateways.into_iter().map(subject));
@@ -193,17 +226,27 @@ impl Statuses<'_> {
 /// Whether no fleet was retranslated.
 fn same_fleets(old: &Translation, new: &Translation) -> bool {
     old.fleets.len() == new.fleets.len()
-        && old.fleets.values().zip(new.fleets.values()).all(|(old, new)| Arc::ptr_eq(old, new))
+        && old
+            .fleets
+            .values()
+            .zip(new.fleets.values())
+            .all(|(old, new)| Arc::ptr_eq(old, new))
 }
 
 /// The fleets of `ours` that are missing from `theirs` or were retranslated.
 fn retranslated_fleets<'t>(ours: &'t Translation, theirs: &'t Translation) -> impl Iterator<Item = &'t Fleet> {
     let is_kept = |key: &Arc<str>, fleet: &Arc<Fleet>| theirs.fleets.get(key).is_some_and(|it| Arc::ptr_eq(it, fleet));
-    ours.fleets.iter().filter(move |(key, fleet)| !is_kept(key, fleet)).map(|(_, fleet)| &**fleet)
+    ours.fleets
+        .iter()
+        .filter(move |(key, fleet)| !is_kept(key, fleet))
+        .map(|(_, fleet)| &**fleet)
 }
 
 fn gateways_of(fleet: &Fleet) -> impl Iterator<Item = StatusSubject> {
-    fleet.gateways.iter().map(|context| StatusSubject::new(StatusSubjectKind::Gateway, context.gateway.key()))
+    fleet
+        .gateways
+        .iter()
+        .map(|context| StatusSubject::new(StatusSubjectKind::Gateway, context.gateway.key()))
 }
 
 #[cfg(test)]
@@ -262,7 +305,13 @@ mod tests {
             let resources: Resources = objects.into_iter().collect();
             let (config, mut cache) = (Config::default(), TranslationCache::default());
             let translation = translate(&resources, &config, &mut cache);
-            Self { resources, config, cache, translation, live: LiveFleets::new() }
+            Self {
+                resources,
+                config,
+                cache,
+                translation,
+                live: LiveFleets::new(),
+            }
         }
 
         /// Applies `change` and returns the objects reported as changed. Asserts that no other status differs.
@@ -341,7 +390,10 @@ mod tests {
         let unreadable = object::<gateway_api::gateway_api::gateway_class::GatewayClass>(&unreadable);
         fixture.change(|resources, _| resources.insert(unreadable));
         let address = |ip: &str| LiveFleet {
-            service: Some(LiveService { addresses: vec![LiveAddress::Ip(ip.to_owned())], fixed: Vec::new() }),
+            service: Some(LiveService {
+                addresses: vec![LiveAddress::Ip(ip.to_owned())],
+                fixed: Vec::new(),
+            }),
             ..LiveFleet::default()
         };
         let changed = fixture.change(|_, live| {
@@ -360,17 +412,30 @@ mod tests {
             served: &XdsBuildReport::default(),
         };
         let shown = |name| {
-            let status =
-                statuses.of(&StatusSubject::new(StatusSubjectKind::Gateway, ObjectKey::new("infra", name))).unwrap();
+            let status = statuses
+                .of(&StatusSubject::new(
+                    StatusSubjectKind::Gateway,
+                    ObjectKey::new("infra", name),
+                ))
+                .unwrap();
             status.pointer("/addresses/0/value").cloned()
         };
-        assert_eq!((shown("a"), shown("b")), (Some("10.0.0.1".into()), Some("10.0.0.2".into())));
+        assert_eq!(
+            (shown("a"), shown("b")),
+            (Some("10.0.0.1".into()), Some("10.0.0.2".into()))
+        );
     }
 
     #[test]
     fn live_fleet_change_affects_only_its_own_gateway_status() {
         let changed = Fixture::new().change(|_, live| {
-            live.insert("infra/b".into(), LiveFleet { problem: Some("no".to_owned()), ..LiveFleet::default() });
+            live.insert(
+                "infra/b".into(),
+                LiveFleet {
+                    problem: Some("no".to_owned()),
+                    ..LiveFleet::default()
+                },
+            );
         });
         assert_eq!(changed, ["Gateway infra/b"]);
     }

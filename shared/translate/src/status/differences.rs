@@ -37,8 +37,9 @@ pub struct Difference {
 /// What changes for an object of `kind` under the controller name `controller`. `None` if nothing changes, if the
 /// object belongs to another controller, or if its status already says it isn't accepted.
 pub fn difference(kind: RawKind, object: &Value, controller: &str) -> Option<Difference> {
-    let entries =
-        ["ancestors", "parents"].iter().filter_map(|list| object.pointer(&format!("/status/{list}"))?.as_array());
+    let entries = ["ancestors", "parents"]
+        .iter()
+        .filter_map(|list| object.pointer(&format!("/status/{list}"))?.as_array());
     let entries: Vec<&Value> = entries.flatten().collect();
     let ours: Vec<&Value> = entries
         .iter()
@@ -51,7 +52,11 @@ pub fn difference(kind: RawKind, object: &Value, controller: &str) -> Option<Dif
     let object = read::<Document>(object).ok()?.of(kind);
     let words = not_enforced(&object)?;
     let object = StatusSubject::new(StatusSubjectKind::Raw(kind), object.id.key);
-    Some(Difference { closes: true, object, words })
+    Some(Difference {
+        closes: true,
+        object,
+        words,
+    })
 }
 
 /// The objects that are accepted now but won't be after translating all resources. `before` has the statuses written
@@ -74,26 +79,37 @@ pub fn takeover_differences(
         held: &held,
         served: &XdsBuildReport::default(),
     };
-    let closing: BTreeSet<&RawId> =
-        fail_closed_rules(&translation).filter_map(|(_, closing)| closing.by.policy()).collect();
+    let closing: BTreeSet<&RawId> = fail_closed_rules(&translation)
+        .filter_map(|(_, closing)| closing.by.policy())
+        .collect();
     let mut found = Vec::new();
     for object in statuses.subjects() {
         let Some(was) = before.get(&object) else { continue };
         let without_effect = without_effect(&resources, &object);
         if !without_effect.is_empty() {
             let words = format!("{}: no effect", without_effect.join(", "));
-            found.push(Difference { closes: false, object: object.clone(), words });
+            found.push(Difference {
+                closes: false,
+                object: object.clone(),
+                words,
+            });
         }
         let status = statuses.of(&object).unwrap_or_default();
         let was = flat_conditions(was, &config.controller_name);
         let was_true = |now: &FlatCondition<'_>| {
-            was.iter().any(|it| (&it.place, it.about) == (&now.place, now.about) && it.is_true())
+            was.iter()
+                .any(|it| (&it.place, it.about) == (&now.place, now.about) && it.is_true())
         };
         let mut words: Vec<&str> = Vec::new();
         let is_worse = |now: &&FlatCondition<'_>| match now.about {
             "Accepted" | "ResolvedRefs" => !now.is_true() && was_true(now),
             "PartiallyInvalid" => {
-                now.is_true() && !was_true(now) && was_true(&FlatCondition { about: "Accepted", ..(*now).clone() })
+                now.is_true()
+                    && !was_true(now)
+                    && was_true(&FlatCondition {
+                        about: "Accepted",
+                        ..(*now).clone()
+                    })
             }
             _ => false,
         };
@@ -105,7 +121,11 @@ pub fn takeover_differences(
         }
         if !words.is_empty() {
             let closes = closes(&resources, &translation, &closing, &object);
-            found.push(Difference { closes, words: words.join("; "), object });
+            found.push(Difference {
+                closes,
+                words: words.join("; "),
+                object,
+            });
         }
     }
     // Other controllers reject such a policy too, but leave its target open.
@@ -115,7 +135,11 @@ pub fn takeover_differences(
         let is_reported =
             |object: &StatusSubject| found.iter().any(|it: &Difference| it.closes && it.object == *object);
         if before.contains_key(&route) && !is_reported(&policy) && !is_reported(&route) {
-            found.push(Difference { closes: true, object: route, words: closing.to_string() });
+            found.push(Difference {
+                closes: true,
+                object: route,
+                words: closing.to_string(),
+            });
         }
     }
     found
@@ -124,9 +148,17 @@ pub fn takeover_differences(
 /// The cause of each rule that fails closed, with its route.
 fn fail_closed_rules(translation: &Translation) -> impl Iterator<Item = (StatusSubject, &FailClosedCause)> {
     translation.routes.iter().flat_map(|(id, fragment)| {
-        let closed = fragment.parents.iter().flat_map(ParentDecision::listeners).flat_map(|listener| &listener.closed);
-        closed
-            .map(move |closed| (StatusSubject::new(StatusSubjectKind::Route(id.kind), id.key.clone()), &closed.because))
+        let closed = fragment
+            .parents
+            .iter()
+            .flat_map(ParentDecision::listeners)
+            .flat_map(|listener| &listener.closed);
+        closed.map(move |closed| {
+            (
+                StatusSubject::new(StatusSubjectKind::Route(id.kind), id.key.clone()),
+                &closed.because,
+            )
+        })
     })
 }
 
@@ -141,9 +173,16 @@ fn closes(
     closing: &BTreeSet<&RawId>,
     object: &StatusSubject,
 ) -> bool {
-    let StatusSubjectKind::Raw(kind) = object.kind else { return true };
-    let id = RawId { kind, key: object.key.clone() };
-    let Some(policy) = resources.raw_objects().with_id(&id) else { return false };
+    let StatusSubjectKind::Raw(kind) = object.kind else {
+        return true;
+    };
+    let id = RawId {
+        kind,
+        key: object.key.clone(),
+    };
+    let Some(policy) = resources.raw_objects().with_id(&id) else {
+        return false;
+    };
     let has_faults = || decisions(translation, policy).any(|decision| !decision.faults.is_empty());
     closing.contains(&id) || !unknown_fields(policy).is_empty() || kind == RawKind::BackendTlsPolicy && has_faults()
 }
@@ -153,11 +192,16 @@ fn without_effect(resources: &Resources, object: &StatusSubject) -> Vec<String> 
     let fields = match object.kind {
         StatusSubjectKind::EnvoyProxy => {
             let proxy = resources.envoy_proxies().get(&object.key);
-            proxy.map(|proxy| envoy_proxy::without_effect(&proxy.spec)).unwrap_or_default()
+            proxy
+                .map(|proxy| envoy_proxy::without_effect(&proxy.spec))
+                .unwrap_or_default()
         }
         StatusSubjectKind::Backend => {
             let backend = resources.backends().get(&object.key);
-            backend.and_then(|backend| backend::without_effect(&backend.spec)).into_iter().collect()
+            backend
+                .and_then(|backend| backend::without_effect(&backend.spec))
+                .into_iter()
+                .collect()
         }
         _ => Vec::new(),
     };
@@ -193,19 +237,35 @@ pub fn flat_conditions<'s>(status: &'s Value, controller: &str) -> Vec<FlatCondi
     let others = list("parents").chain(list("ancestors"));
     let is_ours = |entry: &&'s Value| text(entry, "controllerName") == controller;
     let others = others.filter(is_ours).map(|entry| {
-        let place = entry.get("parentRef").or_else(|| entry.get("ancestorRef")).unwrap_or(&Value::Null);
+        let place = entry
+            .get("parentRef")
+            .or_else(|| entry.get("ancestorRef"))
+            .unwrap_or(&Value::Null);
         let port = place.get("port").and_then(Value::as_u64).map(|port| port.to_string());
         let [namespace, name, section] = ["namespace", "name", "sectionName"].map(|field| text(place, field));
         let key = ObjectKey::new(namespace, name).to_string();
         let parts = [&*key, section, port.as_deref().unwrap_or_default()];
-        (parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(":"), entry)
+        (
+            parts
+                .into_iter()
+                .filter(|part| !part.is_empty())
+                .collect::<Vec<_>>()
+                .join(":"),
+            entry,
+        )
     });
     let mut found = Vec::new();
     for (place, entry) in std::iter::once((String::new(), status)).chain(listeners).chain(others) {
         for condition in entry.get("conditions").and_then(Value::as_array).into_iter().flatten() {
             let [about, status, reason, message] =
                 ["type", "status", "reason", "message"].map(|field| text(condition, field));
-            found.push(FlatCondition { place: place.clone(), about, status, reason, message });
+            found.push(FlatCondition {
+                place: place.clone(),
+                about,
+                status,
+                reason,
+                message,
+            });
         }
     }
     found
@@ -248,8 +308,14 @@ mod tests {
         };
         let newer = || json!({"newLimit": {}});
         let (closes, words) = policy(newer(), US, "True").unwrap();
-        assert!(closes && words.starts_with("spec.newLimit: unknown to this version"), "{words}");
-        assert_eq!(policy_difference(RawKind::BackendTlsPolicy, json!({"options": {"a": "b"}}), US, "True"), None);
+        assert!(
+            closes && words.starts_with("spec.newLimit: unknown to this version"),
+            "{words}"
+        );
+        assert_eq!(
+            policy_difference(RawKind::BackendTlsPolicy, json!({"options": {"a": "b"}}), US, "True"),
+            None
+        );
         assert_eq!(policy(json!({"targetRefs": []}), US, "True"), None);
         assert_eq!(policy(newer(), US, "False"), None, "it is said already");
         assert_eq!(policy(newer(), "example.com/other", "True"), None, "it is none of ours");
@@ -334,9 +400,18 @@ spec:
         let before = BTreeMap::from([
             (written(RawKind::SecurityPolicy, "login"), of_policy("http", "True")),
             (written(RawKind::SecurityPolicy, "tokens"), of_policy("tcp", "False")),
-            (written(RawKind::EnvoyExtensionPolicy, "module"), of_policy("http", "True")),
-            (route(RouteKind::Http, "home"), status("parents", "parentRef", Some("http"), "True")),
-            (route(RouteKind::Tcp, "queue"), status("parents", "parentRef", Some("tcp"), "True")),
+            (
+                written(RawKind::EnvoyExtensionPolicy, "module"),
+                of_policy("http", "True"),
+            ),
+            (
+                route(RouteKind::Http, "home"),
+                status("parents", "parentRef", Some("http"), "True"),
+            ),
+            (
+                route(RouteKind::Tcp, "queue"),
+                status("parents", "parentRef", Some("tcp"), "True"),
+            ),
         ]);
         let found = takeover_differences(resources, &before, &Config::default());
         let summary: Vec<_> = found.iter().map(|it| (it.closes, it.object.to_string())).collect();

@@ -36,7 +36,10 @@ pub fn gateway_class_status(class: &ClassDecision) -> GatewayClassStatus {
             generation,
         ),
     };
-    GatewayClassStatus { conditions: vec![accepted], supported_features: Vec::new() }
+    GatewayClassStatus {
+        conditions: vec![accepted],
+        supported_features: Vec::new(),
+    }
 }
 
 /// The status of a Gateway. `found` has the listener summaries from assembly, by IR name.
@@ -44,15 +47,26 @@ pub fn gateway_status(context: &GatewayContext, found: &BTreeMap<Arc<str>, Liste
     let mut conditions = vec![accepted(context)];
     conditions.extend(context.conditions.iter().cloned());
     // Nothing is programmed from a Gateway's listeners while its EnvoyProxy is missing.
-    let own = if context.misses_its_envoy_proxy { &[] } else { context.listeners_of(&context.parent()) };
+    let own = if context.misses_its_envoy_proxy {
+        &[]
+    } else {
+        context.listeners_of(&context.parent())
+    };
     let listeners = listener_statuses(own, found);
     let is_accepted = |set: &&ObjectKey| {
         let listeners = context.listeners_of(&Parent::listener_set((*set).clone()));
-        listeners.iter().any(|listener| status::is_true(&listener.conditions, ACCEPTED))
+        listeners
+            .iter()
+            .any(|listener| status::is_true(&listener.conditions, ACCEPTED))
     };
     let sets = context.listener_sets.iter().filter(is_accepted).count();
     let attached_listener_sets = i32::try_from(sets).ok().filter(|number| *number > 0);
-    GatewayStatus { addresses: Vec::new(), conditions, listeners, attached_listener_sets }
+    GatewayStatus {
+        addresses: Vec::new(),
+        conditions,
+        listeners,
+        attached_listener_sets,
+    }
 }
 
 /// A Gateway is accepted when at least one of its listeners is.
@@ -75,7 +89,10 @@ fn accepted(context: &GatewayContext) -> Condition {
             "the Gateway is managed by this controller and its listeners are valid",
             generation,
         )
-    } else if own.iter().any(|listener| status::is_true(&listener.conditions, ACCEPTED)) {
+    } else if own
+        .iter()
+        .any(|listener| status::is_true(&listener.conditions, ACCEPTED))
+    {
         let message = format!("some listeners are invalid; see their conditions: {names}");
         status::true_condition(ACCEPTED, LISTENERS_NOT_VALID, message, generation)
     } else {
@@ -90,7 +107,10 @@ pub(super) fn listener_statuses(
     found: &BTreeMap<Arc<str>, ListenerSummary>,
 ) -> Vec<ListenerStatus> {
     let attached = |listener: &ListenerContext| found.get(&listener.ir_name).map_or(0, |summary| summary.attached);
-    listeners.iter().map(|listener| listener_status(listener, attached(listener))).collect()
+    listeners
+        .iter()
+        .map(|listener| listener_status(listener, attached(listener)))
+        .collect()
 }
 
 fn listener_status(listener: &ListenerContext, attached_routes: i32) -> ListenerStatus {
@@ -127,7 +147,12 @@ pub fn envoy_proxy_status<'c>(
     let gateways: Vec<&Arc<GatewayContext>> = gateways.collect();
     for class in classes {
         if let Some(proxy) = class.envoy_proxy.as_ref().filter(|proxy| proxy.key() == *key) {
-            let faults: Vec<Diagnostic> = class.envoy_proxy_faults.iter().chain(&class.part_fault).cloned().collect();
+            let faults: Vec<Diagnostic> = class
+                .envoy_proxy_faults
+                .iter()
+                .chain(&class.part_fault)
+                .cloned()
+                .collect();
             let mut warnings = class.envoy_proxy_warnings.clone();
             let users = gateways
                 .iter()
@@ -140,7 +165,10 @@ pub fn envoy_proxy_status<'c>(
             ancestors.push(ancestor(proxy, &faults, &warnings, class_reference(&class.name)));
         }
     }
-    for context in gateways.iter().filter(|context| context.own_envoy_proxy.as_ref() == Some(key)) {
+    for context in gateways
+        .iter()
+        .filter(|context| context.own_envoy_proxy.as_ref() == Some(key))
+    {
         let (faults, warnings) = (&context.own_envoy_proxy_faults, &context.envoy_proxy_warnings);
         ancestors.extend(found.map(|it| for_gateway(it, faults, warnings, &context.gateway.key())));
     }
@@ -195,7 +223,10 @@ fn ancestor(
             generation,
         )
     });
-    EnvoyProxyAncestorStatus { conditions: [condition].into_iter().chain(warning).collect(), ancestor_ref }
+    EnvoyProxyAncestorStatus {
+        conditions: [condition].into_iter().chain(warning).collect(),
+        ancestor_ref,
+    }
 }
 
 #[cfg(test)]
@@ -216,7 +247,10 @@ mod tests {
             listener: serde_json::from_str(&json).unwrap(),
             parent: Parent::gateway(ObjectKey::new("infra", "edge")),
             ir_name: Arc::from(format!("infra/edge/{name}")),
-            supported_kinds: vec![RouteGroupKind { group: String::new(), kind: "HTTPRoute".to_owned() }],
+            supported_kinds: vec![RouteGroupKind {
+                group: String::new(),
+                kind: "HTTPRoute".to_owned(),
+            }],
             namespaces: AllowedNamespaces::All,
             ready: accepted,
             conditions: vec![condition],
@@ -256,17 +290,26 @@ mod tests {
     fn accepted_condition(context: &GatewayContext) -> String {
         let status = gateway_status(context, &BTreeMap::new());
         let condition = &status.conditions[0];
-        format!("{}/{} {:?}", condition.status, condition.reason, condition.observed_generation)
+        format!(
+            "{}/{} {:?}",
+            condition.status, condition.reason, condition.observed_generation
+        )
     }
 
     #[test]
     fn gateway_is_accepted_if_at_least_one_listener_is_valid() {
-        assert_eq!(accepted_condition(&context(vec![listener("a", true)])), "True/Accepted Some(4)");
+        assert_eq!(
+            accepted_condition(&context(vec![listener("a", true)])),
+            "True/Accepted Some(4)"
+        );
         assert_eq!(
             accepted_condition(&context(vec![listener("a", true), listener("b", false)])),
             "True/ListenersNotValid Some(4)"
         );
-        assert_eq!(accepted_condition(&context(vec![listener("b", false)])), "False/ListenersNotValid Some(4)");
+        assert_eq!(
+            accepted_condition(&context(vec![listener("b", false)])),
+            "False/ListenersNotValid Some(4)"
+        );
     }
 
     #[test]
@@ -284,7 +327,11 @@ mod tests {
         summary.attached = 2;
         let found = [(Arc::from("infra/edge/b"), summary)].into();
         let status = gateway_status(&context(vec![listener("a", true), listener("b", true)]), &found);
-        let counts: Vec<_> = status.listeners.iter().map(|it| (it.name.as_str(), it.attached_routes)).collect();
+        let counts: Vec<_> = status
+            .listeners
+            .iter()
+            .map(|it| (it.name.as_str(), it.attached_routes))
+            .collect();
         assert_eq!(counts, [("a", 0), ("b", 2)]);
         assert_eq!(status.listeners[0].supported_kinds[0].group, None);
     }

@@ -29,11 +29,16 @@ pub fn listener_set_status(
     let generation = set.metadata.generation;
     let (parent, gateway) = (Parent::listener_set(set.key()), context.parent());
     let refused = |reason: &str, message: String| ListenerSetStatus {
-        conditions: [ACCEPTED, PROGRAMMED].map(|it| false_condition(it, reason, message.clone(), generation)).into(),
+        conditions: [ACCEPTED, PROGRAMMED]
+            .map(|it| false_condition(it, reason, message.clone(), generation))
+            .into(),
         listeners: Vec::new(),
     };
     if context.failed.is_some() {
-        return refused("ParentNotAccepted", format!("{gateway} is not accepted; see its status"));
+        return refused(
+            "ParentNotAccepted",
+            format!("{gateway} is not accepted; see its status"),
+        );
     }
     if !context.has(&parent) {
         let message =
@@ -43,11 +48,21 @@ pub fn listener_set_status(
     let listeners = context.listeners_of(&parent);
     let condition = |kind: &str| -> Condition {
         match listeners.iter().filter(|it| is_true(&it.conditions, kind)).count() {
-            0 => false_condition(kind, LISTENERS_NOT_VALID, "no listener is valid; see their conditions", generation),
+            0 => false_condition(
+                kind,
+                LISTENERS_NOT_VALID,
+                "no listener is valid; see their conditions",
+                generation,
+            ),
             number if number == listeners.len() => true_condition(kind, kind, "all listeners are valid", generation),
             _ => {
                 let reason = if kind == ACCEPTED { LISTENERS_NOT_VALID } else { kind };
-                true_condition(kind, reason, "some listeners are invalid; see their conditions", generation)
+                true_condition(
+                    kind,
+                    reason,
+                    "some listeners are invalid; see their conditions",
+                    generation,
+                )
             }
         }
     };

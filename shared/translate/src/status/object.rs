@@ -70,7 +70,9 @@ pub(super) fn live_of<'l>(live: &'l LiveFleets, context: &GatewayContext) -> Opt
         runs(&gateway.key().to_string()).or_else(|| runs(&gateway.spec.gateway_class_name))
     };
     let elsewhere = || context.failed.as_ref().and_then(|_| otherwise());
-    runs(&context.ir_key).or_else(elsewhere).or_else(|| live.get(&context.ir_key))
+    runs(&context.ir_key)
+        .or_else(elsewhere)
+        .or_else(|| live.get(&context.ir_key))
 }
 
 /// The statuses of all objects we are responsible for, by kind and then by name. Without `live`, the live state of
@@ -94,7 +96,14 @@ pub fn each_object_status<'a>(
     served: &'a XdsBuildReport,
 ) -> impl Iterator<Item = ObjectStatus> + 'a {
     static NONE_HELD: HeldFleets = HeldFleets::new();
-    let statuses = Statuses { resources, config, translation, live, held: &NONE_HELD, served };
+    let statuses = Statuses {
+        resources,
+        config,
+        translation,
+        live,
+        held: &NONE_HELD,
+        served,
+    };
     // A policy that targets none of our objects gets no status in the cluster, but is listed here with an empty one.
     let nowhere = |subject: &StatusSubject| {
         matches!(subject.kind, StatusSubjectKind::Raw(_)).then(|| value(&PolicyStatus::default()))
@@ -109,18 +118,33 @@ impl Statuses<'_> {
     /// The objects that may get a status from us, by kind and then by name.
     pub fn subjects(&self) -> Vec<StatusSubject> {
         // Policies are subjects even if they have no decision.
-        let Translation { classes, fleets, routes, policies: _, listeners: _, xds: _, unclassed: _, wanted: _ } =
-            self.translation;
+        let Translation {
+            classes,
+            fleets,
+            routes,
+            policies: _,
+            listeners: _,
+            xds: _,
+            unclassed: _,
+            wanted: _,
+        } = self.translation;
         let gateways = || fleets.values().flat_map(|fleet| &fleet.gateways);
         let mut subjects: Vec<StatusSubject> = Vec::new();
         let mut add = |kind, key| subjects.push(StatusSubject::new(kind, key));
-        classes.values().for_each(|class| add(StatusSubjectKind::GatewayClass, class.class.key()));
+        classes
+            .values()
+            .for_each(|class| add(StatusSubjectKind::GatewayClass, class.class.key()));
         named_envoy_proxies(classes.values(), gateways()).for_each(|key| add(StatusSubjectKind::EnvoyProxy, key));
         gateways().for_each(|context| add(StatusSubjectKind::Gateway, context.gateway.key()));
         let sets = self.resources.listener_sets().keys();
         sets.for_each(|key| add(StatusSubjectKind::ListenerSet, key.clone()));
-        routes.keys().for_each(|RouteId { kind, key }| add(StatusSubjectKind::Route(*kind), key.clone()));
-        self.resources.backends().iter().for_each(|backend| add(StatusSubjectKind::Backend, backend.key()));
+        routes
+            .keys()
+            .for_each(|RouteId { kind, key }| add(StatusSubjectKind::Route(*kind), key.clone()));
+        self.resources
+            .backends()
+            .iter()
+            .for_each(|backend| add(StatusSubjectKind::Backend, backend.key()));
         let raw_objects = self.resources.raw_objects().iter();
         raw_objects.for_each(|object| add(StatusSubjectKind::Raw(object.id.kind), object.id.key.clone()));
         subjects.sort_unstable();
@@ -141,7 +165,10 @@ impl Statuses<'_> {
                 let backend = self.resources.backends().get(key)?;
                 Some(value(&backend_status(self.resources, self.config, backend)))
             }
-            StatusSubjectKind::Raw(kind) => self.policy_status(&RawId { kind: *kind, key: key.clone() }),
+            StatusSubjectKind::Raw(kind) => self.policy_status(&RawId {
+                kind: *kind,
+                key: key.clone(),
+            }),
         }
     }
 
@@ -150,17 +177,29 @@ impl Statuses<'_> {
     pub fn desired_status(&self, subject: &StatusSubject) -> DesiredStatus {
         let mut left_alone = Vec::new();
         if let StatusSubjectKind::Route(kind) = subject.kind
-            && let Some(fragment) = self.translation.routes.get(&RouteId { kind, key: subject.key.clone() })
+            && let Some(fragment) = self.translation.routes.get(&RouteId {
+                kind,
+                key: subject.key.clone(),
+            })
         {
-            let failed = fragment.parents.iter().filter(|it| matches!(it.outcome, ParentOutcome::FailedGateway { .. }));
+            let failed = fragment
+                .parents
+                .iter()
+                .filter(|it| matches!(it.outcome, ParentOutcome::FailedGateway { .. }));
             left_alone.extend(failed.map(|parent| value(&parent.parent)));
         }
-        DesiredStatus { status: self.of(subject), left_alone }
+        DesiredStatus {
+            status: self.of(subject),
+            left_alone,
+        }
     }
 
     /// Whether any Gateway uses the class, in which case it must not be deleted before them.
     pub fn class_is_used(&self, name: &str) -> bool {
-        self.translation.fleets.values().any(|fleet| &*fleet.class == name && !fleet.gateways.is_empty())
+        self.translation
+            .fleets
+            .values()
+            .any(|fleet| &*fleet.class == name && !fleet.gateways.is_empty())
     }
 
     fn gateway_class(&self, key: &ObjectKey) -> Option<Value> {
@@ -224,5 +263,10 @@ fn object_status(resources: &Resources, subject: &StatusSubject, status: Value) 
         kind = Cow::Owned(own_kind.to_owned());
         metadata.insert("name", name.into());
     }
-    ObjectStatus { api_version, kind, metadata, status }
+    ObjectStatus {
+        api_version,
+        kind,
+        metadata,
+        status,
+    }
 }

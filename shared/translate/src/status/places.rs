@@ -33,7 +33,10 @@ impl PolicyAncestors<'_> {
         for target in &policy.targets {
             match target {
                 PolicyTarget::Named { kind, name, section } => {
-                    let key = ObjectKey { namespace: own.clone(), name: name.clone() };
+                    let key = ObjectKey {
+                        namespace: own.clone(),
+                        name: name.clone(),
+                    };
                     self.add_ancestors(*kind, &key, section.as_deref(), &mut found);
                 }
                 PolicyTarget::Selected { kind, .. } => {
@@ -87,8 +90,16 @@ impl PolicyAncestors<'_> {
             TargetKind::GrpcRoute => RouteKind::Grpc,
             TargetKind::Service | TargetKind::ServiceImport | TargetKind::Backend => return,
         };
-        let fragment = self.translation.routes.get(&RouteId { kind: route, key: key.clone() });
-        found.extend(fragment.into_iter().flat_map(|fragment| &fragment.parents).filter_map(parent_of));
+        let fragment = self.translation.routes.get(&RouteId {
+            kind: route,
+            key: key.clone(),
+        });
+        found.extend(
+            fragment
+                .into_iter()
+                .flat_map(|fragment| &fragment.parents)
+                .filter_map(parent_of),
+        );
     }
 
     /// The objects of `kind` that a policy selects by their labels.
@@ -98,7 +109,14 @@ impl PolicyAncestors<'_> {
         let view = TrackedResources::new(self.resources, &attachments, &config);
         let resources = self.resources;
         let is_selected = |metadata: &ObjectMeta, key: &ObjectKey| {
-            let found = attached(&view, TargetObject { kind, key, labels: &metadata.labels });
+            let found = attached(
+                &view,
+                TargetObject {
+                    kind,
+                    key,
+                    labels: &metadata.labels,
+                },
+            );
             found.iter().any(|it| it.policy.id == policy.id)
         };
         macro_rules! among {

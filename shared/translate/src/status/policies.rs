@@ -62,7 +62,9 @@ fn by_decider<'t>(
                 Decider::Fleet(key) => translation.fleets.get(key).map(|fleet| fleet.policies.as_slice()),
                 Decider::Route(id) => translation.routes.get(id).map(|route| route.policies.as_slice()),
             };
-            decisions_for(all.unwrap_or_default(), policy).iter().map(move |decision| (decider, decision))
+            decisions_for(all.unwrap_or_default(), policy)
+                .iter()
+                .map(move |decision| (decider, decision))
         })
     };
     // A policy on a backend is accepted at a Gateway if any route there uses the shared cluster.
@@ -108,7 +110,9 @@ impl Statuses<'_> {
             if conditions.is_empty() {
                 continue;
             }
-            let place = ancestors.iter().position(|there| there.ancestor_ref == decision.ancestor);
+            let place = ancestors
+                .iter()
+                .position(|there| there.ancestor_ref == decision.ancestor);
             let place = place.unwrap_or_else(|| {
                 ancestors.push(PolicyAncestorStatus {
                     ancestor_ref: decision.ancestor.clone(),
@@ -117,7 +121,9 @@ impl Statuses<'_> {
                 });
                 ancestors.len() - 1
             });
-            let Some(there) = ancestors.get_mut(place) else { continue };
+            let Some(there) = ancestors.get_mut(place) else {
+                continue;
+            };
             for condition in conditions {
                 // A false condition is never overwritten by a true one.
                 if !(condition.status == ConditionStatus::True && is_false(&there.conditions, &condition.r#type)) {
@@ -160,7 +166,9 @@ impl Statuses<'_> {
         if !KINDS.contains(&kind) {
             return Vec::new();
         }
-        let Some((place, gateway)) = self.parent_of(&decision.ancestor) else { return Vec::new() };
+        let Some((place, gateway)) = self.parent_of(&decision.ancestor) else {
+            return Vec::new();
+        };
         let section = decision.ancestor.section_name.as_deref();
         // A ListenerSet is more specific than its whole Gateway.
         let is_below = |parent: &Parent, of: &ObjectKey| {
@@ -176,20 +184,32 @@ impl Statuses<'_> {
         let (mut overridden, mut merged) = (Vec::new(), Vec::new());
         let with_own: BTreeSet<&RouteId> = self.translation.policies.routes(kind).collect();
         for id in with_own {
-            let Some(fragment) = self.translation.routes.get(id) else { continue };
-            let has_own = fragment.policies.iter().any(|it| it.policy.kind == kind && !it.is_about_backend);
+            let Some(fragment) = self.translation.routes.get(id) else {
+                continue;
+            };
+            let has_own = fragment
+                .policies
+                .iter()
+                .any(|it| it.policy.kind == kind && !it.is_about_backend);
             if !has_own || !fragment.parents.iter().any(is_here) {
                 continue;
             }
-            let listeners =
-                fragment.parents.iter().filter(|parent| is_here(parent)).flat_map(ParentDecision::listeners);
+            let listeners = fragment
+                .parents
+                .iter()
+                .filter(|parent| is_here(parent))
+                .flat_map(ParentDecision::listeners);
             let mut applied = listeners.flat_map(|listener| &listener.policies).flatten();
             let with_this = applied.any(|it| it.merged_with.as_ref() == Some(&decision.policy) && it.faults.is_empty());
             if with_this { &mut merged } else { &mut overridden }.push(format!("{} {}", id.kind.kind(), id.key));
         }
         if section.is_none() {
             let has_place = |it: &&PolicyDecision| it.faults.iter().all(|fault| fault.reason == INVALID);
-            let of_kind = fleet.policies.iter().filter(|it| it.policy.kind == kind).filter(has_place);
+            let of_kind = fleet
+                .policies
+                .iter()
+                .filter(|it| it.policy.kind == kind)
+                .filter(has_place);
             overridden.extend(of_kind.filter_map(|it| {
                 let (parent, gateway) = self.parent_of(&it.ancestor)?;
                 let listener = it.ancestor.section_name.as_ref();
@@ -201,8 +221,14 @@ impl Statuses<'_> {
             }));
         }
         let condition_for = |condition: &str, words: &str, places: Vec<String>| {
-            (!places.is_empty())
-                .then(|| true_condition(condition, condition, format!("{words} {}", places.join(", ")), generation))
+            (!places.is_empty()).then(|| {
+                true_condition(
+                    condition,
+                    condition,
+                    format!("{words} {}", places.join(", ")),
+                    generation,
+                )
+            })
         };
         [
             condition_for("Merged", "merged with the policies of", merged),
@@ -215,25 +241,42 @@ impl Statuses<'_> {
 }
 
 fn programmed(patched: &PatchResult, generation: i64) -> Condition {
-    let PatchResult { name: _, namespace: _, fault } = patched;
+    let PatchResult {
+        name: _,
+        namespace: _,
+        fault,
+    } = patched;
     match fault {
-        Some(fault) => {
-            false_condition("Programmed", fault.reason, format!("none of its patches is applied: {fault}"), generation)
-        }
+        Some(fault) => false_condition(
+            "Programmed",
+            fault.reason,
+            format!("none of its patches is applied: {fault}"),
+            generation,
+        ),
         None => true_condition("Programmed", "Programmed", "all its patches are applied", generation),
     }
 }
 
 /// The status of an EnvoyPatchPolicy in the IR, after its patches were applied.
 pub fn patched_status(policy: &EnvoyPatchPolicyStatus, patched: &PatchResult) -> ObjectStatus {
-    let EnvoyPatchPolicyStatus { name, namespace, generation, status } = policy;
+    let EnvoyPatchPolicyStatus {
+        name,
+        namespace,
+        generation,
+        status,
+    } = policy;
     let mut status = status.clone().unwrap_or_default();
     for ancestor in &mut status.ancestors {
         set(&mut ancestor.conditions, programmed(patched, *generation));
     }
     let names = RawKind::EnvoyPatchPolicy.names();
     let metadata = BTreeMap::from([("name", name.as_str().into()), ("namespace", namespace.as_str().into())]);
-    ObjectStatus { api_version: names.api_version(), kind: names.kind.into(), metadata, status: value(&status) }
+    ObjectStatus {
+        api_version: names.api_version(),
+        kind: names.kind.into(),
+        metadata,
+        status: value(&status),
+    }
 }
 
 fn is_false(conditions: &[Condition], kind: &str) -> bool {
@@ -260,12 +303,27 @@ fn conditions(decision: &PolicyDecision, generation: i64) -> Vec<Condition> {
             status: ConditionStatus::Unknown,
             ..true_condition("Accepted", "Pending", join_messages(faults), generation)
         }),
-        Some(first) => conditions.push(false_condition("Accepted", first.reason, join_messages(faults), generation)),
+        Some(first) => conditions.push(false_condition(
+            "Accepted",
+            first.reason,
+            join_messages(faults),
+            generation,
+        )),
         None if *is_partial => {}
-        None => conditions.push(true_condition("Accepted", "Accepted", "the policy is accepted", generation)),
+        None => conditions.push(true_condition(
+            "Accepted",
+            "Accepted",
+            "the policy is accepted",
+            generation,
+        )),
     }
     if let Some(overridden) = overridden {
-        conditions.push(true_condition("Overridden", "Overridden", overridden.as_str(), generation));
+        conditions.push(true_condition(
+            "Overridden",
+            "Overridden",
+            overridden.as_str(),
+            generation,
+        ));
     }
     if let Some(merged) = merged {
         conditions.push(true_condition("Merged", "Merged", merged.as_str(), generation));
@@ -294,7 +352,10 @@ fn truncate_ancestors(mut ancestors: Vec<PolicyAncestorStatus>, generation: i64)
     ancestors.truncate(MAX_ANCESTORS);
     if let Some(last) = ancestors.last_mut() {
         let message = format!("the policy has more than {MAX_ANCESTORS} ancestors; the list is truncated");
-        set(&mut last.conditions, true_condition("Aggregated", "Aggregated", message, generation));
+        set(
+            &mut last.conditions,
+            true_condition("Aggregated", "Aggregated", message, generation),
+        );
     }
     ancestors
 }
@@ -306,7 +367,12 @@ const RESOLVED_REFS: &str = "ResolvedRefs";
 fn backend_tls_conditions(decision: &PolicyDecision, generation: i64) -> Vec<Condition> {
     let Some(fault) = decision.faults.first() else {
         return vec![
-            true_condition(RESOLVED_REFS, RESOLVED_REFS, "all CA certificate references are resolved", generation),
+            true_condition(
+                RESOLVED_REFS,
+                RESOLVED_REFS,
+                "all CA certificate references are resolved",
+                generation,
+            ),
             true_condition(
                 ACCEPTED,
                 ACCEPTED,

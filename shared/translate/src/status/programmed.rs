@@ -48,7 +48,9 @@ impl<'a> RequestedAddresses<'a> {
     fn by(context: &'a GatewayContext) -> Self {
         let (mut ips, mut hostnames) = (Vec::new(), Vec::new());
         for GatewaySpecAddress { r#type, value } in &context.gateway.spec.addresses {
-            let Some(value) = value.as_deref().filter(|value| !value.is_empty()) else { continue };
+            let Some(value) = value.as_deref().filter(|value| !value.is_empty()) else {
+                continue;
+            };
             match r#type {
                 Some(AddressType::Hostname) => hostnames.push(value),
                 _ => ips.push(value),
@@ -64,8 +66,13 @@ impl<'a> RequestedAddresses<'a> {
 
 /// The Gateway's current addresses. A Gateway that isn't accepted keeps its fleet, and so its addresses.
 fn addresses(fleet: &LiveFleet, requested: &RequestedAddresses<'_>) -> Vec<GatewayStatusAddress> {
-    let Some(LiveService { addresses, fixed }) = &fleet.service else { return Vec::new() };
-    let address = |kind, value: &String| GatewayStatusAddress { r#type: Some(kind), value: value.clone() };
+    let Some(LiveService { addresses, fixed }) = &fleet.service else {
+        return Vec::new();
+    };
+    let address = |kind, value: &String| GatewayStatusAddress {
+        r#type: Some(kind),
+        value: value.clone(),
+    };
     if !requested.is_empty() {
         return fixed.iter().map(|ip| address(AddressType::IpAddress, ip)).collect();
     }
@@ -89,16 +96,28 @@ fn programmed(
     config: &Config,
 ) -> Condition {
     let generation = context.gateway.metadata.generation;
-    let LiveFleet { service: _, workload, problem, rollout } = fleet;
+    let LiveFleet {
+        service: _,
+        workload,
+        problem,
+        rollout,
+    } = fleet;
     let rollout = rollout.as_ref().map(|failure| with_field(failure, context));
-    let LiveWorkload { desired, existing, available } = workload.unwrap_or_default();
+    let LiveWorkload {
+        desired,
+        existing,
+        available,
+    } = workload.unwrap_or_default();
     let because = |message: String| match problem.as_ref().or(rollout.as_ref()) {
         Some(problem) => format!("{message}: {problem}"),
         None => message,
     };
     let not = |reason, message: String| false_condition(PROGRAMMED, reason, because(message), generation);
     if !accepted {
-        return not("Invalid", "The Gateway is not accepted, so its resources are not created or updated".to_owned());
+        return not(
+            "Invalid",
+            "The Gateway is not accepted, so its resources are not created or updated".to_owned(),
+        );
     }
     // The agent sees no remote proxies, so an address alone doesn't show that they match the Gateway.
     if config.infra_remotely_managed && problem.is_some() {
@@ -108,7 +127,10 @@ fn programmed(
         return not("AddressNotUsable", message);
     }
     if has == 0 {
-        return not("AddressNotAssigned", "The Service of the Gateway has no address yet".to_owned());
+        return not(
+            "AddressNotAssigned",
+            "The Service of the Gateway has no address yet".to_owned(),
+        );
     }
     let more = if has > MAX_ADDRESSES {
         format!("; it has {has} addresses, of which the first {MAX_ADDRESSES} are shown")
@@ -122,19 +144,32 @@ fn programmed(
         return true_condition(PROGRAMMED, PROGRAMMED, message, generation);
     }
     if available > 0 {
-        let failure = rollout.as_ref().map(|failure| format!("; {failure}")).unwrap_or_default();
+        let failure = rollout
+            .as_ref()
+            .map(|failure| format!("; {failure}"))
+            .unwrap_or_default();
         let message =
             format!("The Gateway has an address, and {available}/{existing} proxies are available{more}{failure}");
         return true_condition(PROGRAMMED, PROGRAMMED, message, generation);
     }
     // Until a proxy is available, it is unknown whether the network routes a requested address to the proxies.
-    let reason = if requested.is_empty() { "NoResources" } else { "AddressNotUsable" };
-    not(reason, format!("No proxy is available yet ({desired} desired, {existing} existing)"))
+    let reason = if requested.is_empty() {
+        "NoResources"
+    } else {
+        "AddressNotUsable"
+    };
+    not(
+        reason,
+        format!("No proxy is available yet ({desired} desired, {existing} existing)"),
+    )
 }
 
 /// Describes `failure`, with the field of the Gateway's EnvoyProxy that causes it.
 fn with_field(failure: &RolloutFailure, context: &GatewayContext) -> String {
-    let manifest = context.envoy_proxy.as_ref().and_then(|proxy| serde_json::to_value(&**proxy).ok());
+    let manifest = context
+        .envoy_proxy
+        .as_ref()
+        .and_then(|proxy| serde_json::to_value(&**proxy).ok());
     match manifest.and_then(|manifest| failure.field_in(&manifest)) {
         Some(path) => format!("{failure}; see {path} of the EnvoyProxy"),
         None => failure.to_string(),
@@ -151,9 +186,19 @@ fn unusable(fleet: &LiveFleet, requested: &RequestedAddresses<'_>) -> Option<Str
     let LiveService { addresses: _, fixed } = match &fleet.service {
         Some(service) => service,
         None if requested.ips.is_empty() => return None,
-        None => return Some(format!("There is no Service yet that has the addresses {}", requested.ips.join(", "))),
+        None => {
+            return Some(format!(
+                "There is no Service yet that has the addresses {}",
+                requested.ips.join(", ")
+            ));
+        }
     };
-    let missing: Vec<&str> = requested.ips.iter().copied().filter(|ip| !fixed.iter().any(|has| has == ip)).collect();
+    let missing: Vec<&str> = requested
+        .ips
+        .iter()
+        .copied()
+        .filter(|ip| !fixed.iter().any(|has| has == ip))
+        .collect();
     (!missing.is_empty()).then(|| format!("The Service doesn't have the addresses {}", missing.join(", ")))
 }
 
@@ -198,7 +243,11 @@ mod tests {
     }
 
     fn available(available: i32) -> Option<LiveWorkload> {
-        Some(LiveWorkload { desired: 2, existing: 2, available })
+        Some(LiveWorkload {
+            desired: 2,
+            existing: 2,
+            available,
+        })
     }
 
     fn programmed_and_addresses(requested: &str, accepted: bool, fleet: LiveFleet) -> (String, Vec<String>) {
@@ -207,7 +256,10 @@ mod tests {
         } else {
             false_condition("Accepted", "No", "", 4)
         };
-        let mut status = GatewayStatus { conditions: vec![accepted], ..GatewayStatus::default() };
+        let mut status = GatewayStatus {
+            conditions: vec![accepted],
+            ..GatewayStatus::default()
+        };
         add(&mut status, &context(requested), Some(&fleet), None, &Config::default());
         let programmed = &status.conditions[1];
         assert_eq!(programmed.observed_generation, Some(4));
@@ -217,22 +269,38 @@ mod tests {
 
     fn assert_status(found: (String, Vec<String>), condition: &str, addresses: &[&str]) {
         assert_eq!(
-            (found.0.as_str(), found.1.iter().map(String::as_str).collect::<Vec<_>>().as_slice()),
+            (
+                found.0.as_str(),
+                found.1.iter().map(String::as_str).collect::<Vec<_>>().as_slice()
+            ),
             (condition, addresses)
         );
     }
 
     #[test]
     fn gateway_is_programmed_with_an_address_and_an_available_proxy() {
-        let fleet = |service, workload| LiveFleet { service, workload, problem: None, rollout: None };
+        let fleet = |service, workload| LiveFleet {
+            service,
+            workload,
+            problem: None,
+            rollout: None,
+        };
         let has = || Some(service(&["1.2.3.4"], &["10.96.0.7"]));
-        assert_status(programmed_and_addresses("[]", true, fleet(None, None)), "False/AddressNotAssigned", &[]);
+        assert_status(
+            programmed_and_addresses("[]", true, fleet(None, None)),
+            "False/AddressNotAssigned",
+            &[],
+        );
         assert_status(
             programmed_and_addresses("[]", true, fleet(Some(service(&[], &[])), available(1))),
             "False/AddressNotAssigned",
             &[],
         );
-        assert_status(programmed_and_addresses("[]", true, fleet(has(), None)), "False/NoResources", &["1.2.3.4"]);
+        assert_status(
+            programmed_and_addresses("[]", true, fleet(has(), None)),
+            "False/NoResources",
+            &["1.2.3.4"],
+        );
         assert_status(
             programmed_and_addresses("[]", true, fleet(has(), available(0))),
             "False/NoResources",
@@ -253,7 +321,11 @@ mod tests {
             problem: None,
             rollout: None,
         };
-        assert_status(programmed_and_addresses("[]", false, fleet), "False/Invalid", &["1.2.3.4"]);
+        assert_status(
+            programmed_and_addresses("[]", false, fleet),
+            "False/Invalid",
+            &["1.2.3.4"],
+        );
     }
 
     #[test]
@@ -265,7 +337,11 @@ mod tests {
             rollout: None,
         };
         let requested = r#"[{"value":"9.9.9.9"}]"#;
-        assert_status(programmed_and_addresses(requested, true, LiveFleet::default()), "False/AddressNotUsable", &[]);
+        assert_status(
+            programmed_and_addresses(requested, true, LiveFleet::default()),
+            "False/AddressNotUsable",
+            &[],
+        );
         assert_status(
             programmed_and_addresses(requested, true, fleet(&["8.8.8.8"], 1)),
             "False/AddressNotUsable",
@@ -308,9 +384,17 @@ mod tests {
     fn gateway_status_lists_only_the_first_16_addresses() {
         let many: Vec<String> = (0..20).map(|last| format!("10.0.0.{last}")).collect();
         let many: Vec<&str> = many.iter().map(String::as_str).collect();
-        let fleet =
-            LiveFleet { service: Some(service(&many, &[])), workload: available(1), problem: None, rollout: None };
-        assert_status(programmed_and_addresses("[]", true, fleet), "True/Programmed", &many[..16]);
+        let fleet = LiveFleet {
+            service: Some(service(&many, &[])),
+            workload: available(1),
+            problem: None,
+            rollout: None,
+        };
+        assert_status(
+            programmed_and_addresses("[]", true, fleet),
+            "True/Programmed",
+            &many[..16],
+        );
     }
 
     #[test]
@@ -319,10 +403,15 @@ mod tests {
             conditions: vec![true_condition("Accepted", "Accepted", "", 4)],
             ..GatewayStatus::default()
         };
-        let fleet = LiveFleet { problem: Some("Service a/b is somebody else's".to_owned()), ..LiveFleet::default() };
+        let fleet = LiveFleet {
+            problem: Some("Service a/b is somebody else's".to_owned()),
+            ..LiveFleet::default()
+        };
         add(&mut status, &context("[]"), Some(&fleet), None, &Config::default());
         assert!(
-            status.conditions[1].message.ends_with("yet: Service a/b is somebody else's"),
+            status.conditions[1]
+                .message
+                .ends_with("yet: Service a/b is somebody else's"),
             "{:?}",
             status.conditions[1]
         );
@@ -330,7 +419,10 @@ mod tests {
 
     #[test]
     fn a_remote_fleet_is_programmed_by_an_address_unless_its_provider_fails() {
-        let config = Config { infra_remotely_managed: true, ..Config::default() };
+        let config = Config {
+            infra_remotely_managed: true,
+            ..Config::default()
+        };
         let condition = |addresses: &[&str], problem: Option<&str>| {
             let (service, problem) = (Some(service(addresses, &[])), problem.map(str::to_owned));
             let mut status = GatewayStatus {
@@ -340,7 +432,12 @@ mod tests {
             add(
                 &mut status,
                 &context("[]"),
-                Some(&LiveFleet { service, workload: None, problem, rollout: None }),
+                Some(&LiveFleet {
+                    service,
+                    workload: None,
+                    problem,
+                    rollout: None,
+                }),
                 None,
                 &config,
             );
@@ -367,7 +464,13 @@ mod tests {
             conditions: vec![true_condition("Accepted", "Accepted", "", 4)],
             ..GatewayStatus::default()
         };
-        add(&mut status, &context("[]"), Some(&fleet), Some("http: no port"), &Config::default());
+        add(
+            &mut status,
+            &context("[]"),
+            Some(&fleet),
+            Some("http: no port"),
+            &Config::default(),
+        );
         let programmed = &status.conditions[1];
         assert_eq!(format!("{}/{}", programmed.status, programmed.reason), "False/Invalid");
         assert!(programmed.message.ends_with("http: no port"), "{}", programmed.message);

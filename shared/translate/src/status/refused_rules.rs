@@ -17,8 +17,13 @@ use crate::routes::rules::rule_of;
 pub(super) fn owner(rule: &RefusedRule) -> Option<RouteId> {
     let mut parts = rule.route.split('/');
     let (kind, namespace, name) = (parts.next()?, parts.next()?, parts.next()?);
-    let kind = RouteKind::ALL.into_iter().find(|candidate| candidate.kind().eq_ignore_ascii_case(kind))?;
-    Some(RouteId { kind, key: ObjectKey::new(namespace, name) })
+    let kind = RouteKind::ALL
+        .into_iter()
+        .find(|candidate| candidate.kind().eq_ignore_ascii_case(kind))?;
+    Some(RouteId {
+        kind,
+        key: ObjectKey::new(namespace, name),
+    })
 }
 
 /// Reports the route's `refused` rules under each parent that accepts the route.

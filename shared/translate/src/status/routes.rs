@@ -22,7 +22,10 @@ pub fn route_status(
     listeners: &BTreeMap<Arc<str>, ListenerSummary>,
     controller_name: &str,
 ) -> RouteStatus {
-    let owner = RouteId { kind: fragment.kind, key: fragment.key.clone() };
+    let owner = RouteId {
+        kind: fragment.kind,
+        key: fragment.key.clone(),
+    };
     let parents = fragment
         .parents
         .iter()
@@ -35,7 +38,9 @@ pub fn route_status(
             })
         })
         .collect();
-    RouteStatus { parents: truncate_parents(parents, fragment.generation) }
+    RouteStatus {
+        parents: truncate_parents(parents, fragment.generation),
+    }
 }
 
 /// The conditions under one parent, if it is ours.
@@ -45,21 +50,36 @@ fn conditions(
     listeners: &BTreeMap<Arc<str>, ListenerSummary>,
     owner: &RouteId,
 ) -> Option<Vec<Condition>> {
-    let ParentOutcome::Ours { listeners: decisions, .. } = &parent.outcome else { return None };
+    let ParentOutcome::Ours {
+        listeners: decisions, ..
+    } = &parent.outcome
+    else {
+        return None;
+    };
     let generation = fragment.generation;
     let faults = FaultsByCondition::of(&parent.faults);
     let mut conditions = Vec::new();
     let refusal = attachment_failure(decisions.iter().map(|decision| &decision.outcome));
-    let rules_were_translated =
-        !decisions.iter().any(|decision| matches!(decision.outcome, ListenerOutcome::NotOneRule { .. }));
+    let rules_were_translated = !decisions
+        .iter()
+        .any(|decision| matches!(decision.outcome, ListenerOutcome::NotOneRule { .. }));
     let all_dropped = !parent.dropped_rules.is_empty() && parent.dropped_rules.len() == parent.rules;
     match refusal {
-        Some((reason, message)) => set(&mut conditions, false_condition("Accepted", reason, message, generation)),
+        Some((reason, message)) => set(
+            &mut conditions,
+            false_condition("Accepted", reason, message, generation),
+        ),
         None => match faults.get(FaultCondition::Accepted) {
             Some((reason, message)) if all_dropped => {
-                set(&mut conditions, false_condition("Accepted", &reason, message, generation));
+                set(
+                    &mut conditions,
+                    false_condition("Accepted", &reason, message, generation),
+                );
             }
-            _ => set(&mut conditions, true_condition("Accepted", "Accepted", "The route is attached", generation)),
+            _ => set(
+                &mut conditions,
+                true_condition("Accepted", "Accepted", "The route is attached", generation),
+            ),
         },
     }
     if !rules_were_translated {
@@ -67,36 +87,67 @@ fn conditions(
     }
     if let Some((reason, message)) = faults.get(FaultCondition::Accepted).filter(|_| !all_dropped) {
         let message = format!("Rules {:?} are dropped. {message}", parent.dropped_rules);
-        set(&mut conditions, true_condition("PartiallyInvalid", &reason, message, generation));
+        set(
+            &mut conditions,
+            true_condition("PartiallyInvalid", &reason, message, generation),
+        );
     }
     match faults.get(FaultCondition::ResolvedRefs) {
-        Some((reason, message)) => set(&mut conditions, false_condition("ResolvedRefs", &reason, message, generation)),
+        Some((reason, message)) => set(
+            &mut conditions,
+            false_condition("ResolvedRefs", &reason, message, generation),
+        ),
         None => {
             let message = "All references of the route are resolved and permitted";
-            set(&mut conditions, true_condition("ResolvedRefs", "ResolvedRefs", message, generation));
+            set(
+                &mut conditions,
+                true_condition("ResolvedRefs", "ResolvedRefs", message, generation),
+            );
         }
     }
     if let Some((reason, message)) = faults.get(FaultCondition::BackendsAvailable) {
-        set(&mut conditions, false_condition("BackendsAvailable", &reason, message, generation));
+        set(
+            &mut conditions,
+            false_condition("BackendsAvailable", &reason, message, generation),
+        );
     }
     // The policy is valid for other routes, so its own status doesn't report this.
-    let mut closings = decisions.iter().flat_map(|decision| &decision.closed).map(|closed| &closed.because);
+    let mut closings = decisions
+        .iter()
+        .flat_map(|decision| &decision.closed)
+        .map(|closed| &closed.because);
     if let Some(closing) = closings.find(|it| it.fault.as_ref().is_some_and(|fault| fault.reason == NOT_INHERITED)) {
         let message = format!("The route forwards nothing. {closing}");
-        set(&mut conditions, false_condition("PoliciesEnforced", NOT_INHERITED, message, generation));
+        set(
+            &mut conditions,
+            false_condition("PoliciesEnforced", NOT_INHERITED, message, generation),
+        );
     }
     if !parent.ineffective_priorities.is_empty() {
         let sentence = |(rule, why)| {
             format!("The priorities in rule {rule} have no effect: its backends need separate clusters, because {why}.")
         };
-        let message = parent.ineffective_priorities.iter().map(sentence).collect::<Vec<_>>().join(" ");
+        let message = parent
+            .ineffective_priorities
+            .iter()
+            .map(sentence)
+            .collect::<Vec<_>>()
+            .join(" ");
         set(
             &mut conditions,
-            true_condition("BackendPriorityIneffective", "BackendPriorityIneffective", message, generation),
+            true_condition(
+                "BackendPriorityIneffective",
+                "BackendPriorityIneffective",
+                message,
+                generation,
+            ),
         );
     }
     if let Some(message) = overlaps(parent, listeners, owner) {
-        set(&mut conditions, true_condition("RouteRulesOverlap", "RouteRulesOverlap", message, generation));
+        set(
+            &mut conditions,
+            true_condition("RouteRulesOverlap", "RouteRulesOverlap", message, generation),
+        );
     }
     Some(conditions)
 }
@@ -116,14 +167,20 @@ fn attachment_failure<'d>(outcomes: impl Iterator<Item = &'d ListenerOutcome>) -
                      each rule"
                 ),
             ),
-            ListenerOutcome::NoHostname { listener: _, left_to: Some(closer) } => (
+            ListenerOutcome::NoHostname {
+                listener: _,
+                left_to: Some(closer),
+            } => (
                 3,
                 "NoMatchingListenerHostname",
                 format!(
                     "Listener {closer} has a more specific hostname, so only that listener serves the route's hostnames"
                 ),
             ),
-            ListenerOutcome::NoHostname { listener, left_to: None } => (
+            ListenerOutcome::NoHostname {
+                listener,
+                left_to: None,
+            } => (
                 3,
                 "NoMatchingListenerHostname",
                 format!(
@@ -141,11 +198,16 @@ fn attachment_failure<'d>(outcomes: impl Iterator<Item = &'d ListenerOutcome>) -
             ListenerOutcome::KindNotAllowed { allowed } => (
                 2,
                 "NotAllowedByListeners",
-                format!("The listener does not allow routes of this kind; it allows {}", allowed.join(", ")),
+                format!(
+                    "The listener does not allow routes of this kind; it allows {}",
+                    allowed.join(", ")
+                ),
             ),
-            ListenerOutcome::OtherSection | ListenerOutcome::OtherPort => {
-                (1, "NoMatchingParent", "The Gateway has no listener with this sectionName and port".to_owned())
-            }
+            ListenerOutcome::OtherSection | ListenerOutcome::OtherPort => (
+                1,
+                "NoMatchingParent",
+                "The Gateway has no listener with this sectionName and port".to_owned(),
+            ),
         };
         if refusal.as_ref().is_none_or(|(best, ..)| rank > *best) {
             refusal = Some((rank, reason, message));
@@ -186,7 +248,9 @@ fn overlaps(
         if let Some(summary) = listeners.get(&decision.ir_name) {
             for route in routes {
                 others.extend(
-                    summary.conflicts(owner, route).map(|other| format!("{} {}", other.kind.kind(), other.key)),
+                    summary
+                        .conflicts(owner, route)
+                        .map(|other| format!("{} {}", other.kind.kind(), other.key)),
                 );
             }
         }
@@ -206,7 +270,10 @@ fn truncate_parents(mut parents: Vec<RouteParentStatus>, generation: i64) -> Vec
     parents.truncate(MAX_PARENTS);
     if let Some(last) = parents.last_mut() {
         let message = format!("The route has more than {MAX_PARENTS} parents; the list is truncated");
-        set(&mut last.conditions, true_condition("Aggregated", "Aggregated", message, generation));
+        set(
+            &mut last.conditions,
+            true_condition("Aggregated", "Aggregated", message, generation),
+        );
     }
     parents
 }
@@ -214,7 +281,10 @@ fn truncate_parents(mut parents: Vec<RouteParentStatus>, generation: i64) -> Vec
 /// Parents that don't accept the route first, then those with broken references.
 fn rank(parent: &RouteParentStatus) -> u8 {
     let is_false = |kind: &str| {
-        parent.conditions.iter().any(|condition| condition.r#type == kind && condition.status == ConditionStatus::False)
+        parent
+            .conditions
+            .iter()
+            .any(|condition| condition.r#type == kind && condition.status == ConditionStatus::False)
     };
     if is_false("Accepted") {
         0
@@ -227,7 +297,14 @@ fn rank(parent: &RouteParentStatus) -> u8 {
 
 /// A total order of parent references.
 fn order(parent: &ParentReference) -> (&str, &str, &str, i32, &str, &str) {
-    let ParentReference { group, kind, namespace, name, section_name, port } = parent;
+    let ParentReference {
+        group,
+        kind,
+        namespace,
+        name,
+        section_name,
+        port,
+    } = parent;
     (
         namespace.as_deref().unwrap_or_default(),
         name,
@@ -267,7 +344,10 @@ mod tests {
             })
             .collect();
         ParentDecision {
-            parent: ParentReference { name: format!("gateway-{index}"), ..ParentReference::default() },
+            parent: ParentReference {
+                name: format!("gateway-{index}"),
+                ..ParentReference::default()
+            },
             index,
             outcome: ParentOutcome::Ours {
                 parent: Parent::gateway(ObjectKey::new("infra", "g")),
@@ -309,21 +389,34 @@ mod tests {
         status(vec![parent]).parents[0]
             .conditions
             .iter()
-            .map(|condition| (condition.r#type.clone(), condition.status.as_str(), condition.reason.clone()))
+            .map(|condition| {
+                (
+                    condition.r#type.clone(),
+                    condition.status.as_str(),
+                    condition.reason.clone(),
+                )
+            })
             .collect()
     }
 
     fn assert_conditions(found: &[(String, &'static str, String)], wanted: &[(&str, &str, &str)]) {
-        let found: Vec<_> =
-            found.iter().map(|(kind, status, reason)| (kind.as_str(), *status, reason.as_str())).collect();
+        let found: Vec<_> = found
+            .iter()
+            .map(|(kind, status, reason)| (kind.as_str(), *status, reason.as_str()))
+            .collect();
         assert_eq!(found, wanted);
     }
 
     #[test]
     fn accepted_reason_comes_from_listener_closest_to_attaching() {
         let other = ListenerOutcome::OtherPort;
-        let no_name = ListenerOutcome::NoHostname { listener: None, left_to: None };
-        let no_namespace = ListenerOutcome::NamespaceNotAllowed { allowed: "Same".to_owned() };
+        let no_name = ListenerOutcome::NoHostname {
+            listener: None,
+            left_to: None,
+        };
+        let no_namespace = ListenerOutcome::NamespaceNotAllowed {
+            allowed: "Same".to_owned(),
+        };
         let resolved = ("ResolvedRefs", "True", "ResolvedRefs");
         for (outcomes, status, reason) in [
             (vec![attached()], "True", "Accepted"),
@@ -348,7 +441,12 @@ mod tests {
         let denied = RouteFault::reference(root(), "RefNotPermitted", "z");
         let empty = RouteFault::no_endpoints(root(), "e");
         assert_conditions(
-            &condition_summary(parent(0, vec![attached()], vec![accepted.clone(), denied, missing, empty], &[1])),
+            &condition_summary(parent(
+                0,
+                vec![attached()],
+                vec![accepted.clone(), denied, missing, empty],
+                &[1],
+            )),
             &[
                 ("Accepted", "True", "Accepted"),
                 ("PartiallyInvalid", "True", "UnsupportedValue"),
@@ -358,19 +456,29 @@ mod tests {
         );
         assert_conditions(
             &condition_summary(parent(0, vec![attached()], vec![accepted], &[0, 1])),
-            &[("Accepted", "False", "UnsupportedValue"), ("ResolvedRefs", "True", "ResolvedRefs")],
+            &[
+                ("Accepted", "False", "UnsupportedValue"),
+                ("ResolvedRefs", "True", "ResolvedRefs"),
+            ],
         );
     }
 
     #[test]
     fn route_status_keeps_32_parents_with_rejected_ones_first() {
-        let mut parents: Vec<_> = (0..40).map(|index| parent(index, vec![attached()], vec![], &[])).collect();
+        let mut parents: Vec<_> = (0..40)
+            .map(|index| parent(index, vec![attached()], vec![], &[]))
+            .collect();
         parents.push(parent(99, vec![], vec![], &[]));
         let status = status(parents);
         assert_eq!(status.parents.len(), 32);
         assert_eq!(status.parents[0].parent_ref.name, "gateway-99");
         assert_eq!(status.parents[31].conditions.last().unwrap().r#type, "Aggregated");
-        assert!(status.parents.iter().all(|parent| parent.conditions[0].observed_generation == Some(7)));
+        assert!(
+            status
+                .parents
+                .iter()
+                .all(|parent| parent.conditions[0].observed_generation == Some(7))
+        );
     }
 
     #[test]

@@ -41,8 +41,12 @@ impl StatusSubjectKind {
     /// All kinds with a name of their own.
     pub fn all() -> impl Iterator<Item = Self> {
         let routes = RouteKind::ALL.into_iter().map(Self::Route);
-        let before = [Self::GatewayClass, Self::EnvoyProxy, Self::Gateway, Self::ListenerSet].into_iter().chain(routes);
-        before.chain([Self::Backend]).chain(RawKind::ALL.iter().copied().map(Self::Raw))
+        let before = [Self::GatewayClass, Self::EnvoyProxy, Self::Gateway, Self::ListenerSet]
+            .into_iter()
+            .chain(routes);
+        before
+            .chain([Self::Backend])
+            .chain(RawKind::ALL.iter().copied().map(Self::Raw))
     }
 
     /// Its row in the table of kinds.
@@ -76,7 +80,9 @@ impl StatusSubjectKind {
     /// The kind with this name.
     pub fn named(kind: &str) -> Option<Self> {
         let extension = Self::Raw(RawKind::Extension);
-        Self::all().chain([extension]).find(|candidate| candidate.names().kind == kind)
+        Self::all()
+            .chain([extension])
+            .find(|candidate| candidate.names().kind == kind)
     }
 }
 
@@ -90,7 +96,11 @@ impl StatusSubject {
 impl fmt::Display for StatusSubject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
-            StatusSubjectKind::Raw(kind) => RawId { kind, key: self.key.clone() }.fmt(f),
+            StatusSubjectKind::Raw(kind) => RawId {
+                kind,
+                key: self.key.clone(),
+            }
+            .fmt(f),
             kind => write!(f, "{} {}", kind.names().kind, self.key),
         }
     }
@@ -104,6 +114,13 @@ mod tests {
     fn status_subject_kinds_equal_the_kinds_that_have_a_status() {
         let mut subjects: Vec<ObjectKind> = StatusSubjectKind::all().map(StatusSubjectKind::object_kind).collect();
         subjects.sort();
-        assert_eq!(subjects, ObjectKind::ALL.iter().copied().filter(|kind| kind.names().status).collect::<Vec<_>>());
+        assert_eq!(
+            subjects,
+            ObjectKind::ALL
+                .iter()
+                .copied()
+                .filter(|kind| kind.names().status)
+                .collect::<Vec<_>>()
+        );
     }
 }

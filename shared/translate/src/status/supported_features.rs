@@ -66,8 +66,14 @@ const SUPPORTED: &[&str] = &[
 
 /// The features in status form.
 pub(super) fn supported_features(config: &Config) -> Vec<SupportedFeature> {
-    let names = SUPPORTED.iter().filter(|name| **name != HOSTNAME_PRECEDENCE || config.route_hostname_precedence);
-    names.map(|name| SupportedFeature { name: (*name).to_owned() }).collect()
+    let names = SUPPORTED
+        .iter()
+        .filter(|name| **name != HOSTNAME_PRECEDENCE || config.route_hostname_precedence);
+    names
+        .map(|name| SupportedFeature {
+            name: (*name).to_owned(),
+        })
+        .collect()
 }
 
 #[cfg(test)]
@@ -77,7 +83,10 @@ mod tests {
     #[test]
     fn hostname_precedence_is_only_claimed_with_its_flag() {
         for on in [false, true] {
-            let features = supported_features(&Config { route_hostname_precedence: on, ..Config::default() });
+            let features = supported_features(&Config {
+                route_hostname_precedence: on,
+                ..Config::default()
+            });
             assert_eq!(features.iter().any(|feature| feature.name == HOSTNAME_PRECEDENCE), on);
         }
     }

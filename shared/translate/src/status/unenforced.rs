@@ -31,16 +31,30 @@ pub fn unenforced_policies(resources: &Resources, translation: &Translation) -> 
             messages.push(message);
         }
     };
-    let routes = || translation.policies.faulty_routes().filter_map(|id| translation.routes.get(id));
+    let routes = || {
+        translation
+            .policies
+            .faulty_routes()
+            .filter_map(|id| translation.routes.get(id))
+    };
     let of_fleets = translation.fleets.values().flat_map(|fleet| faults_of(&fleet.policies));
     let of_routes = routes().flat_map(|fragment| fragment.policy_faults());
     let of_listeners = routes().flat_map(|fragment| fragment.closing_policy_faults());
-    of_fleets.chain(of_routes).chain(of_listeners).for_each(|(policy, fault)| report(policy, fault.to_string()));
+    of_fleets
+        .chain(of_routes)
+        .chain(of_listeners)
+        .for_each(|(policy, fault)| report(policy, fault.to_string()));
     let places = PolicyAncestors { resources, translation };
     // Nearly all policies are fully enforced, so compute ancestors only for the rest.
-    let unfinished = resources.raw_objects().iter().filter_map(|object| Some((object, not_enforced(object)?)));
+    let unfinished = resources
+        .raw_objects()
+        .iter()
+        .filter_map(|object| Some((object, not_enforced(object)?)));
     for (object, message) in unfinished.filter(|(object, _)| !places.of(object).is_empty()) {
         report(&object.id, message);
     }
-    found.into_iter().map(|(policy, messages)| (policy.clone(), messages.join("; "))).collect()
+    found
+        .into_iter()
+        .map(|(policy, messages)| (policy.clone(), messages.join("; ")))
+        .collect()
 }

@@ -22,8 +22,14 @@ const STDOUT: &str = "/dev/stdout";
 
 /// The default access log.
 pub(super) fn default() -> AccessLog {
-    let json = vec![JsonAccessLog { path: STDOUT.to_owned(), ..JsonAccessLog::default() }];
-    AccessLog { json, ..AccessLog::default() }
+    let json = vec![JsonAccessLog {
+        path: STDOUT.to_owned(),
+        ..JsonAccessLog::default()
+    }];
+    AccessLog {
+        json,
+        ..AccessLog::default()
+    }
 }
 
 /// Reads the settings; none where logs are switched off.
@@ -31,7 +37,9 @@ pub(super) fn translate(
     collectors: &Collectors<'_, '_>,
     log: Option<&ProxyAccessLog>,
 ) -> Result<Option<AccessLog>, Diagnostic> {
-    let Some(ProxyAccessLog { disable, settings }) = log else { return Ok(Some(default())) };
+    let Some(ProxyAccessLog { disable, settings }) = log else {
+        return Ok(Some(default()));
+    };
     if *disable == Some(true) {
         return Ok(None);
     }
@@ -62,8 +70,12 @@ struct Format<'s> {
 
 impl Format<'_> {
     fn is_text(self) -> bool {
-        let has_only_text = || self.spec.is_some_and(|format| format.text.is_some() && format.json.is_empty());
-        self.kind.map_or_else(has_only_text, |kind| kind == ProxyAccessLogFormatType::Text)
+        let has_only_text = || {
+            self.spec
+                .is_some_and(|format| format.text.is_some() && format.json.is_empty())
+        };
+        self.kind
+            .map_or_else(has_only_text, |kind| kind == ProxyAccessLogFormatType::Text)
     }
 
     fn text(self) -> Option<String> {
@@ -81,7 +93,12 @@ fn add_setting(
     setting: &ProxyAccessLogSetting,
     log: &mut AccessLog,
 ) -> Result<(), Diagnostic> {
-    let ProxyAccessLogSetting { format, matches, sinks, r#type } = setting;
+    let ProxyAccessLogSetting {
+        format,
+        matches,
+        sinks,
+        r#type,
+    } = setting;
     for (position, expression) in matches.iter().enumerate() {
         if let Err(fault) = cel::check(expression) {
             let message = format!("{expression:?} is not a valid CEL expression: {fault}");
@@ -93,9 +110,14 @@ fn add_setting(
     if let Some(format) = format {
         check_format(format).map_err(|fault| fault.within("format"))?;
     }
-    let kind = format.as_ref().map_or(Some(ProxyAccessLogFormatType::Json), |format| format.r#type);
+    let kind = format
+        .as_ref()
+        .map_or(Some(ProxyAccessLogFormatType::Json), |format| format.r#type);
     let sink_settings = SinkSettings {
-        format: Format { kind, spec: format.as_ref() },
+        format: Format {
+            kind,
+            spec: format.as_ref(),
+        },
         cel_matches: matches.clone(),
         log_type: *r#type,
     };
@@ -103,7 +125,12 @@ fn add_setting(
         add_file(&sink_settings, STDOUT.to_owned(), log);
     }
     for (position, sink) in sinks.iter().enumerate() {
-        let ProxyAccessLogSink { r#type, als, file, open_telemetry } = sink;
+        let ProxyAccessLogSink {
+            r#type,
+            als,
+            file,
+            open_telemetry,
+        } = sink;
         let inside = |field: &'static str| move |fault: Diagnostic| fault.within(field).within_item("sinks", position);
         let place = format!("{index}_{position}");
         match (r#type, als, file, open_telemetry) {
@@ -111,7 +138,8 @@ fn add_setting(
                 add_file(&sink_settings, file.path.clone().unwrap_or_default(), log);
             }
             (Some(ProxyAccessLogSinkType::Als), Some(als), _, _) => {
-                log.als.push(service(collectors, &sink_settings, als, &place).map_err(inside("als"))?);
+                log.als
+                    .push(service(collectors, &sink_settings, als, &place).map_err(inside("als"))?);
             }
             (Some(ProxyAccessLogSinkType::OpenTelemetry), _, _, Some(otel)) => {
                 log.open_telemetry.push(
@@ -128,7 +156,8 @@ fn add_setting(
 fn check_format(format: &ProxyAccessLogFormat) -> Result<(), Diagnostic> {
     let ProxyAccessLogFormat { r#type, text, json } = format;
     if *r#type != Some(ProxyAccessLogFormatType::Json) {
-        text.iter().try_for_each(|text| checked_format(text).map_err(|fault| fault.within("text")))?;
+        text.iter()
+            .try_for_each(|text| checked_format(text).map_err(|fault| fault.within("text")))?;
     }
     if *r#type != Some(ProxyAccessLogFormatType::Text) {
         for (key, value) in json {
@@ -172,19 +201,38 @@ fn service(
     place: &str,
 ) -> Result<AlsAccessLog, Diagnostic> {
     let name = format!("accesslog_als_{place}");
-    let collector = collectors.collector(&name, &als.backend_refs, als.backend_settings.as_ref(), AppProtocol::Grpc)?;
-    let headers = als.http.as_ref().filter(|_| als.r#type == AlsEnvoyProxyAccessLogType::Http);
+    let collector = collectors.collector(
+        &name,
+        &als.backend_refs,
+        als.backend_settings.as_ref(),
+        AppProtocol::Grpc,
+    )?;
+    let headers = als
+        .http
+        .as_ref()
+        .filter(|_| als.r#type == AlsEnvoyProxyAccessLogType::Http);
     let is_text = sink_settings.format.is_text();
     Ok(AlsAccessLog {
         cel_matches: sink_settings.cel_matches.clone(),
-        name: als.log_name.clone().unwrap_or_else(|| collectors.proxy().key().to_string()),
+        name: als
+            .log_name
+            .clone()
+            .unwrap_or_else(|| collectors.proxy().key().to_string()),
         destination: collector.destination,
         traffic: collector.traffic,
         r#type: als.r#type,
         text: sink_settings.format.text().filter(|_| is_text),
-        attributes: if is_text { Vec::new() } else { sink_settings.format.json() },
+        attributes: if is_text {
+            Vec::new()
+        } else {
+            sink_settings.format.json()
+        },
         http: headers.map(|headers| {
-            let AlsEnvoyProxyHttpAccessLogConfig { request_headers, response_headers, response_trailers } = headers;
+            let AlsEnvoyProxyHttpAccessLogConfig {
+                request_headers,
+                response_headers,
+                response_trailers,
+            } = headers;
             AlsAccessLogHttp {
                 request_headers: request_headers.clone(),
                 response_headers: response_headers.clone(),
@@ -204,17 +252,35 @@ fn open_telemetry_sink(
 ) -> Result<OpenTelemetryAccessLog, Diagnostic> {
     checked_headers(&otel.headers)?;
     let name = format!("accesslog_otel_{place}");
-    let collector =
-        collectors.collector(&name, &otel.backend_refs, otel.backend_settings.as_ref(), AppProtocol::Grpc)?;
-    let host = otel.host.as_deref().map(|name| Host { name, port: otel.port.unwrap_or(4317) });
+    let collector = collectors.collector(
+        &name,
+        &otel.backend_refs,
+        otel.backend_settings.as_ref(),
+        AppProtocol::Grpc,
+    )?;
+    let host = otel.host.as_deref().map(|name| Host {
+        name,
+        port: otel.port.unwrap_or(4317),
+    });
     let collector = collector.or_host(host.unwrap_or(Host { name: "", port: 0 }));
     let kind = sink_settings.format.kind;
-    let attributes = if otel.resource_attributes.is_empty() { &otel.resources } else { &otel.resource_attributes };
+    let attributes = if otel.resource_attributes.is_empty() {
+        &otel.resources
+    } else {
+        &otel.resource_attributes
+    };
     Ok(OpenTelemetryAccessLog {
         cel_matches: sink_settings.cel_matches.clone(),
         authority: collector.authority,
-        text: sink_settings.format.text().filter(|_| kind != Some(ProxyAccessLogFormatType::Json)),
-        attributes: if kind == Some(ProxyAccessLogFormatType::Text) { Vec::new() } else { sink_settings.format.json() },
+        text: sink_settings
+            .format
+            .text()
+            .filter(|_| kind != Some(ProxyAccessLogFormatType::Json)),
+        attributes: if kind == Some(ProxyAccessLogFormatType::Text) {
+            Vec::new()
+        } else {
+            sink_settings.format.json()
+        },
         resource_attributes: entries(attributes),
         headers: otel.headers.clone(),
         destination: collector.destination,

@@ -60,12 +60,23 @@ pub(super) struct Host<'h> {
 
 /// A map's entries, sorted by key.
 pub(super) fn entries(map: &BTreeMap<String, String>) -> Vec<MapEntry> {
-    map.iter().map(|(key, value)| MapEntry { key: key.clone(), value: value.clone() }).collect()
+    map.iter()
+        .map(|(key, value)| MapEntry {
+            key: key.clone(),
+            value: value.clone(),
+        })
+        .collect()
 }
 
 impl<'p, 'a> Collectors<'p, 'a> {
     pub(super) fn new(view: &'p TrackedResources<'a>, member: &'p FleetGateway, proxy: &'p EnvoyProxy) -> Self {
-        Self { view, proxy, key: proxy.key(), gateway: &member.gateway, own: member.own_envoy_proxy.as_deref() }
+        Self {
+            view,
+            proxy,
+            key: proxy.key(),
+            gateway: &member.gateway,
+            own: member.own_envoy_proxy.as_deref(),
+        }
     }
 
     /// The EnvoyProxy.
@@ -87,7 +98,11 @@ impl<'p, 'a> Collectors<'p, 'a> {
         let is_ranked = have_different_shares(refs);
         for (index, reference) in refs.iter().enumerate() {
             let setting = self.setting(reference, app_protocol).map_err(|fault| {
-                Diagnostic { reason: INVALID_PARAMETERS, ..fault.diagnostic }.within_item("backendRefs", index)
+                Diagnostic {
+                    reason: INVALID_PARAMETERS,
+                    ..fault.diagnostic
+                }
+                .within_item("backendRefs", index)
             })?;
             let Some(mut setting) = setting else { continue };
             setting.name = Arc::clone(&setting_name);
@@ -95,7 +110,11 @@ impl<'p, 'a> Collectors<'p, 'a> {
                 // Envoy has one weight for all backends with the same name.
                 setting.name = format!("{name}/backend/{index}").into();
                 setting.weight = reference.weight;
-                setting.priority = if reference.fallback == Some(true) { Some(1) } else { setting.priority };
+                setting.priority = if reference.fallback == Some(true) {
+                    Some(1)
+                } else {
+                    setting.priority
+                };
             }
             settings.push(setting);
         }
@@ -106,12 +125,23 @@ impl<'p, 'a> Collectors<'p, 'a> {
             metadata: Some(Arc::new(resource_metadata(self.proxy, None))),
             ..RouteDestination::default()
         };
-        cluster_settings::check_service_health_check(settings_of_cluster, Some(&destination))
-            .map_err(|fault| Diagnostic { reason: INVALID_PARAMETERS, ..fault })?;
-        let traffic = cluster_settings::backend_settings_features(settings_of_cluster)
-            .map_err(|fault| Diagnostic { reason: INVALID_PARAMETERS, ..fault })?;
+        cluster_settings::check_service_health_check(settings_of_cluster, Some(&destination)).map_err(|fault| {
+            Diagnostic {
+                reason: INVALID_PARAMETERS,
+                ..fault
+            }
+        })?;
+        let traffic = cluster_settings::backend_settings_features(settings_of_cluster).map_err(|fault| Diagnostic {
+            reason: INVALID_PARAMETERS,
+            ..fault
+        })?;
         let traffic = traffic.filter(|traffic| **traffic != TrafficFeatures::default());
-        Ok(Collector { destination, traffic, authority, setting_name })
+        Ok(Collector {
+            destination,
+            traffic,
+            authority,
+            setting_name,
+        })
     }
 
     /// Resolves one reference.
@@ -121,7 +151,11 @@ impl<'p, 'a> Collectors<'p, 'a> {
         app_protocol: AppProtocol,
     ) -> Result<Option<DestinationSetting>, RouteFault> {
         let referrer = Referrer {
-            from: ReferenceFrom { group: EnvoyProxy::GROUP, kind: EnvoyProxy::KIND, namespace: &self.key.namespace },
+            from: ReferenceFrom {
+                group: EnvoyProxy::GROUP,
+                kind: EnvoyProxy::KIND,
+                namespace: &self.key.namespace,
+            },
             name: &self.key.name,
             speaks: app_protocol,
             gateway: Some(self.gateway),
@@ -136,11 +170,23 @@ impl<'p, 'a> Collectors<'p, 'a> {
     /// A Backend's client certificate is sent to the proxies with its private key, and the author of a Gateway's own
     /// EnvoyProxy controls them. So such a Backend in another namespace needs a ReferenceGrant.
     fn check_client_certificate(&self, from: ReferenceFrom<'_>, reference: &EnvoyBackendRef) -> Result<(), RouteFault> {
-        let (Some(own), Some(namespace)) = (self.own, reference.namespace.as_deref()) else { return Ok(()) };
-        let to = ReferenceTo { group: Backend::GROUP, kind: Backend::KIND, namespace, name: &reference.name };
+        let (Some(own), Some(namespace)) = (self.own, reference.namespace.as_deref()) else {
+            return Ok(());
+        };
+        let to = ReferenceTo {
+            group: Backend::GROUP,
+            kind: Backend::KIND,
+            namespace,
+            name: &reference.name,
+        };
         let key = ObjectKey::new(namespace, &reference.name);
-        let backend = self.view.backend(&key).filter(|_| reference.kind.as_deref() == Some(Backend::KIND));
-        let has_key = backend.and_then(|it| it.spec.tls.as_ref()?.client_certificate_ref.as_ref()).is_some();
+        let backend = self
+            .view
+            .backend(&key)
+            .filter(|_| reference.kind.as_deref() == Some(Backend::KIND));
+        let has_key = backend
+            .and_then(|it| it.spec.tls.as_ref()?.client_certificate_ref.as_ref())
+            .is_some();
         let is_own = || serde_json::to_value(&own.spec.telemetry).map_or(true, |it| may_refer_to(&it, &key));
         if !has_key || !is_own() || permitted(self.view, from, to) {
             return Ok(());
@@ -150,7 +196,11 @@ impl<'p, 'a> Collectors<'p, 'a> {
              EnvoyProxies in namespace {} to refer to it",
             from.namespace
         );
-        Err(RouteFault::reference(FieldPath::field("namespace"), INVALID_PARAMETERS, message))
+        Err(RouteFault::reference(
+            FieldPath::field("namespace"),
+            INVALID_PARAMETERS,
+            message,
+        ))
     }
 }
 
@@ -195,7 +245,11 @@ impl Collector {
                 name: Arc::clone(&self.setting_name),
                 weight: Some(1),
                 protocol: Some(AppProtocol::Grpc),
-                address_type: Some(if is_address { DestinationAddressType::Ip } else { DestinationAddressType::Fqdn }),
+                address_type: Some(if is_address {
+                    DestinationAddressType::Ip
+                } else {
+                    DestinationAddressType::Fqdn
+                }),
                 endpoints: vec![endpoint],
                 ..DestinationSetting::default()
             });
@@ -210,7 +264,9 @@ fn authority(setting: &DestinationSetting) -> String {
     if let Some(sni) = setting.tls.as_ref().and_then(|tls| tls.sni.clone()) {
         return sni;
     }
-    let Some(endpoint) = setting.endpoints.first() else { return String::new() };
+    let Some(endpoint) = setting.endpoints.first() else {
+        return String::new();
+    };
     if endpoint.host.parse::<IpAddr>().is_err() {
         return endpoint.host.clone();
     }

@@ -11,13 +11,19 @@ const STDOUT: &str = "/dev/stdout";
 pub(crate) fn translate(log: &api::ProxyHealthCheckLog) -> ProxyHealthCheckLog {
     let api::ProxyHealthCheckLog { sinks, matches } = log;
     let picked = |event| matches.is_empty() || matches.contains(&event);
-    let mut files: Vec<String> =
-        sinks.iter().filter_map(|sink| sink.file.as_ref()).map(|file| file.path.clone()).collect();
+    let mut files: Vec<String> = sinks
+        .iter()
+        .filter_map(|sink| sink.file.as_ref())
+        .map(|file| file.path.clone())
+        .collect();
     if sinks.is_empty() {
         files.push(STDOUT.to_owned());
     }
     ProxyHealthCheckLog {
-        file_sinks: files.into_iter().map(|path| FileEnvoyProxyHealthCheckLog { path }).collect(),
+        file_sinks: files
+            .into_iter()
+            .map(|path| FileEnvoyProxyHealthCheckLog { path })
+            .collect(),
         always_log_health_check_failures: picked(ProxyHealthCheckLogEventType::Failure),
         always_log_health_check_success: picked(ProxyHealthCheckLogEventType::Success),
     }
@@ -30,7 +36,11 @@ mod tests {
     fn read(json: &str) -> (bool, bool, Vec<String>) {
         let log = translate(&serde_json::from_str(json).unwrap());
         let files = log.file_sinks.into_iter().map(|file| file.path).collect();
-        (log.always_log_health_check_failures, log.always_log_health_check_success, files)
+        (
+            log.always_log_health_check_failures,
+            log.always_log_health_check_success,
+            files,
+        )
     }
 
     #[test]

@@ -6,7 +6,12 @@ use gateway_ir::values::cel;
 
 /// Removes the setting that contains `path`, which is relative to `spec.telemetry`.
 pub(crate) fn remove(spec: &mut EnvoyProxySpec, path: &str) {
-    if spec.telemetry.as_mut().and_then(|telemetry| remove_from_telemetry(telemetry, path)).is_none() {
+    if spec
+        .telemetry
+        .as_mut()
+        .and_then(|telemetry| remove_from_telemetry(telemetry, path))
+        .is_none()
+    {
         spec.telemetry = None;
     }
 }

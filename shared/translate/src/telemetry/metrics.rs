@@ -30,18 +30,37 @@ pub(super) fn sinks(
     let mut seen = BTreeSet::new();
     for (index, sink) in metrics.sinks.iter().enumerate() {
         let Some(sink) = &sink.open_telemetry else { continue };
-        let inside = |fault: Diagnostic| fault.within("openTelemetry").within_item("sinks", index).within("metrics");
+        let inside = |fault: Diagnostic| {
+            fault
+                .within("openTelemetry")
+                .within_item("sinks", index)
+                .within("metrics")
+        };
         checked_headers(&sink.headers).map_err(inside)?;
         let name = format!("metrics_otel_{index}");
         let collector = collectors
-            .collector(&name, &sink.backend_refs, sink.backend_settings.as_ref(), AppProtocol::Grpc)
+            .collector(
+                &name,
+                &sink.backend_refs,
+                sink.backend_settings.as_ref(),
+                AppProtocol::Grpc,
+            )
             .map_err(inside)?;
         let collector = match &sink.host {
-            Some(host) => collector.or_host(Host { name: host, port: sink.port.unwrap_or(4317) }),
+            Some(host) => collector.or_host(Host {
+                name: host,
+                port: sink.port.unwrap_or(4317),
+            }),
             None => collector,
         };
-        let address = collector.destination.settings.first().and_then(|setting| setting.endpoints.first());
-        let Some(address) = address.map(|endpoint| (endpoint.host.clone(), endpoint.port)) else { continue };
+        let address = collector
+            .destination
+            .settings
+            .first()
+            .and_then(|setting| setting.endpoints.first());
+        let Some(address) = address.map(|endpoint| (endpoint.host.clone(), endpoint.port)) else {
+            continue;
+        };
         if seen.insert(address) {
             sinks.push(ResolvedMetricSink {
                 authority: collector.authority,

@@ -44,9 +44,14 @@ pub(super) fn translate(view: &TrackedResources<'_>, member: &FleetGateway, merg
     if let Err(fault) = fill(view, member, proxy, merged, &mut observability) {
         observability = valid_settings(view, member, proxy.clone(), merged);
         observability.fault = Some(Diagnostic::new(
-            FieldPath::field("parametersRef").within("infrastructure").within("spec"),
+            FieldPath::field("parametersRef")
+                .within("infrastructure")
+                .within("spec"),
             INVALID_PARAMETERS,
-            format!("the EnvoyProxy's telemetry can't be used: {}", fault.within("telemetry").within("spec")),
+            format!(
+                "the EnvoyProxy's telemetry can't be used: {}",
+                fault.within("telemetry").within("spec")
+            ),
         ));
     }
     observability
@@ -61,7 +66,9 @@ fn valid_settings(
 ) -> FleetTelemetry {
     loop {
         let mut observability = FleetTelemetry::default();
-        let Err(fault) = fill(view, member, &proxy, merged, &mut observability) else { return observability };
+        let Err(fault) = fill(view, member, &proxy, merged, &mut observability) else {
+            return observability;
+        };
         let before = proxy.spec.telemetry.clone();
         invalid::remove(&mut proxy.spec, &fault.path.to_string());
         if proxy.spec.telemetry == before {
@@ -72,7 +79,14 @@ fn valid_settings(
 
 /// The first fault in the telemetry of a Gateway's EnvoyProxy, with its path in the EnvoyProxy.
 pub(super) fn fault(view: &TrackedResources<'_>, member: &FleetGateway, merged: bool) -> Option<Diagnostic> {
-    let fault = fill(view, member, member.envoy_proxy.as_deref()?, merged, &mut FleetTelemetry::default()).err()?;
+    let fault = fill(
+        view,
+        member,
+        member.envoy_proxy.as_deref()?,
+        merged,
+        &mut FleetTelemetry::default(),
+    )
+    .err()?;
     Some(fault.within("telemetry").within("spec"))
 }
 
@@ -85,14 +99,20 @@ fn checked_format(text: &str) -> Result<(), Diagnostic> {
 fn checked_headers(headers: &[HttpHeader]) -> Result<(), Diagnostic> {
     for (index, header) in headers.iter().enumerate() {
         if let Err(fault) = SubstitutionFormat::new(header.value.as_str()) {
-            return Err(unusable(&header.value, &fault).within("value").within_item("headers", index));
+            return Err(unusable(&header.value, &fault)
+                .within("value")
+                .within_item("headers", index));
         }
     }
     Ok(())
 }
 
 fn unusable(text: &str, fault: &str) -> Diagnostic {
-    Diagnostic::new(FieldPath::root(), INVALID_PARAMETERS, format!("{text:?} can't be used: {fault}"))
+    Diagnostic::new(
+        FieldPath::root(),
+        INVALID_PARAMETERS,
+        format!("{text:?} can't be used: {fault}"),
+    )
 }
 
 /// Translates each part in turn, up to the first fault.
@@ -105,7 +125,13 @@ fn fill(
 ) -> Result<(), Diagnostic> {
     let empty = ProxyTelemetry::default();
     let telemetry = proxy.spec.telemetry.as_ref().unwrap_or(&empty);
-    let ProxyTelemetry { access_log, tracing, metrics, request_id: _, health_check_log } = telemetry;
+    let ProxyTelemetry {
+        access_log,
+        tracing,
+        metrics,
+        request_id: _,
+        health_check_log,
+    } = telemetry;
     let collectors = Collectors::new(view, member, proxy);
     observability.access_log = access_log::translate(&collectors, access_log.as_ref())?;
     if let Some(tracing) = tracing {
@@ -150,7 +176,11 @@ mod tests {
         };
         let resources: Resources = objects.into_iter().collect();
         let (attachments, config) = (Attachments::default(), Config::default());
-        translate(&TrackedResources::new(&resources, &attachments, &config), &member, false)
+        translate(
+            &TrackedResources::new(&resources, &attachments, &config),
+            &member,
+            false,
+        )
     }
 
     fn collector() -> Vec<AnyObject> {
@@ -177,9 +207,15 @@ mod tests {
         let telemetry =
             r#"{"tracing":{"provider":{"type":"OpenTelemetry","backendRefs":[{"name":"otel","port":4317}]}}}"#;
         let tracing = translated(telemetry, collector()).tracing.unwrap();
-        assert_eq!((tracing.authority.as_str(), tracing.service_name.as_str()), ("otel.infra.svc", "edge.infra"));
+        assert_eq!(
+            (tracing.authority.as_str(), tracing.service_name.as_str()),
+            ("otel.infra.svc", "edge.infra")
+        );
         let setting = &tracing.destination.settings[0];
-        assert_eq!((&*setting.name, setting.endpoints[0].host.as_str()), ("tracing/backend/-1", "10.0.0.1"));
+        assert_eq!(
+            (&*setting.name, setting.endpoints[0].host.as_str()),
+            ("tracing/backend/-1", "10.0.0.1")
+        );
     }
 
     #[test]
@@ -199,7 +235,11 @@ mod tests {
             objects[0] = serde_json::from_str::<Service>(&service).unwrap().into();
             let tracing = translated(&telemetry, objects).tracing.unwrap();
             let setting = &tracing.destination.settings[0];
-            assert_eq!((setting.protocol, setting.force_http1_upstream), (Some(expected), false), "{provider}");
+            assert_eq!(
+                (setting.protocol, setting.force_http1_upstream),
+                (Some(expected), false),
+                "{provider}"
+            );
         }
     }
 
@@ -221,7 +261,11 @@ mod tests {
             (INVALID_PARAMETERS, "spec.infrastructure.parametersRef")
         );
         let place = "spec.telemetry.metrics.sinks[0].openTelemetry.backendRefs[0]";
-        assert!(fault.message.contains(place) && fault.message.contains("infra/none"), "{}", fault.message);
+        assert!(
+            fault.message.contains(place) && fault.message.contains("infra/none"),
+            "{}",
+            fault.message
+        );
         assert!(observability.access_log.is_some() && observability.metric_sinks.is_empty());
     }
 
@@ -262,7 +306,16 @@ mod tests {
     fn access_log_match_with_invalid_cel_is_reported_and_dropped() {
         let telemetry = r#"{"accessLog":{"settings":[{"matches":["response.code >= 400",")+"]}]}}"#;
         let observability = translated(telemetry, vec![]);
-        assert_eq!(observability.access_log.unwrap().json[0].cel_matches, ["response.code >= 400"]);
-        assert!(observability.fault.unwrap().message.contains("accessLog.settings[0].matches[1]"));
+        assert_eq!(
+            observability.access_log.unwrap().json[0].cel_matches,
+            ["response.code >= 400"]
+        );
+        assert!(
+            observability
+                .fault
+                .unwrap()
+                .message
+                .contains("accessLog.settings[0].matches[1]")
+        );
     }
 }

@@ -38,9 +38,17 @@ pub(super) fn translate(
         TracingProviderType::Datadog | TracingProviderType::Zipkin => AppProtocol::Tcp,
     };
     let collector = collectors
-        .collector("tracing", &provider.backend_refs, provider.backend_settings.as_ref(), app_protocol)
+        .collector(
+            "tracing",
+            &provider.backend_refs,
+            provider.backend_settings.as_ref(),
+            app_protocol,
+        )
         .map_err(|fault| fault.within("provider").within("tracing"))?;
-    let host = provider.host.as_deref().map(|name| Host { name, port: provider.port.unwrap_or(4317) });
+    let host = provider.host.as_deref().map(|name| Host {
+        name,
+        port: provider.port.unwrap_or(4317),
+    });
     let collector = collector.or_host(host.unwrap_or(Host { name: "", port: 0 }));
     check_formats(tracing).map_err(|fault| fault.within("tracing"))?;
     let otel = provider.open_telemetry.as_ref();
@@ -57,7 +65,10 @@ pub(super) fn translate(
         custom_tags: tracing
             .custom_tags
             .iter()
-            .map(|(key, value)| CustomTagMapEntry { key: key.clone(), value: value.clone() })
+            .map(|(key, value)| CustomTagMapEntry {
+                key: key.clone(),
+                value: value.clone(),
+            })
             .collect(),
         tags: entries(&tracing.tags),
         resource_attributes: otel.map(|otel| entries(&otel.resource_attributes)).unwrap_or_default(),

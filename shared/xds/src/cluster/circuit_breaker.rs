@@ -14,8 +14,11 @@ const DEFAULT_BUDGET_CONCURRENCY: u32 = 3;
 
 /// The limits of a cluster. `track_remaining` adds gauges for the capacity that is left.
 pub(super) fn circuit_breakers(source: Option<&CircuitBreaker>, track_remaining: bool) -> CircuitBreakers {
-    let mut limits =
-        Thresholds { max_retries: Some(uint32(DEFAULT_RETRIES)), track_remaining, ..Thresholds::default() };
+    let mut limits = Thresholds {
+        max_retries: Some(uint32(DEFAULT_RETRIES)),
+        track_remaining,
+        ..Thresholds::default()
+    };
     let mut per_host = Vec::new();
     if let Some(source) = source {
         // `max_requests_per_connection` is set in the protocol options.
@@ -34,14 +37,23 @@ pub(super) fn circuit_breakers(source: Option<&CircuitBreaker>, track_remaining:
         limits.max_retries = Some(uint32(max_parallel_retries.unwrap_or(DEFAULT_RETRIES)));
         limits.retry_budget = retry_budget.as_ref().map(budget);
         if let Some(connections) = per_endpoint.as_ref().and_then(|limits| limits.max_connections) {
-            per_host.push(Thresholds { max_connections: Some(uint32(connections)), ..Thresholds::default() });
+            per_host.push(Thresholds {
+                max_connections: Some(uint32(connections)),
+                ..Thresholds::default()
+            });
         }
     }
-    CircuitBreakers { thresholds: vec![limits], per_host_thresholds: per_host }
+    CircuitBreakers {
+        thresholds: vec![limits],
+        per_host_thresholds: per_host,
+    }
 }
 
 fn budget(source: &RetryBudget) -> thresholds::RetryBudget {
-    let RetryBudget { percent: share, min_retry_concurrency } = source;
+    let RetryBudget {
+        percent: share,
+        min_retry_concurrency,
+    } = source;
     thresholds::RetryBudget {
         budget_percent: Some(percent(*share)),
         min_retry_concurrency: (*min_retry_concurrency != DEFAULT_BUDGET_CONCURRENCY)

@@ -28,13 +28,29 @@ pub(crate) fn add_control_plane_clusters(
     options: &XdsBuildOptions,
     resources: &mut ResourceCollector,
 ) -> Result<(), BuildError> {
-    let certificate = ir.global_resources.as_ref().and_then(|global| global.envoy_client_certificate.as_ref());
+    let certificate = ir
+        .global_resources
+        .as_ref()
+        .and_then(|global| global.envoy_client_certificate.as_ref());
     let in_cluster = certificate.filter(|_| !options.shares_host).map(control_plane_socket);
     let limits = routes.iter().any(|route| rate_limit::global::limit(route).is_some());
-    let modules = routes.iter().flat_map(|route| wasm::modules(route)).any(|module| module.path.is_none());
-    let local_address = |port| options.shares_host.then(|| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+    let modules = routes
+        .iter()
+        .flat_map(|route| wasm::modules(route))
+        .any(|module| module.path.is_none());
+    let local_address = |port| {
+        options
+            .shares_host
+            .then(|| SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
+    };
     let services = [
-        (limits, rate_limit::global::CLUSTER, "envoy-ratelimit", RATE_LIMIT_PORT, local_address(RATE_LIMIT_PORT)),
+        (
+            limits,
+            rate_limit::global::CLUSTER,
+            "envoy-ratelimit",
+            RATE_LIMIT_PORT,
+            local_address(RATE_LIMIT_PORT),
+        ),
         (
             modules,
             wasm::CLUSTER,
@@ -66,7 +82,10 @@ pub(crate) fn add_control_plane_clusters(
             endpoints,
             ..DestinationSetting::default()
         }];
-        let traffic = ir.global_resources.as_ref().and_then(|global| global.rate_limit_traffic.as_deref());
+        let traffic = ir
+            .global_resources
+            .as_ref()
+            .and_then(|global| global.rate_limit_traffic.as_deref());
         let source = ClusterSource {
             traffic: ClusterTraffic::of(traffic.filter(|_| cluster == rate_limit::global::CLUSTER)),
             endpoint_type,

@@ -22,7 +22,12 @@ pub(crate) enum EndpointType {
 pub(crate) fn endpoint_type(settings: &[DestinationSetting]) -> EndpointType {
     match settings.first() {
         Some(first) if first.is_dynamic_resolver => EndpointType::DynamicResolver,
-        _ if settings.iter().any(|it| it.address_type == Some(DestinationAddressType::Fqdn)) => EndpointType::Dns,
+        _ if settings
+            .iter()
+            .any(|it| it.address_type == Some(DestinationAddressType::Fqdn)) =>
+        {
+            EndpointType::Dns
+        }
         _ => EndpointType::Static,
     }
 }

@@ -73,7 +73,9 @@ pub(super) fn dns_cluster(family: DnsLookupFamily, dns: Option<&Dns>) -> Cluster
     custom_cluster_type(
         DNS_CLUSTER,
         pack(&DnsCluster {
-            dns_refresh_rate: Some(duration(dns.and_then(|dns| dns.dns_refresh_rate).unwrap_or(DEFAULT_REFRESH))),
+            dns_refresh_rate: Some(duration(
+                dns.and_then(|dns| dns.dns_refresh_rate).unwrap_or(DEFAULT_REFRESH),
+            )),
             respect_dns_ttl: dns.and_then(|dns| dns.respect_dns_ttl).unwrap_or(true),
             dns_lookup_family: common.into(),
             ..DnsCluster::default()
@@ -86,7 +88,10 @@ fn uses_dns(cluster: &Cluster) -> bool {
     match &cluster.cluster_discovery_type {
         Some(ClusterDiscoveryType::ClusterType(custom)) => custom.name == DNS_CLUSTER,
         Some(ClusterDiscoveryType::Type(kind)) => {
-            matches!(DiscoveryType::try_from(*kind), Ok(DiscoveryType::StrictDns | DiscoveryType::LogicalDns))
+            matches!(
+                DiscoveryType::try_from(*kind),
+                Ok(DiscoveryType::StrictDns | DiscoveryType::LogicalDns)
+            )
         }
         None => false,
     }
@@ -94,24 +99,42 @@ fn uses_dns(cluster: &Cluster) -> bool {
 
 /// The hostnames that `cluster` resolves, each with the metadata that names its backend.
 pub fn dns_names(cluster: &Cluster) -> impl Iterator<Item = (&str, Option<&Metadata>)> {
-    let groups = cluster.load_assignment.iter().filter(|_| uses_dns(cluster)).flat_map(|it| &it.endpoints);
+    let groups = cluster
+        .load_assignment
+        .iter()
+        .filter(|_| uses_dns(cluster))
+        .flat_map(|it| &it.endpoints);
     groups.flat_map(|group| {
         group.lb_endpoints.iter().filter_map(|endpoint| {
-            let HostIdentifier::Endpoint(endpoint) = endpoint.host_identifier.as_ref()? else { return None };
+            let HostIdentifier::Endpoint(endpoint) = endpoint.host_identifier.as_ref()? else {
+                return None;
+            };
             let address::Address::SocketAddress(socket) = endpoint.address.as_ref()?.address.as_ref()? else {
                 return None;
             };
-            socket.address.parse::<IpAddr>().is_err().then_some((socket.address.as_str(), group.metadata.as_ref()))
+            socket
+                .address
+                .parse::<IpAddr>()
+                .is_err()
+                .then_some((socket.address.as_str(), group.metadata.as_ref()))
         })
     })
 }
 
 /// `cluster` with `wait_for_warm_on_init: false` and the same version. `None` if it doesn't use DNS, or has that field.
 pub fn without_dns_wait(cluster: &Resource) -> Option<Resource> {
-    Cluster::decode(cluster.body.as_ref()).ok().filter(|it| uses_dns(it) && it.wait_for_warm_on_init.is_none())?;
+    Cluster::decode(cluster.body.as_ref())
+        .ok()
+        .filter(|it| uses_dns(it) && it.wait_for_warm_on_init.is_none())?;
     // Appending keeps the fields that `Cluster` lacks.
-    let field = encode(&Cluster { wait_for_warm_on_init: Some(boolean(false)), ..Cluster::default() });
-    Some(Resource { body: [cluster.body.as_ref(), &field].concat().into(), ..cluster.clone() })
+    let field = encode(&Cluster {
+        wait_for_warm_on_init: Some(boolean(false)),
+        ..Cluster::default()
+    });
+    Some(Resource {
+        body: [cluster.body.as_ref(), &field].concat().into(),
+        ..cluster.clone()
+    })
 }
 
 /// Discovery of a cluster whose endpoint is the host of each request.
@@ -132,7 +155,10 @@ pub(crate) fn dynamic_resolver(
 }
 
 fn custom_cluster_type(name: &str, config: crate::message::pb::wkt::Any) -> ClusterDiscoveryType {
-    ClusterDiscoveryType::ClusterType(CustomClusterType { name: name.to_owned(), typed_config: Some(config) })
+    ClusterDiscoveryType::ClusterType(CustomClusterType {
+        name: name.to_owned(),
+        typed_config: Some(config),
+    })
 }
 
 /// The DNS cache config. Its name includes every setting that distinguishes caches, so that equal ones are shared. Envoy
@@ -141,17 +167,24 @@ fn custom_cluster_type(name: &str, config: crate::message::pb::wkt::Any) -> Clus
 /// A `protected` cache filters the resolved addresses, since no list of hostnames covers all that resolve to them.
 pub(crate) fn dns_cache_config(ip_family: Option<IpFamily>, dns: Option<&Dns>, protected: bool) -> DnsCacheConfig {
     let family = lookup_family(ip_family, dns);
-    let refresh =
-        dns.and_then(|dns| dns.dns_refresh_rate).filter(|rate| *rate > Duration::ZERO).unwrap_or(DEFAULT_REFRESH);
-    let suffix = dns.map(|dns| dns.name.as_str()).filter(|name| !name.is_empty()).unwrap_or("default");
+    let refresh = dns
+        .and_then(|dns| dns.dns_refresh_rate)
+        .filter(|rate| *rate > Duration::ZERO)
+        .unwrap_or(DEFAULT_REFRESH);
+    let suffix = dns
+        .map(|dns| dns.name.as_str())
+        .filter(|name| !name.is_empty())
+        .unwrap_or("default");
     let guarded = if protected { "-protected" } else { "" };
     let range = |(address, bits): (IpAddr, u32)| CidrRange {
         address_prefix: address.to_string(),
         prefix_len: Some(uint32(bits)),
     };
     DnsCacheConfig {
-        resolved_address_filter: protected
-            .then(|| AddressMatcher { ranges: local_address::ranges().map(range).collect(), invert_match: false }),
+        resolved_address_filter: protected.then(|| AddressMatcher {
+            ranges: local_address::ranges().map(range).collect(),
+            invert_match: false,
+        }),
         name: format!(
             "envoy-gateway-dfp-cache-{}-{}ms-{suffix}{guarded}",
             family.as_str_name().to_lowercase(),
@@ -169,9 +202,15 @@ mod tests {
 
     #[test]
     fn backend_ip_family_overrides_dns_lookup_family_unless_dual_stack() {
-        let dns = Dns { lookup_family: Some(ApiLookupFamily::Ipv6), ..Dns::default() };
+        let dns = Dns {
+            lookup_family: Some(ApiLookupFamily::Ipv6),
+            ..Dns::default()
+        };
         assert_eq!(lookup_family(Some(IpFamily::Ipv4), Some(&dns)), DnsLookupFamily::V4Only);
-        assert_eq!(lookup_family(Some(IpFamily::DualStack), Some(&dns)), DnsLookupFamily::V6Only);
+        assert_eq!(
+            lookup_family(Some(IpFamily::DualStack), Some(&dns)),
+            DnsLookupFamily::V6Only
+        );
         assert_eq!(lookup_family(Some(IpFamily::DualStack), None), DnsLookupFamily::All);
         assert_eq!(lookup_family(None, None), DnsLookupFamily::V4Preferred);
     }

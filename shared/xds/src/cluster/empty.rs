@@ -10,7 +10,9 @@ pub const NAME: &str = "EmptyCluster";
 pub(crate) fn cluster(name: &str) -> Cluster {
     Cluster {
         name: name.to_owned(),
-        cluster_discovery_type: Some(cluster::ClusterDiscoveryType::Type(cluster::DiscoveryType::Static.into())),
+        cluster_discovery_type: Some(cluster::ClusterDiscoveryType::Type(
+            cluster::DiscoveryType::Static.into(),
+        )),
         ..Cluster::default()
     }
 }

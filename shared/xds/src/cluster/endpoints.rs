@@ -33,7 +33,10 @@ pub(crate) fn load_assignment(
     let mut assignment = Vec::with_capacity(512);
     put_field(&mut assignment, CLUSTER_NAME, name.as_bytes());
     for (index, setting) in settings.iter().enumerate() {
-        let marker = setting.tls.as_ref().map(|_| transport_socket_marker(&transport_socket_name(name, index)));
+        let marker = setting
+            .tls
+            .as_ref()
+            .map(|_| transport_socket_marker(&transport_socket_name(name, index)));
         let endpoint = |source: &DestinationEndpoint| lb_endpoint(source, marker.clone(), health_check);
         let mut add = |locality: &LocalityLbEndpoints| {
             let locality = with_metadata(encode(locality), MetadataOwner::Locality, setting.metadata.as_deref());
@@ -58,7 +61,11 @@ pub(super) fn transport_socket_name(cluster: &str, setting: usize) -> String {
 
 fn transport_socket_marker(name: &str) -> core::Metadata {
     core::Metadata {
-        filter_metadata: [("envoy.transport_socket_match".to_owned(), structure([("name", text(name))]))].into(),
+        filter_metadata: [(
+            "envoy.transport_socket_match".to_owned(),
+            structure([("name", text(name))]),
+        )]
+        .into(),
         ..core::Metadata::default()
     }
 }
@@ -69,7 +76,10 @@ fn by_backend(
     endpoint: impl Fn(&DestinationEndpoint) -> Result<LbEndpoint, BuildError>,
 ) -> Result<LocalityLbEndpoints, BuildError> {
     Ok(LocalityLbEndpoints {
-        locality: Some(core::Locality { region: setting.name.to_string(), ..core::Locality::default() }),
+        locality: Some(core::Locality {
+            region: setting.name.to_string(),
+            ..core::Locality::default()
+        }),
         lb_endpoints: setting.endpoints.iter().map(endpoint).collect::<Result<_, _>>()?,
         load_balancing_weight: Some(uint32(locality_weight(setting.weight.unwrap_or(1))?)),
         priority: setting.priority.unwrap_or_default(),
@@ -85,18 +95,28 @@ fn by_zone(
 ) -> Result<Vec<LocalityLbEndpoints>, BuildError> {
     let mut zones: BTreeMap<&str, Vec<LbEndpoint>> = BTreeMap::new();
     for source in &setting.endpoints {
-        zones.entry(source.zone.as_deref().unwrap_or_default()).or_default().push(endpoint(source)?);
+        zones
+            .entry(source.zone.as_deref().unwrap_or_default())
+            .or_default()
+            .push(endpoint(source)?);
     }
     // Envoy treats a zone without a weight as weight 0: it gets no traffic.
     let weight_of = |zone: &str| {
-        let configured = weights?.iter().rev().find(|weighted| weighted.zone == zone).map_or(1, |found| found.weight);
+        let configured = weights?
+            .iter()
+            .rev()
+            .find(|weighted| weighted.zone == zone)
+            .map_or(1, |found| found.weight);
         (configured > 0).then(|| uint32(configured))
     };
     zones
         .into_iter()
         .map(|(zone, lb_endpoints)| {
             Ok(LocalityLbEndpoints {
-                locality: Some(core::Locality { zone: zone.to_owned(), ..core::Locality::default() }),
+                locality: Some(core::Locality {
+                    zone: zone.to_owned(),
+                    ..core::Locality::default()
+                }),
                 lb_endpoints,
                 load_balancing_weight: weight_of(zone),
                 priority: setting.priority.unwrap_or_default(),
@@ -108,7 +128,10 @@ fn by_zone(
 
 fn locality_weight(weight: u32) -> Result<u32, BuildError> {
     if weight == 0 {
-        return Err(BuildError::new("weight", "a backend with weight 0 can't be an endpoint of a cluster"));
+        return Err(BuildError::new(
+            "weight",
+            "a backend with weight 0 can't be an endpoint of a cluster",
+        ));
     }
     Ok(weight)
 }
@@ -131,16 +154,28 @@ fn lb_endpoint(
             ..Endpoint::default()
         })),
         load_balancing_weight: Some(uint32(1)),
-        health_status: if source.draining { HealthStatus::Draining } else { HealthStatus::Unknown }.into(),
+        health_status: if source.draining {
+            HealthStatus::Draining
+        } else {
+            HealthStatus::Unknown
+        }
+        .into(),
     })
 }
 
 /// The endpoint's health check overrides: its own hostname, unless the check sets a host, and a different port.
 fn health_check_config(check: &HealthCheck, source: &DestinationEndpoint) -> Option<HealthCheckConfig> {
     let active = check.active.as_ref()?;
-    let names_host = active.http.as_ref().is_some_and(|http| !http.host.is_empty() && http.host != "*")
+    let names_host = active
+        .http
+        .as_ref()
+        .is_some_and(|http| !http.host.is_empty() && http.host != "*")
         || active.grpc.as_ref().is_some_and(|grpc| grpc.authority.is_some());
-    let hostname = if names_host { None } else { source.hostname.as_deref().filter(|name| !name.is_empty()) };
+    let hostname = if names_host {
+        None
+    } else {
+        source.hostname.as_deref().filter(|name| !name.is_empty())
+    };
     let port = active.overrides.as_ref().map(|overrides| overrides.port);
     (hostname.is_some() || port.is_some()).then(|| HealthCheckConfig {
         hostname: hostname.unwrap_or_default().to_owned(),
@@ -166,7 +201,12 @@ mod tests {
     }
 
     fn setting(endpoints: Vec<DestinationEndpoint>) -> DestinationSetting {
-        DestinationSetting { name: "s".into(), weight: Some(3), endpoints, ..DestinationSetting::default() }
+        DestinationSetting {
+            name: "s".into(),
+            weight: Some(3),
+            endpoints,
+            ..DestinationSetting::default()
+        }
     }
 
     #[test]
@@ -180,17 +220,39 @@ mod tests {
 
     #[test]
     fn weighted_zones_become_sorted_localities_with_their_weights() {
-        let weight = |zone: &str, weight| WeightedZoneConfig { zone: zone.to_owned(), weight };
-        let balancer = LoadBalancer { weighted_zones: vec![weight("b", 7), weight("c", 0)], ..LoadBalancer::default() };
-        let settings = [setting(vec![endpoint("1.1.1.3", "c"), endpoint("1.1.1.1", "b"), endpoint("1.1.1.2", "a")])];
+        let weight = |zone: &str, weight| WeightedZoneConfig {
+            zone: zone.to_owned(),
+            weight,
+        };
+        let balancer = LoadBalancer {
+            weighted_zones: vec![weight("b", 7), weight("c", 0)],
+            ..LoadBalancer::default()
+        };
+        let settings = [setting(vec![
+            endpoint("1.1.1.3", "c"),
+            endpoint("1.1.1.1", "b"),
+            endpoint("1.1.1.2", "a"),
+        ])];
         let made = load_assignment("c", &settings, None, Some(&balancer)).unwrap();
         let made = ClusterLoadAssignment::decode(made.as_slice()).unwrap();
         let zones: Vec<(String, Option<u32>)> = made
             .endpoints
             .into_iter()
-            .map(|one| (one.locality.unwrap().zone, one.load_balancing_weight.map(|weight| weight.value)))
+            .map(|one| {
+                (
+                    one.locality.unwrap().zone,
+                    one.load_balancing_weight.map(|weight| weight.value),
+                )
+            })
             .collect();
-        assert_eq!(zones, [("a".to_owned(), Some(1)), ("b".to_owned(), Some(7)), ("c".to_owned(), None)]);
+        assert_eq!(
+            zones,
+            [
+                ("a".to_owned(), Some(1)),
+                ("b".to_owned(), Some(7)),
+                ("c".to_owned(), None)
+            ]
+        );
     }
 
     #[test]

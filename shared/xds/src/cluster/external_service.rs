@@ -51,21 +51,31 @@ impl ExternalService<'_> {
 
     /// The request timeout.
     pub(crate) fn timeout(&self) -> wkt::Duration {
-        let http: Option<&HttpTimeout> =
-            self.traffic.and_then(|traffic| traffic.cluster.timeout.as_ref()?.http.as_ref());
+        let http: Option<&HttpTimeout> = self
+            .traffic
+            .and_then(|traffic| traffic.cluster.timeout.as_ref()?.http.as_ref());
         duration(http.and_then(|http| http.request_timeout).unwrap_or(TIMEOUT))
     }
 
     /// The retry policy for calls to the service.
     pub(crate) fn retry_policy(&self) -> Result<Option<RetryPolicy>, BuildError> {
-        self.traffic.and_then(|traffic| traffic.retry.as_deref()).map(service_retry).transpose()
+        self.traffic
+            .and_then(|traffic| traffic.retry.as_deref())
+            .map(service_retry)
+            .transpose()
     }
 
     /// Adds its cluster with endpoints and secrets.
     pub(crate) fn add_to(&self, resources: &mut ResourceCollector) -> Result<(), BuildError> {
         let traffic = ClusterTraffic::of(self.traffic.map(|traffic| &traffic.cluster));
         if let Some(destination) = self.own_destination() {
-            return add_cluster(&ClusterSource { traffic, ..ClusterSource::of(destination) }, resources);
+            return add_cluster(
+                &ClusterSource {
+                    traffic,
+                    ..ClusterSource::of(destination)
+                },
+                resources,
+            );
         }
         let server = UrlServer::of(self.url)?;
         let name = server.cluster_name();
@@ -76,7 +86,11 @@ impl ExternalService<'_> {
             address_type: server.is_hostname().then_some(DestinationAddressType::Fqdn),
             ..DestinationSetting::default()
         }];
-        let endpoint_type = if server.is_hostname() { EndpointType::Dns } else { EndpointType::Static };
+        let endpoint_type = if server.is_hostname() {
+            EndpointType::Dns
+        } else {
+            EndpointType::Static
+        };
         let socket = server.tls.then(|| public_socket(&server.host));
         add_cluster(
             &ClusterSource {
@@ -96,7 +110,13 @@ impl ExternalService<'_> {
 
 /// The cluster of a service that a filter calls: that of its `destination`, or else of its `url`.
 pub fn service_cluster(destination: Option<&RouteDestination>, url: &str) -> Option<String> {
-    ExternalService { destination, url, traffic: None }.cluster_name().ok()
+    ExternalService {
+        destination,
+        url,
+        traffic: None,
+    }
+    .cluster_name()
+    .ok()
 }
 
 /// The server that a URL names.
@@ -121,9 +141,16 @@ impl UrlServer {
             Some("http") => false,
             _ => return Err(wrong()),
         };
-        let host = uri.host().map(|host| host.trim_matches(['[', ']'])).filter(|host| !host.is_empty());
+        let host = uri
+            .host()
+            .map(|host| host.trim_matches(['[', ']']))
+            .filter(|host| !host.is_empty());
         let port = uri.port_u16().unwrap_or(if tls { 443 } else { 80 });
-        Ok(Self { host: host.ok_or_else(wrong)?.to_owned(), port: port.into(), tls })
+        Ok(Self {
+            host: host.ok_or_else(wrong)?.to_owned(),
+            port: port.into(),
+            tls,
+        })
     }
 
     /// Envoy Gateway's name for the cluster, which all policies with this server share. A URL that would take the name
@@ -132,7 +159,10 @@ impl UrlServer {
         let Self { host, port, tls } = self;
         let name = format!("{}_{port}", host.replace('.', "_"));
         if host.contains('_') || (*tls, *port) == (false, 443) || (*tls, *port) == (true, 80) {
-            return format!("{name}~{}", gateway_api::names::hash(format!("{tls} {host}").as_bytes(), 8));
+            return format!(
+                "{name}~{}",
+                gateway_api::names::hash(format!("{tls} {host}").as_bytes(), 8)
+            );
         }
         name
     }
@@ -147,13 +177,25 @@ mod tests {
     use super::*;
 
     fn cluster(url: &str) -> Option<String> {
-        ExternalService { destination: None, url, traffic: None }.cluster_name().ok()
+        ExternalService {
+            destination: None,
+            url,
+            traffic: None,
+        }
+        .cluster_name()
+        .ok()
     }
 
     #[test]
     fn cluster_name_of_a_url_is_unique_for_host_port_and_scheme() {
-        assert_eq!(cluster("https://keys.example.com/jwks.json").as_deref(), Some("keys_example_com_443"));
-        assert_eq!(cluster("http://[2001:db8::1]:8080/keys").as_deref(), Some("2001:db8::1_8080"));
+        assert_eq!(
+            cluster("https://keys.example.com/jwks.json").as_deref(),
+            Some("keys_example_com_443")
+        );
+        assert_eq!(
+            cluster("http://[2001:db8::1]:8080/keys").as_deref(),
+            Some("2001:db8::1_8080")
+        );
         for other in ["http://keys.example.com:443/", "https://keys_example.com/"] {
             assert_ne!(cluster(other), cluster("https://keys.example.com/"), "{other}");
         }

@@ -47,7 +47,11 @@ pub(super) fn health_check(
     let (codec, alpn) = version(source, cluster, requirements);
     let has_tls = cluster.transport_socket.is_some() || cluster.settings.iter().any(|setting| setting.tls.is_some());
     let checker = if let Some(http) = http {
-        Some(HealthChecker::HttpHealthCheck(http_check(http, &checked_host(cluster.hostname, cluster.settings), codec)))
+        Some(HealthChecker::HttpHealthCheck(http_check(
+            http,
+            &checked_host(cluster.hostname, cluster.settings),
+            codec,
+        )))
     } else if let Some(TcpHealthChecker { send, receive }) = tcp {
         Some(HealthChecker::TcpHealthCheck(health_check::TcpHealthCheck {
             send: send.as_ref().map(payload),
@@ -71,13 +75,18 @@ pub(super) fn health_check(
         unhealthy_threshold: Some(uint32(unhealthy_threshold.unwrap_or(UNHEALTHY))),
         healthy_threshold: Some(uint32(healthy_threshold.unwrap_or(HEALTHY))),
         reuse_connection: disable_connection_reuse.map(|disabled| boolean(!disabled)),
-        tls_options: (has_tls && !alpn.is_empty())
-            .then(|| health_check::TlsOptions { alpn_protocols: alpn.iter().map(|name| (*name).to_owned()).collect() }),
+        tls_options: (has_tls && !alpn.is_empty()).then(|| health_check::TlsOptions {
+            alpn_protocols: alpn.iter().map(|name| (*name).to_owned()).collect(),
+        }),
         health_checker: checker,
         ..core::HealthCheck::default()
     };
     if let Some(log) = backend_health_check_log.as_ref().or(cluster.health_check_log) {
-        let ProxyHealthCheckLog { file_sinks, always_log_health_check_failures, always_log_health_check_success } = log;
+        let ProxyHealthCheckLog {
+            file_sinks,
+            always_log_health_check_failures,
+            always_log_health_check_success,
+        } = log;
         check.always_log_health_check_failures = *always_log_health_check_failures;
         check.always_log_health_check_success = *always_log_health_check_success;
         check.event_logger = file_sinks
@@ -85,7 +94,9 @@ pub(super) fn health_check(
             .map(|sink| {
                 extension(
                     "envoy.health_check.event_sinks.file",
-                    &HealthCheckEventFileSink { event_log_path: sink.path.clone() },
+                    &HealthCheckEventFileSink {
+                        event_log_path: sink.path.clone(),
+                    },
                 )
             })
             .collect();
@@ -95,7 +106,10 @@ pub(super) fn health_check(
 
 /// Whether the cluster's HTTP check negotiates its version by ALPN, as the cluster's requests do.
 pub(super) fn check_negotiates_alpn(cluster: &ClusterSource<'_>, requirements: ProtocolRequirements) -> bool {
-    let http = cluster.traffic.health_check.and_then(|check| check.active.as_ref()?.http.as_ref());
+    let http = cluster
+        .traffic
+        .health_check
+        .and_then(|check| check.active.as_ref()?.http.as_ref());
     http.is_some_and(|http| http.may_negotiate) && alpn_decides(cluster, requirements)
 }
 
@@ -119,11 +133,19 @@ fn version(
     const HTTP1: (CodecClientType, &[&str]) = (CodecClientType::Http1, &["http/1.1"]);
     const HTTP2: (CodecClientType, &[&str]) = (CodecClientType::Http2, &["h2"]);
     const AS_CONFIGURED: (CodecClientType, &[&str]) = (CodecClientType::Http1, &[]);
-    let Some(http) = &source.http else { return if source.grpc.is_some() { HTTP2 } else { AS_CONFIGURED } };
+    let Some(http) = &source.http else {
+        return if source.grpc.is_some() { HTTP2 } else { AS_CONFIGURED };
+    };
     let speaks_http2 = requirements.http2 && !requirements.http1_only;
     // Another port may speak another protocol.
     let is_same_port = source.overrides.as_ref().is_none_or(|overrides| overrides.port == 0);
-    let has_own_alpn = || cluster.settings.iter().flat_map(|it| &it.tls).any(|it| it.tls.alpn_protocols.is_some());
+    let has_own_alpn = || {
+        cluster
+            .settings
+            .iter()
+            .flat_map(|it| &it.tls)
+            .any(|it| it.tls.alpn_protocols.is_some())
+    };
     match http.protocol {
         None if speaks_http2 && is_same_port => HTTP2,
         None => AS_CONFIGURED,
@@ -141,8 +163,19 @@ fn version(
 
 /// The default `:authority` of a gRPC check. Without one Envoy sends the cluster's name, whose slashes servers reject.
 fn authority(cluster: &ClusterSource<'_>) -> String {
-    let host = checked_host(if cluster.hostname.is_empty() { "*" } else { cluster.hostname }, cluster.settings);
-    if host.contains('*') { String::new() } else { host.into_owned() }
+    let host = checked_host(
+        if cluster.hostname.is_empty() {
+            "*"
+        } else {
+            cluster.hostname
+        },
+        cluster.settings,
+    );
+    if host.contains('*') {
+        String::new()
+    } else {
+        host.into_owned()
+    }
 }
 
 /// The default host of a health check: the route's hostname, or the backend's name if the hostname is a wildcard.
@@ -155,8 +188,12 @@ fn checked_host<'a>(hostname: &'a str, settings: &[DestinationSetting]) -> Cow<'
 }
 
 /// Methods whose requests have a body.
-const METHODS_WITH_BODY: [core::RequestMethod; 4] =
-    [core::RequestMethod::Post, core::RequestMethod::Put, core::RequestMethod::Patch, core::RequestMethod::Options];
+const METHODS_WITH_BODY: [core::RequestMethod; 4] = [
+    core::RequestMethod::Post,
+    core::RequestMethod::Put,
+    core::RequestMethod::Patch,
+    core::RequestMethod::Options,
+];
 
 fn http_check(source: &HttpHealthChecker, hostname: &str, codec: CodecClientType) -> health_check::HttpHealthCheck {
     let HttpHealthChecker {
@@ -170,7 +207,10 @@ fn http_check(source: &HttpHealthChecker, hostname: &str, codec: CodecClientType
         expected_response,
         request_body,
     } = source;
-    let method = method.as_deref().and_then(core::RequestMethod::from_str_name).unwrap_or_default();
+    let method = method
+        .as_deref()
+        .and_then(core::RequestMethod::from_str_name)
+        .unwrap_or_default();
     health_check::HttpHealthCheck {
         host: if host.is_empty() { hostname } else { host }.to_owned(),
         path: path.clone(),
@@ -178,9 +218,16 @@ fn http_check(source: &HttpHealthChecker, hostname: &str, codec: CodecClientType
         codec_client_type: codec.into(),
         expected_statuses: ranges(expected_statuses),
         retriable_statuses: ranges(retriable_statuses),
-        receive: expected_response.iter().map(payload).filter(|it| it.payload.is_some()).collect(),
+        receive: expected_response
+            .iter()
+            .map(payload)
+            .filter(|it| it.payload.is_some())
+            .collect(),
         // Envoy refuses a body with any other method.
-        send: request_body.as_ref().filter(|_| METHODS_WITH_BODY.contains(&method)).map(payload),
+        send: request_body
+            .as_ref()
+            .filter(|_| METHODS_WITH_BODY.contains(&method))
+            .map(payload),
         ..health_check::HttpHealthCheck::default()
     }
 }
@@ -193,7 +240,10 @@ fn ranges(statuses: &[u16]) -> Vec<Int64Range> {
     for status in sorted {
         match ranges.last_mut() {
             Some(last) if last.end == status => last.end += 1,
-            _ => ranges.push(Int64Range { start: status, end: status + 1 }),
+            _ => ranges.push(Int64Range {
+                start: status,
+                end: status + 1,
+            }),
         }
     }
     ranges
@@ -228,22 +278,37 @@ mod tests {
     #[test]
     fn health_check_host_is_service_name_for_wildcard_hostname() {
         let (name, namespace) = ("cart".to_owned(), "shop".to_owned());
-        let metadata = Some(Arc::new(ResourceMetadata { name, namespace, ..ResourceMetadata::default() }));
-        let settings = [DestinationSetting { metadata, ..DestinationSetting::default() }];
+        let metadata = Some(Arc::new(ResourceMetadata {
+            name,
+            namespace,
+            ..ResourceMetadata::default()
+        }));
+        let settings = [DestinationSetting {
+            metadata,
+            ..DestinationSetting::default()
+        }];
         let hosts = ["*", "*.example.com", "a.example.com"].map(|hostname| checked_host(hostname, &settings));
         assert_eq!(hosts, ["cart.shop", "cart.shop", "a.example.com"]);
     }
 
     #[test]
     fn adjacent_expected_statuses_merge_into_one_range() {
-        let joined: Vec<(i64, i64)> =
-            ranges(&[204, 200, 201, 300]).into_iter().map(|range| (range.start, range.end)).collect();
+        let joined: Vec<(i64, i64)> = ranges(&[204, 200, 201, 300])
+            .into_iter()
+            .map(|range| (range.start, range.end))
+            .collect();
         assert_eq!(joined, [(200, 202), (204, 205), (300, 301)]);
     }
 
     #[test]
     fn health_check_text_payload_is_hex_encoded() {
-        let made = payload(&HealthCheckPayload { text: Some("ok".to_owned()), ..HealthCheckPayload::default() });
-        assert_eq!(made.payload, Some(health_check::payload::Payload::Text("6f6b".to_owned())));
+        let made = payload(&HealthCheckPayload {
+            text: Some("ok".to_owned()),
+            ..HealthCheckPayload::default()
+        });
+        assert_eq!(
+            made.payload,
+            Some(health_check::payload::Payload::Text("6f6b".to_owned()))
+        );
     }
 }

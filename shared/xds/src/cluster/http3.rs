@@ -18,10 +18,18 @@ pub(super) fn mode(source: &ClusterSource<'_>) -> Option<BackendHttp3Mode> {
 
 /// The TLS socket `tls` as a QUIC socket, which Envoy also uses for TLS over TCP. Envoy sets the ALPN of each.
 pub(super) fn quic_socket(tls: &TransportSocket) -> TransportSocket {
-    let packed = tls.config_type.as_ref().map(|ConfigType::TypedConfig(config)| &*config.value);
+    let packed = tls
+        .config_type
+        .as_ref()
+        .map(|ConfigType::TypedConfig(config)| &*config.value);
     let mut context = packed.and_then(|packed| UpstreamTlsContext::decode(packed).ok());
     if let Some(common) = context.as_mut().and_then(|context| context.common_tls_context.as_mut()) {
         common.alpn_protocols.clear();
     }
-    packed_socket("envoy.transport_sockets.quic", &QuicUpstreamTransport { upstream_tls_context: context })
+    packed_socket(
+        "envoy.transport_sockets.quic",
+        &QuicUpstreamTransport {
+            upstream_tls_context: context,
+        },
+    )
 }

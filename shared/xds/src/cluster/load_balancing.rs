@@ -31,7 +31,13 @@ use crate::message::values::{boolean, duration, percent, uint32};
 
 /// The policy of nearly every cluster, made once.
 static DEFAULT: LazyLock<LoadBalancingPolicy> = LazyLock::new(|| {
-    policy(LEAST_REQUEST, &LeastRequest { locality_lb_config: Some(weighted_localities()), ..LeastRequest::default() })
+    policy(
+        LEAST_REQUEST,
+        &LeastRequest {
+            locality_lb_config: Some(weighted_localities()),
+            ..LeastRequest::default()
+        },
+    )
 });
 
 const LEAST_REQUEST: &str = "least_request";
@@ -42,24 +48,31 @@ pub(super) fn load_balancing(
     balancer: Option<&LoadBalancer>,
     settings: &[DestinationSetting],
 ) -> Option<LoadBalancingPolicy> {
-    let local_zone = balancer.and_then(|balancer| balancer.prefer_local.as_ref()).or(if let [only] = settings {
-        only.prefer_local.as_deref()
-    } else {
-        None
-    });
+    let local_zone = balancer
+        .and_then(|balancer| balancer.prefer_local.as_ref())
+        .or(if let [only] = settings {
+            only.prefer_local.as_deref()
+        } else {
+            None
+        });
     let Some(balancer) = balancer else {
         return Some(match local_zone {
             None => DEFAULT.clone(),
             Some(_) => policy(
                 LEAST_REQUEST,
-                &LeastRequest { locality_lb_config: Some(localities(local_zone)), ..LeastRequest::default() },
+                &LeastRequest {
+                    locality_lb_config: Some(localities(local_zone)),
+                    ..LeastRequest::default()
+                },
             ),
         });
     };
     // Each backend is a locality, and so is each zone.
     let has_weights = settings.len() > 1 || !balancer.weighted_zones.is_empty();
     if let Some(source) = &balancer.endpoint_override {
-        let fallback = has_weights.then(|| algorithm_policy(balancer, localities(local_zone), has_weights)).flatten();
+        let fallback = has_weights
+            .then(|| algorithm_policy(balancer, localities(local_zone), has_weights))
+            .flatten();
         return Some(endpoint_override(source, balancer, fallback));
     }
     algorithm_policy(balancer, localities(local_zone), has_weights)
@@ -90,7 +103,12 @@ fn algorithm_policy(
         ));
     }
     if balancer.random.is_some() {
-        return Some(policy("random", &Random { locality_lb_config: Some(localities) }));
+        return Some(policy(
+            "random",
+            &Random {
+                locality_lb_config: Some(localities),
+            },
+        ));
     }
     if let Some(consistent_hash) = &balancer.consistent_hash {
         return Some(policy(
@@ -102,7 +120,10 @@ fn algorithm_policy(
             },
         ));
     }
-    balancer.backend_utilization.as_ref().map(|source| backend_utilization(source, has_weights))
+    balancer
+        .backend_utilization
+        .as_ref()
+        .map(|source| backend_utilization(source, has_weights))
 }
 
 /// The policy for cluster types that provide their own load balancer.
@@ -123,15 +144,21 @@ fn policy<M: Message + Name>(kind: &str, config: &M) -> LoadBalancingPolicy {
 
 /// Locality-weighted load balancing, or zone-aware routing if the local zone is preferred.
 fn localities(local_zone: Option<&PreferLocalZone>) -> LocalityLbConfig {
-    let Some(PreferLocalZone { force, min_endpoints_threshold, fail_traffic_on_panic, percentage_enabled }) =
-        local_zone
+    let Some(PreferLocalZone {
+        force,
+        min_endpoints_threshold,
+        fail_traffic_on_panic,
+        percentage_enabled,
+    }) = local_zone
     else {
         return weighted_localities();
     };
     LocalityLbConfig {
         locality_config_specifier: Some(LocalityConfigSpecifier::ZoneAwareLbConfig(
             locality_lb_config::ZoneAwareLbConfig {
-                min_cluster_size: Some(wkt::UInt64Value { value: min_endpoints_threshold.unwrap_or(6) }),
+                min_cluster_size: Some(wkt::UInt64Value {
+                    value: min_endpoints_threshold.unwrap_or(6),
+                }),
                 fail_traffic_on_panic: fail_traffic_on_panic.unwrap_or_default(),
                 routing_enabled: percentage_enabled.map(percent),
                 force_local_zone: force.as_ref().map(|force| {
@@ -155,7 +182,10 @@ fn weighted_localities() -> LocalityLbConfig {
 
 fn slow_start(source: Option<&SlowStart>) -> Option<SlowStartConfig> {
     let window = source?.window?;
-    Some(SlowStartConfig { slow_start_window: Some(duration(window)), ..SlowStartConfig::default() })
+    Some(SlowStartConfig {
+        slow_start_window: Some(duration(window)),
+        ..SlowStartConfig::default()
+    })
 }
 
 /// Uses the endpoint named in a header. The fallback is `weighted` if there are weights, and otherwise the balancer's
@@ -229,7 +259,10 @@ fn backend_utilization(source: &BackendUtilization, has_weights: bool) -> LoadBa
         config.oob_reporting_period = reports.reporting_period.map(duration);
         if reports.port.is_some() || reports.authority.is_some() {
             config.oob_reporting_config = Some(OrcaOobReportingConfig {
-                port_value: reports.port.and_then(|port| u32::try_from(port).ok()).unwrap_or_default(),
+                port_value: reports
+                    .port
+                    .and_then(|port| u32::try_from(port).ok())
+                    .unwrap_or_default(),
                 authority: reports.authority.clone().unwrap_or_default(),
                 ..OrcaOobReportingConfig::default()
             });
@@ -239,10 +272,17 @@ fn backend_utilization(source: &BackendUtilization, has_weights: bool) -> LoadBa
     if !has_weights {
         return inner;
     }
-    policy("wrr_locality", &WrrLocality { endpoint_picking_policy: Some(inner) })
+    policy(
+        "wrr_locality",
+        &WrrLocality {
+            endpoint_picking_policy: Some(inner),
+        },
+    )
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a percentage is small enough for an f32")]
 fn penalty(percent: u32) -> wkt::FloatValue {
-    wkt::FloatValue { value: percent as f32 / 100.0 }
+    wkt::FloatValue {
+        value: percent as f32 / 100.0,
+    }
 }

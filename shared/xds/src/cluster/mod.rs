@@ -74,8 +74,12 @@ pub(super) fn add_cluster(source: &ClusterSource<'_>, resources: &mut ResourceCo
 
 /// Like `add_cluster`, without the placeholder. A cluster whose endpoints never arrive would block Envoy's warming.
 fn try_add_cluster(source: &ClusterSource<'_>, resources: &mut ResourceCollector) -> Result<(), BuildError> {
-    let assignment =
-        load_assignment(source.name, source.settings, source.traffic.health_check, source.traffic.load_balancer)?;
+    let assignment = load_assignment(
+        source.name,
+        source.settings,
+        source.traffic.health_check,
+        source.traffic.load_balancer,
+    )?;
     let requirements = protocol_requirements(source);
     let (cluster, credential) = build(source, requirements)?;
     let mut cluster = with_metadata(encode(&cluster), MetadataOwner::Cluster, source.metadata);
@@ -93,7 +97,9 @@ fn try_add_cluster(source: &ClusterSource<'_>, resources: &mut ResourceCollector
             }
         }
         EndpointType::Dns | EndpointType::Inline => {
-            insert_field(&mut cluster, LOAD_ASSIGNMENT, &assignment, |other| other < LOAD_ASSIGNMENT);
+            insert_field(&mut cluster, LOAD_ASSIGNMENT, &assignment, |other| {
+                other < LOAD_ASSIGNMENT
+            });
         }
         EndpointType::DynamicResolver => {}
     }
@@ -125,7 +131,10 @@ fn build(
     requirements: ProtocolRequirements,
 ) -> Result<(Cluster, Option<super::message::pb::tls::Secret>), BuildError> {
     if source.name.is_empty() {
-        return Err(BuildError::new("destination", "it has no name, which its cluster requires"));
+        return Err(BuildError::new(
+            "destination",
+            "it has no name, which its cluster requires",
+        ));
     }
     let traffic = source.traffic;
     let (transport_socket, transport_socket_matches) = transport_sockets(source, requirements);
@@ -134,9 +143,10 @@ fn build(
         .map(|options| (protocol_options::KEY.to_owned(), options));
     let family = dns::lookup_family(source.ip_family, traffic.dns);
     let (discovery, eds_cluster_config) = match source.endpoint_type {
-        EndpointType::DynamicResolver => {
-            (dns::dynamic_resolver(source.ip_family, traffic.dns, source.dynamic_resolver_protection), None)
-        }
+        EndpointType::DynamicResolver => (
+            dns::dynamic_resolver(source.ip_family, traffic.dns, source.dynamic_resolver_protection),
+            None,
+        ),
         EndpointType::Dns => (dns::dns_cluster(family, traffic.dns), None),
         EndpointType::Inline => (ClusterDiscoveryType::Type(cluster::DiscoveryType::Static.into()), None),
         EndpointType::Static => (
@@ -165,7 +175,10 @@ fn build(
             ..cluster::CommonLbConfig::default()
         }),
         per_connection_buffer_limit_bytes: Some(uint32(
-            traffic.backend_connection.and_then(|connection| connection.buffer_limit).unwrap_or(BUFFER_LIMIT),
+            traffic
+                .backend_connection
+                .and_then(|connection| connection.buffer_limit)
+                .unwrap_or(BUFFER_LIMIT),
         )),
         preconnect_policy: traffic
             .backend_connection
@@ -190,10 +203,15 @@ fn build(
             .map(|active| health_check(active, source, requirements))
             .into_iter()
             .collect(),
-        outlier_detection: traffic.health_check.and_then(|check| check.passive.as_ref()).map(outlier_detection),
+        outlier_detection: traffic
+            .health_check
+            .and_then(|check| check.passive.as_ref())
+            .map(outlier_detection),
         circuit_breakers: Some(circuit_breakers(
             traffic.circuit_breaker,
-            source.metrics.is_some_and(|metrics| metrics.enable_circuit_breaker_remaining_stats),
+            source
+                .metrics
+                .is_some_and(|metrics| metrics.enable_circuit_breaker_remaining_stats),
         )),
         upstream_connection_options: traffic.tcp_keepalive.map(keepalive),
         cluster_discovery_type: Some(discovery),
@@ -208,14 +226,18 @@ fn build(
 fn protocol_requirements(source: &ClusterSource<'_>) -> ProtocolRequirements {
     let settings = source.settings;
     let negotiation = !settings.is_empty()
-        && settings.iter().all(|setting| setting.tls.is_some() && setting.protocol != Some(AppProtocol::Tcp));
+        && settings
+            .iter()
+            .all(|setting| setting.tls.is_some() && setting.protocol != Some(AppProtocol::Tcp));
     let names_server = settings
         .iter()
         .filter_map(|setting| setting.tls.as_ref())
         .any(|tls| tls.sni.is_some() || tls.auto_sni_from_endpoint_hostname);
     let http2 = settings.iter().any(DestinationSetting::speaks_http2) || only_check_needs_http2(source);
     // When Envoy negotiates the version, it treats an empty ALPN list as unset and offers both versions.
-    let mut lists = settings.iter().filter_map(|setting| setting.tls.as_ref()?.tls.alpn_protocols.as_ref());
+    let mut lists = settings
+        .iter()
+        .filter_map(|setting| setting.tls.as_ref()?.tls.alpn_protocols.as_ref());
     let without_alpn = negotiation && !http2 && lists.any(Vec::is_empty);
     let http3 = http3::mode(source);
     let prefers_http1 = without_alpn || (source.traffic.http1.is_some() && !http2);
@@ -246,7 +268,11 @@ fn transport_sockets(
         let mut tls = Cow::Borrowed(tls);
         if requirements.http1_only && !source.use_client_protocol {
             // Don't offer h2: a backend that accepted it would still be sent HTTP/1.1.
-            tls.to_mut().tls.alpn_protocols.iter_mut().for_each(|offered| offered.retain(|name| name != "h2"));
+            tls.to_mut()
+                .tls
+                .alpn_protocols
+                .iter_mut()
+                .for_each(|offered| offered.retain(|name| name != "h2"));
         }
         let plain = upstream_socket(&tls, requirements.auto_sni, source.endpoint_type);
         let socket = match proxy_protocol {
@@ -268,7 +294,10 @@ fn transport_sockets(
         own = Some(placeholder_socket());
     }
     if requirements.http3.is_some() {
-        for socket in own.iter_mut().chain(matches.iter_mut().flat_map(|it| &mut it.transport_socket)) {
+        for socket in own
+            .iter_mut()
+            .chain(matches.iter_mut().flat_map(|it| &mut it.transport_socket))
+        {
             *socket = http3::quic_socket(socket);
         }
     }
@@ -285,7 +314,10 @@ fn upstream_filters(source: &ClusterSource<'_>) -> (Vec<HttpFilter>, Option<supe
         .and_then(|setting| setting.filters.as_deref())
         .and_then(|filters| filters.credential_injection.as_deref());
     if let Some(injection) = injection {
-        filters.push(HttpFilter { disabled: false, ..credential_injector::filter(injection) });
+        filters.push(HttpFilter {
+            disabled: false,
+            ..credential_injector::filter(injection)
+        });
     }
     if let Some(control) = source.traffic.admission_control {
         filters.push(admission_control::upstream_filter(control));
@@ -320,8 +352,13 @@ fn track_stats(source: &Metrics) -> Option<TrackClusterStats> {
 }
 
 fn preconnect(source: &Preconnect) -> Option<cluster::PreconnectPolicy> {
-    let Preconnect { per_endpoint_percent, predictive_percent } = source;
-    let ratio = |percent: u32| wkt::DoubleValue { value: 0.01 * f64::from(percent) };
+    let Preconnect {
+        per_endpoint_percent,
+        predictive_percent,
+    } = source;
+    let ratio = |percent: u32| wkt::DoubleValue {
+        value: 0.01 * f64::from(percent),
+    };
     (per_endpoint_percent.is_some() || predictive_percent.is_some()).then(|| cluster::PreconnectPolicy {
         per_upstream_preconnect_ratio: per_endpoint_percent.map(ratio),
         predictive_preconnect_ratio: predictive_percent.map(ratio),
@@ -330,7 +367,11 @@ fn preconnect(source: &Preconnect) -> Option<cluster::PreconnectPolicy> {
 }
 
 fn keepalive(source: &TcpKeepalive) -> UpstreamConnectionOptions {
-    let TcpKeepalive { probes, idle_time, interval } = source;
+    let TcpKeepalive {
+        probes,
+        idle_time,
+        interval,
+    } = source;
     UpstreamConnectionOptions {
         tcp_keepalive: Some(EnvoyKeepalive {
             keepalive_probes: probes.map(uint32),

@@ -49,7 +49,9 @@ pub(crate) fn listener_http2(source: Option<&Http2Settings>) -> Http2ProtocolOpt
 
 /// HTTP/1 options towards upstreams: like the listener's, except for upgrades it ignores.
 fn upstream_http1(source: Option<&Http1Settings>) -> Http1ProtocolOptions {
-    let Some(source) = source else { return Http1ProtocolOptions::default() };
+    let Some(source) = source else {
+        return Http1ProtocolOptions::default();
+    };
     // `disable_safe_max_connection_duration` is set on the connection manager.
     let Http1Settings {
         enable_trailers,
@@ -61,13 +63,18 @@ fn upstream_http1(source: Option<&Http1Settings>) -> Http1ProtocolOptions {
     Http1ProtocolOptions {
         enable_trailers: *enable_trailers,
         header_key_format: preserve_header_case.then(|| http1_protocol_options::HeaderKeyFormat {
-            header_format: Some(http1_protocol_options::header_key_format::HeaderFormat::StatefulFormatter(extension(
-                "preserve_case",
-                &PreserveCaseFormatterConfig::default(),
-            ))),
+            header_format: Some(
+                http1_protocol_options::header_key_format::HeaderFormat::StatefulFormatter(extension(
+                    "preserve_case",
+                    &PreserveCaseFormatterConfig::default(),
+                )),
+            ),
         }),
         accept_http_10: http10.is_some(),
-        default_host_for_http_10: http10.as_ref().and_then(|http10| http10.default_host.clone()).unwrap_or_default(),
+        default_host_for_http_10: http10
+            .as_ref()
+            .and_then(|http10| http10.default_host.clone())
+            .unwrap_or_default(),
         ..Http1ProtocolOptions::default()
     }
 }
@@ -114,7 +121,9 @@ pub(super) struct ProtocolRequirements {
 
 /// Whether the listener has HTTP/1 settings that also apply to the cluster.
 fn listener_sets_http1(source: &ClusterSource<'_>) -> bool {
-    source.http1.is_some_and(|http1| http1.enable_trailers || http1.preserve_header_case || http1.http10.is_some())
+    source
+        .http1
+        .is_some_and(|http1| http1.enable_trailers || http1.preserve_header_case || http1.http10.is_some())
 }
 
 /// Whether nothing but ALPN decides between HTTP/1.1 and HTTP/2.
@@ -134,7 +143,12 @@ pub(super) fn upstream_options(
     let hash_policy = if source.is_route_destination {
         Vec::new()
     } else {
-        hash_policies(source.traffic.load_balancer.and_then(|balancer| balancer.consistent_hash.as_ref()))
+        hash_policies(
+            source
+                .traffic
+                .load_balancer
+                .and_then(|balancer| balancer.consistent_hash.as_ref()),
+        )
     };
     let wanted = source.use_client_protocol
         || requirements.negotiation
@@ -214,10 +228,18 @@ fn server_name(endpoint_type: EndpointType, requirements: ProtocolRequirements) 
 /// Connection timeouts and the request limit per connection. The maximum stream duration is set on the route, if there
 /// is one that can have it.
 fn common_options(source: &ClusterSource<'_>) -> Option<CommonOptions> {
-    let timeout = source.traffic.timeout.and_then(|timeout| timeout.http.as_ref()).map(|http| &http.cluster);
+    let timeout = source
+        .traffic
+        .timeout
+        .and_then(|timeout| timeout.http.as_ref())
+        .map(|http| &http.cluster);
     let options = CommonOptions {
-        idle_timeout: timeout.and_then(|timeout| timeout.connection_idle_timeout).map(duration),
-        max_connection_duration: timeout.and_then(|timeout| timeout.max_connection_duration).map(duration),
+        idle_timeout: timeout
+            .and_then(|timeout| timeout.connection_idle_timeout)
+            .map(duration),
+        max_connection_duration: timeout
+            .and_then(|timeout| timeout.max_connection_duration)
+            .map(duration),
         max_stream_duration: timeout
             .filter(|_| !source.is_route_destination || source.limits_streams)
             .and_then(|timeout| timeout.max_stream_duration)

@@ -22,9 +22,13 @@ static RAW: LazyLock<TransportSocket> =
 
 /// Makes `listener` expect the PROXY header, before any other filter looks at the connection.
 pub(crate) fn expect_proxy_protocol(listener: &mut Listener, settings: Option<&ProxyProtocolSettings>) {
-    let Some(ProxyProtocolSettings { optional }) = settings else { return };
-    let config =
-        ProxyProtocolFilter { allow_requests_without_proxy_protocol: *optional, ..ProxyProtocolFilter::default() };
+    let Some(ProxyProtocolSettings { optional }) = settings else {
+        return;
+    };
+    let config = ProxyProtocolFilter {
+        allow_requests_without_proxy_protocol: *optional,
+        ..ProxyProtocolFilter::default()
+    };
     listener.listener_filters.insert(
         0,
         ListenerFilter {
@@ -43,7 +47,13 @@ pub(super) fn with_proxy_header(
     negotiates_http: bool,
 ) -> TransportSocket {
     let ProxyProtocol { version } = source;
-    let inner = inner.unwrap_or_else(|| if negotiates_http { placeholder_socket() } else { RAW.clone() });
+    let inner = inner.unwrap_or_else(|| {
+        if negotiates_http {
+            placeholder_socket()
+        } else {
+            RAW.clone()
+        }
+    });
     let config = version.map(|version| ProxyProtocolConfig {
         version: match version {
             ProxyProtocolVersion::V1 => proxy_protocol_config::Version::V1,

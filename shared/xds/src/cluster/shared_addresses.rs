@@ -36,7 +36,9 @@ fn have_common_address(settings: &[DestinationSetting]) -> bool {
 
 /// Whether all backends reach the same endpoints in the same way, such as two Services with one selector.
 fn are_interchangeable(settings: &[DestinationSetting]) -> bool {
-    let Some((first, others)) = settings.split_first() else { return true };
+    let Some((first, others)) = settings.split_first() else {
+        return true;
+    };
     let endpoints = endpoint_set(first);
     others.iter().all(|other| {
         other.tls == first.tls
@@ -47,7 +49,11 @@ fn are_interchangeable(settings: &[DestinationSetting]) -> bool {
 
 /// The address, hostname and draining state of each endpoint.
 fn endpoint_set(setting: &DestinationSetting) -> BTreeSet<(Address<'_>, Option<&str>, bool)> {
-    setting.endpoints.iter().map(|it| (address(it), it.hostname.as_deref(), it.draining)).collect()
+    setting
+        .endpoints
+        .iter()
+        .map(|it| (address(it), it.hostname.as_deref(), it.draining))
+        .collect()
 }
 
 fn address(endpoint: &DestinationEndpoint) -> Address<'_> {

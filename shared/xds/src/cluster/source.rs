@@ -122,6 +122,9 @@ impl<'a> ClusterSource<'a> {
 
     /// A cluster of a whole destination with default options.
     pub(crate) fn of(destination: &'a RouteDestination) -> Self {
-        Self { metadata: destination.metadata.as_deref(), ..Self::new(&destination.name, &destination.settings) }
+        Self {
+            metadata: destination.metadata.as_deref(),
+            ..Self::new(&destination.name, &destination.settings)
+        }
     }
 }

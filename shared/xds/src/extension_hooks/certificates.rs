@@ -22,11 +22,16 @@ type References<'a> = BTreeMap<&'a str, Option<Value>>;
 
 /// Applies the secret hook, and returns whether no placeholder is left.
 pub(super) fn apply(ir: &Xds, runner: &mut HookRunner<'_>, table: &mut XdsResources) -> bool {
-    let (http, tcp) = (ir.http.iter().map(|it| (&it.core, &it.tls)), ir.tcp.iter().map(|it| (&it.core, &it.tls)));
+    let (http, tcp) = (
+        ir.http.iter().map(|it| (&it.core, &it.tls)),
+        ir.tcp.iter().map(|it| (&it.core, &it.tls)),
+    );
     let (mut references, mut is_complete) = (References::new(), true);
     for (listener, tls) in http.chain(tcp) {
         for certificate in tls.iter().flat_map(|tls| &tls.certificates) {
-            let Some(extension) = &certificate.extension else { continue };
+            let Some(extension) = &certificate.extension else {
+                continue;
+            };
             match resolve(listener, extension, runner, table) {
                 Ok(reference) => references.extend([(certificate.name.as_str(), reference)]),
                 Err(failure) => {
@@ -63,21 +68,27 @@ fn resolve(
         listener_hostname,
     } = certificate;
     let description = format!("certificate {kind} {key}");
-    let server = runner.servers_for(Hook::Secret).find(|server| server.handles_certificate(group, kind));
+    let server = runner
+        .servers_for(Hook::Secret)
+        .find(|server| server.handles_certificate(group, kind));
     let server = server.ok_or_else(|| HookError::Failed(format!("no extension server resolves {description}")))?;
     let context = api::PostTlsCertificateExtensionContext {
-        certificate_resource: object
-            .object
-            .as_ref()
-            .map(|object| api::ExtensionResource { unstructured_bytes: object.to_string().into() }),
+        certificate_resource: object.object.as_ref().map(|object| api::ExtensionResource {
+            unstructured_bytes: object.to_string().into(),
+        }),
         gateway_namespace: gateway_namespace.clone(),
         gateway_name: gateway_name.clone(),
         listener_name: listener_name.clone(),
         listener_port: listener.external_port,
         listener_hostname: listener_hostname.clone().unwrap_or_default(),
     };
-    let request = api::PostTlsCertificateResolveRequest { post_tls_certificate_context: Some(context) };
-    let target = HookTarget { hook: Hook::Secret, description: &description };
+    let request = api::PostTlsCertificateResolveRequest {
+        post_tls_certificate_context: Some(context),
+    };
+    let target = HookTarget {
+        hook: Hook::Secret,
+        description: &description,
+    };
     let reason = match runner.look_up_response(server, target, request.encode_to_vec())? {
         HookChange::Certificate(source) => match add_resources(&source, table) {
             Ok(()) => return Ok(Some(source.reference.clone())),
@@ -86,7 +97,10 @@ fn resolve(
         HookChange::Refused(reason) => reason,
         HookChange::Unchanged | HookChange::Message(_) | HookChange::AllResources(_) => "the call failed".to_owned(),
     };
-    let error = format!("extension server {} did not resolve {description}: {reason}", server.name);
+    let error = format!(
+        "extension server {} did not resolve {description}: {reason}",
+        server.name
+    );
     runner.report_omitted_certificate(&listener.name, &error);
     Ok(None)
 }
@@ -94,7 +108,11 @@ fn resolve(
 /// Adds the clusters and secrets of a response, unless one of them would replace another resource.
 fn add_resources(source: &CertificateSource, table: &mut XdsResources) -> Result<(), String> {
     for (kind, resource) in &source.resources {
-        if table.of(*kind).get(&resource.name).is_some_and(|existing| existing.body != resource.body) {
+        if table
+            .of(*kind)
+            .get(&resource.name)
+            .is_some_and(|existing| existing.body != resource.body)
+        {
             return Err(format!("another {} has the name {}", kind.label(), resource.name));
         }
     }
@@ -118,7 +136,10 @@ fn replace_in_listeners(references: &References<'_>, table: &mut XdsResources) -
             chains.retain_mut(|chain| replace_in_chain(references, chain));
             has_chain = !chains.is_empty();
         }
-        if fields.get_mut("default_filter_chain").is_some_and(|chain| replace_in_chain(references, chain)) {
+        if fields
+            .get_mut("default_filter_chain")
+            .is_some_and(|chain| replace_in_chain(references, chain))
+        {
             has_chain = true;
         } else {
             fields.remove("default_filter_chain");
@@ -127,7 +148,9 @@ fn replace_in_listeners(references: &References<'_>, table: &mut XdsResources) -
             continue;
         }
         if has_chain {
-            table.of_mut(ResourceType::Listener).insert(Arc::new(from_json(ResourceType::Listener, &json)?));
+            table
+                .of_mut(ResourceType::Listener)
+                .insert(Arc::new(from_json(ResourceType::Listener, &json)?));
         } else {
             table.of_mut(ResourceType::Listener).remove(&listener.name);
         }
@@ -138,11 +161,21 @@ fn replace_in_listeners(references: &References<'_>, table: &mut XdsResources) -
 /// Replaces the placeholders of a TCP or QUIC filter chain, and returns whether the chain can still be served.
 fn replace_in_chain(references: &References<'_>, chain: &mut Value) -> bool {
     let quic = "/transport_socket/typed_config/downstream_tls_context";
-    let context = if chain.pointer(quic).is_some() { quic } else { "/transport_socket/typed_config" };
+    let context = if chain.pointer(quic).is_some() {
+        quic
+    } else {
+        "/transport_socket/typed_config"
+    };
     let path = format!("{context}/common_tls_context/tls_certificate_sds_secret_configs");
-    let Some(Value::Array(certificates)) = chain.pointer_mut(&path) else { return true };
+    let Some(Value::Array(certificates)) = chain.pointer_mut(&path) else {
+        return true;
+    };
     certificates.retain_mut(|certificate| {
-        match certificate.get("name").and_then(Value::as_str).and_then(|name| references.get(name)) {
+        match certificate
+            .get("name")
+            .and_then(Value::as_str)
+            .and_then(|name| references.get(name))
+        {
             Some(Some(reference)) => certificate.clone_from(reference),
             Some(None) => return false,
             None => {}

@@ -30,14 +30,23 @@ pub(super) fn apply(ir: &Xds, runner: &mut HookRunner<'_>, table: &mut XdsResour
     let mut seen = BTreeSet::new();
     for route in http_routes(ir).filter(|route| !route.extension_refs.is_empty()) {
         for name in cluster_names(route).filter(|name| seen.insert(Arc::clone(name))) {
-            let Some(found) = table.of(ResourceType::Cluster).get(name).cloned() else { continue };
-            let target = HookTarget { hook: Hook::Cluster, description: &format!("cluster {name}") };
+            let Some(found) = table.of(ResourceType::Cluster).get(name).cloned() else {
+                continue;
+            };
+            let target = HookTarget {
+                hook: Hook::Cluster,
+                description: &format!("cluster {name}"),
+            };
             let made = runner.run_hook(target, found.body.clone(), |server, cluster| {
                 let kinds = server.filters.iter().chain(&server.backends);
                 let context = api::PostClusterExtensionContext {
                     backend_extension_resources: resources_of_kinds(kinds, &route.extension_refs),
                 };
-                api::PostClusterModifyRequest { cluster, post_cluster_context: Some(context) }.encode_to_vec()
+                api::PostClusterModifyRequest {
+                    cluster,
+                    post_cluster_context: Some(context),
+                }
+                .encode_to_vec()
             });
             match made.and_then(|body| named_resource(ResourceType::Cluster, &body).map_err(HookError::Failed)) {
                 Ok(cluster) => {
@@ -57,11 +66,20 @@ fn apply_endpoints_hook(ir: &Xds, runner: &mut HookRunner<'_>, table: &mut XdsRe
     let of_routes: BTreeSet<&Arc<str>> = http_routes(ir).flat_map(cluster_names).collect();
     let shared = ir.backend_clusters.iter().map(|cluster| &cluster.name);
     for name in of_routes.into_iter().chain(shared) {
-        let Some(found) = table.of(ResourceType::Endpoints).get(name).cloned() else { continue };
-        let target = HookTarget { hook: Hook::Endpoints, description: &format!("endpoints of {name}") };
+        let Some(found) = table.of(ResourceType::Endpoints).get(name).cloned() else {
+            continue;
+        };
+        let target = HookTarget {
+            hook: Hook::Endpoints,
+            description: &format!("endpoints of {name}"),
+        };
         let made = runner.run_hook(target, found.body.clone(), |_, load_assignment| {
             let context = Some(api::PostEndpointsExtensionContext {});
-            api::PostEndpointsModifyRequest { load_assignment, post_endpoints_context: context }.encode_to_vec()
+            api::PostEndpointsModifyRequest {
+                load_assignment,
+                post_endpoints_context: context,
+            }
+            .encode_to_vec()
         });
         match made.and_then(|body| named_resource(ResourceType::Endpoints, &body).map_err(HookError::Failed)) {
             Ok(endpoints) => {
@@ -83,5 +101,8 @@ pub(super) fn http_routes(ir: &Xds) -> impl Iterator<Item = &Arc<HttpRoute>> {
 pub(super) fn cluster_names(route: &Arc<HttpRoute>) -> impl Iterator<Item = &Arc<str>> {
     let destination = route.destination.as_deref();
     let settings = destination.into_iter().flat_map(|destination| &destination.settings);
-    destination.map(|destination| &destination.name).into_iter().chain(settings.map(|setting| &setting.name))
+    destination
+        .map(|destination| &destination.name)
+        .into_iter()
+        .chain(settings.map(|setting| &setting.name))
 }

@@ -23,11 +23,18 @@ pub(super) fn apply(ir: &Xds, runner: &mut HookRunner<'_>, table: &mut XdsResour
     let listeners: Vec<Arc<Resource>> = table.of(ResourceType::Listener).iter().cloned().collect();
     for found in listeners {
         let policies = policies(ir, &found);
-        let target = HookTarget { hook: Hook::HttpListener, description: &format!("listener {}", found.name) };
+        let target = HookTarget {
+            hook: Hook::HttpListener,
+            description: &format!("listener {}", found.name),
+        };
         let made = runner.run_hook(target, found.body.clone(), |server, listener| {
             let extension_resources = resources_of_kinds(server.policies.iter(), &policies);
             let context = Some(api::PostHttpListenerExtensionContext { extension_resources });
-            api::PostHttpListenerModifyRequest { listener, post_listener_context: context }.encode_to_vec()
+            api::PostHttpListenerModifyRequest {
+                listener,
+                post_listener_context: context,
+            }
+            .encode_to_vec()
         });
         match made.and_then(|body| named_resource(ResourceType::Listener, &body).map_err(HookError::Failed)) {
             // A renamed listener is added next to the original.
@@ -39,8 +46,12 @@ pub(super) fn apply(ir: &Xds, runner: &mut HookRunner<'_>, table: &mut XdsResour
 
 /// The policies of the IR listeners that were merged into this Envoy listener, without duplicates.
 fn policies(ir: &Xds, listener: &Resource) -> Vec<UnstructuredRef> {
-    let Some((address, port)) = address_and_port(listener) else { return Vec::new() };
-    let here = ir.listeners().filter(|core| core.address == address && core.port == port);
+    let Some((address, port)) = address_and_port(listener) else {
+        return Vec::new();
+    };
+    let here = ir
+        .listeners()
+        .filter(|core| core.address == address && core.port == port);
     let mut policies: Vec<UnstructuredRef> = Vec::new();
     for policy in here.flat_map(|core| &core.extension_refs) {
         if !policies.contains(policy) {
@@ -56,6 +67,8 @@ fn address_and_port(listener: &Resource) -> Option<(String, u32)> {
     else {
         return None;
     };
-    let Some(socket_address::PortSpecifier::PortValue(port)) = place.port_specifier else { return None };
+    let Some(socket_address::PortSpecifier::PortValue(port)) = place.port_specifier else {
+        return None;
+    };
     Some((place.address, port))
 }

@@ -16,19 +16,28 @@ pub(super) fn resources_of_kinds<'k>(
     let all = kinds.clone().next().is_none();
     let objects = objects.iter().filter_map(|it| it.object.as_deref());
     let matching = objects.filter(|object| all || kinds.clone().any(|kind| has_kind(kind, object)));
-    matching.map(|object| ExtensionResource { unstructured_bytes: object.to_string().into() }).collect()
+    matching
+        .map(|object| ExtensionResource {
+            unstructured_bytes: object.to_string().into(),
+        })
+        .collect()
 }
 
 /// The objects included in a hook request, as JSON.
 pub fn objects_in(hook_request: &HookRequest) -> Vec<Bytes> {
     let request = hook_request.request.clone();
     let objects = match hook_request.hook {
-        Hook::Route => {
-            api::PostRouteModifyRequest::decode(request).ok().and_then(|it| it.post_route_context).map(|it| {
-                let api::PostRouteExtensionContext { extension_resources, hostnames: _, extension_policies } = it;
+        Hook::Route => api::PostRouteModifyRequest::decode(request)
+            .ok()
+            .and_then(|it| it.post_route_context)
+            .map(|it| {
+                let api::PostRouteExtensionContext {
+                    extension_resources,
+                    hostnames: _,
+                    extension_policies,
+                } = it;
                 [extension_resources, extension_policies].concat()
-            })
-        }
+            }),
         Hook::HttpListener => api::PostHttpListenerModifyRequest::decode(request)
             .ok()
             .and_then(|it| Some(it.post_listener_context?.extension_resources)),
@@ -46,7 +55,11 @@ pub fn objects_in(hook_request: &HookRequest) -> Vec<Bytes> {
             .and_then(|it| Some(vec![it.post_tls_certificate_context?.certificate_resource?])),
         Hook::Endpoints => None,
     };
-    objects.into_iter().flatten().map(|object| object.unstructured_bytes).collect()
+    objects
+        .into_iter()
+        .flatten()
+        .map(|object| object.unstructured_bytes)
+        .collect()
 }
 
 fn has_kind(kind: &GroupVersionKind, object: &Value) -> bool {

@@ -51,13 +51,18 @@ fn certificate_source(response: &api::PostTlsCertificateResolveResponse) -> Resu
     } = response;
     if !failure_reason.is_empty() {
         let separator = if failure_message.is_empty() { "" } else { ": " };
-        return Ok(HookChange::Refused(format!("{failure_reason}{separator}{failure_message}")));
+        return Ok(HookChange::Refused(format!(
+            "{failure_reason}{separator}{failure_message}"
+        )));
     }
     let Some(config) = sds_secret_config else {
         return Ok(HookChange::Refused("its response has no sds_secret_config".to_owned()));
     };
     let name = message(Hook::Secret);
-    let packed = Any { type_url: format!("type.googleapis.com/{name}"), value: validate_message(name, config)? };
+    let packed = Any {
+        type_url: format!("type.googleapis.com/{name}"),
+        value: validate_message(name, config)?,
+    };
     let Some(Value::Object(mut reference)) = packed_json(&packed) else {
         return Err("its sds_secret_config can't be decoded".to_owned());
     };
@@ -65,10 +70,16 @@ fn certificate_source(response: &api::PostTlsCertificateResolveResponse) -> Resu
     let mut resources = Vec::new();
     for (kind, bodies) in [(ResourceType::Cluster, clusters), (ResourceType::Secret, secrets)] {
         for body in bodies {
-            resources.push((kind, Arc::new(named_resource(kind, &validate_message(kind.message(), body)?.into())?)));
+            resources.push((
+                kind,
+                Arc::new(named_resource(kind, &validate_message(kind.message(), body)?.into())?),
+            ));
         }
     }
-    Ok(HookChange::Certificate(Arc::new(CertificateSource { reference: reference.into(), resources })))
+    Ok(HookChange::Certificate(Arc::new(CertificateSource {
+        reference: reference.into(),
+        resources,
+    })))
 }
 
 /// The field that holds the name of every resource.
@@ -85,11 +96,19 @@ pub(super) struct ResourceLists {
 
 /// The resources in a response, if all of them are valid.
 fn resource_lists(response: &api::PostTranslateModifyResponse) -> Result<ResourceLists, String> {
-    let api::PostTranslateModifyResponse { clusters, secrets, listeners, routes } = response;
+    let api::PostTranslateModifyResponse {
+        clusters,
+        secrets,
+        listeners,
+        routes,
+    } = response;
     let table = |kind: ResourceType, bodies: &[Bytes]| {
         let mut table = ResourcesOfType::default();
         for body in bodies {
-            table.insert(Arc::new(named_resource(kind, &validate_message(kind.message(), body)?.into())?));
+            table.insert(Arc::new(named_resource(
+                kind,
+                &validate_message(kind.message(), body)?.into(),
+            )?));
         }
         Ok::<_, String>(table)
     };
@@ -103,7 +122,9 @@ fn resource_lists(response: &api::PostTranslateModifyResponse) -> Result<Resourc
 
 /// Wraps an encoded resource, taking the name from its `name` field.
 pub(super) fn named_resource(kind: ResourceType, body: &Bytes) -> Result<Resource, String> {
-    let name = fields(body).find(|field| field.number == NAME).and_then(|field| field.content);
+    let name = fields(body)
+        .find(|field| field.number == NAME)
+        .and_then(|field| field.content);
     let name = name.map(|content| body.slice(content)).filter(|name| !name.is_empty());
     let name = name.ok_or_else(|| format!("a {} without a name can't be served", kind.label()))?;
     Ok(Resource::new(String::from_utf8_lossy(&name).as_ref(), body.clone()))

@@ -41,8 +41,10 @@ pub(super) fn apply(
 ) {
     let has_extensions =
         |route: &&Arc<HttpRoute>| !route.extension_refs.is_empty() || !route.extension_server_policies.is_empty();
-    let extended_routes: ExtendedRoutes<'_> =
-        http_routes(ir).filter(has_extensions).map(|route| (&*route.name, route)).collect();
+    let extended_routes: ExtendedRoutes<'_> = http_routes(ir)
+        .filter(has_extensions)
+        .map(|route| (&*route.name, route))
+        .collect();
     if extended_routes.is_empty() && runner.servers_for(Hook::VirtualHost).next().is_none() {
         return;
     }
@@ -53,7 +55,9 @@ pub(super) fn apply(
         let body = with_field(&configuration.body, VIRTUAL_HOSTS, |host| {
             apply_to_virtual_host(&extended_routes, &policies, failed_clusters, runner, host)
         });
-        table.of_mut(ResourceType::Route).insert(Arc::new(Resource::new(Arc::clone(&configuration.name), body)));
+        table
+            .of_mut(ResourceType::Route)
+            .insert(Arc::new(Resource::new(Arc::clone(&configuration.name), body)));
     }
 }
 
@@ -61,9 +65,18 @@ pub(super) fn apply(
 fn host_policies<'i>(ir: &'i Xds, options: &XdsBuildOptions) -> FxHashMap<String, HostPolicies<'i>> {
     let mut all: FxHashMap<String, HostPolicies<'i>> = FxHashMap::default();
     for port in listeners_by_port(ir).values() {
-        for &listener in port.http.iter().filter(|listener| !listener.core.extension_refs.is_empty()) {
-            let hosts = listener.routes.iter().map(|route| (&*route.hostname, listener.core.extension_refs.as_slice()));
-            all.entry(port.route_config(listener, options)).or_default().extend(hosts);
+        for &listener in port
+            .http
+            .iter()
+            .filter(|listener| !listener.core.extension_refs.is_empty())
+        {
+            let hosts = listener
+                .routes
+                .iter()
+                .map(|route| (&*route.hostname, listener.core.extension_refs.as_slice()));
+            all.entry(port.route_config(listener, options))
+                .or_default()
+                .extend(hosts);
         }
     }
     all
@@ -92,7 +105,9 @@ fn apply_to_virtual_host(
     let mut is_pending = false;
     let made = with_field(&host, ROUTES, |route| {
         let name = route_name(&route).to_owned();
-        let Some(source) = extended_routes.get(name.as_str()) else { return route };
+        let Some(source) = extended_routes.get(name.as_str()) else {
+            return route;
+        };
         match apply_to_route(source, &domains, failed_clusters, runner, route.clone()) {
             Ok(route) => route,
             Err(HookError::Failed(error)) => {
@@ -112,12 +127,23 @@ fn apply_to_virtual_host(
         return made;
     }
     let name = EncodedHost(&made).name();
-    let target = HookTarget { hook: Hook::VirtualHost, description: &format!("virtual host {name}") };
-    let policies = domains.first().and_then(|domain| policies.get(domain.as_str())).copied().unwrap_or_default();
+    let target = HookTarget {
+        hook: Hook::VirtualHost,
+        description: &format!("virtual host {name}"),
+    };
+    let policies = domains
+        .first()
+        .and_then(|domain| policies.get(domain.as_str()))
+        .copied()
+        .unwrap_or_default();
     let changed = runner.run_hook(target, made.clone(), |server, virtual_host| {
         let extension_resources = resources_of_kinds(server.policies.iter(), policies);
         let context = Some(api::PostVirtualHostExtensionContext { extension_resources });
-        api::PostVirtualHostModifyRequest { virtual_host, post_virtual_host_context: context }.encode_to_vec()
+        api::PostVirtualHostModifyRequest {
+            virtual_host,
+            post_virtual_host_context: context,
+        }
+        .encode_to_vec()
     });
     changed.unwrap_or_else(|failure| {
         runner.block_publication(failure);
@@ -135,7 +161,10 @@ fn apply_to_route(
     if let Some(error) = cluster_names(source).find_map(|name| failed_clusters.get(name)) {
         return Err(HookError::Failed(error.clone()));
     }
-    let target = HookTarget { hook: Hook::Route, description: &format!("route {}", source.name) };
+    let target = HookTarget {
+        hook: Hook::Route,
+        description: &format!("route {}", source.name),
+    };
     runner.run_hook(target, route, |server, route| {
         let kinds = server.filters.iter().chain(&server.backends);
         let context = api::PostRouteExtensionContext {
@@ -143,6 +172,10 @@ fn apply_to_route(
             hostnames: domains.to_vec(),
             extension_policies: resources_of_kinds(server.policies.iter(), &source.extension_server_policies),
         };
-        api::PostRouteModifyRequest { route, post_route_context: Some(context) }.encode_to_vec()
+        api::PostRouteModifyRequest {
+            route,
+            post_route_context: Some(context),
+        }
+        .encode_to_vec()
     })
 }

@@ -72,7 +72,13 @@ impl<'a> HookRunner<'a> {
         responses: &'a HookResponses,
         previous_cache: ValidationCache,
     ) -> Self {
-        Self { servers, responses, previous_cache, cache: ValidationCache::default(), results: HookResults::default() }
+        Self {
+            servers,
+            responses,
+            previous_cache,
+            cache: ValidationCache::default(),
+            results: HookResults::default(),
+        }
     }
 
     /// The servers that registered for `hook`, in order.
@@ -112,17 +118,30 @@ impl<'a> HookRunner<'a> {
         request: Vec<u8>,
     ) -> Result<HookChange, HookError> {
         let HookTarget { hook, description } = target;
-        let hook_request =
-            HookRequest { server: Arc::clone(&server.name), hook, about: description.into(), request: request.into() };
+        let hook_request = HookRequest {
+            server: Arc::clone(&server.name),
+            hook,
+            about: description.into(),
+            request: request.into(),
+        };
         let id = hook_request.id();
-        let hook_request = Arc::clone(self.results.questions.entry(id).or_insert_with(|| Arc::new(hook_request)));
+        let hook_request = Arc::clone(
+            self.results
+                .questions
+                .entry(id)
+                .or_insert_with(|| Arc::new(hook_request)),
+        );
         let Some(response) = self.responses.get(&id) else {
             if !self.results.open.contains(&hook_request) {
                 self.results.open.push(hook_request);
             }
             return Err(HookError::Pending);
         };
-        let cached = self.previous_cache.0.remove(&id).or_else(|| self.cache.0.get(&id).cloned());
+        let cached = self
+            .previous_cache
+            .0
+            .remove(&id)
+            .or_else(|| self.cache.0.get(&id).cloned());
         let validation = match cached {
             Some((of, validation)) if Arc::ptr_eq(&of, response) => validation,
             _ => validate_response(hook, response).map_err(Into::into),
@@ -146,20 +165,30 @@ impl<'a> HookRunner<'a> {
     /// Records a server failure as a fault, so that the fleet keeps its current configuration.
     pub(super) fn block_publication(&mut self, failure: HookError) {
         if let HookError::Failed(error) = failure {
-            self.results.faults.push(Diagnostic::new(FieldPath::root(), FAILED, error));
+            self.results
+                .faults
+                .push(Diagnostic::new(FieldPath::root(), FAILED, error));
         }
     }
 
     /// Reports that a route is closed.
     pub(super) fn report_closed_route(&mut self, route: &str, error: &str) {
         let message = format!("{error}; the route returns 500 until the server has processed it");
-        self.results.problems.push(XdsProblem { object: route.into(), feature: FAILED_CLOSED, message });
+        self.results.problems.push(XdsProblem {
+            object: route.into(),
+            feature: FAILED_CLOSED,
+            message,
+        });
     }
 
     /// Reports that the IR listener `listener` is served without a certificate.
     pub(super) fn report_omitted_certificate(&mut self, listener: &str, error: &str) {
         let message = format!("{error}; listener {listener} doesn't get it, and is not served if it has no other");
-        self.results.problems.push(XdsProblem { object: listener.into(), feature: FAILED_CLOSED, message });
+        self.results.problems.push(XdsProblem {
+            object: listener.into(),
+            feature: FAILED_CLOSED,
+            message,
+        });
     }
 
     pub(super) fn finish(self) -> (HookResults, ValidationCache) {

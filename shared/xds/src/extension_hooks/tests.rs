@@ -26,7 +26,10 @@ fn ir() -> Arc<Xds> {
             "destination": {"name": name, "settings": [{"name": format!("{name}/0"), "weight": 1, "protocol": "HTTP",
                 "addressType": "IP", "endpoints": [{"host": "10.0.0.1", "port": 80}]}]}})
     };
-    let routes = [route("httproute/n/a/rule/0/match/0", json!([object("One"), object("Two")])), route("b", json!([]))];
+    let routes = [
+        route("httproute/n/a/rule/0/match/0", json!([object("One"), object("Two")])),
+        route("b", json!([])),
+    ];
     let listener = json!({"name": "n/g/http", "address": "0.0.0.0", "port": 80, "hostnames": ["*"], "routes": routes,
         "path": {"mergeSlashes": true}});
     Arc::new(serde_json::from_value(json!({"http": [listener]})).unwrap())
@@ -54,7 +57,11 @@ fn run_hooks_to_completion(
         if translated.heard.open.is_empty() {
             return (translated, rounds);
         }
-        let requested = translated.heard.open.iter().map(|it| format!("{} {}", it.server, it.about));
+        let requested = translated
+            .heard
+            .open
+            .iter()
+            .map(|it| format!("{} {}", it.server, it.about));
         rounds.push(requested.collect());
         answers.extend(translated.heard.open.iter().map(|it| (it.id(), Arc::new(answer(it)))));
         assert!(rounds.len() < 9, "{rounds:?}");
@@ -63,15 +70,28 @@ fn run_hooks_to_completion(
 
 /// Adds a header to the route, with the server's name and the kinds of the objects that it received.
 fn add_marker_header(request: &HookRequest) -> HookResponse {
-    let api::PostRouteModifyRequest { route, post_route_context } =
-        api::PostRouteModifyRequest::decode(request.request.clone()).unwrap();
+    let api::PostRouteModifyRequest {
+        route,
+        post_route_context,
+    } = api::PostRouteModifyRequest::decode(request.request.clone()).unwrap();
     let mut route = Route::decode(route).unwrap();
     let objects = post_route_context.unwrap().extension_resources;
-    let kinds = objects.iter().map(|it| serde_json::from_slice::<serde_json::Value>(&it.unstructured_bytes).unwrap());
+    let kinds = objects
+        .iter()
+        .map(|it| serde_json::from_slice::<serde_json::Value>(&it.unstructured_bytes).unwrap());
     let kinds: Vec<String> = kinds.map(|it| it["kind"].as_str().unwrap().to_owned()).collect();
-    let header = HeaderValue { key: format!("x-{}", request.server), value: kinds.join(","), ..HeaderValue::default() };
-    route.request_headers_to_add.push(HeaderValueOption { header: Some(header), ..HeaderValueOption::default() });
-    encoded_response(api::PostRouteModifyResponse { route: Some(route.encode_to_vec().into()) })
+    let header = HeaderValue {
+        key: format!("x-{}", request.server),
+        value: kinds.join(","),
+        ..HeaderValue::default()
+    };
+    route.request_headers_to_add.push(HeaderValueOption {
+        header: Some(header),
+        ..HeaderValueOption::default()
+    });
+    encoded_response(api::PostRouteModifyResponse {
+        route: Some(route.encode_to_vec().into()),
+    })
 }
 
 fn encoded_response(message: impl prost::Message) -> HookResponse {
@@ -80,12 +100,17 @@ fn encoded_response(message: impl prost::Message) -> HookResponse {
 
 fn routes(translated: &TranslatedXds) -> String {
     let found = translated.table.of(ResourceType::Route).iter().next().unwrap();
-    crate::message::json::to_json(ResourceType::Route, found).unwrap().to_string()
+    crate::message::json::to_json(ResourceType::Route, found)
+        .unwrap()
+        .to_string()
 }
 
 #[test]
 fn extension_servers_are_chained_and_get_only_their_own_kinds() {
-    let options = options(json!([server("a", "One", &["Route"], false), server("b", "Two", &["Route"], false)]));
+    let options = options(json!([
+        server("a", "One", &["Route"], false),
+        server("b", "Two", &["Route"], false)
+    ]));
     let (translated, rounds) = run_hooks_to_completion(&options, add_marker_header);
     let about = |server: &str| vec![format!("{server} route httproute/n/a/rule/0/match/0")];
     assert_eq!(rounds, [about("a"), about("b")]);
@@ -98,21 +123,41 @@ fn extension_servers_are_chained_and_get_only_their_own_kinds() {
 
 #[test]
 fn bad_route_hook_response_closes_only_that_route_unless_fail_open() {
-    let route = |route: &[u8]| encoded_response(api::PostRouteModifyResponse { route: Some(route.to_vec().into()) });
+    let route = |route: &[u8]| {
+        encoded_response(api::PostRouteModifyResponse {
+            route: Some(route.to_vec().into()),
+        })
+    };
     let answers = [
-        (HookResponse::Failed { error: "no route to host".to_owned() }, "no route to host"),
-        (HookResponse::Given(b"\xff\xff".as_slice().into()), "its response can't be decoded"),
+        (
+            HookResponse::Failed {
+                error: "no route to host".to_owned(),
+            },
+            "no route to host",
+        ),
+        (
+            HookResponse::Given(b"\xff\xff".as_slice().into()),
+            "its response can't be decoded",
+        ),
         (route(b"\x0a\x7f"), "the message is invalid"),
-        (route(&Route::default().encode_to_vec()), "Envoy does not accept the Route, whose action is missing"),
+        (
+            route(&Route::default().encode_to_vec()),
+            "Envoy does not accept the Route, whose action is missing",
+        ),
     ];
     for (answer, message) in answers {
         for fail_open in [false, true] {
             let options = options(json!([server("a", "One", &["Route"], fail_open)]));
             let (translated, _) = run_hooks_to_completion(&options, |_| answer.clone());
-            let [problem] = translated.problems.as_slice() else { panic!("{:?}", translated.problems) };
+            let [problem] = translated.problems.as_slice() else {
+                panic!("{:?}", translated.problems)
+            };
             assert!(problem.message.contains(message), "{problem}");
             assert_eq!(problem.object.contains("/rule/"), !fail_open, "{problem}");
-            assert_eq!(routes(&translated).matches(r#""status":500"#).count(), usize::from(!fail_open));
+            assert_eq!(
+                routes(&translated).matches(r#""status":500"#).count(),
+                usize::from(!fail_open)
+            );
             assert!(translated.heard.faults.is_empty());
         }
     }
@@ -123,7 +168,11 @@ fn empty_hook_response_leaves_resources_unchanged() {
     let options = options(json!([server("a", "One", &["Route", "Cluster"], false)]));
     let (translated, rounds) = run_hooks_to_completion(&options, |_| HookResponse::Given(Vec::new().into()));
     let plain = translate(&ir(), &XdsBuildOptions::default(), &mut XdsBuildCache::default()).unwrap();
-    let plain = plain.finish(&XdsBuildOptions::default(), &HookResponses::new(), &mut ValidationCache::default());
+    let plain = plain.finish(
+        &XdsBuildOptions::default(),
+        &HookResponses::new(),
+        &mut ValidationCache::default(),
+    );
     assert_eq!(translated.table, plain.table);
     assert_eq!(rounds[0].len(), 2, "{rounds:?}");
 }
@@ -133,8 +182,13 @@ fn failed_virtual_host_hook_blocks_the_fleet_and_skips_later_hooks() {
     let options = options(json!([server("a", "One", &["VirtualHost", "Translation"], false)]));
     let refuses = |_: &HookRequest| HookResponse::Failed { error: "no".to_owned() };
     let (translated, rounds) = run_hooks_to_completion(&options, refuses);
-    let [fault] = translated.heard.faults.as_slice() else { panic!("{:?}", translated.heard.faults) };
-    assert_eq!(fault.message, "extension server a failed at virtual host n/g/http/*: no");
+    let [fault] = translated.heard.faults.as_slice() else {
+        panic!("{:?}", translated.heard.faults)
+    };
+    assert_eq!(
+        fault.message,
+        "extension server a failed at virtual host n/g/http/*: no"
+    );
     assert_eq!(rounds.len(), 1, "nothing is asked about what isn't whole");
 }
 
@@ -143,10 +197,17 @@ fn translation_hook_replaces_only_the_resource_types_it_was_sent() {
     let options = options(json!([server("a", "One", &["Translation"], false)]));
     let (translated, rounds) = run_hooks_to_completion(&options, |request| {
         assert_eq!(request.hook, Hook::Translation);
-        let api::PostTranslateModifyRequest { clusters, routes, listeners, .. } =
-            api::PostTranslateModifyRequest::decode(request.request.clone()).unwrap();
+        let api::PostTranslateModifyRequest {
+            clusters,
+            routes,
+            listeners,
+            ..
+        } = api::PostTranslateModifyRequest::decode(request.request.clone()).unwrap();
         assert_eq!((clusters.is_empty(), routes.len(), listeners.len()), (false, 0, 0));
-        let secret = Secret { name: "new".to_owned(), ..Secret::default() };
+        let secret = Secret {
+            name: "new".to_owned(),
+            ..Secret::default()
+        };
         encoded_response(api::PostTranslateModifyResponse {
             clusters: clusters.into_iter().take(1).collect(),
             secrets: vec![secret.encode_to_vec().into()],
@@ -155,5 +216,12 @@ fn translation_hook_replaces_only_the_resource_types_it_was_sent() {
     });
     assert_eq!(rounds, [["a all resources"]]);
     let count = |kind| translated.table.of(kind).len();
-    assert_eq!((count(ResourceType::Cluster), count(ResourceType::Secret), count(ResourceType::Route)), (1, 1, 1));
+    assert_eq!(
+        (
+            count(ResourceType::Cluster),
+            count(ResourceType::Secret),
+            count(ResourceType::Route)
+        ),
+        (1, 1, 1)
+    );
 }

@@ -15,9 +15,17 @@ use crate::table::{ResourceType, ResourcesOfType, XdsResources};
 
 /// Applies the translation hook to the whole table. `policies` are the extension policies on the fleet's Gateways.
 pub(super) fn apply(policies: &[UnstructuredRef], runner: &mut HookRunner<'_>, table: &mut XdsResources) {
-    let target = HookTarget { hook: Hook::Translation, description: "all resources" };
+    let target = HookTarget {
+        hook: Hook::Translation,
+        description: "all resources",
+    };
     for server in runner.servers_for(Hook::Translation) {
-        let HookResourceTypes { clusters, secrets, listeners, routes } = server.everything;
+        let HookResourceTypes {
+            clusters,
+            secrets,
+            listeners,
+            routes,
+        } = server.everything;
         let bodies = |is_included: bool, kind| match is_included {
             true => table.of(kind).iter().map(|resource| resource.body.clone()).collect(),
             false => Vec::new(),

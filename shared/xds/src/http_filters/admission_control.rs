@@ -42,15 +42,25 @@ pub(crate) fn upstream_filter(source: &AdmissionControl) -> HttpFilter {
         max_rejection_percent,
         success_criteria,
     } = source;
-    let runtime_percent =
-        |value: u32| RuntimePercent { default_value: Some(percent(value)), ..RuntimePercent::default() };
+    let runtime_percent = |value: u32| RuntimePercent {
+        default_value: Some(percent(value)),
+        ..RuntimePercent::default()
+    };
     let config = EnvoyAdmissionControl {
-        enabled: Some(RuntimeFeatureFlag { default_value: Some(boolean(true)), ..RuntimeFeatureFlag::default() }),
+        enabled: Some(RuntimeFeatureFlag {
+            default_value: Some(boolean(true)),
+            ..RuntimeFeatureFlag::default()
+        }),
         sampling_window: sampling_window.map(duration),
         sr_threshold: min_success_rate.map(runtime_percent),
-        aggression: rejection_aggression
-            .map(|value| RuntimeDouble { default_value: value.into(), ..RuntimeDouble::default() }),
-        rps_threshold: min_request_rate.map(|value| RuntimeUInt32 { default_value: value, ..RuntimeUInt32::default() }),
+        aggression: rejection_aggression.map(|value| RuntimeDouble {
+            default_value: value.into(),
+            ..RuntimeDouble::default()
+        }),
+        rps_threshold: min_request_rate.map(|value| RuntimeUInt32 {
+            default_value: value,
+            ..RuntimeUInt32::default()
+        }),
         max_rejection_probability: max_rejection_percent.map(runtime_percent),
         // Envoy requires criteria, even if they are empty.
         evaluation_criteria: Some(admission_control::EvaluationCriteria::SuccessCriteria(criteria(
@@ -66,20 +76,29 @@ fn criteria(source: Option<&AdmissionControlSuccessCriteria>) -> admission_contr
         return admission_control::SuccessCriteria::default();
     };
     admission_control::SuccessCriteria {
-        http_criteria: http.as_ref().filter(|http| !http.status_codes.is_empty()).map(|http| HttpCriteria {
-            http_success_status: http
-                .status_codes
-                .iter()
-                .map(|code| Int32Range { start: *code, end: code.saturating_add(1) })
-                .collect(),
-        }),
-        grpc_criteria: grpc.as_ref().filter(|grpc| !grpc.status_codes.is_empty()).map(|grpc| GrpcCriteria {
-            grpc_success_status: grpc
-                .status_codes
-                .iter()
-                .filter_map(|name| GRPC_STATUSES.iter().position(|known| known == name))
-                .filter_map(|code| u32::try_from(code).ok())
-                .collect(),
-        }),
+        http_criteria: http
+            .as_ref()
+            .filter(|http| !http.status_codes.is_empty())
+            .map(|http| HttpCriteria {
+                http_success_status: http
+                    .status_codes
+                    .iter()
+                    .map(|code| Int32Range {
+                        start: *code,
+                        end: code.saturating_add(1),
+                    })
+                    .collect(),
+            }),
+        grpc_criteria: grpc
+            .as_ref()
+            .filter(|grpc| !grpc.status_codes.is_empty())
+            .map(|grpc| GrpcCriteria {
+                grpc_success_status: grpc
+                    .status_codes
+                    .iter()
+                    .filter_map(|name| GRPC_STATUSES.iter().position(|known| known == name))
+                    .filter_map(|code| u32::try_from(code).ok())
+                    .collect(),
+            }),
     }
 }

@@ -18,8 +18,10 @@ const STAT_PREFIX: &str = "http_bandwidth_limiter";
 const REQUEST: &str = "envoy.filters.http.bandwidth_limit/request";
 const RESPONSE: &str = "envoy.filters.http.bandwidth_limit/response";
 
-pub(super) const KIND: HttpFilterKind =
-    HttpFilterKind { route, ..HttpFilterKind::new("envoy.filters.http.bandwidth_limit", chain) };
+pub(super) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    ..HttpFilterKind::new("envoy.filters.http.bandwidth_limit", chain)
+};
 
 /// The response filter of a chain with extensions. A response must pass those first: an extension that holds the
 /// response headers ends the response with the part of the body that the limit has released by then.
@@ -31,12 +33,18 @@ pub(super) const BEFORE_EXTENSIONS: HttpFilterKind = HttpFilterKind::new(RESPONS
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let requests = limits(chained).any(|limit| limit.request.is_some());
     let responses = limits(chained).any(|limit| limit.response.is_some()) && !has_extensions(source);
-    let names = requests.then_some(REQUEST).into_iter().chain(responses.then_some(RESPONSE));
+    let names = requests
+        .then_some(REQUEST)
+        .into_iter()
+        .chain(responses.then_some(RESPONSE));
     Ok(names.map(disabled).collect())
 }
 
 fn has_extensions(source: &HcmSource<'_>) -> bool {
-    source.listeners.iter().any(|chained| chained.routes.iter().any(|route| route.envoy_extensions.is_some()))
+    source
+        .listeners
+        .iter()
+        .any(|chained| chained.routes.iter().any(|route| route.envoy_extensions.is_some()))
 }
 
 fn limits<'a>(chained: &'a ChainListener<'_>) -> impl Iterator<Item = &'a BandwidthLimit> {
@@ -53,10 +61,17 @@ fn disabled(name: &str) -> HttpFilter {
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    let Some(BandwidthLimit { request, response }) = limit(source) else { return };
-    for (name, mode, limit) in [(REQUEST, EnableMode::Request, request), (RESPONSE, EnableMode::Response, response)] {
+    let Some(BandwidthLimit { request, response }) = limit(source) else {
+        return;
+    };
+    for (name, mode, limit) in [
+        (REQUEST, EnableMode::Request, request),
+        (RESPONSE, EnableMode::Response, response),
+    ] {
         if let Some(limit) = limit {
-            route.typed_per_filter_config.insert(name.to_owned(), pack(&config(mode, limit)));
+            route
+                .typed_per_filter_config
+                .insert(name.to_owned(), pack(&config(mode, limit)));
         }
     }
 }
@@ -66,7 +81,10 @@ fn limit(source: &HttpRoute) -> Option<&BandwidthLimit> {
 }
 
 fn config(mode: EnableMode, source: &BandwidthLimitConfig) -> EnvoyBandwidthLimit {
-    let BandwidthLimitConfig { limit_kibps, response_trailers } = source;
+    let BandwidthLimitConfig {
+        limit_kibps,
+        response_trailers,
+    } = source;
     EnvoyBandwidthLimit {
         stat_prefix: STAT_PREFIX.to_owned(),
         enable_mode: mode.into(),

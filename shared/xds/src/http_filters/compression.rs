@@ -49,7 +49,10 @@ fn chain_before_transcoder(source: &HcmSource<'_>, chained: &ChainListener<'_>) 
 /// The compressors of the routes that are `transcoded`, or of the others.
 fn filters(source: &HcmSource<'_>, chained: &ChainListener<'_>, transcoded: bool) -> Vec<HttpFilter> {
     let mut used: Vec<&Compression> = Vec::new();
-    let own_routes = chained.routes.iter().filter(|route| route.grpc_json_transcoder.is_some() == transcoded);
+    let own_routes = chained
+        .routes
+        .iter()
+        .filter(|route| route.grpc_json_transcoder.is_some() == transcoded);
     for compression in own_routes.flat_map(|route| compressions(route)) {
         if !used.contains(&compression) {
             used.push(compression);
@@ -58,9 +61,14 @@ fn filters(source: &HcmSource<'_>, chained: &ChainListener<'_>, transcoded: bool
     if used.is_empty() {
         return Vec::new();
     }
-    let routes = source.listeners.iter().flat_map(|chained| chained.listener.routes.iter());
+    let routes = source
+        .listeners
+        .iter()
+        .flat_map(|chained| chained.listener.routes.iter());
     let firsts = first_of_each_type(routes.flat_map(|route| compressions(route)));
-    used.into_iter().map(|compression| filter(compression, &name(compression, &firsts, transcoded))).collect()
+    used.into_iter()
+        .map(|compression| filter(compression, &name(compression, &firsts, transcoded)))
+        .collect()
 }
 
 /// The first options of each algorithm.
@@ -100,22 +108,48 @@ pub(crate) fn compressions(source: &HttpRoute) -> &[Compression] {
 }
 
 fn name(source: &Compression, firsts: &[Compression], transcoded: bool) -> String {
-    let Compression { r#type, choose_first, min_content_length, brotli: _, gzip: _, zstd: _ } = source;
+    let Compression {
+        r#type,
+        choose_first,
+        min_content_length,
+        brotli: _,
+        gzip: _,
+        zstd: _,
+    } = source;
     let position = if transcoded { "/transcoded" } else { "" };
-    let name = format!("envoy.filters.http.compressor.{}{position}", r#type.as_str().to_lowercase());
+    let name = format!(
+        "envoy.filters.http.compressor.{}{position}",
+        r#type.as_str().to_lowercase()
+    );
     if firsts.contains(source) {
         return name;
     }
-    let length = min_content_length.map(|length| format!("-{length}")).unwrap_or_default();
+    let length = min_content_length
+        .map(|length| format!("-{length}"))
+        .unwrap_or_default();
     // The encoded settings are a few bytes, and none by default.
     let settings = library(source).typed_config.unwrap_or_default().value;
-    let settings = settings.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+    let settings = settings
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect::<Vec<_>>()
+        .concat();
     let separator = if settings.is_empty() { "" } else { "_" };
-    format!("{name}/{}{length}{separator}{settings}", if *choose_first { "preferred" } else { "other" })
+    format!(
+        "{name}/{}{length}{separator}{settings}",
+        if *choose_first { "preferred" } else { "other" }
+    )
 }
 
 fn filter(source: &Compression, name: &str) -> HttpFilter {
-    let Compression { r#type: _, choose_first, min_content_length, brotli: _, gzip: _, zstd: _ } = source;
+    let Compression {
+        r#type: _,
+        choose_first,
+        min_content_length,
+        brotli: _,
+        gzip: _,
+        zstd: _,
+    } = source;
     let config = Compressor {
         compressor_library: Some(library(source)),
         choose_first: *choose_first,
@@ -149,7 +183,13 @@ pub fn compressor_library(source: &Compression) -> Value {
 
 fn gzip(source: GzipCompressor) -> Gzip {
     use gzip::CompressionStrategy as Strategy;
-    let GzipCompressor { compression_level, compression_strategy, memory_level, window_bits, chunk_size } = source;
+    let GzipCompressor {
+        compression_level,
+        compression_strategy,
+        memory_level,
+        window_bits,
+        chunk_size,
+    } = source;
     let strategy = match compression_strategy {
         Some(GzipCompressionStrategy::Default) | None => Strategy::DefaultStrategy,
         Some(GzipCompressionStrategy::Filtered) => Strategy::Filtered,
@@ -195,7 +235,12 @@ fn brotli(source: BrotliCompressor) -> Brotli {
 
 fn zstd(source: ZstdCompressor) -> Zstd {
     use zstd::Strategy;
-    let ZstdCompressor { compression_level, enable_checksum, strategy, chunk_size } = source;
+    let ZstdCompressor {
+        compression_level,
+        enable_checksum,
+        strategy,
+        chunk_size,
+    } = source;
     let strategy = match strategy {
         Some(ZstdStrategy::Default) | None => Strategy::Default,
         Some(ZstdStrategy::Fast) => Strategy::Fast,

@@ -43,7 +43,10 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 /// The RBAC filter has no rules of its own, so only per-route rules deny requests.
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| route.is_dynamic_resolver());
-    Ok(wanted.then(|| kind::filter(NAME, &Rbac::default())).into_iter().collect())
+    Ok(wanted
+        .then(|| kind::filter(NAME, &Rbac::default()))
+        .into_iter()
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -54,20 +57,31 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     let config = match host {
         // A literal host rewrite is the author's choice, so it isn't checked.
         Some(HttpHostModifier { name: Some(_), .. }) => return,
-        Some(HttpHostModifier { header: Some(header), .. }) => pack(&deny_loopback(header)),
+        Some(HttpHostModifier {
+            header: Some(header), ..
+        }) => pack(&deny_loopback(header)),
         _ => FOR_AUTHORITY.clone(),
     };
     route.typed_per_filter_config.insert(NAME.to_owned(), config);
 }
 
 fn deny_loopback(header: &str) -> RbacPerRoute {
-    let predicates = LOOPBACK.iter().map(|pattern| header_matches_regex(header, (*pattern).to_owned())).collect();
+    let predicates = LOOPBACK
+        .iter()
+        .map(|pattern| header_matches_regex(header, (*pattern).to_owned()))
+        .collect();
     let action = |name: &str, action: &Action| matcher::OnMatch {
         on_match: Some(matcher::on_match::OnMatch::Action(extension(name, pack(action)))),
         ..matcher::OnMatch::default()
     };
-    let deny = Action { name: "DENY".to_owned(), action: rbac::Action::Deny.into() };
-    let allow = Action { name: "ALLOW".to_owned(), action: rbac::Action::Allow.into() };
+    let deny = Action {
+        name: "DENY".to_owned(),
+        action: rbac::Action::Deny.into(),
+    };
+    let allow = Action {
+        name: "ALLOW".to_owned(),
+        action: rbac::Action::Allow.into(),
+    };
     let list = matcher::MatcherList {
         matchers: vec![matcher_list::FieldMatcher {
             predicate: any(predicates),

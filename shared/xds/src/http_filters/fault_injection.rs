@@ -18,15 +18,23 @@ use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.fault";
 
-pub(super) const KIND: HttpFilterKind = HttpFilterKind { route, ..HttpFilterKind::new(NAME, chain) };
+pub(super) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    ..HttpFilterKind::new(NAME, chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| injection(route).is_some());
-    Ok(wanted.then(|| kind::filter(NAME, &HttpFault::default())).into_iter().collect())
+    Ok(wanted
+        .then(|| kind::filter(NAME, &HttpFault::default()))
+        .into_iter()
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    let Some(FaultInjection { delay, abort }) = injection(source) else { return };
+    let Some(FaultInjection { delay, abort }) = injection(source) else {
+        return;
+    };
     if delay.is_some() || abort.is_some() {
         let config = HttpFault {
             delay: delay.as_ref().map(fault_delay),
@@ -42,7 +50,10 @@ fn injection(source: &HttpRoute) -> Option<&FaultInjection> {
 }
 
 fn fault_delay(source: &FaultInjectionDelay) -> FaultDelay {
-    let FaultInjectionDelay { fixed_delay, percentage } = source;
+    let FaultInjectionDelay {
+        fixed_delay,
+        percentage,
+    } = source;
     FaultDelay {
         percentage: percentage.map(millionths),
         fault_delay_secifier: fixed_delay.map(|delay| FaultDelaySecifier::FixedDelay(duration(delay))),
@@ -50,7 +61,11 @@ fn fault_delay(source: &FaultInjectionDelay) -> FaultDelay {
 }
 
 fn fault_abort(source: &FaultInjectionAbort) -> FaultAbort {
-    let FaultInjectionAbort { http_status, grpc_status, percentage } = source;
+    let FaultInjectionAbort {
+        http_status,
+        grpc_status,
+        percentage,
+    } = source;
     let http = || http_status.map(|status| ErrorType::HttpStatus(status.unsigned_abs()));
     FaultAbort {
         percentage: percentage.map(millionths),

@@ -15,20 +15,30 @@ use crate::message::pb::route::{FilterConfig as RouteFilterConfig, Route};
 use crate::message::values::boolean;
 use crate::problem::BuildError;
 
-pub(super) const WEB: HttpFilterKind =
-    HttpFilterKind { route: exempt_from_web, ..HttpFilterKind::new("envoy.filters.http.grpc_web", web) };
+pub(super) const WEB: HttpFilterKind = HttpFilterKind {
+    route: exempt_from_web,
+    ..HttpFilterKind::new("envoy.filters.http.grpc_web", web)
+};
 pub(super) const STATS: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.grpc_stats", stats);
 
 fn web(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = is_enabled(source, |grpc| grpc.enable_grpc_web);
-    Ok(wanted.then(|| kind::filter(WEB.name, &GrpcWeb {})).into_iter().collect())
+    Ok(wanted
+        .then(|| kind::filter(WEB.name, &GrpcWeb {}))
+        .into_iter()
+        .collect())
 }
 
 /// The backend of an HTTPRoute may speak gRPC-Web itself, so a GRPCRoute next to it must not convert its requests.
 fn exempt_from_web(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
     if listener.grpc_web_for_grpc_routes_only && !source.is_http2 {
-        let disabled = RouteFilterConfig { disabled: true, ..RouteFilterConfig::default() };
-        route.typed_per_filter_config.insert(WEB.name.to_owned(), pack(&disabled));
+        let disabled = RouteFilterConfig {
+            disabled: true,
+            ..RouteFilterConfig::default()
+        };
+        route
+            .typed_per_filter_config
+            .insert(WEB.name.to_owned(), pack(&disabled));
     }
 }
 
@@ -39,10 +49,18 @@ fn stats(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter
         per_method_stat_specifier: Some(PerMethodStatSpecifier::StatsForAllMethods(boolean(true))),
         ..FilterConfig::default()
     };
-    Ok(wanted.then(|| kind::filter(STATS.name, &config())).into_iter().collect())
+    Ok(wanted
+        .then(|| kind::filter(STATS.name, &config()))
+        .into_iter()
+        .collect())
 }
 
 /// Whether a listener of the connection manager enables `setting`, and none disables it.
 fn is_enabled(source: &HcmSource<'_>, setting: fn(&GrpcSettings) -> Option<bool>) -> bool {
-    source.listeners.iter().filter_map(|chained| setting(chained.listener.grpc.as_ref()?)).min().unwrap_or_default()
+    source
+        .listeners
+        .iter()
+        .filter_map(|chained| setting(chained.listener.grpc.as_ref()?))
+        .min()
+        .unwrap_or_default()
 }

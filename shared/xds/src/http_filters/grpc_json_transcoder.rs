@@ -21,7 +21,10 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let all = chained.routes.iter().filter_map(|route| route_transcoder(route));
-    Ok(kind::first_by_name(all, |transcoder| &transcoder.name).into_iter().map(filter).collect())
+    Ok(kind::first_by_name(all, |transcoder| &transcoder.name)
+        .into_iter()
+        .map(filter)
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
@@ -31,14 +34,19 @@ fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
         let has_limit = source.traffic.as_ref().is_some_and(|it| it.request_buffer.is_some())
             || listener.connection.as_ref().is_some_and(|it| it.buffer_limit.is_some());
         if !has_limit {
-            route.request_body_buffer_limit = Some(UInt64Value { value: GrpcJsonTranscoder::BUFFER_LIMIT.into() });
+            route.request_body_buffer_limit = Some(UInt64Value {
+                value: GrpcJsonTranscoder::BUFFER_LIMIT.into(),
+            });
         }
     }
 }
 
 /// A route that responds itself has none: the filter would respond first to a body that it can't convert.
 fn route_transcoder(route: &HttpRoute) -> Option<&GrpcJsonTranscoder> {
-    route.grpc_json_transcoder.as_deref().filter(|_| route.direct_response.is_none() && route.redirect.is_none())
+    route
+        .grpc_json_transcoder
+        .as_deref()
+        .filter(|_| route.direct_response.is_none() && route.redirect.is_none())
 }
 
 fn filter_name(source: &GrpcJsonTranscoder) -> String {
@@ -69,7 +77,11 @@ fn filter(source: &GrpcJsonTranscoder) -> HttpFilter {
 }
 
 fn printing(source: &JsonPrintOptions) -> pb::grpc_json_transcoder::PrintOptions {
-    let JsonPrintOptions { add_whitespace, always_print_primitive_fields, preserve_proto_field_names } = source;
+    let JsonPrintOptions {
+        add_whitespace,
+        always_print_primitive_fields,
+        preserve_proto_field_names,
+    } = source;
     pb::grpc_json_transcoder::PrintOptions {
         add_whitespace: add_whitespace.unwrap_or_default(),
         always_print_primitive_fields: always_print_primitive_fields.unwrap_or_default(),

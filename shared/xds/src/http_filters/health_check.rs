@@ -13,7 +13,12 @@ use crate::problem::BuildError;
 pub(super) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.health_check", chain);
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    Ok(chained.listener.health_check.iter().map(|check| filter(&check.path)).collect())
+    Ok(chained
+        .listener
+        .health_check
+        .iter()
+        .map(|check| filter(&check.path))
+        .collect())
 }
 
 /// The filter that answers on `path`.

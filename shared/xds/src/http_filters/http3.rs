@@ -32,20 +32,38 @@ pub(super) const CACHE: HttpFilterKind = HttpFilterKind::new(CACHE_NAME, cache);
 
 /// Whether a cluster of the route may use HTTP/3.
 pub(super) fn is_used(route: &HttpRoute) -> bool {
-    let Some(destination) = route.destination.as_deref() else { return false };
-    let is_enabled = route.traffic.as_ref().is_some_and(|traffic| traffic.cluster.http3.is_some());
-    destination.backend_cluster_refs.iter().any(|shared| is_enabled || shared.http3)
-        || (is_enabled && destination.settings.iter().any(|setting| setting.http3_obstacle().is_none()))
+    let Some(destination) = route.destination.as_deref() else {
+        return false;
+    };
+    let is_enabled = route
+        .traffic
+        .as_ref()
+        .is_some_and(|traffic| traffic.cluster.http3.is_some());
+    destination
+        .backend_cluster_refs
+        .iter()
+        .any(|shared| is_enabled || shared.http3)
+        || (is_enabled
+            && destination
+                .settings
+                .iter()
+                .any(|setting| setting.http3_obstacle().is_none()))
 }
 
 fn removal(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let is_needed = chained.routes.iter().any(|route| is_used(route));
-    Ok(is_needed.then(|| kind::disabled(REMOVAL_NAME, &MutationFilter::default())).into_iter().collect())
+    Ok(is_needed
+        .then(|| kind::disabled(REMOVAL_NAME, &MutationFilter::default()))
+        .into_iter()
+        .collect())
 }
 
 fn cache(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let is_needed = chained.routes.iter().any(|route| is_used(route));
-    Ok(is_needed.then(|| kind::disabled(CACHE_NAME, &FilterConfig::default())).into_iter().collect())
+    Ok(is_needed
+        .then(|| kind::disabled(CACHE_NAME, &FilterConfig::default()))
+        .into_iter()
+        .collect())
 }
 
 /// Envoy changes a route's response headers before filters see them. So the route's own changes to `alt-svc` move to
@@ -54,13 +72,28 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if !is_used(source) {
         return;
     }
-    route.response_headers_to_remove.retain(|name| !name.eq_ignore_ascii_case(HEADER));
-    let is_alt_svc =
-        |it: &mut HeaderValueOption| it.header.as_ref().is_some_and(|header| header.key.eq_ignore_ascii_case(HEADER));
-    let added = route.response_headers_to_add.extract_if(.., is_alt_svc).map(Action::Append);
+    route
+        .response_headers_to_remove
+        .retain(|name| !name.eq_ignore_ascii_case(HEADER));
+    let is_alt_svc = |it: &mut HeaderValueOption| {
+        it.header
+            .as_ref()
+            .is_some_and(|header| header.key.eq_ignore_ascii_case(HEADER))
+    };
+    let added = route
+        .response_headers_to_add
+        .extract_if(.., is_alt_svc)
+        .map(Action::Append);
     let actions = [Action::Remove(HEADER.to_owned())].into_iter().chain(added);
     let response_mutations = actions.map(|action| HeaderMutation { action: Some(action) }).collect();
-    let config = HeaderMutationPerRoute { mutations: Some(Mutations { response_mutations, ..Mutations::default() }) };
-    route.typed_per_filter_config.insert(REMOVAL_NAME.to_owned(), pack(&config));
+    let config = HeaderMutationPerRoute {
+        mutations: Some(Mutations {
+            response_mutations,
+            ..Mutations::default()
+        }),
+    };
+    route
+        .typed_per_filter_config
+        .insert(REMOVAL_NAME.to_owned(), pack(&config));
     kind::enable(route, CACHE_NAME.to_owned());
 }

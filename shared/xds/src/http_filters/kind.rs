@@ -34,7 +34,14 @@ pub(crate) struct HttpFilterKind {
 impl HttpFilterKind {
     /// A kind without per-route config.
     pub(crate) const fn new(name: &'static str, chain: BuildFilters) -> Self {
-        Self { name, chain, route: |_, _, _| {}, validate: |_, _| Ok(()), numbered: false, effect: "" }
+        Self {
+            name,
+            chain,
+            route: |_, _, _| {},
+            validate: |_, _| Ok(()),
+            numbered: false,
+            effect: "",
+        }
     }
 }
 
@@ -49,7 +56,10 @@ pub(crate) fn filter<M: Message + Name>(name: &str, config: &M) -> HttpFilter {
 
 /// A filter that runs only for routes that have a config for it.
 pub(super) fn disabled<M: Message + Name>(name: &str, config: &M) -> HttpFilter {
-    HttpFilter { disabled: true, ..filter(name, config) }
+    HttpFilter {
+        disabled: true,
+        ..filter(name, config)
+    }
 }
 
 /// Enables the named filter for a route, without overriding its config.
@@ -59,7 +69,10 @@ pub(super) fn enable(route: &mut Route, name: String) {
 
 /// The per-filter config that enables a filter without overriding its config.
 pub(super) fn enabling_config() -> Any {
-    pack(&FilterConfig { config: Some(Any::default()), ..FilterConfig::default() })
+    pack(&FilterConfig {
+        config: Some(Any::default()),
+        ..FilterConfig::default()
+    })
 }
 
 /// Deduplicates by name, keeping the first, and sorts by name. Many routes can share one item.

@@ -139,10 +139,17 @@ pub(super) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &
 /// Errors in a route's filter config. A route with any must not be served, as it would be unprotected. Routes that
 /// respond with 500 anyway aren't checked.
 pub(super) fn route_filter_errors(source: &HttpRoute, listener: &HttpListener) -> Vec<BuildError> {
-    if source.direct_response.as_ref().is_some_and(|response| response.status_code == Some(500)) {
+    if source
+        .direct_response
+        .as_ref()
+        .is_some_and(|response| response.status_code == Some(500))
+    {
         return Vec::new();
     }
-    ORDER.iter().filter_map(|kind| (kind.validate)(source, listener).err()).collect()
+    ORDER
+        .iter()
+        .filter_map(|kind| (kind.validate)(source, listener).err())
+        .collect()
 }
 
 /// Validates the filters that a route needs against Envoy's rules, and returns the first error.
@@ -154,7 +161,10 @@ pub(super) fn filter_rule_violation(source: &HttpRoute) -> Option<BuildError> {
         (listener, XdsBuildOptions::default())
     });
     let (listener, options) = &*PLACEHOLDER;
-    let listeners = [ChainListener { listener, routes: vec![source] }];
+    let listeners = [ChainListener {
+        listener,
+        routes: vec![source],
+    }];
     let source = HcmSource {
         listener,
         listeners: &listeners,
@@ -167,7 +177,10 @@ pub(super) fn filter_rule_violation(source: &HttpRoute) -> Option<BuildError> {
     let filters = http_filters(&source).ok()?;
     filters.iter().find_map(|filter| {
         let wrong = rules::violation(&HttpFilter::full_name(), &encode(filter))?;
-        Some(BuildError::new("value", format!("Envoy does not accept filter {}, whose {wrong}", filter.name)))
+        Some(BuildError::new(
+            "value",
+            format!("Envoy does not accept filter {}, whose {wrong}", filter.name),
+        ))
     })
 }
 
@@ -217,14 +230,24 @@ fn reorder(filters: &mut Vec<HttpFilter>, rules: &[FilterPosition]) {
             (None, Some(kind)) => filters.iter().rposition(|filter| is(filter, kind.as_str())),
             (None, None) => None,
         };
-        let Some(anchor) = target.and_then(|at| filters.get(at)).map(|filter| filter.name.clone()) else { continue };
+        let Some(anchor) = target.and_then(|at| filters.get(at)).map(|filter| filter.name.clone()) else {
+            continue;
+        };
         if anchor.starts_with(name.as_str()) {
             continue;
         }
-        let (moved, mut rest): (Vec<_>, Vec<_>) =
-            std::mem::take(filters).into_iter().partition(|filter| is(filter, name.as_str()));
-        let at = rest.iter().position(|filter| filter.name == anchor).unwrap_or(rest.len());
-        let at = if before.is_some() { at } else { at.saturating_add(1).min(rest.len()) };
+        let (moved, mut rest): (Vec<_>, Vec<_>) = std::mem::take(filters)
+            .into_iter()
+            .partition(|filter| is(filter, name.as_str()));
+        let at = rest
+            .iter()
+            .position(|filter| filter.name == anchor)
+            .unwrap_or(rest.len());
+        let at = if before.is_some() {
+            at
+        } else {
+            at.saturating_add(1).min(rest.len())
+        };
         rest.splice(at..at, moved);
         *filters = rest;
     }
@@ -244,25 +267,46 @@ mod tests {
             "envoy.filters.http.router",
         ]
         .into_iter()
-        .map(|name| HttpFilter { name: name.to_owned(), ..HttpFilter::default() })
+        .map(|name| HttpFilter {
+            name: name.to_owned(),
+            ..HttpFilter::default()
+        })
         .collect();
         reorder(&mut filters, rules);
-        filters.into_iter().map(|filter| filter.name.replace("envoy.filters.http.", "")).collect()
+        filters
+            .into_iter()
+            .map(|filter| filter.name.replace("envoy.filters.http.", ""))
+            .collect()
     }
 
     #[test]
     fn filter_order_moves_all_filters_of_a_kind_together() {
-        let before = FilterPosition { name: EnvoyFilter::Wasm, before: Some(EnvoyFilter::Cors), after: None };
+        let before = FilterPosition {
+            name: EnvoyFilter::Wasm,
+            before: Some(EnvoyFilter::Cors),
+            after: None,
+        };
         assert_eq!(names(&[before]), ["wasm/a/0", "wasm/a/1", "cors", "router"]);
-        let after = FilterPosition { name: EnvoyFilter::Cors, before: None, after: Some(EnvoyFilter::Wasm) };
+        let after = FilterPosition {
+            name: EnvoyFilter::Cors,
+            before: None,
+            after: Some(EnvoyFilter::Wasm),
+        };
         assert_eq!(names(&[after]), ["wasm/a/0", "wasm/a/1", "cors", "router"]);
-        let absent = FilterPosition { name: EnvoyFilter::Cors, before: Some(EnvoyFilter::Lua), after: None };
+        let absent = FilterPosition {
+            name: EnvoyFilter::Cors,
+            before: Some(EnvoyFilter::Lua),
+            after: None,
+        };
         assert_eq!(names(&[absent]), ["cors", "wasm/a/0", "wasm/a/1", "router"]);
     }
 
     #[test]
     fn default_http_filter_order_is_unchanged() {
-        let kinds: Vec<&str> = ORDER.iter().map(|kind| kind.name.trim_start_matches("envoy.filters.http.")).collect();
+        let kinds: Vec<&str> = ORDER
+            .iter()
+            .map(|kind| kind.name.trim_start_matches("envoy.filters.http."))
+            .collect();
         let wanted = "custom_response health_check fault cors csrf header_mutation ext_authz api_key_auth basic_auth \
                       pre_auth_rbac oauth2 jwt_authn.client_headers jwt_authn stateful_session buffer \
                       bandwidth_limit/response lua ext_proc wasm dynamic_modules geoip rbac \

@@ -19,13 +19,24 @@ use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.buffer";
 
-pub(super) const KIND: HttpFilterKind = HttpFilterKind { route, validate, ..HttpFilterKind::new(NAME, chain) };
+pub(super) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    validate,
+    ..HttpFilterKind::new(NAME, chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // Envoy requires a limit here although every route overrides it, so use the first route's.
-    let mut buffering = chained.routes.iter().filter_map(|route| settings(route)).filter(|it| it.buffers());
+    let mut buffering = chained
+        .routes
+        .iter()
+        .filter_map(|route| settings(route))
+        .filter(|it| it.buffers());
     let first = buffering.find_map(|settings| bytes(settings).ok());
-    Ok(first.map(|bytes| kind::disabled(NAME, &buffer(bytes))).into_iter().collect())
+    Ok(first
+        .map(|bytes| kind::disabled(NAME, &buffer(bytes)))
+        .into_iter()
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -33,7 +44,9 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     let Ok(bytes) = bytes(settings) else { return };
     route.request_body_buffer_limit = settings.mode.map(|_| UInt64Value { value: bytes.into() });
     if settings.buffers() {
-        let config = BufferPerRoute { r#override: Some(Override::Buffer(buffer(bytes))) };
+        let config = BufferPerRoute {
+            r#override: Some(Override::Buffer(buffer(bytes))),
+        };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
     }
 }
@@ -49,12 +62,19 @@ fn settings(source: &HttpRoute) -> Option<&RequestBuffer> {
 
 fn bytes(source: &RequestBuffer) -> Result<u32, BuildError> {
     let RequestBuffer { limit, mode: _ } = source;
-    let bytes = Quantity(limit.0.clone()).value().and_then(|bytes| u32::try_from(bytes).ok());
+    let bytes = Quantity(limit.0.clone())
+        .value()
+        .and_then(|bytes| u32::try_from(bytes).ok());
     bytes.filter(|bytes| *bytes > 0).ok_or_else(|| {
-        BuildError::new("traffic.requestBuffer", format!("{:?} must be a size from 1 to 4294967295", limit.0))
+        BuildError::new(
+            "traffic.requestBuffer",
+            format!("{:?} must be a size from 1 to 4294967295", limit.0),
+        )
     })
 }
 
 const fn buffer(bytes: u32) -> Buffer {
-    Buffer { max_request_bytes: Some(uint32(bytes)) }
+    Buffer {
+        max_request_bytes: Some(uint32(bytes)),
+    }
 }

@@ -53,7 +53,9 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let all = kind::first_by_name(chained.routes.iter().filter_map(|route| overridden(route)), |one| &one.name);
+    let all = kind::first_by_name(chained.routes.iter().filter_map(|route| overridden(route)), |one| {
+        &one.name
+    });
     // Routes whose override config can't be built are closed.
     let late = LateHeaders::of(chained.listener)?;
     Ok(all.into_iter().filter_map(|one| filter(one, &late).ok()).collect())
@@ -94,14 +96,33 @@ fn filter(source: &ResponseOverride, late: &LateHeaders) -> Result<HttpFilter, B
 }
 
 fn rule(source: &ResponseOverrideRule, late: &LateHeaders) -> Result<FieldMatcher, BuildError> {
-    let ResponseOverrideRule { name, r#match, response, redirect, source: origin } = source;
-    let CustomResponseMatch { status_codes, response_headers, request_headers } = r#match;
+    let ResponseOverrideRule {
+        name,
+        r#match,
+        response,
+        redirect,
+        source: origin,
+    } = source;
+    let CustomResponseMatch {
+        status_codes,
+        response_headers,
+        request_headers,
+    } = r#match;
     let mut conditions = Vec::new();
     conditions.extend(any(status_codes.iter().map(status).collect()));
-    conditions.extend(all(response_headers.iter().map(response_header).collect::<Result<_, _>>()?));
-    conditions.extend(all(request_headers.iter().map(request_header).collect::<Result<_, _>>()?));
+    conditions.extend(all(response_headers
+        .iter()
+        .map(response_header)
+        .collect::<Result<_, _>>()?));
+    conditions.extend(all(request_headers
+        .iter()
+        .map(request_header)
+        .collect::<Result<_, _>>()?));
     if conditions.is_empty() {
-        return Err(BuildError::new("traffic.responseOverride", "a rule must match a status code or a header"));
+        return Err(BuildError::new(
+            "traffic.responseOverride",
+            "a rule must match a status code or a header",
+        ));
     }
     let local = match origin {
         Some(ResponseOverrideSource::Local) => Some("true"),
@@ -110,7 +131,11 @@ fn rule(source: &ResponseOverrideRule, late: &LateHeaders) -> Result<FieldMatche
     };
     if let Some(local) = local {
         let input = pack(&HttpResponseLocalReplyMatchInput {});
-        conditions.push(matches("http-response-local-reply-match-input", input, MatchPattern::Exact(local.to_owned())));
+        conditions.push(matches(
+            "http-response-local-reply-match-input",
+            input,
+            MatchPattern::Exact(local.to_owned()),
+        ));
     }
     let action = match (redirect, response) {
         (Some(redirect), _) => pack(&redirect_policy(redirect)),
@@ -127,7 +152,10 @@ fn rule(source: &ResponseOverrideRule, late: &LateHeaders) -> Result<FieldMatche
 }
 
 fn matches(name: &str, input: Any, pattern: MatchPattern) -> Predicate {
-    let value = StringMatcher { match_pattern: Some(pattern), ..StringMatcher::default() };
+    let value = StringMatcher {
+        match_pattern: Some(pattern),
+        ..StringMatcher::default()
+    };
     single(name, input, predicate::single_predicate::Matcher::ValueMatch(value))
 }
 
@@ -143,19 +171,39 @@ fn status(source: &StatusCodeMatch) -> Predicate {
         );
     }
     let code = pack(&HttpResponseStatusCodeMatchInput {});
-    matches("http-response-status-code-match-input", code, MatchPattern::Exact(value.unwrap_or_default().to_string()))
+    matches(
+        "http-response-status-code-match-input",
+        code,
+        MatchPattern::Exact(value.unwrap_or_default().to_string()),
+    )
 }
 
 /// `response.code >= start && response.code <= end`; node IDs are numbered as a CEL parser would.
 fn status_within(range: &StatusCodeRange) -> CelMatcher {
-    let expression = |id, kind| Expr { id, expr_kind: Some(kind) };
+    let expression = |id, kind| Expr {
+        id,
+        expr_kind: Some(kind),
+    };
     let call = |id, function: &str, args| {
-        let call = Call { function: function.to_owned(), args, ..Call::default() };
+        let call = Call {
+            function: function.to_owned(),
+            args,
+            ..Call::default()
+        };
         expression(id, ExprKind::CallExpr(Box::new(call)))
     };
     let code = |id| {
-        let response = expression(id, ExprKind::IdentExpr(Ident { name: "response".to_owned() }));
-        let select = Select { operand: Some(Box::new(response)), field: "code".to_owned(), ..Select::default() };
+        let response = expression(
+            id,
+            ExprKind::IdentExpr(Ident {
+                name: "response".to_owned(),
+            }),
+        );
+        let select = Select {
+            operand: Some(Box::new(response)),
+            field: "code".to_owned(),
+            ..Select::default()
+        };
         expression(id + 1, ExprKind::SelectExpr(Box::new(select)))
     };
     let number = |id, value: u16| {
@@ -164,41 +212,78 @@ fn status_within(range: &StatusCodeRange) -> CelMatcher {
     };
     let from = call(3, "_>=_", vec![code(1), number(4, range.start)]);
     let to = call(7, "_<=_", vec![code(5), number(8, range.end)]);
-    let parsed = ParsedExpr { expr: Some(call(9, "_&&_", vec![from, to])), ..ParsedExpr::default() };
-    CelMatcher { expr_match: Some(CelExpression { cel_expr_parsed: Some(parsed), ..CelExpression::default() }) }
+    let parsed = ParsedExpr {
+        expr: Some(call(9, "_&&_", vec![from, to])),
+        ..ParsedExpr::default()
+    };
+    CelMatcher {
+        expr_match: Some(CelExpression {
+            cel_expr_parsed: Some(parsed),
+            ..CelExpression::default()
+        }),
+    }
 }
 
 fn response_header(source: &StringMatch) -> Result<Predicate, BuildError> {
-    let input = pack(&HttpResponseHeaderMatchInput { header_name: source.name.clone() });
+    let input = pack(&HttpResponseHeaderMatchInput {
+        header_name: source.name.clone(),
+    });
     Ok(matches("http-response-header-match-input", input, pattern(source)?))
 }
 
 fn request_header(source: &StringMatch) -> Result<Predicate, BuildError> {
-    let input = pack(&HttpRequestHeaderMatchInput { header_name: source.name.clone() });
+    let input = pack(&HttpRequestHeaderMatchInput {
+        header_name: source.name.clone(),
+    });
     Ok(matches("http-request-header-match-input", input, pattern(source)?))
 }
 
 fn pattern(source: &StringMatch) -> Result<MatchPattern, BuildError> {
-    let StringMatch { name, exact, prefix, suffix, safe_regex, distinct: _, invert: _ } = source;
-    let regex = || safe_regex.as_ref().map(|pattern| regex_pattern(pattern.as_str().to_owned()));
+    let StringMatch {
+        name,
+        exact,
+        prefix,
+        suffix,
+        safe_regex,
+        distinct: _,
+        invert: _,
+    } = source;
+    let regex = || {
+        safe_regex
+            .as_ref()
+            .map(|pattern| regex_pattern(pattern.as_str().to_owned()))
+    };
     exact
         .clone()
         .map(MatchPattern::Exact)
         .or_else(|| prefix.clone().map(MatchPattern::Prefix))
         .or_else(|| suffix.clone().map(MatchPattern::Suffix))
         .or_else(regex)
-        .ok_or_else(|| BuildError::new("traffic.responseOverride", format!("the match on header {name} has no value")))
+        .ok_or_else(|| {
+            BuildError::new(
+                "traffic.responseOverride",
+                format!("the match on header {name} has no value"),
+            )
+        })
 }
 
 fn redirect_policy(source: &Redirect) -> RedirectPolicy {
-    let Redirect { scheme, hostname, path, port, status_code } = source;
+    let Redirect {
+        scheme,
+        hostname,
+        path,
+        port,
+        status_code,
+    } = source;
     let path = path.as_ref().and_then(|path| path.full_replace.clone());
     RedirectPolicy {
         status_code: Some(uint32(status_code.map_or(FOUND, i32::unsigned_abs))),
         redirect_action_specifier: Some(RedirectActionSpecifier::RedirectAction(RedirectAction {
             host_redirect: hostname.clone().unwrap_or_default(),
             port_redirect: port.unwrap_or_default(),
-            scheme_rewrite_specifier: scheme.clone().map(redirect_action::SchemeRewriteSpecifier::SchemeRedirect),
+            scheme_rewrite_specifier: scheme
+                .clone()
+                .map(redirect_action::SchemeRewriteSpecifier::SchemeRedirect),
             path_rewrite_specifier: path.map(redirect_action::PathRewriteSpecifier::PathRedirect),
             ..RedirectAction::default()
         })),
@@ -213,14 +298,23 @@ fn with_late_headers(mut policy: LocalResponsePolicy, late: &LateHeaders) -> Loc
 }
 
 fn response_policy(source: &CustomResponse) -> Result<LocalResponsePolicy, BuildError> {
-    let CustomResponse { content_type, body, status_code, add_response_headers } = source;
+    let CustomResponse {
+        content_type,
+        body,
+        status_code,
+        add_response_headers,
+    } = source;
     #[expect(deprecated, reason = "the contents are Envoy Gateway's, which people patch")]
     let text = |body: &[u8]| Format::TextFormat(String::from_utf8_lossy(body).into_owned());
     let mut headers: Vec<HeaderValueOption> = content_type
         .iter()
         .filter(|kind| !kind.is_empty())
         .map(|kind| HeaderValueOption {
-            header: Some(HeaderValue { key: "Content-Type".to_owned(), value: kind.clone(), ..HeaderValue::default() }),
+            header: Some(HeaderValue {
+                key: "Content-Type".to_owned(),
+                value: kind.clone(),
+                ..HeaderValue::default()
+            }),
             append_action: HeaderAppendAction::OverwriteIfExistsOrAdd.into(),
             ..HeaderValueOption::default()
         })

@@ -12,8 +12,15 @@ use crate::telemetry::access_log::{AccessLogSite, access_logs};
 pub(super) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.router", chain);
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let envoy_headers = chained.listener.headers.as_ref().is_some_and(|headers| headers.enable_envoy_headers);
-    Ok(vec![filter(envoy_headers, access_logs(source.access_log, AccessLogSite::Upstream)?)])
+    let envoy_headers = chained
+        .listener
+        .headers
+        .as_ref()
+        .is_some_and(|headers| headers.enable_envoy_headers);
+    Ok(vec![filter(
+        envoy_headers,
+        access_logs(source.access_log, AccessLogSite::Upstream)?,
+    )])
 }
 
 /// The filter; with logs of upstream attempts, each is written when its stream ends.

@@ -21,17 +21,25 @@ use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.stateful_session";
 
-pub(super) const KIND: HttpFilterKind = HttpFilterKind { route, ..HttpFilterKind::new(NAME, chain) };
+pub(super) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    ..HttpFilterKind::new(NAME, chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // Envoy requires options here although every route overrides them, so use the first route's.
     let first = chained.routes.iter().find_map(|route| session(route));
-    Ok(first.map(|session| kind::disabled(NAME, &session)).into_iter().collect())
+    Ok(first
+        .map(|session| kind::disabled(NAME, &session))
+        .into_iter()
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(session) = session(source) {
-        let config = StatefulSessionPerRoute { r#override: Some(Override::StatefulSession(session)) };
+        let config = StatefulSessionPerRoute {
+            r#override: Some(Override::StatefulSession(session)),
+        };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
     }
 }
@@ -39,27 +47,42 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 fn session(source: &HttpRoute) -> Option<StatefulSession> {
     let SessionPersistence { cookie, header } = source.session_persistence.as_deref()?;
     let state: TypedExtensionConfig = if let Some(cookie) = cookie {
-        let mut made = Cookie { name: cookie.name.clone(), ttl: cookie.ttl.map(duration), ..Cookie::default() };
+        let mut made = Cookie {
+            name: cookie.name.clone(),
+            ttl: cookie.ttl.map(duration),
+            ..Cookie::default()
+        };
         let matched = cookie_path(source.path_match.as_ref());
         match &cookie.path {
             None => made.path = matched,
             Some(path) if covers(path, &matched) => made.path.clone_from(path),
             // Envoy ignores requests outside `path`, although a proxy in front of it may have rewritten them. An
             // attribute only goes to the client.
-            Some(path) => made.attributes.push(CookieAttribute { name: "Path".to_owned(), value: path.clone() }),
+            Some(path) => made.attributes.push(CookieAttribute {
+                name: "Path".to_owned(),
+                value: path.clone(),
+            }),
         }
-        extension("envoy.http.stateful_session.cookie", &CookieBasedSessionState { cookie: Some(made) })
+        extension(
+            "envoy.http.stateful_session.cookie",
+            &CookieBasedSessionState { cookie: Some(made) },
+        )
     } else {
         let name = header.as_ref()?.name.clone();
         extension("envoy.http.stateful_session.header", &HeaderBasedSessionState { name })
     };
-    Some(StatefulSession { session_state: Some(state), ..StatefulSession::default() })
+    Some(StatefulSession {
+        session_state: Some(state),
+        ..StatefulSession::default()
+    })
 }
 
 /// Whether the cookie path `path` applies to `matched` and everything below it (RFC 6265, section 5.1.4).
 fn covers(path: &str, matched: &str) -> bool {
     // A prefix with a trailing slash also matches the path without it.
-    let Some(rest) = matched.trim_end_matches('/').strip_prefix(path) else { return path == "/" };
+    let Some(rest) = matched.trim_end_matches('/').strip_prefix(path) else {
+        return path == "/";
+    };
     rest.is_empty() || rest.starts_with('/') || path.ends_with('/')
 }
 
@@ -69,14 +92,20 @@ fn cookie_path(path: Option<&StringMatch>) -> String {
     if let Some(plain) = path.exact.as_ref().or(path.prefix.as_ref()) {
         return plain.clone();
     }
-    let Some(regex) = &path.safe_regex else { return "/".to_owned() };
+    let Some(regex) = &path.safe_regex else {
+        return "/".to_owned();
+    };
     let (text, mut depth) = (regex.as_str().trim_start_matches('^').trim_end_matches('$'), 0);
     let has_alternatives = text.chars().any(|it| {
         depth += i32::from(it == '(') - i32::from(it == ')');
         it == '|' && depth == 0
     });
     let path = text.split('/').map_while(literal).collect::<Vec<_>>().join("/");
-    if has_alternatives || !path.starts_with('/') { "/".to_owned() } else { path }
+    if has_alternatives || !path.starts_with('/') {
+        "/".to_owned()
+    } else {
+        path
+    }
 }
 
 /// The text that the regex `segment` stands for; `None` if it is a pattern. A plain `.` is taken to mean a dot.
@@ -108,7 +137,10 @@ mod tests {
             ("/a/b|/c", "/"),
             ("/.*", "/"),
         ] {
-            let path = StringMatch { safe_regex: RegularExpression::new(regex).ok(), ..StringMatch::default() };
+            let path = StringMatch {
+                safe_regex: RegularExpression::new(regex).ok(),
+                ..StringMatch::default()
+            };
             assert_eq!(cookie_path(Some(&path)), expected, "{regex}");
         }
     }

@@ -34,7 +34,10 @@ const REQUEST_ID: &str = "x-request-id";
 /// Sets how `manager` detects the client address.
 pub(super) fn detect_client(manager: &mut HttpConnectionManager, listener: &HttpListener) -> Result<(), BuildError> {
     let trust = client_trust(listener)?;
-    let forwarded = listener.client_ip_detection.as_ref().and_then(|it| it.x_forwarded_for.as_ref());
+    let forwarded = listener
+        .client_ip_detection
+        .as_ref()
+        .and_then(|it| it.x_forwarded_for.as_ref());
     let skip_append = forwarded.is_some_and(|it| it.disable_x_forwarded_for_append == Some(true));
     manager.use_remote_address = Some(boolean(trust.is_edge()));
     match trust {
@@ -45,7 +48,9 @@ pub(super) fn detect_client(manager: &mut HttpConnectionManager, listener: &Http
         }
         ClientTrust::Ranges(ranges) => {
             let config = XffConfig {
-                xff_trusted_cidrs: Some(XffTrustedCidrs { cidrs: ranges.iter().map(cidr_range).collect() }),
+                xff_trusted_cidrs: Some(XffTrustedCidrs {
+                    cidrs: ranges.iter().map(cidr_range).collect(),
+                }),
                 skip_xff_append: Some(boolean(skip_append)),
                 ..XffConfig::default()
             };
@@ -55,11 +60,15 @@ pub(super) fn detect_client(manager: &mut HttpConnectionManager, listener: &Http
         ClientTrust::Header { name, is_required } => {
             let config = CustomHeaderConfig {
                 header_name: name,
-                reject_with_status: is_required.then(|| HttpStatus { code: StatusCode::Forbidden.into() }),
+                reject_with_status: is_required.then(|| HttpStatus {
+                    code: StatusCode::Forbidden.into(),
+                }),
                 allow_extension_to_set_address_as_trusted: true,
             };
-            manager.original_ip_detection_extensions =
-                vec![extension("envoy.extensions.http.original_ip_detection.custom_header", &config)];
+            manager.original_ip_detection_extensions = vec![extension(
+                "envoy.extensions.http.original_ip_detection.custom_header",
+                &config,
+            )];
         }
     }
     Ok(())
@@ -73,7 +82,10 @@ pub(super) fn untrusted_headers(listener: &HttpListener) -> Result<Vec<&'static 
     }
     let mut names = EDGE_HEADERS.to_vec();
     // Envoy generates an ID for a request without one.
-    if matches!(listener.headers.as_ref().and_then(|it| it.request_id), None | Some(RequestIdAction::Generate)) {
+    if matches!(
+        listener.headers.as_ref().and_then(|it| it.request_id),
+        None | Some(RequestIdAction::Generate)
+    ) {
         names.push(REQUEST_ID);
     }
     // An Envoy in front can name the client in one of them.
@@ -96,15 +108,23 @@ pub(super) fn external_address(listener: &HttpListener) -> Result<Option<HeaderM
         append_action: HeaderAppendAction::OverwriteIfExistsOrAdd.into(),
         ..HeaderValueOption::default()
     };
-    Ok(Some(HeaderMutation { action: Some(header_mutation::Action::Append(write)) }))
+    Ok(Some(HeaderMutation {
+        action: Some(header_mutation::Action::Append(write)),
+    }))
 }
 
 fn client_trust(listener: &HttpListener) -> Result<ClientTrust, BuildError> {
     listener.client_trust().map_err(|cidr| {
-        BuildError::new("clientIPDetection", format!("{cidr:?} {}", address_range::INVALID_CIDR_MESSAGE))
+        BuildError::new(
+            "clientIPDetection",
+            format!("{cidr:?} {}", address_range::INVALID_CIDR_MESSAGE),
+        )
     })
 }
 
 fn cidr_range(range: &AddressRange) -> CidrRange {
-    CidrRange { address_prefix: range.address.to_string(), prefix_len: Some(uint32(range.length.into())) }
+    CidrRange {
+        address_prefix: range.address.to_string(),
+        prefix_len: Some(uint32(range.length.into())),
+    }
 }

@@ -25,7 +25,10 @@ pub(super) fn add_http_chain(listener: &mut Listener, source: &HcmSource<'_>, qu
     let http = source.listener;
     let manager = connection_manager(source, quic)?;
     let mut filters = Vec::with_capacity(2);
-    filters.extend(connection_limit(&stat_prefix(http, source.options), http.connection.as_ref()));
+    filters.extend(connection_limit(
+        &stat_prefix(http, source.options),
+        http.connection.as_ref(),
+    ));
     filters.push(network_filter(CONNECTION_MANAGER, &manager));
     let mut chain = FilterChain {
         name: route_config_name(http, source.options),
@@ -39,7 +42,11 @@ pub(super) fn add_http_chain(listener: &mut Listener, source: &HcmSource<'_>, qu
     };
     match &http.tls {
         Some(tls) => {
-            chain.transport_socket = Some(if quic { quic_socket(tls) } else { downstream_socket(tls, alpn(tls)) });
+            chain.transport_socket = Some(if quic {
+                quic_socket(tls)
+            } else {
+                downstream_socket(tls, alpn(tls))
+            });
             add_chain_for_names(listener, chain, &http.hostnames, &tls.fingerprints);
         }
         None => listener.default_filter_chain = Some(chain),
@@ -58,7 +65,10 @@ pub(super) fn route_config_name(listener: &HttpListener, options: &XdsBuildOptio
 
 /// A network filter.
 pub(super) fn network_filter<M: Message + Name>(name: &str, config: &M) -> Filter {
-    Filter { name: name.to_owned(), config_type: Some(filter::ConfigType::TypedConfig(pack(config))) }
+    Filter {
+        name: name.to_owned(),
+        config_type: Some(filter::ConfigType::TypedConfig(pack(config))),
+    }
 }
 
 /// The connection limit filter of a chain, if a limit is set.

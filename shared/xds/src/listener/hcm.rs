@@ -70,9 +70,10 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
         early_header_mutation_extensions: early_mutations(headers, &removed_headers)?,
         request_id_extension: listener.request_id.and_then(request_id_extension),
         strip_trailing_host_dot: listener.host.as_ref().is_some_and(|host| host.strip_trailing_host_dot),
-        scheme_header_transformation: listener
-            .match_backend_scheme
-            .then(|| SchemeHeaderTransformation { match_upstream: true, ..SchemeHeaderTransformation::default() }),
+        scheme_header_transformation: listener.match_backend_scheme.then(|| SchemeHeaderTransformation {
+            match_upstream: true,
+            ..SchemeHeaderTransformation::default()
+        }),
         http_filters: http_filters(source)?,
         ..HttpConnectionManager::default()
     };
@@ -106,7 +107,10 @@ fn http1(source: &HcmSource<'_>) -> Option<Http1Settings> {
         .listeners
         .iter()
         .filter_map(|it| Some((&it.listener.core.name, it.listener.http1.as_ref()?.http10.as_ref()?)));
-    if let Some((_, http10)) = all.filter(|(_, it)| it.default_host.is_some()).min_by_key(|(name, _)| *name) {
+    if let Some((_, http10)) = all
+        .filter(|(_, it)| it.default_host.is_some())
+        .min_by_key(|(name, _)| *name)
+    {
         settings.http10 = Some(http10.clone());
     }
     Some(settings)
@@ -115,19 +119,32 @@ fn http1(source: &HcmSource<'_>) -> Option<Http1Settings> {
 /// The limit of one HTTP/2 header, if the limit of all headers is above Envoy's default for it.
 fn http2_field_limit(headers: &HeaderSettings) -> Option<u32> {
     const DEFAULT_KIB: u32 = 64;
-    headers.max_request_headers_kb.filter(|limit| *limit > DEFAULT_KIB).map(|limit| limit.min(MAX_HTTP2_FIELD_KIB))
+    headers
+        .max_request_headers_kb
+        .filter(|limit| *limit > DEFAULT_KIB)
+        .map(|limit| limit.min(MAX_HTTP2_FIELD_KIB))
 }
 
 /// The prefix of the listener's statistics.
 pub(crate) fn stat_prefix(listener: &HttpListener, options: &XdsBuildOptions) -> String {
     let scheme = if listener.tls.is_some() { "https" } else { "http" };
-    let port = if options.name_scheme_v2 { listener.core.external_port } else { listener.core.port };
+    let port = if options.name_scheme_v2 {
+        listener.core.external_port
+    } else {
+        listener.core.port
+    };
     format!("{scheme}-{port}")
 }
 
 fn forward_proto(source: &ForwardProto) -> ForwardProtoConfig {
-    let ForwardProto { https_destination_ports, http_destination_ports } = source.clone();
-    ForwardProtoConfig { https_destination_ports, http_destination_ports }
+    let ForwardProto {
+        https_destination_ports,
+        http_destination_ports,
+    } = source.clone();
+    ForwardProtoConfig {
+        https_destination_ports,
+        http_destination_ports,
+    }
 }
 
 const fn escaped_slashes(
@@ -154,7 +171,9 @@ fn underscores(headers: Option<&HeaderSettings>) -> http_protocol_options::Heade
 
 /// Sets how `x-forwarded-client-cert` is handled, and which certificate details Envoy writes into it.
 fn forward_client_certificate(manager: &mut HttpConnectionManager, headers: Option<&HeaderSettings>) {
-    let Some(source) = headers.and_then(|headers| headers.x_forwarded_client_cert.as_ref()) else { return };
+    let Some(source) = headers.and_then(|headers| headers.x_forwarded_client_cert.as_ref()) else {
+        return;
+    };
     let mode = match source.mode {
         Some(XfccForwardMode::Sanitize) | None => ForwardClientCertDetails::Sanitize,
         Some(XfccForwardMode::ForwardOnly) => ForwardClientCertDetails::ForwardOnly,
@@ -163,7 +182,10 @@ fn forward_client_certificate(manager: &mut HttpConnectionManager, headers: Opti
         Some(XfccForwardMode::AlwaysForwardOnly) => ForwardClientCertDetails::AlwaysForwardOnly,
     };
     manager.forward_client_cert_details = mode.into();
-    let writes = matches!(mode, ForwardClientCertDetails::AppendForward | ForwardClientCertDetails::SanitizeSet);
+    let writes = matches!(
+        mode,
+        ForwardClientCertDetails::AppendForward | ForwardClientCertDetails::SanitizeSet
+    );
     if writes && !source.cert_details_to_add.is_empty() {
         let has = |data| source.cert_details_to_add.contains(&data);
         manager.set_current_client_cert_details = Some(SetCurrentClientCertDetails {
@@ -180,7 +202,9 @@ fn forward_client_certificate(manager: &mut HttpConnectionManager, headers: Opti
 
 /// Whether `x-request-id` is made and whether a client's is kept.
 fn request_ids(manager: &mut HttpConnectionManager, headers: Option<&HeaderSettings>) {
-    let Some(action) = headers.and_then(|headers| headers.request_id) else { return };
+    let Some(action) = headers.and_then(|headers| headers.request_id) else {
+        return;
+    };
     let (generate, preserve) = match action {
         RequestIdAction::PreserveOrGenerate => (true, true),
         RequestIdAction::Preserve => (false, true),
@@ -209,7 +233,10 @@ fn request_id_extension(action: RequestIdExtensionAction) -> Option<RequestIdExt
 
 fn timeouts_and_limits(manager: &mut HttpConnectionManager, listener: &HttpListener) {
     let timeout = listener.timeout.as_ref().and_then(|timeout| timeout.http.as_ref());
-    let limit = listener.connection.as_ref().and_then(|connection| connection.limit.as_ref());
+    let limit = listener
+        .connection
+        .as_ref()
+        .and_then(|connection| connection.limit.as_ref());
     let common = manager.common_http_protocol_options.get_or_insert_default();
     if let Some(timeout) = timeout {
         common.idle_timeout = timeout.idle_timeout.map(duration);
@@ -224,6 +251,9 @@ fn timeouts_and_limits(manager: &mut HttpConnectionManager, listener: &HttpListe
         common.max_stream_duration = limit.max_stream_duration.map(duration);
         // HTTP/1 clients are told to close instead of being cut off, unless that is disabled.
         manager.http1_safe_max_connection_duration = limit.max_connection_duration.is_some()
-            && !listener.http1.as_ref().is_some_and(|http1| http1.disable_safe_max_connection_duration);
+            && !listener
+                .http1
+                .as_ref()
+                .is_some_and(|http1| http1.disable_safe_max_connection_duration);
     }
 }

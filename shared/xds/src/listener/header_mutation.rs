@@ -37,11 +37,18 @@ pub(super) fn early_mutations(
         .transpose()?
         .unwrap_or_default();
     let removed = |name: &&str| header_mutation::Action::Remove((*name).to_owned());
-    mutations.extend(ours.iter().map(removed).map(|action| HeaderMutation { action: Some(action) }));
+    mutations.extend(
+        ours.iter()
+            .map(removed)
+            .map(|action| HeaderMutation { action: Some(action) }),
+    );
     if mutations.is_empty() {
         return Ok(Vec::new());
     }
-    Ok(vec![extension("envoy.http.early_header_mutation.header_mutation", &EarlyMutation { mutations })])
+    Ok(vec![extension(
+        "envoy.http.early_header_mutation.header_mutation",
+        &EarlyMutation { mutations },
+    )])
 }
 
 /// The filter that changes response headers last. It also writes the detected client address to requests.
@@ -53,13 +60,25 @@ fn late_mutations(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<
     if response_mutations.is_empty() && request_mutations.is_empty() {
         return Ok(Vec::new());
     }
-    let mutations = Some(Mutations { request_mutations, response_mutations, ..Mutations::default() });
-    Ok(vec![kind::filter(KIND.name, &Filter { mutations, ..Filter::default() })])
+    let mutations = Some(Mutations {
+        request_mutations,
+        response_mutations,
+        ..Mutations::default()
+    });
+    Ok(vec![kind::filter(
+        KIND.name,
+        &Filter {
+            mutations,
+            ..Filter::default()
+        },
+    )])
 }
 
 /// The changes that `listener` makes to every response, in order.
 pub(super) fn late_response_mutations(listener: &HttpListener) -> Result<Vec<HeaderMutation>, BuildError> {
-    let Some(headers) = &listener.headers else { return Ok(Vec::new()) };
+    let Some(headers) = &listener.headers else {
+        return Ok(Vec::new());
+    };
     mutations(
         &headers.late_response_header_mutations,
         &headers.late_add_response_headers,
@@ -75,8 +94,11 @@ fn mutations(
     remove_on_match: &[StringMatch],
 ) -> Result<Vec<HeaderMutation>, BuildError> {
     use header_mutation::{Action, RemoveOnMatch};
-    let matching =
-        |matcher: &StringMatch| Action::RemoveOnMatch(RemoveOnMatch { key_matcher: Some(string_matcher(matcher)) });
+    let matching = |matcher: &StringMatch| {
+        Action::RemoveOnMatch(RemoveOnMatch {
+            key_matcher: Some(string_matcher(matcher)),
+        })
+    };
     let ordered = ordered.iter().map(|mutation| match mutation {
         Ordered::Write(write) => Action::Append(written(write)),
         Ordered::Remove(name) => Action::Remove(name.clone()),
@@ -84,12 +106,20 @@ fn mutations(
     });
     let added = added_headers(add)?.into_iter().map(Action::Append);
     let removed = remove.iter().cloned().map(Action::Remove);
-    let all = ordered.chain(added).chain(removed).chain(remove_on_match.iter().map(matching));
+    let all = ordered
+        .chain(added)
+        .chain(removed)
+        .chain(remove_on_match.iter().map(matching));
     Ok(all.map(|action| HeaderMutation { action: Some(action) }).collect())
 }
 
 fn written(source: &HeaderWrite) -> HeaderValueOption {
-    let HeaderWrite { name, value, action, keep_empty_value } = source;
+    let HeaderWrite {
+        name,
+        value,
+        action,
+        keep_empty_value,
+    } = source;
     let action = match action {
         WriteAction::Add => HeaderAppendAction::AppendIfExistsOrAdd,
         WriteAction::Set => HeaderAppendAction::OverwriteIfExistsOrAdd,
@@ -97,7 +127,11 @@ fn written(source: &HeaderWrite) -> HeaderValueOption {
         WriteAction::SetIfExists => HeaderAppendAction::OverwriteIfExists,
     };
     HeaderValueOption {
-        header: Some(HeaderValue { key: name.clone(), value: value.as_str().to_owned(), ..HeaderValue::default() }),
+        header: Some(HeaderValue {
+            key: name.clone(),
+            value: value.as_str().to_owned(),
+            ..HeaderValue::default()
+        }),
         append_action: action.into(),
         keep_empty_value: *keep_empty_value,
         ..HeaderValueOption::default()

@@ -23,18 +23,34 @@ use crate::problem::BuildError;
 
 /// The local reply config, if the listener has late headers and a route whose responses a filter can replace.
 pub(super) fn local_reply_config(source: &HcmSource<'_>) -> Result<Option<LocalReplyConfig>, BuildError> {
-    if !source.listeners.iter().flat_map(|chained| &chained.routes).any(|route| may_replace_responses(route)) {
+    if !source
+        .listeners
+        .iter()
+        .flat_map(|chained| &chained.routes)
+        .any(|route| may_replace_responses(route))
+    {
         return Ok(None);
     }
     let headers_to_add = LateHeaders::of(source.listener)?.writes(true);
     let any_status = ComparisonFilter {
         op: comparison_filter::Op::Ge.into(),
-        value: Some(RuntimeUInt32 { default_value: 0, runtime_key: "late_response_headers.min_status".to_owned() }),
+        value: Some(RuntimeUInt32 {
+            default_value: 0,
+            runtime_key: "late_response_headers.min_status".to_owned(),
+        }),
     };
-    let filter = FilterSpecifier::StatusCodeFilter(StatusCodeFilter { comparison: Some(any_status) });
-    let filter = Some(AccessLogFilter { filter_specifier: Some(filter) });
+    let filter = FilterSpecifier::StatusCodeFilter(StatusCodeFilter {
+        comparison: Some(any_status),
+    });
+    let filter = Some(AccessLogFilter {
+        filter_specifier: Some(filter),
+    });
     Ok((!headers_to_add.is_empty()).then(|| LocalReplyConfig {
-        mappers: vec![ResponseMapper { filter, headers_to_add, ..ResponseMapper::default() }],
+        mappers: vec![ResponseMapper {
+            filter,
+            headers_to_add,
+            ..ResponseMapper::default()
+        }],
         ..LocalReplyConfig::default()
     }))
 }
@@ -42,7 +58,10 @@ pub(super) fn local_reply_config(source: &HcmSource<'_>) -> Result<Option<LocalR
 fn may_replace_responses(route: &HttpRoute) -> bool {
     route.envoy_extensions.is_some()
         || route.grpc_json_transcoder.is_some()
-        || route.traffic.as_ref().is_some_and(|traffic| traffic.response_override.is_some())
+        || route
+            .traffic
+            .as_ref()
+            .is_some_and(|traffic| traffic.response_override.is_some())
 }
 
 /// The late response headers of a listener.
@@ -51,7 +70,12 @@ pub(crate) struct LateHeaders(Vec<Action>);
 
 impl LateHeaders {
     pub(crate) fn of(listener: &HttpListener) -> Result<Self, BuildError> {
-        Ok(Self(late_response_mutations(listener)?.into_iter().filter_map(|it| it.action).collect()))
+        Ok(Self(
+            late_response_mutations(listener)?
+                .into_iter()
+                .filter_map(|it| it.action)
+                .collect(),
+        ))
     }
 
     /// Drops those of `headers` that a late mutation removes.
@@ -76,12 +100,21 @@ impl LateHeaders {
             for action in &self.0 {
                 match action {
                     Action::Append(write) if name_of(write) == *name => net.write(write),
-                    _ if removes(action, name) => *net = NetWrites { is_present: Some(false), writes: Vec::new() },
+                    _ if removes(action, name) => {
+                        *net = NetWrites {
+                            is_present: Some(false),
+                            writes: Vec::new(),
+                        }
+                    }
                     _ => {}
                 }
             }
         }
-        by_name.into_values().filter(|net| net.is_repeatable() == repeatable).flat_map(|net| net.writes).collect()
+        by_name
+            .into_values()
+            .filter(|net| net.is_repeatable() == repeatable)
+            .flat_map(|net| net.writes)
+            .collect()
     }
 }
 
@@ -105,8 +138,10 @@ impl NetWrites {
                 self.writes.push(write.clone())
             }
             _ => {
-                self.writes =
-                    vec![HeaderValueOption { append_action: Write::OverwriteIfExistsOrAdd.into(), ..write.clone() }];
+                self.writes = vec![HeaderValueOption {
+                    append_action: Write::OverwriteIfExistsOrAdd.into(),
+                    ..write.clone()
+                }];
             }
         }
         self.is_present = Some(true);
@@ -115,13 +150,19 @@ impl NetWrites {
     fn is_repeatable(&self) -> bool {
         match self.writes.as_slice() {
             [only] => only.append_action() != Write::AppendIfExistsOrAdd,
-            several => several.first().is_some_and(|first| first.append_action() == Write::OverwriteIfExistsOrAdd),
+            several => several
+                .first()
+                .is_some_and(|first| first.append_action() == Write::OverwriteIfExistsOrAdd),
         }
     }
 }
 
 fn name_of(write: &HeaderValueOption) -> String {
-    write.header.as_ref().map(|header| header.key.to_ascii_lowercase()).unwrap_or_default()
+    write
+        .header
+        .as_ref()
+        .map(|header| header.key.to_ascii_lowercase())
+        .unwrap_or_default()
 }
 
 /// Whether `action` removes the header with the lower-case `name`.

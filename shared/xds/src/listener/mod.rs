@@ -55,7 +55,9 @@ pub(super) fn tcp_listener(
         access_log: access_logs(access_log, access_log::AccessLogSite::Listener)?,
         socket_options: keepalive.map(keepalive_options).unwrap_or_default(),
         per_connection_buffer_limit_bytes: Some(uint32(
-            connection.and_then(|connection| connection.buffer_limit).unwrap_or(BUFFER_LIMIT),
+            connection
+                .and_then(|connection| connection.buffer_limit)
+                .unwrap_or(BUFFER_LIMIT),
         )),
         max_connections_to_accept_per_socket_event: accept,
         address: Some(listener_address(core, Protocol::Tcp)?),
@@ -103,7 +105,12 @@ pub(super) fn listener_name(core: &CoreListenerDetails, protocol: Protocol, opti
 }
 
 pub(super) fn listener_address(core: &CoreListenerDetails, protocol: Protocol) -> Result<Address, BuildError> {
-    socket(protocol, &core.address, core.port, core.ip_family == Some(IpFamily::DualStack))
+    socket(
+        protocol,
+        &core.address,
+        core.port,
+        core.ip_family == Some(IpFamily::DualStack),
+    )
 }
 
 /// The port a listener is on, for names.
@@ -130,8 +137,10 @@ pub(super) fn add_chain_for_names(
 ) {
     let named = names.first().is_some_and(|name| name != "*");
     if named {
-        chain.filter_chain_match =
-            Some(FilterChainMatch { server_names: names.to_vec(), ..FilterChainMatch::default() });
+        chain.filter_chain_match = Some(FilterChainMatch {
+            server_names: names.to_vec(),
+            ..FilterChainMatch::default()
+        });
     }
     // QUIC gets the SNI without the TLS inspector, and Envoy rejects a QUIC listener that has it.
     let quic = listener.udp_listener_config.is_some();
@@ -144,7 +153,10 @@ pub(super) fn add_chain_for_names(
 /// Adds the TLS inspector to `listener`, or adds `fingerprints` to the one it has.
 pub(super) fn inspect_tls(listener: &mut Listener, fingerprints: &[TlsFingerprintType]) {
     let filters = &mut listener.listener_filters;
-    let before = filters.iter().position(|filter| filter.name == TLS_INSPECTOR).map(|index| filters.remove(index));
+    let before = filters
+        .iter()
+        .position(|filter| filter.name == TLS_INSPECTOR)
+        .map(|index| filters.remove(index));
     let mut config = match before.and_then(|filter| filter.config_type) {
         Some(listener_filter::ConfigType::TypedConfig(config)) => {
             TlsInspector::decode(&*config.value).unwrap_or_default()
@@ -152,8 +164,12 @@ pub(super) fn inspect_tls(listener: &mut Listener, fingerprints: &[TlsFingerprin
         _ => TlsInspector::default(),
     };
     let wants = |kind| fingerprints.contains(&kind).then(|| boolean(true));
-    config.enable_ja3_fingerprinting = config.enable_ja3_fingerprinting.or_else(|| wants(TlsFingerprintType::Ja3));
-    config.enable_ja4_fingerprinting = config.enable_ja4_fingerprinting.or_else(|| wants(TlsFingerprintType::Ja4));
+    config.enable_ja3_fingerprinting = config
+        .enable_ja3_fingerprinting
+        .or_else(|| wants(TlsFingerprintType::Ja3));
+    config.enable_ja4_fingerprinting = config
+        .enable_ja4_fingerprinting
+        .or_else(|| wants(TlsFingerprintType::Ja4));
     filters.push(ListenerFilter {
         name: TLS_INSPECTOR.to_owned(),
         config_type: Some(listener_filter::ConfigType::TypedConfig(pack(&config))),
@@ -174,16 +190,26 @@ fn keepalive_options(source: &TcpKeepalive) -> Vec<SocketOption> {
         state: state.into(),
         ..SocketOption::default()
     };
-    let TcpKeepalive { probes, idle_time, interval } = source;
+    let TcpKeepalive {
+        probes,
+        idle_time,
+        interval,
+    } = source;
     let prebind = socket_option::SocketState::StatePrebind;
     let values = [
         ("socket option for keep alive probes", 6, probes),
         ("socket option for keep alive idle time", 4, idle_time),
         ("socket option for keep alive interval", 5, interval),
     ];
-    std::iter::once(option("socket option to enable tcp keep alive", SOL_SOCKET, SO_KEEPALIVE, 1, prebind))
-        .chain(values.into_iter().filter_map(|(description, name, value)| {
-            value.map(|value| option(description, IPPROTO_TCP, name, value.into(), prebind))
-        }))
-        .collect()
+    std::iter::once(option(
+        "socket option to enable tcp keep alive",
+        SOL_SOCKET,
+        SO_KEEPALIVE,
+        1,
+        prebind,
+    ))
+    .chain(values.into_iter().filter_map(|(description, name, value)| {
+        value.map(|value| option(description, IPPROTO_TCP, name, value.into(), prebind))
+    }))
+    .collect()
 }

@@ -24,7 +24,12 @@ const PATH: &str = "/ready";
 ///
 /// Fleets that share a host each get an ephemeral port: on a shared port, a probe could be answered by the wrong Envoy.
 pub(crate) fn ready_listener(source: &ReadyListener, options: &XdsBuildOptions) -> Result<Listener, BuildError> {
-    let ReadyListener { ip_family, address, port, path: _ } = source;
+    let ReadyListener {
+        ip_family,
+        address,
+        port,
+        path: _,
+    } = source;
     let unreachable = Route {
         r#match: Some(RouteMatch {
             path_specifier: Some(route_match::PathSpecifier::Prefix("/".to_owned())),
@@ -60,7 +65,10 @@ pub(crate) fn ready_listener(source: &ReadyListener, options: &XdsBuildOptions) 
             matches!(ip_family, IpFamily::Ipv6 | IpFamily::DualStack),
         )?),
         filter_chains: vec![FilterChain {
-            filters: vec![network_filter("envoy.filters.network.http_connection_manager", &manager)],
+            filters: vec![network_filter(
+                "envoy.filters.network.http_connection_manager",
+                &manager,
+            )],
             ..FilterChain::default()
         }],
         bypass_overload_manager: true,
@@ -83,9 +91,18 @@ mod tests {
             path: PATH.to_owned(),
         };
         for (shares_host, port) in [(false, 19003), (true, 0)] {
-            let listener =
-                ready_listener(&source, &XdsBuildOptions { shares_host, ..XdsBuildOptions::default() }).ok().unwrap();
-            let Some(SocketAddress(socket)) = listener.address.and_then(|it| it.address) else { panic!("no socket") };
+            let listener = ready_listener(
+                &source,
+                &XdsBuildOptions {
+                    shares_host,
+                    ..XdsBuildOptions::default()
+                },
+            )
+            .ok()
+            .unwrap();
+            let Some(SocketAddress(socket)) = listener.address.and_then(|it| it.address) else {
+                panic!("no socket")
+            };
             assert_eq!(socket.port_specifier, Some(PortSpecifier::PortValue(port)));
         }
     }

@@ -41,10 +41,18 @@ pub(crate) type PortKey<'a> = (&'a str, u32);
 pub(crate) fn listeners_by_port(ir: &Xds) -> BTreeMap<PortKey<'_>, PortListeners<'_>> {
     let mut ports: BTreeMap<PortKey<'_>, PortListeners<'_>> = BTreeMap::new();
     for listener in &ir.http {
-        ports.entry((&listener.core.address, listener.core.port)).or_default().http.push(listener);
+        ports
+            .entry((&listener.core.address, listener.core.port))
+            .or_default()
+            .http
+            .push(listener);
     }
     for listener in &ir.tcp {
-        ports.entry((&listener.core.address, listener.core.port)).or_default().tcp.push(listener);
+        ports
+            .entry((&listener.core.address, listener.core.port))
+            .or_default()
+            .tcp
+            .push(listener);
     }
     ports
 }
@@ -165,22 +173,41 @@ fn listeners_without_chains<'a>(
             }
         };
     }
-    let mut all: Vec<SocketSettings<'a>> =
-        port.http.iter().map(|it| socket!(it)).chain(port.tcp.iter().map(|it| socket!(it))).collect();
-    let Some(core) = all.first().map(|first| first.core) else { return Ok((Listener::default(), None)) };
+    let mut all: Vec<SocketSettings<'a>> = port
+        .http
+        .iter()
+        .map(|it| socket!(it))
+        .chain(port.tcp.iter().map(|it| socket!(it)))
+        .collect();
+    let Some(core) = all.first().map(|first| first.core) else {
+        return Ok((Listener::default(), None));
+    };
     all.sort_by_key(|socket| &socket.core.name);
     let connection = ClientConnection {
         buffer_limit: all.iter().find_map(|it| it.connection?.buffer_limit),
         max_accept_per_socket_event: all.iter().find_map(|it| it.connection?.max_accept_per_socket_event),
         ..ClientConnection::default()
     };
-    let inspects =
-        |timeout: &&ClientTimeout| timeout.tcp.as_ref().is_some_and(|it| it.connection_inspection_timeout.is_some());
+    let inspects = |timeout: &&ClientTimeout| {
+        timeout
+            .tcp
+            .as_ref()
+            .is_some_and(|it| it.connection_inspection_timeout.is_some())
+    };
     let timeout = all.iter().filter_map(|it| it.timeout).find(inspects);
     let (keepalive, access_log) = (all.iter().find_map(|it| it.keepalive), ir.access_log.as_ref());
     let named = |invalid| (core.name.as_str(), invalid);
     let mut tcp = tcp_listener(core, keepalive, Some(&connection), timeout, access_log, options).map_err(named)?;
-    expect_proxy_protocol(&mut tcp, all.iter().filter_map(|it| it.proxy_protocol).min_by_key(|it| it.optional));
-    let quic = port.serves_http3().then(|| quic_listener(core, access_log, options)).transpose().map_err(named)?;
+    expect_proxy_protocol(
+        &mut tcp,
+        all.iter()
+            .filter_map(|it| it.proxy_protocol)
+            .min_by_key(|it| it.optional),
+    );
+    let quic = port
+        .serves_http3()
+        .then(|| quic_listener(core, access_log, options))
+        .transpose()
+        .map_err(named)?;
     Ok((tcp, quic))
 }

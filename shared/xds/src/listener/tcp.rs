@@ -58,12 +58,19 @@ pub(super) fn add_tcp_chains(
     problems: &mut Vec<XdsProblem>,
 ) {
     if source.routes.is_empty() {
-        if listener.filter_chains.iter().any(|chain| chain.filter_chain_match.is_none()) {
+        if listener
+            .filter_chains
+            .iter()
+            .any(|chain| chain.filter_chain_match.is_none())
+        {
             return;
         }
         let empty = TcpRoute {
             name: empty::NAME.to_owned(),
-            destination: Some(Arc::new(RouteDestination { name: empty::NAME.into(), ..RouteDestination::default() })),
+            destination: Some(Arc::new(RouteDestination {
+                name: empty::NAME.into(),
+                ..RouteDestination::default()
+            })),
             ..TcpRoute::default()
         };
         record_problem(add_chain(listener, source, &empty, context), &empty.name, problems);
@@ -85,14 +92,26 @@ pub(crate) fn add_tcp_resources(
         resources.cluster(&empty::cluster(empty::NAME));
     }
     for route in &source.routes {
-        let Some(destination) = route.destination.as_deref() else { continue };
+        let Some(destination) = route.destination.as_deref() else {
+            continue;
+        };
         if needs_own_cluster(destination) {
-            record_problem(add_cluster(&cluster_source(route, destination, context), resources), &route.name, problems);
+            record_problem(
+                add_cluster(&cluster_source(route, destination, context), resources),
+                &route.name,
+                problems,
+            );
         }
-        let Some(terminating) = route.tls.as_ref().and_then(|tls| tls.terminate.as_ref()) else { continue };
+        let Some(terminating) = route.tls.as_ref().and_then(|tls| tls.terminate.as_ref()) else {
+            continue;
+        };
         add_terminating_secrets(terminating, resources);
         for url in sds::servers(&terminating.certificates, terminating.ca_certificate.as_ref()) {
-            record_problem(sds::server_cluster(&url).map(|cluster| resources.cluster(&cluster)), &route.name, problems);
+            record_problem(
+                sds::server_cluster(&url).map(|cluster| resources.cluster(&cluster)),
+                &route.name,
+                problems,
+            );
         }
     }
 }
@@ -184,7 +203,11 @@ fn add_chain(
     }
     if let Some(authorization) = &route.authorization {
         let matcher = Some(tcp_rbac_matcher(authorization)?);
-        let rules = Rbac { stat_prefix: stat_prefix.clone(), matcher, ..Rbac::default() };
+        let rules = Rbac {
+            stat_prefix: stat_prefix.clone(),
+            matcher,
+            ..Rbac::default()
+        };
         filters.push(network_filter("envoy.filters.network.rbac", &rules));
     }
     let timeout = source.timeout.as_ref().and_then(|timeout| timeout.tcp.as_ref());
@@ -193,7 +216,9 @@ fn add_chain(
         &TcpProxy {
             access_log: access_logs(context.access_log, AccessLogSite::Route)?,
             stat_prefix,
-            cluster_specifier: Some(tcp_proxy::ClusterSpecifier::Cluster(single_cluster_name(destination).to_string())),
+            cluster_specifier: Some(tcp_proxy::ClusterSpecifier::Cluster(
+                single_cluster_name(destination).to_string(),
+            )),
             hash_policy: hash_policy_of(route.load_balancer.as_ref()),
             idle_timeout: timeout.and_then(|timeout| timeout.idle_timeout).map(duration),
             ..TcpProxy::default()
@@ -221,8 +246,9 @@ fn hash_policy_of(balancer: Option<&LoadBalancer>) -> Vec<HashPolicy> {
         .and_then(|balancer| balancer.consistent_hash.as_ref())
         .and_then(|hash| hash.source_ip)
         .unwrap_or_default();
-    let policy =
-        HashPolicy { policy_specifier: Some(hash_policy::PolicySpecifier::SourceIp(hash_policy::SourceIp {})) };
+    let policy = HashPolicy {
+        policy_specifier: Some(hash_policy::PolicySpecifier::SourceIp(hash_policy::SourceIp {})),
+    };
     by_source.then_some(policy).into_iter().collect()
 }
 
@@ -245,8 +271,12 @@ fn deny_loopback(stat_prefix: &str) -> Filter {
         ..StringMatcher::default()
     };
     let policy = Policy {
-        permissions: vec![Permission { rule: Some(permission::Rule::RequestedServerName(names)) }],
-        principals: vec![Principal { identifier: Some(principal::Identifier::Any(true)) }],
+        permissions: vec![Permission {
+            rule: Some(permission::Rule::RequestedServerName(names)),
+        }],
+        principals: vec![Principal {
+            identifier: Some(principal::Identifier::Any(true)),
+        }],
         ..Policy::default()
     };
     network_filter(

@@ -28,10 +28,20 @@ pub(crate) fn add_udp(
     resources: &mut ResourceCollector,
     problems: &mut Vec<XdsProblem>,
 ) {
-    let target = match source.route.as_ref().and_then(|route| route.destination.as_deref().map(|to| (route, to))) {
+    let target = match source
+        .route
+        .as_ref()
+        .and_then(|route| route.destination.as_deref().map(|to| (route, to)))
+    {
         Some((route, destination)) => {
             // The cluster's metadata is the destination's; UDP has no options but these.
-            let UdpRoute { name, destination: _, authorization: _, load_balancer, dns } = route;
+            let UdpRoute {
+                name,
+                destination: _,
+                authorization: _,
+                load_balancer,
+                dns,
+            } = route;
             let cluster = ClusterSource {
                 traffic: ClusterTraffic {
                     load_balancer: load_balancer.as_ref(),
@@ -67,11 +77,19 @@ fn listener(
     options: &XdsBuildOptions,
 ) -> Result<Listener, BuildError> {
     use udp_proxy_config::RouteSpecifier;
-    let action = TypedExtensionConfig { name: "route".to_owned(), typed_config: Some(pack(&Route { cluster })) };
-    let forward =
-        matcher::OnMatch { on_match: Some(matcher::on_match::OnMatch::Action(action)), ..matcher::OnMatch::default() };
+    let action = TypedExtensionConfig {
+        name: "route".to_owned(),
+        typed_config: Some(pack(&Route { cluster })),
+    };
+    let forward = matcher::OnMatch {
+        on_match: Some(matcher::on_match::OnMatch::Action(action)),
+        ..matcher::OnMatch::default()
+    };
     let matcher = match source.route.as_ref().and_then(|route| route.authorization.as_ref()) {
-        None => Matcher { on_no_match: Some(Box::new(forward)), ..Matcher::default() },
+        None => Matcher {
+            on_no_match: Some(Box::new(forward)),
+            ..Matcher::default()
+        },
         // Envoy drops a datagram that matches nothing.
         Some(rules) => {
             let entry = |predicate| matcher::matcher_list::FieldMatcher {
@@ -85,12 +103,19 @@ fn listener(
             }
         }
     };
-    let hash = source.route.as_ref().and_then(|route| route.load_balancer.as_ref()?.consistent_hash.as_ref());
+    let hash = source
+        .route
+        .as_ref()
+        .and_then(|route| route.load_balancer.as_ref()?.consistent_hash.as_ref());
     let by_address = udp_proxy_config::HashPolicy {
         policy_specifier: Some(udp_proxy_config::hash_policy::PolicySpecifier::SourceIp(true)),
     };
     let proxy = UdpProxyConfig {
-        hash_policies: hash.filter(|hash| hash.source_ip == Some(true)).map(|_| by_address).into_iter().collect(),
+        hash_policies: hash
+            .filter(|hash| hash.source_ip == Some(true))
+            .map(|_| by_address)
+            .into_iter()
+            .collect(),
         stat_prefix: "service".to_owned(),
         access_log: access_logs(context.access_log, AccessLogSite::Route)?,
         route_specifier: Some(RouteSpecifier::Matcher(matcher)),

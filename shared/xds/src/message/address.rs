@@ -11,7 +11,10 @@ pub(crate) fn socket(
     ipv4_compat: bool,
 ) -> Result<Address, BuildError> {
     if host.is_empty() {
-        return Err(BuildError::new("address", "the address is empty; set an IP address or a hostname"));
+        return Err(BuildError::new(
+            "address",
+            "the address is empty; set an IP address or a hostname",
+        ));
     }
     if port > u32::from(u16::MAX) {
         return Err(BuildError::new("address", format!("port {port} is above 65535")));
@@ -30,7 +33,15 @@ pub(crate) fn socket(
 /// A Unix domain socket.
 pub(crate) fn pipe(path: &str) -> Result<Address, BuildError> {
     if path.is_empty() {
-        return Err(BuildError::new("address", "the path of the Unix domain socket is empty"));
+        return Err(BuildError::new(
+            "address",
+            "the path of the Unix domain socket is empty",
+        ));
     }
-    Ok(Address { address: Some(address::Address::Pipe(Pipe { path: path.to_owned(), ..Pipe::default() })) })
+    Ok(Address {
+        address: Some(address::Address::Pipe(Pipe {
+            path: path.to_owned(),
+            ..Pipe::default()
+        })),
+    })
 }

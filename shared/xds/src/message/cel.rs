@@ -50,7 +50,12 @@ impl Name for HttpAttributesCelMatchInput {
 /// A message that explains why Envoy's matchers don't accept the expression.
 pub(crate) fn cel_matcher(expression: &str) -> Result<CelMatcher, String> {
     let cel_expr_parsed = Some(parsed(expression)?);
-    Ok(CelMatcher { expr_match: Some(CelExpression { cel_expr_parsed, ..CelExpression::default() }) })
+    Ok(CelMatcher {
+        expr_match: Some(CelExpression {
+            cel_expr_parsed,
+            ..CelExpression::default()
+        }),
+    })
 }
 
 /// Parses `expression`, with the source position of each node, as Envoy Gateway's parser does.
@@ -108,7 +113,10 @@ impl TokenPositions {
             }
         }
         tokens.reverse();
-        Self { tokens, positions: HashMap::new() }
+        Self {
+            tokens,
+            positions: HashMap::new(),
+        }
     }
 
     /// Records the position of the next token of this kind as that of the node `id`.
@@ -139,14 +147,22 @@ impl TokenPositions {
                     TokenKind::TokMinus => negative,
                     kind => is_literal(kind),
                 });
-                (id, ExprKind::ConstExpr(Constant { constant_kind: Some(constant(value)) }))
+                (
+                    id,
+                    ExprKind::ConstExpr(Constant {
+                        constant_kind: Some(constant(value)),
+                    }),
+                )
             }
             Expr::Select(select) => {
                 let operand = self.expression(&select.operand)?;
                 let id = self.record_position(tree.id, |kind| kind == TokenKind::TokDot);
                 self.tokens.pop();
-                let select =
-                    Select { operand: Some(operand.into()), field: select.field.clone(), test_only: select.test };
+                let select = Select {
+                    operand: Some(operand.into()),
+                    field: select.field.clone(),
+                    test_only: select.test,
+                };
                 (id, ExprKind::SelectExpr(select.into()))
             }
             Expr::Call(call) => {
@@ -156,20 +172,39 @@ impl TokenPositions {
             Expr::List(list) => {
                 let id = self.record_position(tree.id, |kind| kind == TokenKind::TokLeftBracket);
                 let optional_indices = list.optional_indices.iter().copied().map(number).collect();
-                (id, ExprKind::ListExpr(CreateList { elements: self.all(&list.elements)?, optional_indices }))
+                (
+                    id,
+                    ExprKind::ListExpr(CreateList {
+                        elements: self.all(&list.elements)?,
+                        optional_indices,
+                    }),
+                )
             }
             Expr::Map(map) => {
                 let id = self.record_position(tree.id, |kind| kind == TokenKind::TokLeftBrace);
-                let entries = map.entries.iter().map(|entry| self.entry(entry)).collect::<Result<_, _>>()?;
-                (id, ExprKind::StructExpr(CreateStruct { entries, ..CreateStruct::default() }))
+                let entries = map
+                    .entries
+                    .iter()
+                    .map(|entry| self.entry(entry))
+                    .collect::<Result<_, _>>()?;
+                (
+                    id,
+                    ExprKind::StructExpr(CreateStruct {
+                        entries,
+                        ..CreateStruct::default()
+                    }),
+                )
             }
             Expr::Struct(_) | Expr::Comprehension(_) | Expr::Unspecified => {
                 return Err(
-                    "it uses message construction or a comprehension, which Envoy does not support here".to_owned()
+                    "it uses message construction or a comprehension, which Envoy does not support here".to_owned(),
                 );
             }
         };
-        Ok(EnvoyExpr { id, expr_kind: Some(kind) })
+        Ok(EnvoyExpr {
+            id,
+            expr_kind: Some(kind),
+        })
     }
 
     fn all(&mut self, trees: &[IdedExpr]) -> Result<Vec<EnvoyExpr>, String> {
@@ -178,12 +213,23 @@ impl TokenPositions {
 
     /// A call's position is that of its operator, or of the parenthesis before its arguments.
     fn call(&mut self, id: u64, call: &CallExpr) -> Result<(i64, Call), String> {
-        let CallExpr { func_name, target, args } = call;
+        let CallExpr {
+            func_name,
+            target,
+            args,
+        } = call;
         let function = func_name.clone();
         if let Some(target) = target {
             let target = self.expression(target)?;
             let id = self.record_position(id, |kind| kind == TokenKind::TokLeftParen);
-            return Ok((id, Call { target: Some(target.into()), function, args: self.all(args)? }));
+            return Ok((
+                id,
+                Call {
+                    target: Some(target.into()),
+                    function,
+                    args: self.all(args)?,
+                },
+            ));
         }
         let operator = match func_name.as_str() {
             operators::IN => "in",
@@ -193,14 +239,28 @@ impl TokenPositions {
         };
         if operator.starts_with(char::is_alphanumeric) && func_name != operators::IN {
             let id = self.record_position(id, |kind| kind == TokenKind::TokLeftParen);
-            return Ok((id, Call { target: None, function, args: self.all(args)? }));
+            return Ok((
+                id,
+                Call {
+                    target: None,
+                    function,
+                    args: self.all(args)?,
+                },
+            ));
         }
         // A unary operator precedes its operand; all others follow their first operand.
         let (before, after) = args.split_at(usize::from(args.len() > 1));
         let mut args = self.all(before)?;
         let id = self.record_position(id, |kind| kind.as_str() == operator);
         args.extend(self.all(after)?);
-        Ok((id, Call { target: None, function, args }))
+        Ok((
+            id,
+            Call {
+                target: None,
+                function,
+                args,
+            },
+        ))
     }
 
     fn entry(&mut self, entry: &IdedEntryExpr) -> Result<Entry, String> {
@@ -210,7 +270,12 @@ impl TokenPositions {
         let key = self.expression(&pair.key)?;
         let id = self.record_position(entry.id, |kind| kind == TokenKind::TokColon);
         let value = Some(self.expression(&pair.value)?);
-        Ok(Entry { id, value, optional_entry: pair.optional, key_kind: Some(KeyKind::MapKey(key)) })
+        Ok(Entry {
+            id,
+            value,
+            optional_entry: pair.optional,
+            key_kind: Some(KeyKind::MapKey(key)),
+        })
     }
 }
 
@@ -246,17 +311,32 @@ mod tests {
 
     /// The text at the position of each node, in the order of the node IDs.
     fn text_at_positions(expression: &str) -> Vec<String> {
-        let Ok(ParsedExpr { source_info: Some(info), .. }) = parsed(expression) else { return Vec::new() };
+        let Ok(ParsedExpr {
+            source_info: Some(info),
+            ..
+        }) = parsed(expression)
+        else {
+            return Vec::new();
+        };
         let mut places: Vec<_> = info.positions.into_iter().collect();
         places.sort_unstable();
-        let at = |place: i32| expression.chars().skip(usize::try_from(place).unwrap_or_default()).take(2).collect();
+        let at = |place: i32| {
+            expression
+                .chars()
+                .skip(usize::try_from(place).unwrap_or_default())
+                .take(2)
+                .collect()
+        };
         places.into_iter().map(|(_, place)| at(place)).collect()
     }
 
     #[test]
     fn cel_node_positions_point_at_their_tokens() {
         let found = text_at_positions(r#"request.headers["ä-a"] == "1" && (source.port > -2)"#);
-        assert_eq!(found, ["re", ".h", "[\"", "\"ä", "==", "\"1", "so", ".p", "> ", "-2", "&&"]);
+        assert_eq!(
+            found,
+            ["re", ".h", "[\"", "\"ä", "==", "\"1", "so", ".p", "> ", "-2", "&&"]
+        );
         assert_eq!(
             text_at_positions("!a.matches(b) || size([1]) in c"),
             ["!a", "a.", "(b", "b)", "([", "[1", "1]", "in", "c", "||"]

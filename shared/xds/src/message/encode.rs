@@ -35,7 +35,10 @@ fn with_sorted_maps(mut bytes: Vec<u8>, name: &str) -> Vec<u8> {
 
 /// `message` inside an `Any`, encoded as [`encode`] does.
 pub fn pack<M: Message + Name>(message: &M) -> Any {
-    Any { type_url: M::type_url(), value: encode(message) }
+    Any {
+        type_url: M::type_url(),
+        value: encode(message),
+    }
 }
 
 /// Adds a length-delimited field (string, bytes or message) with this content.
@@ -69,7 +72,10 @@ pub(super) fn put_message(buffer: &mut Vec<u8>, tag: u32, content: impl FnOnce(&
 
 /// Inserts a length-delimited field into `message`, after the last field whose number satisfies `comes_before`.
 pub fn insert_field(message: &mut Vec<u8>, tag: u32, content: &[u8], comes_before: impl Fn(u32) -> bool) {
-    let at = fields(message).filter(|field| comes_before(field.number)).last().map_or(0, |field| field.whole.end);
+    let at = fields(message)
+        .filter(|field| comes_before(field.number))
+        .last()
+        .map_or(0, |field| field.whole.end);
     let len = field_len(tag, content.len());
     message.reserve_exact(len);
     put_field(message, tag, content);
@@ -91,14 +97,18 @@ fn sort_maps(bytes: &mut [u8], shape: usize) {
     let mut run_number = 0;
     let mut position = 0;
     while position < bytes.len() {
-        let Some(found) = next_field(bytes, position) else { return };
+        let Some(found) = next_field(bytes, position) else {
+            return;
+        };
         position = found.whole.end;
         if found.number != run_number {
             sort_entries(bytes.get_mut(run).unwrap_or_default());
             run = found.whole.start..found.whole.start;
             run_number = found.number;
         }
-        let Some((_, field)) = fields.iter().find(|(number, _)| *number == found.number) else { continue };
+        let Some((_, field)) = fields.iter().find(|(number, _)| *number == found.number) else {
+            continue;
+        };
         let Some(content) = found.content else { continue };
         match *field {
             Field::Message(inner) => {
@@ -121,7 +131,9 @@ fn sort_maps(bytes: &mut [u8], shape: usize) {
 fn sort_value(entry: &mut [u8], shape: usize) {
     let mut position = 0;
     while position < entry.len() {
-        let Some(found) = next_field(entry, position) else { return };
+        let Some(found) = next_field(entry, position) else {
+            return;
+        };
         position = found.whole.end;
         if let (2, Some(content)) = (found.number, found.content)
             && let Some(slice) = entry.get_mut(content)
@@ -180,7 +192,11 @@ fn next_field(bytes: &[u8], start: usize) -> Option<EncodedField> {
         }
         _ => return None,
     };
-    (end <= bytes.len()).then_some(EncodedField { number, whole: start..end, content })
+    (end <= bytes.len()).then_some(EncodedField {
+        number,
+        whole: start..end,
+        content,
+    })
 }
 
 /// The varint at `start` and where it ends.
@@ -207,7 +223,9 @@ mod tests {
     use super::*;
 
     fn text(value: &str) -> Value {
-        Value { kind: Some(Kind::StringValue(value.to_owned())) }
+        Value {
+            kind: Some(Kind::StringValue(value.to_owned())),
+        }
     }
 
     fn fields() -> HashMap<String, Value> {
@@ -218,7 +236,9 @@ mod tests {
     }
 
     fn message() -> RouteConfiguration {
-        let inner = Value { kind: Some(Kind::StructValue(Struct { fields: fields() })) };
+        let inner = Value {
+            kind: Some(Kind::StructValue(Struct { fields: fields() })),
+        };
         let metadata = Metadata {
             filter_metadata: ["a", "b", "c"]
                 .into_iter()
@@ -235,13 +255,27 @@ mod tests {
             metadata: Some(metadata.clone()),
             typed_per_filter_config: ["x", "y", "z"]
                 .into_iter()
-                .map(|key| (key.to_owned(), Any { type_url: key.to_owned(), value: vec![1, 2] }))
+                .map(|key| {
+                    (
+                        key.to_owned(),
+                        Any {
+                            type_url: key.to_owned(),
+                            value: vec![1, 2],
+                        },
+                    )
+                })
                 .collect(),
             ..Route::default()
         };
         RouteConfiguration {
             name: "config".to_owned(),
-            virtual_hosts: vec![VirtualHost { routes: vec![route.clone(), route], ..VirtualHost::default() }; 3],
+            virtual_hosts: vec![
+                VirtualHost {
+                    routes: vec![route.clone(), route],
+                    ..VirtualHost::default()
+                };
+                3
+            ],
             metadata: Some(metadata),
             ..RouteConfiguration::default()
         }
@@ -272,7 +306,10 @@ mod tests {
             "envoy.extensions.access_loggers.file.v3.FileAccessLog",
             "google.protobuf.Struct",
         ] {
-            assert!(SHAPES.binary_search_by(|(shape, _)| (*shape).cmp(name)).is_ok(), "{name}");
+            assert!(
+                SHAPES.binary_search_by(|(shape, _)| (*shape).cmp(name)).is_ok(),
+                "{name}"
+            );
         }
     }
 }

@@ -69,8 +69,9 @@ pub fn to_named_json(kind: ResourceType, resource: &Resource, naming: FieldNamin
 /// # Errors
 /// As for [`to_json`].
 pub fn virtual_host_json(encoded: &[u8]) -> Result<Value, JsonError> {
-    let error =
-        |reason: &dyn fmt::Display| JsonError { message: format!("a virtual host cannot be shown as JSON: {reason}") };
+    let error = |reason: &dyn fmt::Display| JsonError {
+        message: format!("a virtual host cannot be shown as JSON: {reason}"),
+    };
     let descriptor = message_descriptor("envoy.config.route.v3.VirtualHost")?;
     let message = DynamicMessage::decode(descriptor, encoded).map_err(|reason| error(&reason))?;
     message_json(&message, FieldNaming::Json).map_err(|reason| error(&reason))
@@ -99,7 +100,11 @@ fn message_json(message: &DynamicMessage, naming: FieldNaming) -> Result<Value, 
     }
     let mut object = Map::new();
     for (field, value) in message.fields() {
-        let name = if naming == FieldNaming::Json { field.json_name() } else { field.name() };
+        let name = if naming == FieldNaming::Json {
+            field.json_name()
+        } else {
+            field.name()
+        };
         object.insert(name.to_owned(), value_json(value, &field.kind(), naming)?);
     }
     Ok(Value::Object(object))
@@ -107,7 +112,9 @@ fn message_json(message: &DynamicMessage, naming: FieldNaming) -> Result<Value, 
 
 /// The contents of an `Any` as JSON, with `@type`.
 fn any_json(message: &DynamicMessage, naming: FieldNaming) -> Result<Value, String> {
-    let Some((type_url, inner)) = unpacked(message)? else { return Ok(Value::Object(Map::new())) };
+    let Some((type_url, inner)) = unpacked(message)? else {
+        return Ok(Value::Object(Map::new()));
+    };
     let is_well_known = inner.descriptor().full_name().starts_with("google.protobuf.");
     let mut object = Map::new();
     object.insert("@type".to_owned(), Value::String(type_url));
@@ -122,15 +129,23 @@ fn any_json(message: &DynamicMessage, naming: FieldNaming) -> Result<Value, Stri
 
 /// The type URL of an `Any` and the message inside; none where it is empty.
 fn unpacked(any: &DynamicMessage) -> Result<Option<(String, DynamicMessage)>, String> {
-    let text = |name| any.get_field_by_name(name).and_then(|value| value.as_str().map(str::to_owned));
+    let text = |name| {
+        any.get_field_by_name(name)
+            .and_then(|value| value.as_str().map(str::to_owned))
+    };
     let type_url = text("type_url").unwrap_or_default();
     if type_url.is_empty() {
         return Ok(None);
     }
     let name = type_url.rsplit('/').next().unwrap_or_default();
     let pool = any.descriptor().parent_pool().clone();
-    let packed = pool.get_message_by_name(name).ok_or_else(|| format!("Envoy has no type {name}"))?;
-    let bytes = any.get_field_by_name("value").and_then(|value| value.as_bytes().cloned()).unwrap_or_default();
+    let packed = pool
+        .get_message_by_name(name)
+        .ok_or_else(|| format!("Envoy has no type {name}"))?;
+    let bytes = any
+        .get_field_by_name("value")
+        .and_then(|value| value.as_bytes().cloned())
+        .unwrap_or_default();
     let inner = DynamicMessage::decode(packed, bytes).map_err(|reason| reason.to_string())?;
     Ok(Some((type_url, inner)))
 }
@@ -148,7 +163,10 @@ fn mark_empty_any(json: &mut Value, message: &MessageDescriptor) {
         fields.insert("@type".to_owned(), Value::from(EMPTY_ANY_URL));
         return;
     }
-    let name = fields.get("@type").and_then(Value::as_str).and_then(|url| url.rsplit('/').next());
+    let name = fields
+        .get("@type")
+        .and_then(Value::as_str)
+        .and_then(|url| url.rsplit('/').next());
     if let Some(packed) = name.and_then(|name| message.parent_pool().get_message_by_name(name)) {
         mark_in_fields(fields, &packed);
     }
@@ -159,8 +177,12 @@ fn mark_in_fields(fields: &mut Map<String, Value>, message: &MessageDescriptor) 
         return;
     }
     for (name, value) in fields {
-        let field = message.get_field_by_json_name(name).or_else(|| message.get_field_by_name(name));
-        let Some((field, Kind::Message(inner))) = field.map(|field| (field.clone(), field.kind())) else { continue };
+        let field = message
+            .get_field_by_json_name(name)
+            .or_else(|| message.get_field_by_name(name));
+        let Some((field, Kind::Message(inner))) = field.map(|field| (field.clone(), field.kind())) else {
+            continue;
+        };
         match value {
             Value::Object(entries) if field.is_map() => {
                 if let Kind::Message(inner) = inner.map_entry_value_field().kind() {
@@ -178,7 +200,9 @@ fn normalize(message: &mut DynamicMessage) -> Result<(), String> {
     if message.descriptor().full_name() == "google.protobuf.Any" {
         if let Some((type_url, mut inner)) = unpacked(message)? {
             if type_url == EMPTY_ANY_URL {
-                ["type_url", "value"].iter().for_each(|field| message.clear_field_by_name(field));
+                ["type_url", "value"]
+                    .iter()
+                    .for_each(|field| message.clear_field_by_name(field));
                 return Ok(());
             }
             normalize(&mut inner)?;
@@ -217,9 +241,12 @@ fn value_json(value: &prost_reflect::Value, kind: &Kind, naming: FieldNaming) ->
             None => Value::from(*number),
         },
         Proto::Message(message) => message_json(message, naming)?,
-        Proto::List(values) => {
-            Value::Array(values.iter().map(|value| value_json(value, kind, naming)).collect::<Result<_, _>>()?)
-        }
+        Proto::List(values) => Value::Array(
+            values
+                .iter()
+                .map(|value| value_json(value, kind, naming))
+                .collect::<Result<_, _>>()?,
+        ),
         Proto::Map(entries) => {
             let value_kind = kind.as_message().map(|entry| entry.map_entry_value_field().kind());
             let mut sorted: Vec<(String, &Proto)> = entries.iter().map(|(key, value)| (key_text(key), value)).collect();
@@ -267,11 +294,19 @@ fn key_text(key: &MapKey) -> String {
 /// # Errors
 /// When the JSON has unknown fields, wrong types or no name.
 pub fn from_json(kind: ResourceType, json: &Value) -> Result<Resource, JsonError> {
-    let names: &[&str] = if kind == ResourceType::Endpoints { &["clusterName", "cluster_name"] } else { &["name"] };
+    let names: &[&str] = if kind == ResourceType::Endpoints {
+        &["clusterName", "cluster_name"]
+    } else {
+        &["name"]
+    };
     let name = names.iter().find_map(|name| json.get(*name)).and_then(Value::as_str);
     let name = name.filter(|name| !name.is_empty());
-    let name = name.ok_or_else(|| JsonError { message: format!("a {} needs a name", kind.label()) })?;
-    let error = |reason: &dyn fmt::Display| JsonError { message: format!("{} {name}: {reason}", kind.label()) };
+    let name = name.ok_or_else(|| JsonError {
+        message: format!("a {} needs a name", kind.label()),
+    })?;
+    let error = |reason: &dyn fmt::Display| JsonError {
+        message: format!("{} {name}: {reason}", kind.label()),
+    };
     let descriptor = descriptor(kind)?;
     let mut json = json.clone();
     mark_empty_any(&mut json, &descriptor);
@@ -286,7 +321,9 @@ pub fn from_json(kind: ResourceType, json: &Value) -> Result<Resource, JsonError
 /// # Errors
 /// When the bytes aren't such a message, or hold an `Any` of a type Envoy doesn't have.
 pub(crate) fn normalized(message: &str, encoded: &[u8]) -> Result<Vec<u8>, JsonError> {
-    let error = |reason: &dyn fmt::Display| JsonError { message: format!("the message is invalid: {reason}") };
+    let error = |reason: &dyn fmt::Display| JsonError {
+        message: format!("the message is invalid: {reason}"),
+    };
     let mut message = DynamicMessage::decode(message_descriptor(message)?, encoded).map_err(|reason| error(&reason))?;
     normalize(&mut message).map_err(|reason| error(&reason))?;
     Ok(encode_dynamic(&message))
@@ -302,9 +339,12 @@ pub fn message_descriptor(name: &str) -> Result<MessageDescriptor, JsonError> {
     let pool = POOL
         .get_or_init(|| descriptors::pool(newer_fields::describe))
         .as_ref()
-        .map_err(|reason| JsonError { message: format!("Envoy's descriptors cannot be read: {reason}") })?;
-    pool.get_message_by_name(name)
-        .ok_or_else(|| JsonError { message: format!("Envoy's descriptors do not have {name}") })
+        .map_err(|reason| JsonError {
+            message: format!("Envoy's descriptors cannot be read: {reason}"),
+        })?;
+    pool.get_message_by_name(name).ok_or_else(|| JsonError {
+        message: format!("Envoy's descriptors do not have {name}"),
+    })
 }
 
 #[cfg(test)]
@@ -317,11 +357,20 @@ mod tests {
 
     #[test]
     fn any_is_expanded_in_json_and_an_empty_any_round_trips() {
-        let enabled = pack(&FilterConfig { config: Some(Any::default()), ..FilterConfig::default() });
-        let route = Route { typed_per_filter_config: [("f".to_owned(), enabled)].into(), ..Route::default() };
+        let enabled = pack(&FilterConfig {
+            config: Some(Any::default()),
+            ..FilterConfig::default()
+        });
+        let route = Route {
+            typed_per_filter_config: [("f".to_owned(), enabled)].into(),
+            ..Route::default()
+        };
         let config = RouteConfiguration {
             name: "c".to_owned(),
-            virtual_hosts: vec![VirtualHost { routes: vec![route], ..VirtualHost::default() }],
+            virtual_hosts: vec![VirtualHost {
+                routes: vec![route],
+                ..VirtualHost::default()
+            }],
             ..RouteConfiguration::default()
         };
         let resource = Resource::new("c", encode(&config));

@@ -44,7 +44,14 @@ pub(crate) fn with_metadata(mut message: Vec<u8>, owner: MetadataOwner, source: 
 }
 
 fn lists(out: &mut Vec<u8>, source: &ResourceMetadata) {
-    let ResourceMetadata { kind, name, namespace, annotations, section_name, policies } = source;
+    let ResourceMetadata {
+        kind,
+        name,
+        namespace,
+        annotations,
+        section_name,
+        policies,
+    } = source;
     list(out, "resources", &[()], |out, ()| {
         texts(out, [("kind", &**kind), ("name", name), ("namespace", namespace)]);
         if !annotations.is_empty() {
@@ -56,9 +63,14 @@ fn lists(out: &mut Vec<u8>, source: &ResourceMetadata) {
         }
     });
     if !policies.is_empty() {
-        list(out, "policies", policies, |out, PolicyMetadata { kind, name, namespace }| {
-            texts(out, [("kind", &**kind), ("name", name), ("namespace", namespace)]);
-        });
+        list(
+            out,
+            "policies",
+            policies,
+            |out, PolicyMetadata { kind, name, namespace }| {
+                texts(out, [("kind", &**kind), ("name", name), ("namespace", namespace)]);
+            },
+        );
     }
 }
 
@@ -108,15 +120,24 @@ mod tests {
 
     #[test]
     fn encoded_metadata_equals_prost_encoding() {
-        let (long, policy) =
-            ("x".repeat(20_000), json!({"kind": "BackendTrafficPolicy", "name": "b", "namespace": "shop"}));
+        let (long, policy) = (
+            "x".repeat(20_000),
+            json!({"kind": "BackendTrafficPolicy", "name": "b", "namespace": "shop"}),
+        );
         let source = json!({
             "kind": "Service", "name": "cart", "namespace": "", "sectionName": "80",
             "annotations": [{"key": "a", "value": long}, {"key": "b", "value": ""}], "policies": [policy, policy],
         });
-        let cluster = Cluster { name: "cart".to_owned(), alt_stat_name: "behind".to_owned(), ..Cluster::default() };
-        let made =
-            with_metadata(encode(&cluster), MetadataOwner::Cluster, Some(&serde_json::from_value(source).unwrap()));
+        let cluster = Cluster {
+            name: "cart".to_owned(),
+            alt_stat_name: "behind".to_owned(),
+            ..Cluster::default()
+        };
+        let made = with_metadata(
+            encode(&cluster),
+            MetadataOwner::Cluster,
+            Some(&serde_json::from_value(source).unwrap()),
+        );
         assert_eq!(made, encode(&Cluster::decode(made.as_slice()).unwrap()));
         let object = json!({"kind": "Service", "name": "cart", "namespace": "", "sectionName": "80", "annotations": {"a": long, "b": ""}});
         let read = to_json(ResourceType::Cluster, &Resource::new("cart", made)).unwrap();

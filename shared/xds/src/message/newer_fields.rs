@@ -86,9 +86,13 @@ fn describe_token_cookie_chunking(set: &mut FileDescriptorSet) {
         ..FieldDescriptorProto::default()
     };
     for file in set.file.iter_mut().filter(|file| file.package() == PACKAGE) {
-        let Some(config) = file.message_type.iter_mut().find(|it| it.name() == "OAuth2Config") else { continue };
+        let Some(config) = file.message_type.iter_mut().find(|it| it.name() == "OAuth2Config") else {
+            continue;
+        };
         let message = format!(".{PACKAGE}.TokenCookieChunking");
-        config.field.push(field("token_cookie_chunking", TOKEN_COOKIE_CHUNKING.into(), &message));
+        config
+            .field
+            .push(field("token_cookie_chunking", TOKEN_COOKIE_CHUNKING.into(), &message));
         let limit = |name, number| field(name, number, ".google.protobuf.UInt32Value");
         file.message_type.push(DescriptorProto {
             name: Some("TokenCookieChunking".to_owned()),
@@ -106,7 +110,11 @@ fn append_within(message: &[u8], path: &[u32], field: &[u8], out: &mut Vec<u8>) 
         return;
     };
     for found in fields(message) {
-        match found.content.filter(|_| found.number == *number).and_then(|content| message.get(content)) {
+        match found
+            .content
+            .filter(|_| found.number == *number)
+            .and_then(|content| message.get(content))
+        {
             Some(inner) => put_message(out, *number, |out| append_within(inner, deeper, field, out)),
             None => out.extend_from_slice(message.get(found.whole).unwrap_or_default()),
         }
@@ -116,10 +124,21 @@ fn append_within(message: &[u8], path: &[u32], field: &[u8], out: &mut Vec<u8>) 
 /// Adds the fields to the package's descriptors.
 pub(super) fn describe(set: &mut FileDescriptorSet) {
     describe_token_cookie_chunking(set);
-    for NewerField { package, message, name, number, kind } in ALL {
-        let Some((outermost, nested)) = message.split_first() else { continue };
+    for NewerField {
+        package,
+        message,
+        name,
+        number,
+        kind,
+    } in ALL
+    {
+        let Some((outermost, nested)) = message.split_first() else {
+            continue;
+        };
         let files = set.file.iter_mut().filter(|file| file.package() == package);
-        let mut found = files.flat_map(|file| &mut file.message_type).find(|it| it.name() == *outermost);
+        let mut found = files
+            .flat_map(|file| &mut file.message_type)
+            .find(|it| it.name() == *outermost);
         for inner in nested {
             found = found.and_then(|outer| outer.nested_type.iter_mut().find(|it| it.name() == *inner));
         }
@@ -172,13 +191,23 @@ mod tests {
     #[test]
     fn oauth2_token_cookie_chunking_appears_in_json() {
         use crate::message::pb::extensions::filters::http::oauth2::v3::OAuth2Config;
-        let config =
-            OAuth2PerRoute { config: Some(OAuth2Config { stat_prefix: "a".to_owned(), ..OAuth2Config::default() }) };
+        let config = OAuth2PerRoute {
+            config: Some(OAuth2Config {
+                stat_prefix: "a".to_owned(),
+                ..OAuth2Config::default()
+            }),
+        };
         let filters = [("login".to_owned(), pack_with_token_cookie_chunking(&config))];
-        let route = Route { typed_per_filter_config: filters.into(), ..Route::default() };
+        let route = Route {
+            typed_per_filter_config: filters.into(),
+            ..Route::default()
+        };
         let routes = RouteConfiguration {
             name: "a".to_owned(),
-            virtual_hosts: vec![VirtualHost { routes: vec![route], ..VirtualHost::default() }],
+            virtual_hosts: vec![VirtualHost {
+                routes: vec![route],
+                ..VirtualHost::default()
+            }],
             ..RouteConfiguration::default()
         };
         let json = to_json(ResourceType::Route, &Resource::new("a", encode(&routes))).unwrap();
@@ -191,13 +220,22 @@ mod tests {
         let config = LuaPerRoute::default();
         assert_eq!(pack_with_shared_vm_id(&config, ""), pack(&config));
         let filters = [("lua".to_owned(), pack_with_shared_vm_id(&config, "vm"))];
-        let route = Route { typed_per_filter_config: filters.into(), ..Route::default() };
+        let route = Route {
+            typed_per_filter_config: filters.into(),
+            ..Route::default()
+        };
         let routes = RouteConfiguration {
             name: "a".to_owned(),
-            virtual_hosts: vec![VirtualHost { routes: vec![route], ..VirtualHost::default() }],
+            virtual_hosts: vec![VirtualHost {
+                routes: vec![route],
+                ..VirtualHost::default()
+            }],
             ..RouteConfiguration::default()
         };
         let json = round_tripped_json(ResourceType::Route, encode(&routes));
-        assert_eq!(json.pointer("/virtualHosts/0/routes/0/typedPerFilterConfig/lua/sharedVmId"), Some(&json!("vm")));
+        assert_eq!(
+            json.pointer("/virtualHosts/0/routes/0/typedPerFilterConfig/lua/sharedVmId"),
+            Some(&json!("vm"))
+        );
     }
 }

@@ -14,21 +14,33 @@ use super::pb::wkt::Any;
 
 /// The OR of the predicates; `None` if there are none.
 pub(crate) fn any(predicates: Vec<Predicate>) -> Option<Predicate> {
-    combine(predicates, |predicate| MatchType::OrMatcher(PredicateList { predicate }))
+    combine(predicates, |predicate| {
+        MatchType::OrMatcher(PredicateList { predicate })
+    })
 }
 
 /// The AND of the predicates; `None` if there are none.
 pub(crate) fn all(predicates: Vec<Predicate>) -> Option<Predicate> {
-    combine(predicates, |predicate| MatchType::AndMatcher(PredicateList { predicate }))
+    combine(predicates, |predicate| {
+        MatchType::AndMatcher(PredicateList { predicate })
+    })
 }
 
 fn combine(mut predicates: Vec<Predicate>, joined: impl Fn(Vec<Predicate>) -> MatchType) -> Option<Predicate> {
-    if predicates.len() > 1 { Some(Predicate { match_type: Some(joined(predicates)) }) } else { predicates.pop() }
+    if predicates.len() > 1 {
+        Some(Predicate {
+            match_type: Some(joined(predicates)),
+        })
+    } else {
+        predicates.pop()
+    }
 }
 
 /// The negation of a predicate.
 pub(crate) fn not(predicate: Predicate) -> Predicate {
-    Predicate { match_type: Some(MatchType::NotMatcher(Box::new(predicate))) }
+    Predicate {
+        match_type: Some(MatchType::NotMatcher(Box::new(predicate))),
+    }
 }
 
 /// Whether a CEL expression about the request is true. The error says why Envoy wouldn't accept it.
@@ -39,21 +51,37 @@ pub(crate) fn cel_predicate(expression: &str) -> Result<Predicate, String> {
 
 /// Whether a header has this value.
 pub(crate) fn header_is(name: &str, value: &str, ignore_case: bool) -> Predicate {
-    header_matches(name, StringMatcher { ignore_case, match_pattern: Some(MatchPattern::Exact(value.to_owned())) })
+    header_matches(
+        name,
+        StringMatcher {
+            ignore_case,
+            match_pattern: Some(MatchPattern::Exact(value.to_owned())),
+        },
+    )
 }
 
 pub(crate) fn header_matches(name: &str, matcher: StringMatcher) -> Predicate {
-    let input = pack(&HttpRequestHeaderMatchInput { header_name: name.to_owned() });
+    let input = pack(&HttpRequestHeaderMatchInput {
+        header_name: name.to_owned(),
+    });
     single("http_header", input, single_predicate::Matcher::ValueMatch(matcher))
 }
 
 pub(crate) fn single(input: &str, config: Any, matcher: single_predicate::Matcher) -> Predicate {
-    let single = SinglePredicate { input: Some(extension(input, config)), matcher: Some(matcher) };
-    Predicate { match_type: Some(MatchType::SinglePredicate(single)) }
+    let single = SinglePredicate {
+        input: Some(extension(input, config)),
+        matcher: Some(matcher),
+    };
+    Predicate {
+        match_type: Some(MatchType::SinglePredicate(single)),
+    }
 }
 
 pub(crate) fn extension(name: &str, config: Any) -> TypedExtensionConfig {
-    TypedExtensionConfig { name: name.to_owned(), typed_config: Some(config) }
+    TypedExtensionConfig {
+        name: name.to_owned(),
+        typed_config: Some(config),
+    }
 }
 
 /// The pattern that matches the RE2 expression `regex`.
@@ -64,5 +92,11 @@ pub(crate) fn regex_pattern(regex: String) -> MatchPattern {
 
 /// Whether a header matches the RE2 expression `regex`.
 pub(crate) fn header_matches_regex(name: &str, regex: String) -> Predicate {
-    header_matches(name, StringMatcher { match_pattern: Some(regex_pattern(regex)), ignore_case: false })
+    header_matches(
+        name,
+        StringMatcher {
+            match_pattern: Some(regex_pattern(regex)),
+            ignore_case: false,
+        },
+    )
 }

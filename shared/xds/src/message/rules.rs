@@ -120,23 +120,36 @@ fn any_violation(any: &[u8]) -> Option<String> {
 fn message_violation(fields: &[FieldRules], encoded: &[u8]) -> Option<String> {
     let mut present = 0_u128;
     for (number, value) in values(encoded) {
-        let Ok(index) = fields.binary_search_by_key(&number, |field| field.number) else { continue };
+        let Ok(index) = fields.binary_search_by_key(&number, |field| field.number) else {
+            continue;
+        };
         present |= presence_bit(index);
         let Some(field) = fields.get(index) else { continue };
         if let Some(wrong) = field.field_type.value_violation(&field.rules, value) {
-            let dot = if matches!(field.field_type, FieldType::Message(_) | FieldType::Any) { "." } else { " " };
+            let dot = if matches!(field.field_type, FieldType::Message(_) | FieldType::Any) {
+                "."
+            } else {
+                " "
+            };
             return Some(format!("{}{dot}{wrong}", field.path_segment(encoded, value)));
         }
     }
-    fields.iter().enumerate().filter(|(_, field)| field.has_field_level_rules).find_map(|(index, field)| {
-        let wrong = field.field_level_violation(encoded, present & presence_bit(index) != 0)?;
-        Some(format!("{} {wrong}", field.name))
-    })
+    fields
+        .iter()
+        .enumerate()
+        .filter(|(_, field)| field.has_field_level_rules)
+        .find_map(|(index, field)| {
+            let wrong = field.field_level_violation(encoded, present & presence_bit(index) != 0)?;
+            Some(format!("{} {wrong}", field.name))
+        })
 }
 
 /// The presence bit of the field at this index.
 fn presence_bit(index: usize) -> u128 {
-    u32::try_from(index).ok().and_then(|index| 1_u128.checked_shl(index)).unwrap_or_default()
+    u32::try_from(index)
+        .ok()
+        .and_then(|index| 1_u128.checked_shl(index))
+        .unwrap_or_default()
 }
 
 impl FieldRules {
@@ -146,12 +159,24 @@ impl FieldRules {
             return self.name.to_owned();
         }
         let mut all = values(encoded).filter(|(number, _)| *number == self.number);
-        format!("{}[{}]", self.name, all.position(|(_, other)| other == value).unwrap_or_default())
+        format!(
+            "{}[{}]",
+            self.name,
+            all.position(|(_, other)| other == value).unwrap_or_default()
+        )
     }
 
     /// Checks the field as a whole: its presence, and the number and uniqueness of its values.
     fn field_level_violation(&self, encoded: &[u8], is_present: bool) -> Option<String> {
-        let Self { number, name: _, optional, is_list, has_field_level_rules: _, field_type, rules } = self;
+        let Self {
+            number,
+            name: _,
+            optional,
+            is_list,
+            has_field_level_rules: _,
+            field_type,
+            rules,
+        } = self;
         let all = || values(encoded).filter(|(at, _)| at == number).map(|(_, value)| value);
         let wrong = rules.iter().find_map(|rule| match rule {
             Rule::Required if !is_present => Some("is missing".to_owned()),
@@ -203,9 +228,10 @@ impl FieldType {
             }
             (Self::Signed, WireValue::Number(value)) => number_violation(rules, float(value.cast_signed())),
             (Self::Double, WireValue::Number(value)) => number_violation(rules, f64::from_bits(value)),
-            (Self::Float, WireValue::Number(value)) => {
-                number_violation(rules, f64::from(f32::from_bits(u32::try_from(value).unwrap_or_default())))
-            }
+            (Self::Float, WireValue::Number(value)) => number_violation(
+                rules,
+                f64::from(f32::from_bits(u32::try_from(value).unwrap_or_default())),
+            ),
             (_, WireValue::Number(value)) => number_violation(rules, float(value.try_into().unwrap_or(i64::MAX))),
         }
     }
@@ -252,8 +278,10 @@ fn text_violation(rules: &[Rule], bytes: &[u8]) -> Option<String> {
             Rule::Prefix(prefix) if !text.starts_with(prefix) => format!("doesn't begin with {prefix}"),
             Rule::Suffix(suffix) if !text.ends_with(suffix) => format!("doesn't end with {suffix}"),
             Rule::Pattern(pattern, compiled) => {
-                let fits =
-                    compiled.get_or_init(|| Regex::new(pattern).ok()).as_ref().is_none_or(|it| it.is_match(&text));
+                let fits = compiled
+                    .get_or_init(|| Regex::new(pattern).ok())
+                    .as_ref()
+                    .is_none_or(|it| it.is_match(&text));
                 if fits {
                     return None;
                 }
@@ -270,7 +298,10 @@ fn text_violation(rules: &[Rule], bytes: &[u8]) -> Option<String> {
 /// A token, which may begin with a colon.
 fn is_header_name(text: &str) -> bool {
     let name = text.strip_prefix(':').unwrap_or(text);
-    !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"!#$%&'*+,-.^_|~`".contains(&byte))
+    !name.is_empty()
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"!#$%&'*+,-.^_|~`".contains(&byte))
 }
 
 fn number_violation(rules: &[Rule], value: f64) -> Option<String> {
@@ -338,8 +369,10 @@ impl RuleTable {
     fn fields(&self, index: usize) -> Option<&[FieldRules]> {
         let (lines, fields) = self.messages.get(index)?;
         Some(fields.get_or_init(|| {
-            let mut read: Box<[FieldRules]> =
-                lines.lines().filter_map(|line| parse_field(line.trim_start(), &self.indexes)).collect();
+            let mut read: Box<[FieldRules]> = lines
+                .lines()
+                .filter_map(|line| parse_field(line.trim_start(), &self.indexes))
+                .collect();
             read.sort_by_key(|field| field.number);
             read
         }))
@@ -350,8 +383,12 @@ impl RuleTable {
 fn parse_field(line: &'static str, indexes: &FxHashMap<&'static str, usize>) -> Option<FieldRules> {
     let mut words = line.splitn(4, ' ');
     let (number, name, field_type) = (words.next()?.parse().ok()?, words.next()?, words.next()?);
-    let (optional, field_type) = field_type.strip_prefix('?').map_or((false, field_type), |rest| (true, rest));
-    let (is_list, field_type) = field_type.strip_prefix("[]").map_or((false, field_type), |rest| (true, rest));
+    let (optional, field_type) = field_type
+        .strip_prefix('?')
+        .map_or((false, field_type), |rest| (true, rest));
+    let (is_list, field_type) = field_type
+        .strip_prefix("[]")
+        .map_or((false, field_type), |rest| (true, rest));
     let field_type = match field_type {
         "text" => FieldType::Text,
         "whole" => FieldType::Unsigned,
@@ -361,17 +398,39 @@ fn parse_field(line: &'static str, indexes: &FxHashMap<&'static str, usize>) -> 
         "duration" => FieldType::Duration,
         message => match message.strip_prefix('.')? {
             ANY => FieldType::Any,
-            name => indexes.get(name).map_or(FieldType::Unchecked, |index| FieldType::Message(*index)),
+            name => indexes
+                .get(name)
+                .map_or(FieldType::Unchecked, |index| FieldType::Message(*index)),
         },
     };
     // A pattern may contain spaces, so it comes last.
     let rules = words.next().unwrap_or_default();
-    let (rules, pattern) = rules.split_once("pattern=").map_or((rules, None), |(rules, it)| (rules, Some(it)));
+    let (rules, pattern) = rules
+        .split_once("pattern=")
+        .map_or((rules, None), |(rules, it)| (rules, Some(it)));
     let pattern = pattern.map(|pattern| Some(Rule::Pattern(pattern, OnceLock::new())));
-    let rules = rules.split_ascii_whitespace().map(parse_rule).chain(pattern).collect::<Option<_>>()?;
-    let field = FieldRules { number, name, optional, is_list, has_field_level_rules: true, field_type, rules };
-    let counts = field.rules.iter().any(|rule| matches!(rule, Rule::MaxItems(_) | Rule::Unique));
-    Some(FieldRules { has_field_level_rules: counts || field.field_level_violation(&[], false).is_some(), ..field })
+    let rules = rules
+        .split_ascii_whitespace()
+        .map(parse_rule)
+        .chain(pattern)
+        .collect::<Option<_>>()?;
+    let field = FieldRules {
+        number,
+        name,
+        optional,
+        is_list,
+        has_field_level_rules: true,
+        field_type,
+        rules,
+    };
+    let counts = field
+        .rules
+        .iter()
+        .any(|rule| matches!(rule, Rule::MaxItems(_) | Rule::Unique));
+    Some(FieldRules {
+        has_field_level_rules: counts || field.field_level_violation(&[], false).is_some(),
+        ..field
+    })
 }
 
 fn parse_rule(word: &'static str) -> Option<Rule> {
@@ -380,7 +439,12 @@ fn parse_rule(word: &'static str) -> Option<Rule> {
     let bound = || value.parse().ok();
     Some(match name {
         "needed" => Rule::Required,
-        "one" => Rule::OneOf(value.split('|').map(|number| number.parse().ok()).collect::<Option<_>>()?),
+        "one" => Rule::OneOf(
+            value
+                .split('|')
+                .map(|number| number.parse().ok())
+                .collect::<Option<_>>()?,
+        ),
         "fewest" => Rule::MinItems(size()?),
         "most" => Rule::MaxItems(size()?),
         "distinct" => Rule::Unique,
@@ -420,7 +484,10 @@ mod tests {
     }
 
     fn route(header: &str) -> Route {
-        let header = HeaderValue { key: header.to_owned(), ..HeaderValue::default() };
+        let header = HeaderValue {
+            key: header.to_owned(),
+            ..HeaderValue::default()
+        };
         Route {
             r#match: Some(RouteMatch {
                 path_specifier: Some(route_match::PathSpecifier::Prefix("/".to_owned())),
@@ -430,7 +497,10 @@ mod tests {
                 cluster_specifier: Some(route_action::ClusterSpecifier::Cluster("a".to_owned())),
                 ..RouteAction::default()
             })),
-            response_headers_to_add: vec![HeaderValueOption { header: Some(header), ..HeaderValueOption::default() }],
+            response_headers_to_add: vec![HeaderValueOption {
+                header: Some(header),
+                ..HeaderValueOption::default()
+            }],
             ..Route::default()
         }
     }
@@ -442,12 +512,22 @@ mod tests {
         }
         assert!(TABLE.messages.len() > 500, "the table is there");
         assert!(
-            (0..).map_while(|index| TABLE.fields(index)).all(|fields| fields.len() <= 128),
+            (0..)
+                .map_while(|index| TABLE.fields(index))
+                .all(|fields| fields.len() <= 128),
             "each field has a mark"
         );
-        let patterns = (0..).map_while(|index| TABLE.fields(index)).flatten().flat_map(|field| &field.rules);
-        let patterns =
-            patterns.filter_map(|rule| if let Rule::Pattern(pattern, _) = rule { Some(pattern) } else { None });
+        let patterns = (0..)
+            .map_while(|index| TABLE.fields(index))
+            .flatten()
+            .flat_map(|field| &field.rules);
+        let patterns = patterns.filter_map(|rule| {
+            if let Rule::Pattern(pattern, _) = rule {
+                Some(pattern)
+            } else {
+                None
+            }
+        });
         for pattern in patterns {
             assert!(Regex::new(pattern).is_ok(), "{pattern}");
         }
@@ -465,9 +545,18 @@ mod tests {
             routes: names.iter().copied().map(route).collect(),
             ..VirtualHost::default()
         };
-        assert_eq!(violation_of(&host(&[], &["x"])), Some("domains has too few items: the minimum is 1".to_owned()));
-        assert_eq!(violation_of(&pack(&host(&["*"], &["x", ""]))), Some(format!("routes[1].{wrong} is empty")));
-        let for_all = Route { r#match: None, ..route("x") };
+        assert_eq!(
+            violation_of(&host(&[], &["x"])),
+            Some("domains has too few items: the minimum is 1".to_owned())
+        );
+        assert_eq!(
+            violation_of(&pack(&host(&["*"], &["x", ""]))),
+            Some(format!("routes[1].{wrong} is empty"))
+        );
+        let for_all = Route {
+            r#match: None,
+            ..route("x")
+        };
         assert_eq!(violation_of(&for_all), Some("match is missing".to_owned()));
     }
 }

@@ -15,9 +15,15 @@ pub(crate) fn string_matcher(source: &StringMatch) -> matcher::StringMatcher {
     } else if let Some(suffix) = &source.suffix {
         Some(MatchPattern::Suffix(suffix.clone()))
     } else {
-        source.safe_regex.as_ref().map(|pattern| MatchPattern::SafeRegex(regex(pattern)))
+        source
+            .safe_regex
+            .as_ref()
+            .map(|pattern| MatchPattern::SafeRegex(regex(pattern)))
     };
-    matcher::StringMatcher { match_pattern: pattern, ..matcher::StringMatcher::default() }
+    matcher::StringMatcher {
+        match_pattern: pattern,
+        ..matcher::StringMatcher::default()
+    }
 }
 
 /// An exact matcher for `value`.
@@ -35,16 +41,28 @@ pub(crate) fn regex(pattern: &RegularExpression) -> matcher::RegexMatcher {
 
 /// Like `regex`, for a pattern built here, in which any user input is escaped.
 pub(crate) fn trusted_regex(pattern: &str) -> matcher::RegexMatcher {
-    matcher::RegexMatcher { regex: pattern.to_owned(), ..matcher::RegexMatcher::default() }
+    matcher::RegexMatcher {
+        regex: pattern.to_owned(),
+        ..matcher::RegexMatcher::default()
+    }
 }
 
 /// An expression and what replaces its match.
 pub(crate) fn substitution(pattern: matcher::RegexMatcher, substitution: &str) -> matcher::RegexMatchAndSubstitute {
-    matcher::RegexMatchAndSubstitute { pattern: Some(pattern), substitution: substitution.to_owned() }
+    matcher::RegexMatchAndSubstitute {
+        pattern: Some(pattern),
+        substitution: substitution.to_owned(),
+    }
 }
 
 /// Matches the header `names`, ignoring case; `None` if there are none.
 pub(crate) fn header_names(names: &[String]) -> Option<matcher::ListStringMatcher> {
-    let patterns = names.iter().map(|name| matcher::StringMatcher { ignore_case: true, ..exact(name) }).collect();
+    let patterns = names
+        .iter()
+        .map(|name| matcher::StringMatcher {
+            ignore_case: true,
+            ..exact(name)
+        })
+        .collect();
     (!names.is_empty()).then_some(matcher::ListStringMatcher { patterns })
 }

@@ -18,7 +18,10 @@ pub(crate) const fn boolean(value: bool) -> wkt::BoolValue {
 }
 
 pub(crate) const fn duration(value: Duration) -> wkt::Duration {
-    wkt::Duration { seconds: value.as_secs(), nanos: value.subsec_nanos() }
+    wkt::Duration {
+        seconds: value.as_secs(),
+        nanos: value.subsec_nanos(),
+    }
 }
 
 pub(crate) const fn seconds(seconds: i64) -> wkt::Duration {
@@ -31,15 +34,22 @@ pub(crate) fn percent(value: impl Into<f64>) -> types::Percent {
 
 /// An extension by name with its packed configuration.
 pub(crate) fn extension<M: Message + Name>(name: &str, config: &M) -> core::TypedExtensionConfig {
-    core::TypedExtensionConfig { name: name.to_owned(), typed_config: Some(pack(config)) }
+    core::TypedExtensionConfig {
+        name: name.to_owned(),
+        typed_config: Some(pack(config)),
+    }
 }
 
 pub(crate) fn text(value: &str) -> wkt::Value {
-    wkt::Value { kind: Some(wkt::value::Kind::StringValue(value.to_owned())) }
+    wkt::Value {
+        kind: Some(wkt::value::Kind::StringValue(value.to_owned())),
+    }
 }
 
 pub(crate) fn structure<'a>(fields: impl IntoIterator<Item = (&'a str, wkt::Value)>) -> wkt::Struct {
-    wkt::Struct { fields: fields.into_iter().map(|(key, value)| (key.to_owned(), value)).collect() }
+    wkt::Struct {
+        fields: fields.into_iter().map(|(key, value)| (key.to_owned(), value)).collect(),
+    }
 }
 
 pub(crate) fn inline_bytes(bytes: &[u8]) -> core::DataSource {
@@ -51,12 +61,18 @@ pub(crate) fn inline_bytes(bytes: &[u8]) -> core::DataSource {
 
 /// A JSON document as a string; empty for `None`.
 pub(crate) fn json_text(document: Option<&serde_json::Value>) -> wkt::StringValue {
-    wkt::StringValue { value: document.map(ToString::to_string).unwrap_or_default() }
+    wkt::StringValue {
+        value: document.map(ToString::to_string).unwrap_or_default(),
+    }
 }
 
 /// A JSON object as a `Struct`; `None` if the document isn't an object.
 pub(crate) fn json_object(document: &serde_json::Value) -> Option<wkt::Struct> {
-    let fields = document.as_object()?.iter().map(|(key, value)| (key.clone(), json_value(value))).collect();
+    let fields = document
+        .as_object()?
+        .iter()
+        .map(|(key, value)| (key.clone(), json_value(value)))
+        .collect();
     Some(wkt::Struct { fields })
 }
 
@@ -68,7 +84,9 @@ fn json_value(document: &serde_json::Value) -> wkt::Value {
         Value::Bool(value) => Kind::BoolValue(*value),
         Value::Number(value) => Kind::NumberValue(value.as_f64().unwrap_or_default()),
         Value::String(value) => Kind::StringValue(value.clone()),
-        Value::Array(values) => Kind::ListValue(wkt::ListValue { values: values.iter().map(json_value).collect() }),
+        Value::Array(values) => Kind::ListValue(wkt::ListValue {
+            values: values.iter().map(json_value).collect(),
+        }),
         Value::Object(_) => Kind::StructValue(json_object(document).unwrap_or_default()),
     };
     wkt::Value { kind: Some(kind) }
@@ -89,7 +107,10 @@ pub(crate) fn millionths(percent: f32) -> types::FractionalPercent {
 
 /// A fraction with the denominator 100.
 pub(crate) fn hundredths(numerator: u32) -> types::FractionalPercent {
-    types::FractionalPercent { numerator, denominator: types::fractional_percent::DenominatorType::Hundred.into() }
+    types::FractionalPercent {
+        numerator,
+        denominator: types::fractional_percent::DenominatorType::Hundred.into(),
+    }
 }
 
 /// A fraction in the finest of Envoy's denominators that holds it exactly, else in millionths.
@@ -103,14 +124,23 @@ pub(crate) fn fraction(value: &Fraction) -> types::FractionalPercent {
         10_000 => (numerator, Denominator::TenThousand),
         100_000 => (numerator * 10, Denominator::Million),
         1_000_000 => (numerator, Denominator::Million),
-        other => ((numerator * 1_000_000).checked_div(other).unwrap_or(0), Denominator::Million),
+        other => (
+            (numerator * 1_000_000).checked_div(other).unwrap_or(0),
+            Denominator::Million,
+        ),
     };
-    types::FractionalPercent { numerator: u32::try_from(numerator).unwrap_or(0), denominator: denominator.into() }
+    types::FractionalPercent {
+        numerator: u32::try_from(numerator).unwrap_or(0),
+        denominator: denominator.into(),
+    }
 }
 
 /// The ADS config source, without an initial fetch timeout.
 pub(crate) fn ads() -> ConfigSource {
-    ConfigSource { initial_fetch_timeout: Some(seconds(0)), ..ads_with_default_wait() }
+    ConfigSource {
+        initial_fetch_timeout: Some(seconds(0)),
+        ..ads_with_default_wait()
+    }
 }
 
 /// The ADS config source, with Envoy's default initial fetch timeout.
@@ -125,15 +155,24 @@ pub(crate) fn ads_with_default_wait() -> ConfigSource {
 /// A gRPC service that Envoy calls through `cluster`. An empty `authority` means the cluster's name.
 pub(crate) fn cluster_grpc_service(cluster: &str, authority: &str) -> core::GrpcService {
     use core::grpc_service::{EnvoyGrpc, TargetSpecifier};
-    let target =
-        EnvoyGrpc { cluster_name: cluster.to_owned(), authority: authority.to_owned(), ..EnvoyGrpc::default() };
-    core::GrpcService { target_specifier: Some(TargetSpecifier::EnvoyGrpc(target)), ..core::GrpcService::default() }
+    let target = EnvoyGrpc {
+        cluster_name: cluster.to_owned(),
+        authority: authority.to_owned(),
+        ..EnvoyGrpc::default()
+    };
+    core::GrpcService {
+        target_specifier: Some(TargetSpecifier::EnvoyGrpc(target)),
+        ..core::GrpcService::default()
+    }
 }
 
 /// A transport socket by name with its packed configuration.
 pub(crate) fn packed_socket<M: Message + Name>(name: &str, config: &M) -> core::TransportSocket {
     let config_type = Some(core::transport_socket::ConfigType::TypedConfig(pack(config)));
-    core::TransportSocket { name: name.to_owned(), config_type }
+    core::TransportSocket {
+        name: name.to_owned(),
+        config_type,
+    }
 }
 
 #[cfg(test)]

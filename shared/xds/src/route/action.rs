@@ -23,7 +23,10 @@ pub(super) fn route_action(
     destination: &RouteDestination,
     shared: &SharedClusters,
 ) -> Result<RouteAction, BuildError> {
-    let mut known = destination.backend_cluster_refs.iter().filter(|reference| shared.contains(&reference.name));
+    let mut known = destination
+        .backend_cluster_refs
+        .iter()
+        .filter(|reference| shared.contains(&reference.name));
     let first_shared = known.next();
     let count = known.count() + usize::from(first_shared.is_some()) + usize::from(!destination.settings.is_empty());
     if count > 1 || route.needs_cluster_per_setting() {
@@ -81,7 +84,9 @@ fn cluster_weight(name: &str, weight: u32) -> weighted_cluster::ClusterWeight {
 
 fn backend_cluster_weight(setting: &DestinationSetting) -> Result<weighted_cluster::ClusterWeight, BuildError> {
     let mut cluster = cluster_weight(&setting.name, setting.weight.unwrap_or(1));
-    let Some(filters) = setting.filters.as_deref() else { return Ok(cluster) };
+    let Some(filters) = setting.filters.as_deref() else {
+        return Ok(cluster);
+    };
     // The credential is injected by a filter of the cluster. ExternalAuth enables its HTTP filters itself.
     let DestinationFilters {
         add_request_headers,

@@ -21,20 +21,34 @@ pub(crate) fn split(route: &mut Route, source: &HttpRoute) -> Vec<Route> {
     if rewrites(source).next().is_none() {
         return Vec::new();
     }
-    let Some(Action::Route(action)) = &route.action else { return Vec::new() };
-    let Some(ClusterSpecifier::WeightedClusters(weighted)) = &action.cluster_specifier else { return Vec::new() };
+    let Some(Action::Route(action)) = &route.action else {
+        return Vec::new();
+    };
+    let Some(ClusterSpecifier::WeightedClusters(weighted)) = &action.cluster_specifier else {
+        return Vec::new();
+    };
     let rewrite_of = |cluster: &ClusterWeight| rewrites(source).find(|(name, _)| *name == cluster.name).map(|it| it.1);
-    let Some((last, others)) = weighted.clusters.split_last() else { return Vec::new() };
+    let Some((last, others)) = weighted.clusters.split_last() else {
+        return Vec::new();
+    };
     let with_clusters = |clusters: Vec<ClusterWeight>, rewrite: Option<&ExtendedHttpPathModifier>| {
-        let cluster_specifier =
-            Some(ClusterSpecifier::WeightedClusters(WeightedCluster { clusters, ..weighted.clone() }));
-        let mut action = RouteAction { cluster_specifier, ..action.clone() };
+        let cluster_specifier = Some(ClusterSpecifier::WeightedClusters(WeightedCluster {
+            clusters,
+            ..weighted.clone()
+        }));
+        let mut action = RouteAction {
+            cluster_specifier,
+            ..action.clone()
+        };
         // The backend's rewrite replaces the rule's.
         if let Some(rewrite) = rewrite {
             (action.prefix_rewrite, action.regex_rewrite) = (String::new(), None);
             rewrite_path(&mut action, rewrite, Some(&replaced_prefix(source)));
         }
-        Route { action: Some(Action::Route(action)), ..route.clone() }
+        Route {
+            action: Some(Action::Route(action)),
+            ..route.clone()
+        }
     };
     if others.iter().all(|cluster| rewrite_of(cluster) == rewrite_of(last)) {
         *route = with_clusters(weighted.clusters.clone(), rewrite_of(last));
@@ -55,18 +69,35 @@ pub(crate) fn split(route: &mut Route, source: &HttpRoute) -> Vec<Route> {
 
 /// The path rewrite of each cluster that has one.
 fn rewrites(source: &HttpRoute) -> impl Iterator<Item = (&str, &ExtendedHttpPathModifier)> {
-    source.backend_filters().filter_map(|(name, filters)| Some((name, filters.url_rewrite.as_ref()?.path.as_ref()?)))
+    source
+        .backend_filters()
+        .filter_map(|(name, filters)| Some((name, filters.url_rewrite.as_ref()?.path.as_ref()?)))
 }
 
 /// The prefix that the route matches, without a trailing slash. A route without a path match has the prefix `/`.
 fn replaced_prefix(source: &HttpRoute) -> StringMatch {
-    let prefix = source.path_match.as_ref().map_or(Some("/"), |path| path.prefix.as_deref());
+    let prefix = source
+        .path_match
+        .as_ref()
+        .map_or(Some("/"), |path| path.prefix.as_deref());
     let prefix = prefix.map(|prefix| prefix.strip_suffix('/').filter(|it| !it.is_empty()).unwrap_or(prefix));
-    StringMatch { prefix: prefix.map(str::to_owned), ..StringMatch::default() }
+    StringMatch {
+        prefix: prefix.map(str::to_owned),
+        ..StringMatch::default()
+    }
 }
 
 fn fraction(part: u64, total: u64) -> RuntimeFractionalPercent {
-    let numerator = part.saturating_mul(1_000_000).checked_div(total).and_then(|it| u32::try_from(it).ok());
-    let share = FractionalPercent { numerator: numerator.unwrap_or(0), denominator: DenominatorType::Million.into() };
-    RuntimeFractionalPercent { default_value: Some(share), ..RuntimeFractionalPercent::default() }
+    let numerator = part
+        .saturating_mul(1_000_000)
+        .checked_div(total)
+        .and_then(|it| u32::try_from(it).ok());
+    let share = FractionalPercent {
+        numerator: numerator.unwrap_or(0),
+        denominator: DenominatorType::Million.into(),
+    };
+    RuntimeFractionalPercent {
+        default_value: Some(share),
+        ..RuntimeFractionalPercent::default()
+    }
 }

@@ -11,7 +11,9 @@ pub(crate) fn direct_response(source: &CustomResponse) -> DirectResponseAction {
     DirectResponseAction {
         status: source.status_code.unwrap_or_default(),
         body_format: (!source.body.is_empty()).then(|| SubstitutionFormatString {
-            format: Some(substitution_format_string::Format::TextFormatSource(inline_bytes(source.body.as_slice()))),
+            format: Some(substitution_format_string::Format::TextFormatSource(inline_bytes(
+                source.body.as_slice(),
+            ))),
             ..SubstitutionFormatString::default()
         }),
         ..DirectResponseAction::default()

@@ -8,7 +8,14 @@ use crate::message::values::duration;
 /// The hash policies of a route or cluster.
 pub(crate) fn hash_policies(source: Option<&ConsistentHash>) -> Vec<HashPolicy> {
     use hash_policy::PolicySpecifier;
-    let Some(ConsistentHash { source_ip, headers, cookie, query_params, table_size: _ }) = source else {
+    let Some(ConsistentHash {
+        source_ip,
+        headers,
+        cookie,
+        query_params,
+        table_size: _,
+    }) = source
+    else {
         return Vec::new();
     };
     let specifiers: Vec<PolicySpecifier> = if !headers.is_empty() {
@@ -28,7 +35,10 @@ pub(crate) fn hash_policies(source: Option<&ConsistentHash>) -> Vec<HashPolicy> 
             attributes: cookie
                 .attributes
                 .iter()
-                .map(|(name, value)| hash_policy::CookieAttribute { name: name.clone(), value: value.clone() })
+                .map(|(name, value)| hash_policy::CookieAttribute {
+                    name: name.clone(),
+                    value: value.clone(),
+                })
                 .collect(),
             ..hash_policy::Cookie::default()
         })]
@@ -36,17 +46,24 @@ pub(crate) fn hash_policies(source: Option<&ConsistentHash>) -> Vec<HashPolicy> 
         if !source_ip {
             return Vec::new();
         }
-        vec![PolicySpecifier::ConnectionProperties(hash_policy::ConnectionProperties { source_ip: true })]
+        vec![PolicySpecifier::ConnectionProperties(
+            hash_policy::ConnectionProperties { source_ip: true },
+        )]
     } else {
         query_params
             .iter()
             .map(|parameter| {
-                PolicySpecifier::QueryParameter(hash_policy::QueryParameter { name: parameter.name.clone() })
+                PolicySpecifier::QueryParameter(hash_policy::QueryParameter {
+                    name: parameter.name.clone(),
+                })
             })
             .collect()
     };
     specifiers
         .into_iter()
-        .map(|specifier| HashPolicy { policy_specifier: Some(specifier), ..HashPolicy::default() })
+        .map(|specifier| HashPolicy {
+            policy_specifier: Some(specifier),
+            ..HashPolicy::default()
+        })
         .collect()
 }

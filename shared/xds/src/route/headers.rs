@@ -10,7 +10,12 @@ use crate::problem::BuildError;
 pub(crate) fn added_headers(headers: &[AddHeader]) -> Result<Vec<core::HeaderValueOption>, BuildError> {
     let mut options = Vec::with_capacity(headers.len());
     for header in headers {
-        let AddHeader { name, value, append, add_if_absent } = header;
+        let AddHeader {
+            name,
+            value,
+            append,
+            add_if_absent,
+        } = header;
         check_header_name(name)?;
         let action = append_action(*append, *add_if_absent);
         if value.is_empty() {
@@ -68,7 +73,10 @@ mod tests {
     fn header(value: &[&str], append: bool, add_if_absent: bool) -> AddHeader {
         AddHeader {
             name: "x".to_owned(),
-            value: value.iter().map(|value| SubstitutionFormat::new(*value).unwrap()).collect(),
+            value: value
+                .iter()
+                .map(|value| SubstitutionFormat::new(*value).unwrap())
+                .collect(),
             append,
             add_if_absent,
         }
@@ -79,9 +87,22 @@ mod tests {
         let options = added_headers(&[header(&["a", ""], true, false), header(&[], false, true)]).unwrap();
         let seen: Vec<(String, i32, bool)> = options
             .into_iter()
-            .map(|option| (option.header.unwrap().value, option.append_action, option.keep_empty_value))
+            .map(|option| {
+                (
+                    option.header.unwrap().value,
+                    option.append_action,
+                    option.keep_empty_value,
+                )
+            })
             .collect();
-        assert_eq!(seen, [("a".to_owned(), 0, false), (String::new(), 0, true), (String::new(), 1, true)]);
+        assert_eq!(
+            seen,
+            [
+                ("a".to_owned(), 0, false),
+                (String::new(), 0, true),
+                (String::new(), 1, true)
+            ]
+        );
     }
 
     #[test]

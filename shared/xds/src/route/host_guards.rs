@@ -101,7 +101,11 @@ impl Comparer {
         if addresses[0] == addresses[1] {
             return true;
         }
-        *self.securities.borrow_mut().entry(addresses).or_insert_with(|| one.has_security_like(other))
+        *self
+            .securities
+            .borrow_mut()
+            .entry(addresses)
+            .or_insert_with(|| one.has_security_like(other))
     }
 }
 
@@ -122,11 +126,17 @@ impl<'a> WildcardRoutes<'a> {
         let is_like_all = |first: &&HttpRoute| routes.iter().all(|route| comparer.are_protected_alike(first, route));
         let uniform = routes.first().copied().filter(is_like_all);
         let has_catch_all = routes.iter().any(|route| &*route.hostname == "*");
-        Self { routes, uniform, has_catch_all, comparer }
+        Self {
+            routes,
+            uniform,
+            has_catch_all,
+            comparer,
+        }
     }
 
     fn are_protected_like(&self, route: &HttpRoute) -> bool {
-        self.uniform.is_some_and(|wildcard| self.comparer.are_protected_alike(wildcard, route))
+        self.uniform
+            .is_some_and(|wildcard| self.comparer.are_protected_alike(wildcard, route))
     }
 
     /// Whether a request meets the same protection here as among `others`.
@@ -146,7 +156,9 @@ impl<'a> WildcardRoutes<'a> {
     /// Whether `others` have one hostname and the same matches and protections, as when the same Routes are attached to
     /// both listeners.
     fn have_same_rules_as(&self, others: &[Arc<HttpRoute>]) -> bool {
-        let (Some(first), Some(other_first)) = (self.routes.first(), others.first()) else { return false };
+        let (Some(first), Some(other_first)) = (self.routes.first(), others.first()) else {
+            return false;
+        };
         self.routes.len() == others.len()
             && self.routes.iter().zip(others).all(|(route, other)| {
                 route.hostname == first.hostname
@@ -190,8 +202,16 @@ fn hostnames_protected_differently<'a>(
     }
     // The backend of a TLSRoute may check its clients itself.
     for route in port.tcp.iter().flat_map(|other| &other.routes) {
-        let Some(inspector) = route.tls.as_ref().and_then(|tls| tls.inspector.as_ref()) else { continue };
-        names.extend(inspector.snis.iter().map(String::as_str).filter(|name| is_more_specific(name, listener)));
+        let Some(inspector) = route.tls.as_ref().and_then(|tls| tls.inspector.as_ref()) else {
+            continue;
+        };
+        names.extend(
+            inspector
+                .snis
+                .iter()
+                .map(String::as_str)
+                .filter(|name| is_more_specific(name, listener)),
+        );
     }
     names
 }
@@ -220,7 +240,10 @@ fn is_protected_alike(listener: &HttpListener, wildcards: &WildcardRoutes<'_>, o
 
 /// Whether `specific` has a policy for its routes that `wide` lacks.
 fn has_other_policies(specific: &HttpListener, wide: &HttpListener) -> bool {
-    specific.protecting_policies.iter().any(|policy| !wide.protecting_policies.contains(policy))
+    specific
+        .protecting_policies
+        .iter()
+        .any(|policy| !wide.protecting_policies.contains(policy))
 }
 
 /// Whether a wildcard of `listener` matches the narrower hostname `name`.

@@ -19,7 +19,11 @@ pub(crate) fn route_match(source: &HttpRoute) -> Result<route::RouteMatch, Build
     };
     Ok(route::RouteMatch {
         path_specifier: Some(path),
-        headers: source.header_matches.iter().map(header_matcher).collect::<Result<_, _>>()?,
+        headers: source
+            .header_matches
+            .iter()
+            .map(header_matcher)
+            .collect::<Result<_, _>>()?,
         query_parameters: source.query_param_matches.iter().map(query_matcher).collect(),
         cookies: source.cookie_matches.iter().map(cookie_matcher).collect(),
         ..route::RouteMatch::default()
@@ -29,7 +33,9 @@ pub(crate) fn route_match(source: &HttpRoute) -> Result<route::RouteMatch, Build
 /// The path specifier; without a path match, every path matches.
 fn path_specifier(source: Option<&StringMatch>) -> Result<route::route_match::PathSpecifier, BuildError> {
     use route::route_match::PathSpecifier;
-    let Some(path) = source else { return Ok(PathSpecifier::Prefix("/".to_owned())) };
+    let Some(path) = source else {
+        return Ok(PathSpecifier::Prefix("/".to_owned()));
+    };
     if let Some(exact) = &path.exact {
         Ok(PathSpecifier::Path(exact.clone()))
     } else if let Some(prefix) = &path.prefix {
@@ -42,7 +48,10 @@ fn path_specifier(source: Option<&StringMatch>) -> Result<route::route_match::Pa
     } else if let Some(pattern) = &path.safe_regex {
         Ok(PathSpecifier::SafeRegex(regex(pattern)))
     } else {
-        Err(BuildError::new("pathMatch", "the match has no value; set exact, prefix or safeRegex"))
+        Err(BuildError::new(
+            "pathMatch",
+            "the match has no value; set exact, prefix or safeRegex",
+        ))
     }
 }
 
@@ -50,7 +59,9 @@ pub(crate) fn header_matcher(source: &StringMatch) -> Result<route::HeaderMatche
     check_header_name(&source.name)?;
     Ok(route::HeaderMatcher {
         name: source.name.clone(),
-        header_match_specifier: Some(route::header_matcher::HeaderMatchSpecifier::StringMatch(string_matcher(source))),
+        header_match_specifier: Some(route::header_matcher::HeaderMatchSpecifier::StringMatch(
+            string_matcher(source),
+        )),
         ..route::HeaderMatcher::default()
     })
 }
@@ -79,7 +90,11 @@ mod tests {
     use super::*;
 
     fn prefix(value: &str) -> Option<PathSpecifier> {
-        path_specifier(Some(&StringMatch { prefix: Some(value.to_owned()), ..StringMatch::default() })).ok()
+        path_specifier(Some(&StringMatch {
+            prefix: Some(value.to_owned()),
+            ..StringMatch::default()
+        }))
+        .ok()
     }
 
     #[test]

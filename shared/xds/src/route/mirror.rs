@@ -12,7 +12,11 @@ pub(crate) fn mirrors(sources: &[MirrorPolicy]) -> Vec<RequestMirrorPolicy> {
 }
 
 fn mirror(source: &MirrorPolicy) -> Option<RequestMirrorPolicy> {
-    let MirrorPolicy { destination, percentage, host } = source;
+    let MirrorPolicy {
+        destination,
+        percentage,
+        host,
+    } = source;
     let share = match percentage {
         Some(percentage) if *percentage > 0.0 => millionths(*percentage),
         Some(_) => return None,

@@ -35,13 +35,22 @@ fn overlapping_hostnames<'a>(listener: &HttpListener, port: &[&'a HttpListener])
     if !listener.tls_overlaps {
         return BTreeSet::new();
     }
-    let others = port.iter().filter(|other| other.tls.is_some() && other.core.name != listener.core.name);
-    others.flat_map(|other| &other.hostnames).filter(|name| !listener.hostnames.contains(name)).collect()
+    let others = port
+        .iter()
+        .filter(|other| other.tls.is_some() && other.core.name != listener.core.name);
+    others
+        .flat_map(|other| &other.hostnames)
+        .filter(|name| !listener.hostnames.contains(name))
+        .collect()
 }
 
 /// The names of other listeners for which `listener` can have no routes.
 pub(crate) fn misdirected_hostnames(listener: &HttpListener, port: &[&HttpListener]) -> Vec<String> {
-    overlapping_hostnames(listener, port).into_iter().filter(|name| !listener.covers(name)).cloned().collect()
+    overlapping_hostnames(listener, port)
+        .into_iter()
+        .filter(|name| !listener.covers(name))
+        .cloned()
+        .collect()
 }
 
 /// The virtual host for `domains`. Only HTTP/1.1 requests get as far as its 404.
@@ -55,9 +64,14 @@ pub(crate) fn guard_host(route_config: &str, domains: Vec<String>) -> VirtualHos
 }
 
 fn refusing_host(name: String, domains: Vec<String>, status: u32) -> VirtualHost {
-    let everything =
-        RouteMatch { path_specifier: Some(PathSpecifier::Prefix("/".to_owned())), ..RouteMatch::default() };
-    let away = DirectResponseAction { status, ..DirectResponseAction::default() };
+    let everything = RouteMatch {
+        path_specifier: Some(PathSpecifier::Prefix("/".to_owned())),
+        ..RouteMatch::default()
+    };
+    let away = DirectResponseAction {
+        status,
+        ..DirectResponseAction::default()
+    };
     VirtualHost {
         name,
         domains,
@@ -80,16 +94,25 @@ pub fn is_misdirected_host(host: &VirtualHost) -> bool {
 pub(crate) fn filter(listener: &HttpListener, port: &[&HttpListener]) -> Option<HttpFilter> {
     let others = Some(overlapping_hostnames(listener, port)).filter(|names| !names.is_empty())?;
     let in_host = cel_predicate(&format!("xds.route_name == '{MISDIRECTED_ROUTE}'")).ok()?;
-    let foreign = all([in_host].into_iter().chain(host_is(listener.hostnames.iter()).map(not)).collect());
+    let foreign = all([in_host]
+        .into_iter()
+        .chain(host_is(listener.hostnames.iter()).map(not))
+        .collect());
     let covered = host_is(others.into_iter().filter(|name| listener.covers(name)));
     let shares_connections = cel_predicate("request.protocol in ['HTTP/2', 'HTTP/3']").ok()?;
-    let misdirected = all(vec![shares_connections, any(foreign.into_iter().chain(covered).collect())?])?;
+    let misdirected = all(vec![
+        shares_connections,
+        any(foreign.into_iter().chain(covered).collect())?,
+    ])?;
     Some(refusing_filter(FILTER, not(misdirected)))
 }
 
 /// The filter that answers requests with a malformed Host.
 pub(crate) fn malformed_host_filter() -> HttpFilter {
-    refusing_filter(MALFORMED_HOST_FILTER, header_matches_regex(":authority", WELL_FORMED_HOST.to_owned()))
+    refusing_filter(
+        MALFORMED_HOST_FILTER,
+        header_matches_regex(":authority", WELL_FORMED_HOST.to_owned()),
+    )
 }
 
 /// A filter that returns 421, except to the requests that match `passes`.
@@ -97,7 +120,10 @@ fn refusing_filter(name: &str, passes: Predicate) -> HttpFilter {
     let skip = on_match::OnMatch::Action(extension("skip", pack(&SkipFilter {})));
     let matchers = vec![FieldMatcher {
         predicate: Some(passes),
-        on_match: Some(OnMatch { on_match: Some(skip), ..OnMatch::default() }),
+        on_match: Some(OnMatch {
+            on_match: Some(skip),
+            ..OnMatch::default()
+        }),
     }];
     let abort = FaultAbort {
         percentage: Some(hundredths(100)),
@@ -109,7 +135,13 @@ fn refusing_filter(name: &str, passes: Predicate) -> HttpFilter {
             matcher_type: Some(MatcherType::MatcherList(MatcherList { matchers })),
             on_no_match: None,
         }),
-        extension_config: Some(values::extension(name, &HttpFault { abort: Some(abort), ..HttpFault::default() })),
+        extension_config: Some(values::extension(
+            name,
+            &HttpFault {
+                abort: Some(abort),
+                ..HttpFault::default()
+            },
+        )),
         ..ExtensionWithMatcher::default()
     };
     kind::filter(name, &config)
@@ -140,11 +172,21 @@ mod tests {
 
     #[test]
     fn overlapping_certificates_add_a_misdirected_host_and_filter() {
-        let [any, exact, apart] =
-            [listener("*", true), listener("a.example.com", true), listener("b.example.com", false)];
-        let plain = HttpListener { tls: None, ..listener("c.example.com", false) };
+        let [any, exact, apart] = [
+            listener("*", true),
+            listener("a.example.com", true),
+            listener("b.example.com", false),
+        ];
+        let plain = HttpListener {
+            tls: None,
+            ..listener("c.example.com", false)
+        };
         let port = [&any, &exact, &apart, &plain];
-        assert_eq!(misdirected_hostnames(&any, &port), [] as [&str; 0], "its own wildcard routes serve HTTP/1.1");
+        assert_eq!(
+            misdirected_hostnames(&any, &port),
+            [] as [&str; 0],
+            "its own wildcard routes serve HTTP/1.1"
+        );
         assert_eq!(
             misdirected_hostnames(&exact, &port),
             ["*", "b.example.com"],

@@ -47,9 +47,16 @@ pub(super) fn envoy_route(
     alt_svc: Option<&HeaderValueOption>,
     closed: bool,
 ) -> Result<Route, BuildError> {
-    let named = Route { name: source.name.to_string(), r#match: Some(route_match(source)?), ..Route::default() };
+    let named = Route {
+        name: source.name.to_string(),
+        r#match: Some(route_match(source)?),
+        ..Route::default()
+    };
     if closed {
-        return Ok(Route { action: Some(respond_500()), ..named });
+        return Ok(Route {
+            action: Some(respond_500()),
+            ..named
+        });
     }
     let mut made = Route {
         request_headers_to_add: added_headers(&source.add_request_headers)?,
@@ -76,12 +83,28 @@ pub(super) fn envoy_route(
 }
 
 /// The same route, answering 500.
-pub(super) fn fail_closed(Route { name, r#match, metadata, .. }: Route) -> Route {
-    Route { name, r#match, metadata, action: Some(respond_500()), ..Route::default() }
+pub(super) fn fail_closed(
+    Route {
+        name,
+        r#match,
+        metadata,
+        ..
+    }: Route,
+) -> Route {
+    Route {
+        name,
+        r#match,
+        metadata,
+        action: Some(respond_500()),
+        ..Route::default()
+    }
 }
 
 fn respond_500() -> route::Action {
-    route::Action::DirectResponse(DirectResponseAction { status: 500, ..DirectResponseAction::default() })
+    route::Action::DirectResponse(DirectResponseAction {
+        status: 500,
+        ..DirectResponseAction::default()
+    })
 }
 
 /// What the route does.
@@ -93,7 +116,10 @@ fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) 
         return Ok(route::Action::Redirect(redirect(target, source, listener)));
     }
     let Some(destination) = source.destination.as_deref() else {
-        return Err(BuildError::new("destination", "the route has no destination, redirect or direct response"));
+        return Err(BuildError::new(
+            "destination",
+            "the route has no destination, redirect or direct response",
+        ));
     };
     let mut action = route_action(source, destination, shared)?;
     if let Some(rewrite) = &source.url_rewrite {
@@ -106,8 +132,10 @@ fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) 
     }
     action.idle_timeout = idle_timeout(source, listener);
     action.timeout = source.request_timeout().map(duration);
-    action.max_stream_duration = max_stream_duration(source)
-        .map(|value| MaxStreamDuration { max_stream_duration: Some(duration(value)), ..MaxStreamDuration::default() });
+    action.max_stream_duration = max_stream_duration(source).map(|value| MaxStreamDuration {
+        max_stream_duration: Some(duration(value)),
+        ..MaxStreamDuration::default()
+    });
     action.retry_policy = retry(source)?;
     let balancer = traffic.and_then(|traffic| traffic.cluster.load_balancer.as_ref());
     action.hash_policy = hash_policies(balancer.and_then(|balancer| balancer.consistent_hash.as_ref()));

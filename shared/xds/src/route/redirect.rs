@@ -10,17 +10,30 @@ use crate::message::pb::route::{RedirectAction, redirect_action};
 /// Envoy's redirect for `route`.
 pub(super) fn redirect(source: &Redirect, route: &HttpRoute, listener: &HttpListener) -> RedirectAction {
     use redirect_action::{PathRewriteSpecifier, RedirectResponseCode, SchemeRewriteSpecifier};
-    let Redirect { scheme, hostname: _, path, port: _, status_code } = source;
+    let Redirect {
+        scheme,
+        hostname: _,
+        path,
+        port: _,
+        status_code,
+    } = source;
     let (host_redirect, port_redirect) = authority(source, &route.hostname, listener);
-    let path = path.as_ref().and_then(|HttpPathModifier { full_replace, prefix_match_replace }| {
-        if let Some(full) = full_replace {
-            return Some(PathRewriteSpecifier::PathRedirect(full.clone()));
-        }
-        Some(match replace_prefix(route.path_match.as_ref(), prefix_match_replace.as_ref()?) {
-            PrefixReplacement::Prefix(prefix) => PathRewriteSpecifier::PrefixRewrite(prefix),
-            PrefixReplacement::Substitution(substitution) => PathRewriteSpecifier::RegexRewrite(substitution),
-        })
-    });
+    let path = path.as_ref().and_then(
+        |HttpPathModifier {
+             full_replace,
+             prefix_match_replace,
+         }| {
+            if let Some(full) = full_replace {
+                return Some(PathRewriteSpecifier::PathRedirect(full.clone()));
+            }
+            Some(
+                match replace_prefix(route.path_match.as_ref(), prefix_match_replace.as_ref()?) {
+                    PrefixReplacement::Prefix(prefix) => PathRewriteSpecifier::PrefixRewrite(prefix),
+                    PrefixReplacement::Substitution(substitution) => PathRewriteSpecifier::RegexRewrite(substitution),
+                },
+            )
+        },
+    );
     RedirectAction {
         scheme_rewrite_specifier: scheme.clone().map(SchemeRewriteSpecifier::SchemeRedirect),
         path_rewrite_specifier: path,
@@ -41,7 +54,13 @@ pub(super) fn redirect(source: &Redirect, route: &HttpRoute, listener: &HttpList
 /// The host and port of the Location header; empty and 0 keep those of the request. A scheme's default port is left out
 /// where possible. Envoy can only drop the request's port by replacing its host, which a wildcard doesn't allow.
 fn authority(source: &Redirect, matched: &str, listener: &HttpListener) -> (String, u32) {
-    let Redirect { scheme, hostname, path: _, port, status_code: _ } = source;
+    let Redirect {
+        scheme,
+        hostname,
+        path: _,
+        port,
+        status_code: _,
+    } = source;
     let (host, own_port) = (hostname.clone().unwrap_or_default(), listener.core.external_port);
     let Some(port) = *port else { return (host, 0) };
     let is_default = match scheme.as_deref() {
@@ -78,7 +97,11 @@ mod tests {
             (None, 80, "a.example", 8080, ("a.example", 0)),
             (None, 8080, "a.example", 8080, ("", 8080)),
         ] {
-            let source = Redirect { scheme: scheme.map(str::to_owned), port: Some(port), ..Redirect::default() };
+            let source = Redirect {
+                scheme: scheme.map(str::to_owned),
+                port: Some(port),
+                ..Redirect::default()
+            };
             let mut listener = HttpListener::default();
             listener.core.external_port = own_port;
             let (host, port) = authority(&source, matched, &listener);

@@ -41,7 +41,12 @@ pub(super) fn retry_on_reset_header(source: &HttpRoute) -> Option<core::HeaderVa
 }
 
 fn policy(source: &Retry) -> Result<RetryPolicy, BuildError> {
-    let Retry { num_retries: _, num_attempts_per_priority, retry_on, per_retry } = source;
+    let Retry {
+        num_retries: _,
+        num_attempts_per_priority,
+        retry_on,
+        per_retry,
+    } = source;
     let mut policy = RetryPolicy {
         retry_on: DEFAULT_RETRY_ON.to_owned(),
         retriable_status_codes: vec![503],
@@ -58,12 +63,18 @@ fn policy(source: &Retry) -> Result<RetryPolicy, BuildError> {
     if let Some(attempts) = num_attempts_per_priority.filter(|attempts| *attempts > 0) {
         policy.retry_priority = Some(retry_policy::RetryPriority {
             name: "envoy.retry_priorities.previous_priorities".to_owned(),
-            config_type: Some(retry_policy::retry_priority::ConfigType::TypedConfig(pack(&PreviousPrioritiesConfig {
-                update_frequency: attempts,
-            }))),
+            config_type: Some(retry_policy::retry_priority::ConfigType::TypedConfig(pack(
+                &PreviousPrioritiesConfig {
+                    update_frequency: attempts,
+                },
+            ))),
         });
     }
-    if let Some(RetryOn { triggers, http_status_codes }) = retry_on {
+    if let Some(RetryOn {
+        triggers,
+        http_status_codes,
+    }) = retry_on
+    {
         if !triggers.is_empty() {
             policy.retry_on = conditions(triggers)?;
         }
@@ -77,7 +88,10 @@ fn policy(source: &Retry) -> Result<RetryPolicy, BuildError> {
 }
 
 fn back_off_of(source: &BackOffPolicy) -> Option<retry_policy::RetryBackOff> {
-    let BackOffPolicy { base_interval, max_interval } = source;
+    let BackOffPolicy {
+        base_interval,
+        max_interval,
+    } = source;
     (base_interval.is_some() || max_interval.is_some()).then(|| retry_policy::RetryBackOff {
         base_interval: base_interval.map(duration),
         max_interval: max_interval.map(duration),
@@ -87,19 +101,34 @@ fn back_off_of(source: &BackOffPolicy) -> Option<retry_policy::RetryBackOff> {
 /// The retry policy for a filter's calls to an external service.
 pub(crate) fn service_retry(source: &Retry) -> Result<core::RetryPolicy, BuildError> {
     // Status codes and per-try timeouts only apply to routes.
-    let Retry { num_retries, num_attempts_per_priority: _, retry_on, per_retry } = source;
+    let Retry {
+        num_retries,
+        num_attempts_per_priority: _,
+        retry_on,
+        per_retry,
+    } = source;
     let triggers = retry_on.as_ref().map_or(&[][..], |on| &on.triggers);
     Ok(core::RetryPolicy {
-        retry_on: if triggers.is_empty() { DEFAULT_RETRY_ON.to_owned() } else { conditions(triggers)? },
+        retry_on: if triggers.is_empty() {
+            DEFAULT_RETRY_ON.to_owned()
+        } else {
+            conditions(triggers)?
+        },
         num_retries: num_retries.map(uint32),
-        retry_back_off: per_retry.as_ref().and_then(|per_retry| per_retry.back_off.as_ref()).and_then(service_back_off),
+        retry_back_off: per_retry
+            .as_ref()
+            .and_then(|per_retry| per_retry.back_off.as_ref())
+            .and_then(service_back_off),
         ..core::RetryPolicy::default()
     })
 }
 
 /// Envoy requires a base interval here, and it must not exceed the maximum.
 fn service_back_off(source: &BackOffPolicy) -> Option<core::BackoffStrategy> {
-    let BackOffPolicy { base_interval, max_interval } = source;
+    let BackOffPolicy {
+        base_interval,
+        max_interval,
+    } = source;
     Some(core::BackoffStrategy {
         base_interval: Some(duration((*base_interval).or(*max_interval)?)),
         max_interval: max_interval.map(duration),
@@ -124,9 +153,19 @@ mod tests {
 
     #[test]
     fn empty_retry_status_codes_replace_the_default_503() {
-        let on = RetryOn { triggers: vec![TriggerEnum::Reset], http_status_codes: Vec::new() };
-        let made = policy(&Retry { retry_on: Some(on), ..Retry::default() }).unwrap();
-        assert_eq!((made.retry_on.as_str(), made.retriable_status_codes.len()), ("reset", 0));
+        let on = RetryOn {
+            triggers: vec![TriggerEnum::Reset],
+            http_status_codes: Vec::new(),
+        };
+        let made = policy(&Retry {
+            retry_on: Some(on),
+            ..Retry::default()
+        })
+        .unwrap();
+        assert_eq!(
+            (made.retry_on.as_str(), made.retriable_status_codes.len()),
+            ("reset", 0)
+        );
         assert_eq!(policy(&Retry::default()).unwrap().retriable_status_codes, [503]);
     }
 

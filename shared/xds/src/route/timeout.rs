@@ -15,7 +15,9 @@ const MIN_IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
 /// timeout the limit is only on the cluster.
 pub(crate) fn max_stream_duration(source: &HttpRoute) -> Option<Duration> {
     let limit = http_timeout(source)?.cluster.max_stream_duration?;
-    let times_out_first = source.request_timeout().is_some_and(|it| !it.is_zero() && (it < limit || limit.is_zero()));
+    let times_out_first = source
+        .request_timeout()
+        .is_some_and(|it| !it.is_zero() && (it < limit || limit.is_zero()));
     (!times_out_first).then_some(limit)
 }
 
@@ -30,7 +32,11 @@ pub(crate) fn idle_timeout(source: &HttpRoute, listener: &HttpListener) -> Optio
         return None;
     }
     let request = source.request_timeout()?;
-    Some(if request.is_zero() { seconds(0) } else { duration(request.max(MIN_IDLE_TIMEOUT)) })
+    Some(if request.is_zero() {
+        seconds(0)
+    } else {
+        duration(request.max(MIN_IDLE_TIMEOUT))
+    })
 }
 
 fn http_timeout(source: &HttpRoute) -> Option<&HttpTimeout> {
@@ -42,7 +48,10 @@ mod tests {
     use super::*;
 
     fn idle(request: i64) -> Option<i64> {
-        let route = HttpRoute { timeout: Some(Duration::from_secs(request)), ..HttpRoute::default() };
+        let route = HttpRoute {
+            timeout: Some(Duration::from_secs(request)),
+            ..HttpRoute::default()
+        };
         idle_timeout(&route, &HttpListener::default()).map(|idle| idle.seconds)
     }
 

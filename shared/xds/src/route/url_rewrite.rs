@@ -14,7 +14,11 @@ use crate::message::values::boolean;
 
 /// Applies `rewrite` to the action of `source`.
 pub(super) fn rewrite_url(action: &mut RouteAction, source: &HttpRoute, rewrite: &UrlRewrite) {
-    let UrlRewrite { path, host, append_x_forwarded_host } = rewrite;
+    let UrlRewrite {
+        path,
+        host,
+        append_x_forwarded_host,
+    } = rewrite;
     if let Some(path) = path {
         rewrite_path(action, path, source.path_match.as_ref());
     }
@@ -22,7 +26,10 @@ pub(super) fn rewrite_url(action: &mut RouteAction, source: &HttpRoute, rewrite:
         rewrite_host(
             action,
             host,
-            source.destination.as_ref().is_some_and(|destination| destination.is_dynamic_resolver()),
+            source
+                .destination
+                .as_ref()
+                .is_some_and(|destination| destination.is_dynamic_resolver()),
         );
         action.append_x_forwarded_host = append_x_forwarded_host.unwrap_or(true);
     }
@@ -33,8 +40,13 @@ pub(super) fn rewrite_path(
     path: &ExtendedHttpPathModifier,
     path_match: Option<&StringMatch>,
 ) {
-    let ExtendedHttpPathModifier { path: HttpPathModifier { full_replace, prefix_match_replace }, regex_match_replace } =
-        path;
+    let ExtendedHttpPathModifier {
+        path: HttpPathModifier {
+            full_replace,
+            prefix_match_replace,
+        },
+        regex_match_replace,
+    } = path;
     if let Some(full) = full_replace {
         action.regex_rewrite = Some(substitution(trusted_regex("^/.*$"), &escape_replacement(full)));
     } else if let Some(replacement) = prefix_match_replace {
@@ -48,7 +60,12 @@ pub(super) fn rewrite_path(
 }
 
 fn rewrite_host(action: &mut RouteAction, host: &HttpHostModifier, dynamic_resolver: bool) {
-    let HttpHostModifier { name, header, backend, path_regex } = host;
+    let HttpHostModifier {
+        name,
+        header,
+        backend,
+        path_regex,
+    } = host;
     action.host_rewrite_specifier = if let Some(name) = name {
         Some(HostRewriteSpecifier::HostRewriteLiteral(name.clone()))
     } else if let Some(header) = header {
@@ -109,10 +126,16 @@ mod tests {
 
     #[test]
     fn prefix_replacement_drops_its_trailing_slash() {
-        let matched = StringMatch { prefix: Some("/a/".to_owned()), ..StringMatch::default() };
+        let matched = StringMatch {
+            prefix: Some("/a/".to_owned()),
+            ..StringMatch::default()
+        };
         let mut action = RouteAction::default();
         let modifier = ExtendedHttpPathModifier {
-            path: HttpPathModifier { full_replace: None, prefix_match_replace: Some("/b/".to_owned()) },
+            path: HttpPathModifier {
+                full_replace: None,
+                prefix_match_replace: Some("/b/".to_owned()),
+            },
             regex_match_replace: None,
         };
         rewrite_path(&mut action, &modifier, Some(&matched));

@@ -29,15 +29,31 @@ pub(crate) struct VirtualHostTemplate {
 
 impl VirtualHostTemplate {
     pub(crate) fn new(listener: &HttpListener, has_stats: bool, options: &XdsBuildOptions) -> Self {
-        let prefix = if options.name_scheme_v2 { String::new() } else { format!("{}/", listener.core.name) };
-        let metadata = with_metadata(Vec::new(), MetadataOwner::VirtualHost, listener.core.metadata.as_deref());
-        Self { prefix, metadata, has_stats }
+        let prefix = if options.name_scheme_v2 {
+            String::new()
+        } else {
+            format!("{}/", listener.core.name)
+        };
+        let metadata = with_metadata(
+            Vec::new(),
+            MetadataOwner::VirtualHost,
+            listener.core.metadata.as_deref(),
+        );
+        Self {
+            prefix,
+            metadata,
+            has_stats,
+        }
     }
 
     /// The fields before the routes. Names have no dots: Envoy splits statistics at them.
     pub(crate) fn head(&self, domain: &str) -> Vec<u8> {
         let mut head = Vec::with_capacity(self.prefix.len() + 2 * domain.len() + 8);
-        put_field(&mut head, NAME, format!("{}{}", self.prefix, domain.replace('.', "_")).as_bytes());
+        put_field(
+            &mut head,
+            NAME,
+            format!("{}{}", self.prefix, domain.replace('.', "_")).as_bytes(),
+        );
         put_field(&mut head, DOMAINS, domain.as_bytes());
         head
     }
@@ -55,8 +71,14 @@ impl VirtualHostTemplate {
             })),
             ..HeaderMatcher::default()
         };
-        let cluster = VirtualCluster { name: domain.replace('.', "_"), headers: vec![authority] };
-        let mut tail = encode(&VirtualHost { virtual_clusters: vec![cluster], ..VirtualHost::default() });
+        let cluster = VirtualCluster {
+            name: domain.replace('.', "_"),
+            headers: vec![authority],
+        };
+        let mut tail = encode(&VirtualHost {
+            virtual_clusters: vec![cluster],
+            ..VirtualHost::default()
+        });
         tail.extend_from_slice(&self.metadata);
         Cow::Owned(tail)
     }

@@ -105,9 +105,16 @@ pub(crate) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -> XdsFra
     }
     // A closed route needs no filters.
     let needs_filters = faults.is_empty() && needs_http_filters(source);
-    let mut problems: Vec<XdsProblem> = faults.into_iter().map(|fault| closed_problem(&source.name, fault)).collect();
-    let encoded = route.map_err(|invalid| problems.push(invalid.into_problem(&source.name))).ok();
-    let (route, backend_routes) = encoded.map(|EncodedRoute { route, backend_routes }| (route, backend_routes)).unzip();
+    let mut problems: Vec<XdsProblem> = faults
+        .into_iter()
+        .map(|fault| closed_problem(&source.name, fault))
+        .collect();
+    let encoded = route
+        .map_err(|invalid| problems.push(invalid.into_problem(&source.name)))
+        .ok();
+    let (route, backend_routes) = encoded
+        .map(|EncodedRoute { route, backend_routes }| (route, backend_routes))
+        .unzip();
     XdsFragment {
         route,
         backend_routes: backend_routes.unwrap_or_default(),
@@ -128,7 +135,10 @@ impl EncodedRoute {
     fn rule_violation(&self) -> Option<BuildError> {
         let mut routes = self.backend_routes.iter().chain([&self.route]);
         let wrong = routes.find_map(|route| rules::violation(&Route::full_name(), route))?;
-        Some(BuildError::new("value", format!("Envoy does not accept the route, whose {wrong}")))
+        Some(BuildError::new(
+            "value",
+            format!("Envoy does not accept the route, whose {wrong}"),
+        ))
     }
 }
 
@@ -139,9 +149,17 @@ fn encode_route(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) ->
         compression::enable(&mut route, source, context.compressors);
         route.metadata = extension_backend::metadata(source);
     }
-    route.request_headers_to_remove.extend(context.location_headers.iter().map(|name| (*name).to_owned()));
-    let backend_routes = backend_paths::split(&mut route, source).iter().map(|it| with_source(it, source)).collect();
-    Ok(EncodedRoute { route: with_source(&route, source), backend_routes })
+    route
+        .request_headers_to_remove
+        .extend(context.location_headers.iter().map(|name| (*name).to_owned()));
+    let backend_routes = backend_paths::split(&mut route, source)
+        .iter()
+        .map(|it| with_source(it, source))
+        .collect();
+    Ok(EncodedRoute {
+        route: with_source(&route, source),
+        backend_routes,
+    })
 }
 
 /// Encodes `route` with the metadata of `source`.
@@ -171,7 +189,9 @@ fn add_services(source: &HttpRoute, resources: &mut ResourceCollector) -> Result
     {
         service.add_to(resources)?;
     }
-    let Some(security) = source.security.as_deref() else { return Ok(()) };
+    let Some(security) = source.security.as_deref() else {
+        return Ok(());
+    };
     // If several services share a server, the first one's settings apply to its cluster.
     if let Some(service) = security.ext_auth.as_deref().and_then(ext_auth::service) {
         service.add_to(resources)?;
@@ -202,7 +222,11 @@ fn add_destination(
     let cluster = ClusterSource {
         traffic: ClusterTraffic::of(source.traffic.as_ref().map(|traffic| &traffic.cluster)),
         hostname: &source.hostname,
-        http1: context.listener.http1.as_ref().filter(|_| !context.listener.http1_for_clients_only),
+        http1: context
+            .listener
+            .http1
+            .as_ref()
+            .filter(|_| !context.listener.http1_for_clients_only),
         metrics: context.metrics,
         health_check_log: context.health_check_log,
         use_client_protocol: source.follows_client_protocol(),
@@ -221,7 +245,11 @@ fn add_destination(
     for setting in &destination.settings {
         let alone = ClusterSource::new(&setting.name, std::slice::from_ref(setting));
         // Another backend's IP family must not restrict the DNS lookups of this one.
-        let family = if alone.endpoint_type == EndpointType::Dns { setting.ip_family } else { cluster.ip_family };
+        let family = if alone.endpoint_type == EndpointType::Dns {
+            setting.ip_family
+        } else {
+            cluster.ip_family
+        };
         add(add_cluster(
             &ClusterSource {
                 ip_family: family,
@@ -238,8 +266,11 @@ fn add_destination(
 /// The problem reported for a route that is closed because of `fault`.
 fn closed_problem(object: &Arc<str>, fault: BuildError) -> XdsProblem {
     let BuildError { feature, message } = fault;
-    BuildError { feature, message: format!("{message}; the route returns 500 until this is fixed") }
-        .into_problem(object)
+    BuildError {
+        feature,
+        message: format!("{message}; the route returns 500 until this is fixed"),
+    }
+    .into_problem(object)
 }
 
 #[cfg(test)]
@@ -257,8 +288,16 @@ mod tests {
             endpoints: vec![DestinationEndpoint::at("", 80)],
             ..DestinationSetting::default()
         };
-        let destination = RouteDestination { name: "r".into(), settings: vec![setting], ..RouteDestination::default() };
-        let source = HttpRoute { name: "r".into(), destination: Some(Arc::new(destination)), ..HttpRoute::default() };
+        let destination = RouteDestination {
+            name: "r".into(),
+            settings: vec![setting],
+            ..RouteDestination::default()
+        };
+        let source = HttpRoute {
+            name: "r".into(),
+            destination: Some(Arc::new(destination)),
+            ..HttpRoute::default()
+        };
         let context = RouteContext {
             listener: &HttpListener::default(),
             alt_svc: None,
@@ -269,13 +308,21 @@ mod tests {
             location_headers: &[],
             compressors: &[],
         };
-        let XdsFragment { route, contributions, problems, .. } = fragment(&source, &context);
+        let XdsFragment {
+            route,
+            contributions,
+            problems,
+            ..
+        } = fragment(&source, &context);
         let Some(Action::DirectResponse(response)) = Route::decode(route.unwrap()).unwrap().action else {
             panic!("it is open")
         };
         assert_eq!((response.status, problems.len()), (500, 1));
         // Other references to the cluster resolve to one without endpoints.
-        let there: Vec<_> = contributions.iter().map(|(kind, resource)| (*kind, &*resource.name)).collect();
+        let there: Vec<_> = contributions
+            .iter()
+            .map(|(kind, resource)| (*kind, &*resource.name))
+            .collect();
         assert_eq!(there, [(ResourceType::Cluster, "r")]);
     }
 }

@@ -38,8 +38,14 @@ pub enum ResourceType {
 
 impl ResourceType {
     /// Every type, in push order.
-    pub const ALL: [Self; 6] =
-        [Self::Cluster, Self::Endpoints, Self::Secret, Self::Listener, Self::Route, Self::Runtime];
+    pub const ALL: [Self; 6] = [
+        Self::Cluster,
+        Self::Endpoints,
+        Self::Secret,
+        Self::Listener,
+        Self::Route,
+        Self::Runtime,
+    ];
 
     /// The type URL on the wire.
     pub const fn type_url(self) -> &'static str {
@@ -96,7 +102,11 @@ impl Resource {
     /// The resource `name` with the encoded message `body`.
     pub fn new(name: impl Into<Arc<str>>, body: impl Into<Bytes>) -> Self {
         let body = body.into();
-        Self { name: name.into(), version: xxh3_64(&body), body }
+        Self {
+            name: name.into(),
+            version: xxh3_64(&body),
+            body,
+        }
     }
 
     /// The version in wire format.
@@ -238,13 +248,16 @@ impl XdsResources {
 
     /// Whether both have the same names and versions.
     pub fn has_versions_of(&self, other: &Self) -> bool {
-        ResourceType::ALL.into_iter().all(|kind| self.of(kind).digest == other.of(kind).digest)
+        ResourceType::ALL
+            .into_iter()
+            .all(|kind| self.of(kind).digest == other.of(kind).digest)
     }
 
     /// A short version hash of the whole table, for display.
     pub fn version(&self) -> String {
-        let digest =
-            ResourceType::ALL.iter().fold(0u128, |sum, kind| sum.rotate_left(19).wrapping_add(self.of(*kind).digest));
+        let digest = ResourceType::ALL.iter().fold(0u128, |sum, kind| {
+            sum.rotate_left(19).wrapping_add(self.of(*kind).digest)
+        });
         format!("{:032x}", digest).chars().take(8).collect()
     }
 }

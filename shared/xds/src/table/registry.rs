@@ -111,7 +111,11 @@ mod tests {
     }
 
     fn content(registry: &ResourceRegistry) -> Option<Vec<u8>> {
-        registry.table().of(ResourceType::Cluster).get("c").map(|resource| resource.body.to_vec())
+        registry
+            .table()
+            .of(ResourceType::Cluster)
+            .get("c")
+            .map(|resource| resource.body.to_vec())
     }
 
     #[test]

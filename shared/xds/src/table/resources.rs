@@ -39,7 +39,9 @@ impl ResourceCollector {
 
     /// Whether there is one of this name.
     pub(crate) fn has(&self, kind: ResourceType, name: &str) -> bool {
-        self.contributions.iter().any(|(other, resource)| *other == kind && *resource.name == *name)
+        self.contributions
+            .iter()
+            .any(|(other, resource)| *other == kind && *resource.name == *name)
     }
 
     /// Adds `message` unless its name is taken.
@@ -67,7 +69,8 @@ impl ResourceCollector {
                 return;
             }
         }
-        self.contributions.push((kind, Arc::new(Resource::new(name, encoded.into_boxed_slice()))));
+        self.contributions
+            .push((kind, Arc::new(Resource::new(name, encoded.into_boxed_slice()))));
     }
 
     /// Takes the validation errors collected since they were last taken.
@@ -77,7 +80,9 @@ impl ResourceCollector {
 
     /// Like `take_errors`, as problems attributed to the resources themselves.
     pub(crate) fn take_problems(&mut self) -> impl Iterator<Item = XdsProblem> + use<> {
-        std::mem::take(&mut self.errors).into_iter().map(|(name, invalid)| invalid.into_problem(&name))
+        std::mem::take(&mut self.errors)
+            .into_iter()
+            .map(|(name, invalid)| invalid.into_problem(&name))
     }
 
     /// Everything collected.

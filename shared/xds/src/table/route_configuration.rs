@@ -70,7 +70,10 @@ pub fn hosts(configuration: &[u8]) -> impl Iterator<Item = EncodedHost<'_>> {
 pub fn with_hosts<'b>(configuration: &'b [u8], mut wanted: impl FnMut(EncodedHost<'b>) -> bool) -> Vec<u8> {
     let mut kept = Vec::new();
     for field in fields(configuration) {
-        let host = field.content.filter(|_| field.number == VIRTUAL_HOSTS).and_then(|range| configuration.get(range));
+        let host = field
+            .content
+            .filter(|_| field.number == VIRTUAL_HOSTS)
+            .and_then(|range| configuration.get(range));
         if host.is_none_or(|host| wanted(EncodedHost(host))) {
             kept.extend_from_slice(configuration.get(field.whole).unwrap_or_default());
         }
@@ -84,7 +87,9 @@ pub(crate) fn route_name(route: &[u8]) -> &str {
 }
 
 fn contents(message: &[u8], number: u32) -> impl Iterator<Item = &[u8]> {
-    fields(message).filter(move |field| field.number == number).filter_map(|field| message.get(field.content?))
+    fields(message)
+        .filter(move |field| field.number == number)
+        .filter_map(|field| message.get(field.content?))
 }
 
 fn texts(message: &[u8], number: u32) -> impl Iterator<Item = &str> {
@@ -100,7 +105,10 @@ mod tests {
         let host = |name: &&str| VirtualHost {
             name: (*name).to_owned(),
             domains: vec![format!("{name}.org"), format!("*.{name}.org")],
-            routes: vec![Route { name: format!("{name}/0"), ..Route::default() }],
+            routes: vec![Route {
+                name: format!("{name}/0"),
+                ..Route::default()
+            }],
             ..VirtualHost::default()
         };
         encode(&RouteConfiguration {
@@ -115,7 +123,10 @@ mod tests {
     fn virtual_hosts_are_read_and_filtered_without_decoding() {
         let both = configuration(&["a", "b"]);
         let words = hosts(&both).flat_map(|host| host.domains().chain(host.route_names()));
-        assert_eq!(words.collect::<Vec<_>>(), ["a.org", "*.a.org", "a/0", "b.org", "*.b.org", "b/0"]);
+        assert_eq!(
+            words.collect::<Vec<_>>(),
+            ["a.org", "*.a.org", "a/0", "b.org", "*.b.org", "b/0"]
+        );
         assert_eq!(with_hosts(&both, |host| host.name() == "b"), configuration(&["b"]));
     }
 }

@@ -21,7 +21,11 @@ pub(crate) struct RouteSlot {
 
 impl RouteSlot {
     fn new(source: &Arc<HttpRoute>, context: &RouteContext<'_>) -> Self {
-        Self { source: Arc::clone(source), fragment: fragment(source, context), host: None }
+        Self {
+            source: Arc::clone(source),
+            fragment: fragment(source, context),
+            host: None,
+        }
     }
 }
 
@@ -67,7 +71,13 @@ pub(crate) fn update_slots(
 pub(crate) fn common_ends(before: &[Arc<HttpRoute>], routes: &[Arc<HttpRoute>]) -> (usize, usize) {
     let is_same = |(old, new): &(&Arc<HttpRoute>, &Arc<HttpRoute>)| Arc::ptr_eq(old, new);
     let start = before.iter().zip(routes).take_while(is_same).count();
-    let end = before.iter().skip(start).rev().zip(routes.iter().skip(start).rev()).take_while(is_same).count();
+    let end = before
+        .iter()
+        .skip(start)
+        .rev()
+        .zip(routes.iter().skip(start).rev())
+        .take_while(is_same)
+        .count();
     (start, end)
 }
 
@@ -97,7 +107,9 @@ fn replace(
 ) -> SlotChanges {
     let mut update = SlotChanges::default();
     for index in indexes {
-        let (Some(slot), Some(route)) = (slots.get_mut(index), routes.get(index)) else { continue };
+        let (Some(slot), Some(route)) = (slots.get_mut(index), routes.get(index)) else {
+            continue;
+        };
         let mut new = RouteSlot::new(route, context);
         if (&slot.fragment.route, &slot.fragment.backend_routes) == (&new.fragment.route, &new.fragment.backend_routes)
             && (&slot.source.hostname, &slot.source.direct_response) == (&route.hostname, &route.direct_response)
@@ -105,11 +117,17 @@ fn replace(
             // The route is unchanged, as when only endpoints change: keep sharing memory with its virtual host.
             (new.fragment.route, new.host) = (slot.fragment.route.take(), slot.host);
         } else {
-            update.hosts.extend([&slot.source.hostname, &route.hostname].map(Arc::clone));
+            update
+                .hosts
+                .extend([&slot.source.hostname, &route.hostname].map(Arc::clone));
         }
         update.chain |= slot.fragment.needs_http_filters || new.fragment.needs_http_filters;
         update.problems |= !slot.fragment.problems.is_empty() || !new.fragment.problems.is_empty();
-        diff_contributions(&slot.fragment.contributions, &mut new.fragment.contributions, &mut update);
+        diff_contributions(
+            &slot.fragment.contributions,
+            &mut new.fragment.contributions,
+            &mut update,
+        );
         *slot = new;
     }
     update
@@ -119,7 +137,9 @@ fn replace(
 fn diff_contributions(old: &[Contribution], new: &mut [Contribution], update: &mut SlotChanges) {
     let mut gone: Vec<&Contribution> = old.iter().collect();
     for contribution in new {
-        let kept = gone.iter().position(|(kind, resource)| *kind == contribution.0 && *resource == contribution.1);
+        let kept = gone
+            .iter()
+            .position(|(kind, resource)| *kind == contribution.0 && *resource == contribution.1);
         match kept {
             Some(at) => contribution.1 = Arc::clone(&gone.swap_remove(at).1),
             None => update.added.push(contribution.clone()),
@@ -142,7 +162,9 @@ fn rearrange(
     let mut furthest = 0_usize;
     let routes = routes.get(start..routes.len() - end).unwrap_or_default();
     let new = routes.iter().map(|route| {
-        let kept = places.get(&Arc::as_ptr(route)).and_then(|at| Some((*at, old.get_mut(*at)?.take()?)));
+        let kept = places
+            .get(&Arc::as_ptr(route))
+            .and_then(|at| Some((*at, old.get_mut(*at)?.take()?)));
         let Some((at, slot)) = kept else {
             let slot = RouteSlot::new(route, context);
             update.touch(&slot);

@@ -37,8 +37,10 @@ struct Host {
 impl VirtualHosts {
     /// Adds, re-encodes or removes the hosts of the `changed` domains. These include the hostnames of all new `slots`.
     pub(crate) fn refresh(&mut self, changed: Vec<Arc<str>>, slots: &mut [RouteSlot], template: &VirtualHostTemplate) {
-        let mut stale: FxHashMap<usize, (Arc<str>, Vec<usize>)> =
-            changed.into_iter().map(|domain| (self.index_of(&domain), (domain, Vec::new()))).collect();
+        let mut stale: FxHashMap<usize, (Arc<str>, Vec<usize>)> = changed
+            .into_iter()
+            .map(|domain| (self.index_of(&domain), (domain, Vec::new())))
+            .collect();
         let mut seen = vec![false; self.hosts.len()];
         self.order.clear();
         for (index, slot) in slots.iter_mut().enumerate() {
@@ -52,7 +54,9 @@ impl VirtualHosts {
             }
         }
         for (place, (domain, members)) in stale {
-            let Some(host) = self.hosts.get_mut(place) else { continue };
+            let Some(host) = self.hosts.get_mut(place) else {
+                continue;
+            };
             if members.is_empty() {
                 *host = Host::default();
                 self.by_domain.remove(&domain);
@@ -96,7 +100,11 @@ impl VirtualHosts {
 
     /// The longest direct response body among the routes, in bytes.
     pub(crate) fn longest_response(&self) -> usize {
-        self.hosts.iter().map(|host| host.longest_response).max().unwrap_or_default()
+        self.hosts
+            .iter()
+            .map(|host| host.longest_response)
+            .max()
+            .unwrap_or_default()
     }
 }
 
@@ -125,8 +133,18 @@ impl Host {
         self.longest_response = 0;
         let mut ends = ends.into_iter();
         for index in members {
-            let Some(RouteSlot { source, fragment, host: _ }) = slots.get_mut(*index) else { continue };
-            let response = source.direct_response.as_ref().map_or(0, |response| response.body.as_slice().len());
+            let Some(RouteSlot {
+                source,
+                fragment,
+                host: _,
+            }) = slots.get_mut(*index)
+            else {
+                continue;
+            };
+            let response = source
+                .direct_response
+                .as_ref()
+                .map_or(0, |response| response.body.as_slice().len());
             self.longest_response = self.longest_response.max(response);
             if let Some(route) = &mut fragment.route
                 && let Some(end) = ends.next()

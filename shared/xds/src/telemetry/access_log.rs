@@ -52,7 +52,10 @@ const DEFAULT_FIELDS: [(&str, &str); 24] = [
     ("upstream_cluster", "%UPSTREAM_CLUSTER%"),
     ("upstream_host", "%UPSTREAM_HOST%"),
     ("upstream_local_address", "%UPSTREAM_LOCAL_ADDRESS%"),
-    ("upstream_transport_failure_reason", "%UPSTREAM_TRANSPORT_FAILURE_REASON%"),
+    (
+        "upstream_transport_failure_reason",
+        "%UPSTREAM_TRANSPORT_FAILURE_REASON%",
+    ),
     ("user-agent", "%REQ(USER-AGENT)%"),
     ("x-envoy-origin-path", "%REQ(X-ENVOY-ORIGINAL-PATH?:PATH)%"),
     ("x-envoy-upstream-service-time", "%RESP(X-ENVOY-UPSTREAM-SERVICE-TIME)%"),
@@ -73,21 +76,51 @@ pub(crate) enum AccessLogSite {
 
 /// The logs that `site` writes.
 pub(crate) fn access_logs(source: Option<&AccessLog>, site: AccessLogSite) -> Result<Vec<EnvoyLog>, BuildError> {
-    let Some(AccessLog { text, json, als, open_telemetry }) = source else { return Ok(Vec::new()) };
+    let Some(AccessLog {
+        text,
+        json,
+        als,
+        open_telemetry,
+    }) = source
+    else {
+        return Ok(Vec::new());
+    };
     let mut logs = Vec::new();
     for log in text {
-        let TextAccessLog { cel_matches, format, path, log_type } = log;
+        let TextAccessLog {
+            cel_matches,
+            format,
+            path,
+            log_type,
+        } = log;
         if written_at(*log_type, site) {
             let Some(format) = format else {
                 return Err(BuildError::new("accessLog", "a text log has no format; set one"));
             };
-            logs.push(log_of("envoy.access_loggers.file", text_file(path, format)?, cel_matches, *log_type, site));
+            logs.push(log_of(
+                "envoy.access_loggers.file",
+                text_file(path, format)?,
+                cel_matches,
+                *log_type,
+                site,
+            ));
         }
     }
     for log in json {
-        let JsonAccessLog { cel_matches, json, path, log_type } = log;
+        let JsonAccessLog {
+            cel_matches,
+            json,
+            path,
+            log_type,
+        } = log;
         if written_at(*log_type, site) {
-            logs.push(log_of("envoy.access_loggers.file", json_file(path, json)?, cel_matches, *log_type, site));
+            logs.push(log_of(
+                "envoy.access_loggers.file",
+                json_file(path, json)?,
+                cel_matches,
+                *log_type,
+                site,
+            ));
         }
     }
     for log in als {
@@ -99,7 +132,13 @@ pub(crate) fn access_logs(source: Option<&AccessLog>, site: AccessLogSite) -> Re
     for log in open_telemetry {
         if written_at(log.log_type, site) {
             let config = open_telemetry_log(log);
-            logs.push(log_of("envoy.access_loggers.open_telemetry", config, &log.cel_matches, log.log_type, site));
+            logs.push(log_of(
+                "envoy.access_loggers.open_telemetry",
+                config,
+                &log.cel_matches,
+                log.log_type,
+                site,
+            ));
         }
     }
     Ok(logs)
@@ -155,11 +194,16 @@ fn log_of(
 }
 
 fn filter(cel_matches: &[String], only_unrouted: bool) -> Option<AccessLogFilter> {
-    let of = |specifier| AccessLogFilter { filter_specifier: Some(specifier) };
+    let of = |specifier| AccessLogFilter {
+        filter_specifier: Some(specifier),
+    };
     let mut filters: Vec<AccessLogFilter> = cel_matches
         .iter()
         .map(|expression| {
-            let config = pack(&ExpressionFilter { expression: expression.clone(), ..ExpressionFilter::default() });
+            let config = pack(&ExpressionFilter {
+                expression: expression.clone(),
+                ..ExpressionFilter::default()
+            });
             of(FilterSpecifier::ExtensionFilter(ExtensionFilter {
                 name: "envoy.access_loggers.extension_filters.cel".to_owned(),
                 config_type: Some(extension_filter::ConfigType::TypedConfig(config)),
@@ -167,7 +211,9 @@ fn filter(cel_matches: &[String], only_unrouted: bool) -> Option<AccessLogFilter
         })
         .collect();
     if only_unrouted {
-        filters.push(of(FilterSpecifier::ResponseFlagFilter(ResponseFlagFilter { flags: vec!["NR".to_owned()] })));
+        filters.push(of(FilterSpecifier::ResponseFlagFilter(ResponseFlagFilter {
+            flags: vec!["NR".to_owned()],
+        })));
     }
     if filters.len() > 1 {
         return Some(of(FilterSpecifier::AndFilter(AndFilter { filters })));
@@ -186,12 +232,19 @@ fn text_file(path: &str, format: &str) -> Result<wkt::Any, BuildError> {
 fn json_file(path: &str, json: &[MapEntry]) -> Result<wkt::Any, BuildError> {
     let fields = fields_or_default(json);
     let formatters = formatters(fields.iter().map(|(_, value)| *value));
-    file(path, Format::JsonFormat(structure(fields.into_iter().map(|(key, value)| (key, text(value))))), formatters)
+    file(
+        path,
+        Format::JsonFormat(structure(fields.into_iter().map(|(key, value)| (key, text(value))))),
+        formatters,
+    )
 }
 
 fn file(path: &str, format: Format, formatters: Vec<TypedExtensionConfig>) -> Result<wkt::Any, BuildError> {
     if path.is_empty() {
-        return Err(BuildError::new("accessLog", "a file log has no path; set one, such as /dev/stdout"));
+        return Err(BuildError::new(
+            "accessLog",
+            "a file log has no path; set one, such as /dev/stdout",
+        ));
     }
     Ok(pack(&FileAccessLog {
         path: path.to_owned(),
@@ -212,31 +265,47 @@ fn grpc_service_log(source: &AlsAccessLog) -> (&'static str, wkt::Any) {
     });
     match source.r#type {
         AlsEnvoyProxyAccessLogType::Http => {
-            let mut config = HttpGrpcAccessLogConfig { common_config, ..HttpGrpcAccessLogConfig::default() };
+            let mut config = HttpGrpcAccessLogConfig {
+                common_config,
+                ..HttpGrpcAccessLogConfig::default()
+            };
             if let Some(http) = &source.http {
-                config.additional_request_headers_to_log.clone_from(&http.request_headers);
-                config.additional_response_headers_to_log.clone_from(&http.response_headers);
-                config.additional_response_trailers_to_log.clone_from(&http.response_trailers);
+                config
+                    .additional_request_headers_to_log
+                    .clone_from(&http.request_headers);
+                config
+                    .additional_response_headers_to_log
+                    .clone_from(&http.response_headers);
+                config
+                    .additional_response_trailers_to_log
+                    .clone_from(&http.response_trailers);
             }
             ("envoy.access_loggers.http_grpc", pack(&config))
         }
-        AlsEnvoyProxyAccessLogType::Tcp => {
-            ("envoy.access_loggers.tcp_grpc", pack(&TcpGrpcAccessLogConfig { common_config }))
-        }
+        AlsEnvoyProxyAccessLogType::Tcp => (
+            "envoy.access_loggers.tcp_grpc",
+            pack(&TcpGrpcAccessLogConfig { common_config }),
+        ),
     }
 }
 
 fn open_telemetry_log(source: &OpenTelemetryAccessLog) -> wkt::Any {
     let body = source.text.as_deref().filter(|text| !text.is_empty());
-    let attributes =
-        if source.attributes.is_empty() && body.is_some() { Vec::new() } else { fields_or_default(&source.attributes) };
+    let attributes = if source.attributes.is_empty() && body.is_some() {
+        Vec::new()
+    } else {
+        fields_or_default(&source.attributes)
+    };
     let formatters = formatters(attributes.iter().map(|(_, value)| *value).chain(body));
     // The pod's name and namespace come from the proxy's environment, which only the proxy can read.
     let pod_attributes = [
         ("k8s.namespace.name", "%ENVIRONMENT(ENVOY_POD_NAMESPACE)%"),
         ("k8s.pod.name", "%ENVIRONMENT(ENVOY_POD_NAME)%"),
     ];
-    let resource = source.resource_attributes.iter().map(|entry| (entry.key.as_str(), entry.value.as_str()));
+    let resource = source
+        .resource_attributes
+        .iter()
+        .map(|entry| (entry.key.as_str(), entry.value.as_str()));
     #[expect(deprecated, reason = "the contents are Envoy Gateway's, which people patch")]
     pack(&OpenTelemetryAccessLogConfig {
         common_config: Some(CommonGrpcAccessLogConfig {
@@ -257,7 +326,10 @@ fn fields_or_default(entries: &[MapEntry]) -> Vec<(&str, &str)> {
     if entries.is_empty() {
         return DEFAULT_FIELDS.to_vec();
     }
-    entries.iter().map(|entry| (entry.key.as_str(), entry.value.as_str())).collect()
+    entries
+        .iter()
+        .map(|entry| (entry.key.as_str(), entry.value.as_str()))
+        .collect()
 }
 
 /// A gRPC service reached by a cluster.
@@ -289,11 +361,16 @@ fn key_values<'a>(entries: impl IntoIterator<Item = (&'a str, &'a str)>) -> otlp
 }
 
 pub(super) fn otlp_text(value: &str) -> otlp::AnyValue {
-    otlp::AnyValue { value: Some(otlp::any_value::Value::StringValue(value.to_owned())) }
+    otlp::AnyValue {
+        value: Some(otlp::any_value::Value::StringValue(value.to_owned())),
+    }
 }
 
 /// The formatter extensions that the command operators in these formats need.
 fn formatters<'a>(formats: impl IntoIterator<Item = &'a str>) -> Vec<TypedExtensionConfig> {
     let needs = formats.into_iter().any(|format| format.contains("%REQ_WITHOUT_QUERY"));
-    needs.then(|| extension("envoy.formatter.req_without_query", &ReqWithoutQuery {})).into_iter().collect()
+    needs
+        .then(|| extension("envoy.formatter.req_without_query", &ReqWithoutQuery {}))
+        .into_iter()
+        .collect()
 }

@@ -15,7 +15,9 @@ const TIMEOUT_MILLISECONDS: u32 = 2_000;
 
 /// Adds the log's cluster to `table`, and returns the name of the cluster that the log is sent through.
 pub(crate) fn add(options: &XdsBuildOptions, table: &mut XdsResources) -> &'static str {
-    let Some(cluster) = &options.log_cluster else { return "xds_cluster" };
+    let Some(cluster) = &options.log_cluster else {
+        return "xds_cluster";
+    };
     table.of_mut(ResourceType::Cluster).insert(Arc::clone(cluster));
     NAME
 }
@@ -28,5 +30,8 @@ pub(super) fn service(cluster: &str) -> GrpcService {
         value: TIMEOUT_MILLISECONDS.to_string(),
         ..HeaderValue::default()
     };
-    GrpcService { initial_metadata: vec![timeout], ..envoy_grpc(cluster, "", &[]) }
+    GrpcService {
+        initial_metadata: vec![timeout],
+        ..envoy_grpc(cluster, "", &[])
+    }
 }

@@ -30,7 +30,11 @@ use crate::problem::BuildError;
 /// Tracing of a listener. Clients can't force it unless they are allowed to.
 pub(crate) fn listener_tracing(source: &Tracing) -> Result<ListenerTracing, BuildError> {
     let (name, config) = provider(source);
-    let sampler = source.provider.open_telemetry.as_ref().and_then(|options| options.sampler.as_ref());
+    let sampler = source
+        .provider
+        .open_telemetry
+        .as_ref()
+        .and_then(|options| options.sampler.as_ref());
     Ok(ListenerTracing {
         client_sampling: Some(percent(source.client_sampling_rate.unwrap_or(0.0))),
         overall_sampling: Some(percent(source.overall_sampling_rate.unwrap_or(100.0))),
@@ -42,8 +46,16 @@ pub(crate) fn listener_tracing(source: &Tracing) -> Result<ListenerTracing, Buil
         }),
         custom_tags: tags(&source.custom_tags, &source.tags)?,
         spawn_upstream_span: Some(boolean(true)),
-        operation: source.span_name.as_ref().map(|name| name.client.clone()).unwrap_or_default(),
-        upstream_operation: source.span_name.as_ref().map(|name| name.server.clone()).unwrap_or_default(),
+        operation: source
+            .span_name
+            .as_ref()
+            .map(|name| name.client.clone())
+            .unwrap_or_default(),
+        upstream_operation: source
+            .span_name
+            .as_ref()
+            .map(|name| name.server.clone())
+            .unwrap_or_default(),
         ..ListenerTracing::default()
     })
 }
@@ -59,7 +71,11 @@ pub(crate) fn route_tracing(source: &BackendTracing) -> Result<RouteTracing, Bui
         span_name,
     } = source;
     Ok(RouteTracing {
-        client_sampling: Some(client_sampling_fraction.as_ref().map_or_else(|| hundredths(0), fraction)),
+        client_sampling: Some(
+            client_sampling_fraction
+                .as_ref()
+                .map_or_else(|| hundredths(0), fraction),
+        ),
         random_sampling: sampling_fraction.as_ref().map(fraction),
         overall_sampling: overall_sampling_fraction.as_ref().map(fraction),
         custom_tags: tags(custom_tags, plain_tags)?,
@@ -95,7 +111,11 @@ fn provider(source: &Tracing) -> (&'static str, wkt::Any) {
             }),
         ),
         TracingProviderType::OpenTelemetry => {
-            let sampler = source.provider.open_telemetry.as_ref().and_then(|options| options.sampler.as_ref());
+            let sampler = source
+                .provider
+                .open_telemetry
+                .as_ref()
+                .and_then(|options| options.sampler.as_ref());
             (
                 "envoy.tracers.opentelemetry",
                 pack(&OpenTelemetryConfig {
@@ -109,13 +129,17 @@ fn provider(source: &Tracing) -> (&'static str, wkt::Any) {
         }
         TracingProviderType::Zipkin => {
             let options = source.provider.zipkin.as_ref();
-            let shares = !options.and_then(|options| options.disable_shared_span_context).unwrap_or_default();
+            let shares = !options
+                .and_then(|options| options.disable_shared_span_context)
+                .unwrap_or_default();
             (
                 "envoy.traces.zipkin",
                 pack(&ZipkinConfig {
                     collector_cluster: cluster,
                     collector_endpoint: "/api/v2/spans".to_owned(),
-                    trace_id_128bit: options.and_then(|options| options.enable128_bit_trace_id).unwrap_or_default(),
+                    trace_id_128bit: options
+                        .and_then(|options| options.enable128_bit_trace_id)
+                        .unwrap_or_default(),
                     shared_span_context: Some(boolean(shares)),
                     collector_endpoint_version: CollectorEndpointVersion::HttpJson.into(),
                     ..ZipkinConfig::default()
@@ -132,13 +156,19 @@ fn resource_detectors(attributes: &[MapEntry]) -> Vec<TypedExtensionConfig> {
     vec![extension(
         "envoy.tracers.opentelemetry.resource_detectors.static_config",
         &StaticConfigResourceDetectorConfig {
-            attributes: attributes.iter().map(|entry| (entry.key.clone(), entry.value.clone())).collect(),
+            attributes: attributes
+                .iter()
+                .map(|entry| (entry.key.clone(), entry.value.clone()))
+                .collect(),
         },
     )]
 }
 
 fn sampler_of(source: &OtelSampler) -> TypedExtensionConfig {
-    let never = Fraction { numerator: 0, denominator: None };
+    let never = Fraction {
+        numerator: 0,
+        denominator: None,
+    };
     let ratio = source.sampling_percentage.as_ref();
     match source.r#type {
         OtelSamplerType::AlwaysOn => always_on(),
@@ -151,20 +181,27 @@ fn sampler_of(source: &OtelSampler) -> TypedExtensionConfig {
 }
 
 fn always_on() -> TypedExtensionConfig {
-    extension("envoy.tracers.opentelemetry.samplers.always_on", &AlwaysOnSamplerConfig {})
+    extension(
+        "envoy.tracers.opentelemetry.samplers.always_on",
+        &AlwaysOnSamplerConfig {},
+    )
 }
 
 fn by_ratio(ratio: Option<&Fraction>) -> TypedExtensionConfig {
     extension(
         "envoy.tracers.opentelemetry.samplers.trace_id_ratio_based",
-        &TraceIdRatioBasedSamplerConfig { sampling_percentage: Some(ratio.map_or_else(|| hundredths(100), fraction)) },
+        &TraceIdRatioBasedSamplerConfig {
+            sampling_percentage: Some(ratio.map_or_else(|| hundredths(100), fraction)),
+        },
     )
 }
 
 fn by_parent(wrapped: TypedExtensionConfig) -> TypedExtensionConfig {
     extension(
         "envoy.tracers.opentelemetry.samplers.parent_based",
-        &ParentBasedSamplerConfig { wrapped_sampler: Some(wrapped) },
+        &ParentBasedSamplerConfig {
+            wrapped_sampler: Some(wrapped),
+        },
     )
 }
 
@@ -178,7 +215,13 @@ fn tags(custom: &[CustomTagMapEntry], plain: &[MapEntry]) -> Result<Vec<EnvoyTag
         found.insert(entry.key.as_str(), custom_tag::Type::Value(entry.value.clone()));
     }
     found.retain(|name, tag| !name.is_empty() && can_have_value(tag));
-    Ok(found.into_iter().map(|(tag, kind)| EnvoyTag { tag: tag.to_owned(), r#type: Some(kind) }).collect())
+    Ok(found
+        .into_iter()
+        .map(|(tag, kind)| EnvoyTag {
+            tag: tag.to_owned(),
+            r#type: Some(kind),
+        })
+        .collect())
 }
 
 /// Envoy refuses a tag that can never have a value.
@@ -192,11 +235,19 @@ fn can_have_value(tag: &custom_tag::Type) -> bool {
 }
 
 fn custom_tag_of(name: &str, source: &CustomTag) -> Result<custom_tag::Type, BuildError> {
-    let CustomTag { r#type, literal, environment, request_header } = source;
+    let CustomTag {
+        r#type,
+        literal,
+        environment,
+        request_header,
+    } = source;
     let missing = || {
         BuildError::new(
             "tracing",
-            format!("the tag {name} is of type {} but has no settings for that type", r#type.as_str()),
+            format!(
+                "the tag {name} is of type {} but has no settings for that type",
+                r#type.as_str()
+            ),
         )
     };
     Ok(match r#type {

@@ -44,7 +44,10 @@ pub(crate) fn quic_socket(source: &TlsConfig) -> TransportSocket {
 
 /// The ALPN protocols. If the IR sets none, the default is h2 and HTTP/1.1.
 pub(crate) fn alpn(source: &TlsConfig) -> Vec<String> {
-    source.alpn_protocols.clone().unwrap_or_else(|| vec!["h2".to_owned(), "http/1.1".to_owned()])
+    source
+        .alpn_protocols
+        .clone()
+        .unwrap_or_else(|| vec!["h2".to_owned(), "http/1.1".to_owned()])
 }
 
 fn context(source: &TlsConfig, alpn_protocols: Vec<String>) -> DownstreamTlsContext {
@@ -107,5 +110,9 @@ fn name_matcher(source: &StringMatch) -> SubjectAltNameMatcher {
         "IP_ADDRESS" => (SanType::IpAddress, ""),
         oid => (SanType::OtherName, oid),
     };
-    SubjectAltNameMatcher { san_type: kind.into(), matcher: Some(string_matcher(source)), oid: oid.to_owned() }
+    SubjectAltNameMatcher {
+        san_type: kind.into(),
+        matcher: Some(string_matcher(source)),
+        oid: oid.to_owned(),
+    }
 }

@@ -21,7 +21,10 @@ const CONNECT_SECONDS: i64 = 10;
 /// A reference to the secret `name`, or to the secret on an external SDS server.
 pub(crate) fn secret_reference(name: &str, external: Option<&SdsConfig>) -> SdsSecretConfig {
     let Some(external) = external else {
-        return SdsSecretConfig { name: name.to_owned(), sds_config: Some(ads()) };
+        return SdsSecretConfig {
+            name: name.to_owned(),
+            sds_config: Some(ads()),
+        };
     };
     let service = cluster_grpc_service(&cluster_name(&external.url()), "");
     SdsSecretConfig {
@@ -63,10 +66,15 @@ pub(crate) fn server_cluster(url: &str) -> Result<Cluster, BuildError> {
     #[expect(deprecated, reason = "the contents are Envoy Gateway's, which people patch")]
     Ok(Cluster {
         name: name.clone(),
-        cluster_discovery_type: Some(cluster::ClusterDiscoveryType::Type(cluster::DiscoveryType::Static.into())),
+        cluster_discovery_type: Some(cluster::ClusterDiscoveryType::Type(
+            cluster::DiscoveryType::Static.into(),
+        )),
         load_assignment: Some(ClusterLoadAssignment {
             cluster_name: name,
-            endpoints: vec![LocalityLbEndpoints { lb_endpoints: vec![endpoint], ..LocalityLbEndpoints::default() }],
+            endpoints: vec![LocalityLbEndpoints {
+                lb_endpoints: vec![endpoint],
+                ..LocalityLbEndpoints::default()
+            }],
             ..ClusterLoadAssignment::default()
         }),
         connect_timeout: Some(seconds(CONNECT_SECONDS)),
@@ -84,7 +92,11 @@ fn cluster_name(url: &str) -> String {
     while readable.len() > READABLE_LENGTH {
         readable.pop();
     }
-    if readable.is_empty() { format!("sds_{suffix}") } else { format!("sds_{readable}_{suffix}") }
+    if readable.is_empty() {
+        format!("sds_{suffix}")
+    } else {
+        format!("sds_{readable}_{suffix}")
+    }
 }
 
 #[cfg(test)]
@@ -94,7 +106,10 @@ mod tests {
     #[test]
     fn sds_cluster_name_is_the_socket_path_plus_a_hash() {
         let name = cluster_name("unix:///var/run/secrets/workload-spiffe-uds/socket");
-        assert!(name.starts_with("sds_var_run_secrets_workload-spiffe-uds_socket_"), "{name}");
+        assert!(
+            name.starts_with("sds_var_run_secrets_workload-spiffe-uds_socket_"),
+            "{name}"
+        );
         assert_eq!(name.len(), "sds_var_run_secrets_workload-spiffe-uds_socket_".len() + 32);
         assert_eq!(name, cluster_name("/var/run/secrets/workload-spiffe-uds/socket"));
     }

@@ -16,7 +16,14 @@ const SYSTEM_CA_PATH: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// A certificate with its key.
 pub(crate) fn certificate(source: &TlsCertificate) -> Option<Secret> {
-    let TlsCertificate { name, sds, certificate, private_key, ocsp_staple, extension } = source;
+    let TlsCertificate {
+        name,
+        sds,
+        certificate,
+        private_key,
+        ocsp_staple,
+        extension,
+    } = source;
     (sds.is_none() && extension.is_none()).then(|| Secret {
         name: name.clone(),
         r#type: Some(secret::Type::TlsCertificate(EnvoyCertificate {
@@ -85,10 +92,19 @@ pub(crate) fn oidc_secrets(source: &Oidc) -> [Secret; 2] {
 }
 
 fn generic(name: String, content: &[u8]) -> Secret {
-    let secret = GenericSecret { secret: Some(inline_bytes(content)), ..GenericSecret::default() };
-    Secret { name, r#type: Some(secret::Type::GenericSecret(secret)) }
+    let secret = GenericSecret {
+        secret: Some(inline_bytes(content)),
+        ..GenericSecret::default()
+    };
+    Secret {
+        name,
+        r#type: Some(secret::Type::GenericSecret(secret)),
+    }
 }
 
 fn validation(name: &str, context: CertificateValidationContext) -> Secret {
-    Secret { name: name.to_owned(), r#type: Some(secret::Type::ValidationContext(context)) }
+    Secret {
+        name: name.to_owned(),
+        r#type: Some(secret::Type::ValidationContext(context)),
+    }
 }

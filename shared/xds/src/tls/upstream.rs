@@ -23,7 +23,10 @@ use crate::message::values::packed_socket;
 static PLACEHOLDER: LazyLock<TransportSocket> = LazyLock::new(|| {
     packed_socket(
         "dummy.transport_socket",
-        &UpstreamTlsContext { common_tls_context: Some(CommonTlsContext::default()), ..UpstreamTlsContext::default() },
+        &UpstreamTlsContext {
+            common_tls_context: Some(CommonTlsContext::default()),
+            ..UpstreamTlsContext::default()
+        },
     )
 });
 
@@ -35,7 +38,11 @@ pub(crate) fn placeholder_socket() -> TransportSocket {
 /// The transport socket for a public server, whose certificate is verified against the system CA bundle. It
 /// also has to be a certificate for `server`; Envoy doesn't check that by itself.
 pub(crate) fn public_socket(server: &str) -> TransportSocket {
-    let kind = if server.parse::<IpAddr>().is_ok() { SanType::IpAddress } else { SanType::Dns };
+    let kind = if server.parse::<IpAddr>().is_ok() {
+        SanType::IpAddress
+    } else {
+        SanType::Dns
+    };
     let trust = CertificateValidationContext {
         match_typed_subject_alt_names: vec![name_matcher(kind, server)],
         ..system_trust()
@@ -154,7 +161,11 @@ fn validation(
 }
 
 fn name_matcher(kind: SanType, value: &str) -> SubjectAltNameMatcher {
-    SubjectAltNameMatcher { san_type: kind.into(), matcher: Some(exact(value)), ..SubjectAltNameMatcher::default() }
+    SubjectAltNameMatcher {
+        san_type: kind.into(),
+        matcher: Some(exact(value)),
+        ..SubjectAltNameMatcher::default()
+    }
 }
 
 #[cfg(test)]

@@ -65,7 +65,10 @@ impl DemoProcesses {
                 // The agent drains on SIGTERM; Child::kill would take that chance from it.
                 Command::new("kill").arg(pid.to_string()).status().await?;
             }
-            if tokio::time::timeout(Duration::from_secs(20), agent.wait()).await.is_err() {
+            if tokio::time::timeout(Duration::from_secs(20), agent.wait())
+                .await
+                .is_err()
+            {
                 agent.kill().await?;
                 bail!("the agent did not end within 20 s and was killed");
             }
@@ -97,7 +100,14 @@ async fn demo(started: &mut DemoProcesses) -> anyhow::Result<()> {
     let log = std::fs::File::create(&log_path)?;
     let mut command = Command::new(&programs.agent);
     command
-        .args(["--config", "examples/quickstart/envoy-gateway.yaml", "--drain-timeout", "2", "--orphan-grace", "5"])
+        .args([
+            "--config",
+            "examples/quickstart/envoy-gateway.yaml",
+            "--drain-timeout",
+            "2",
+            "--orphan-grace",
+            "5",
+        ])
         .arg("--state-dir")
         .arg(state.path())
         .args(["--admin-address", "127.0.0.1:0", "--metrics-address", "127.0.0.1:0"])
@@ -107,7 +117,9 @@ async fn demo(started: &mut DemoProcesses) -> anyhow::Result<()> {
         // Ctrl-C is for us: we stop the agent in good order.
         .process_group(0)
         .kill_on_drop(true);
-    let mut agent = command.spawn().with_context(|| format!("can't start {}", programs.agent.display()))?;
+    let mut agent = command
+        .spawn()
+        .with_context(|| format!("can't start {}", programs.agent.display()))?;
     println!("  ✓ agent with examples/quickstart, log in {}", log_path.display());
     let served = wait_until_served(&mut agent, &log_path).await;
     started.agent = Some(agent);
@@ -115,7 +127,11 @@ async fn demo(started: &mut DemoProcesses) -> anyhow::Result<()> {
     println!("  ✓ the first request was served after {:.1} s", served?.as_secs_f64());
 
     println!("\nSending requests through Envoy on {GATEWAY}");
-    for (host, path) in [("www.example.com", "/"), ("www.example.com", "/green/leaf"), ("returns.example.org", "/")] {
+    for (host, path) in [
+        ("www.example.com", "/"),
+        ("www.example.com", "/green/leaf"),
+        ("returns.example.org", "/"),
+    ] {
         println!("\n$ curl -H 'Host: {host}' http://{GATEWAY}{path}");
         let (status, body) = get(host, path).await?;
         println!("{} {}", status.as_u16(), body.trim_end());
@@ -141,15 +157,28 @@ async fn demo(started: &mut DemoProcesses) -> anyhow::Result<()> {
             .with_context(|| format!("can't run {}", programs.plugin.display()))?;
     }
     println!("\n$ kubectl gateway status");
-    Command::new(&programs.plugin).args(["status", "-A", "--agent"]).arg(&api).status().await?;
+    Command::new(&programs.plugin)
+        .args(["status", "-A", "--agent"])
+        .arg(&api)
+        .status()
+        .await?;
     Ok(())
 }
 
 /// Sends a request to the Gateway, and returns the response's status and body.
 async fn get(host: &str, path: &str) -> anyhow::Result<(StatusCode, String)> {
-    let request = Request::get(format!("http://{GATEWAY}{path}")).header(HOST, host).body(Body::empty())?;
-    let (head, body) = Client::builder(TokioExecutor::new()).build_http().request(request).await?.into_parts();
-    Ok((head.status, String::from_utf8(to_bytes(Body::new(body), usize::MAX).await?.into())?))
+    let request = Request::get(format!("http://{GATEWAY}{path}"))
+        .header(HOST, host)
+        .body(Body::empty())?;
+    let (head, body) = Client::builder(TokioExecutor::new())
+        .build_http()
+        .request(request)
+        .await?
+        .into_parts();
+    Ok((
+        head.status,
+        String::from_utf8(to_bytes(Body::new(body), usize::MAX).await?.into())?,
+    ))
 }
 
 /// The programs that were built beside this one.
@@ -163,9 +192,14 @@ fn programs() -> anyhow::Result<Programs> {
     let folder = us.parent().context("this program lies nowhere")?;
     let program = |name: &str| {
         let path = folder.join(name);
-        path.exists().then_some(path).with_context(|| format!("{name} is not built; run this as `make demo`"))
+        path.exists()
+            .then_some(path)
+            .with_context(|| format!("{name} is not built; run this as `make demo`"))
     };
-    Ok(Programs { agent: program("gateway-agent")?, plugin: program("kubectl-gateway")? })
+    Ok(Programs {
+        agent: program("gateway-agent")?,
+        plugin: program("kubectl-gateway")?,
+    })
 }
 
 /// Waits until Envoy serves the first request, and returns how long that took.
@@ -180,7 +214,11 @@ async fn wait_until_served(agent: &mut Child, log: &Path) -> anyhow::Result<Dura
             bail!("the agent ended ({status}); it said:\n{}", text());
         }
         if started.elapsed() > STARTUP_TIMEOUT {
-            bail!("nothing was served within {} s; the agent said:\n{}", STARTUP_TIMEOUT.as_secs(), text());
+            bail!(
+                "nothing was served within {} s; the agent said:\n{}",
+                STARTUP_TIMEOUT.as_secs(),
+                text()
+            );
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }

@@ -32,7 +32,10 @@ fn backend_ip_addresses_become_endpoints() {
 fn backend_fqdn_is_resolved_by_envoy_instead_of_eds() {
     let proxy = backend("[{fqdn: {hostname: legacy.example.com, port: 9000}}]");
     assert_eq!(proxy.endpoints(CLUSTER), ["legacy.example.com:9000"]);
-    assert_ne!(proxy.cluster(CLUSTER).get("type").and_then(serde_json::Value::as_str), Some("EDS"));
+    assert_ne!(
+        proxy.cluster(CLUSTER).get("type").and_then(serde_json::Value::as_str),
+        Some("EDS")
+    );
 }
 
 #[test]

@@ -35,7 +35,10 @@ fn backend_tls_applies_per_port_and_a_wss_port_uses_http1() {
   - {matches: [{path: {value: /b}}], backendRefs: [{name: cart, port: 2}]}
   - {matches: [{path: {value: /c}}], backendRefs: [{name: cart, port: 3}]}";
     let proxy = proxy_config_for(&[GATEWAY, OBJECTS, &http_route("checkout", rules)]);
-    for (rule, speaks) in [(0, "explicitHttpConfig: {httpProtocolOptions: {}}"), (1, "autoConfig: {}")] {
+    for (rule, speaks) in [
+        (0, "explicitHttpConfig: {httpProtocolOptions: {}}"),
+        (1, "autoConfig: {}"),
+    ] {
         let wanted = format!(
             "transportSocketMatches: [{{transportSocket: {{typedConfig: {{sni: cart.example.com}}}}}}]
 typedExtensionProtocolOptions: {{envoy.extensions.upstreams.http.v3.HttpProtocolOptions: {{{speaks}}}}}"
@@ -56,7 +59,10 @@ kind: EnvoyProxy
 metadata: {{name: it, namespace: infra}}
 spec: {{backendTLS: {{alpnProtocols: {list}}}}}"
         );
-        let route = http_route("checkout", &format!("  rules: [{{backendRefs: [{{name: cart, port: {port}}}]}}]"));
+        let route = http_route(
+            "checkout",
+            &format!("  rules: [{{backendRefs: [{{name: cart, port: {port}}}]}}]"),
+        );
         let wanted = format!(
             "transportSocketMatches: [{{transportSocket: {{typedConfig: {{commonTlsContext: {{alpnProtocols: {offered}}}}}}}}}]
 typedExtensionProtocolOptions: {{envoy.extensions.upstreams.http.v3.HttpProtocolOptions: {{autoConfig: null}}}}"

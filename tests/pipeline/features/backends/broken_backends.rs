@@ -30,7 +30,9 @@ fn route_to_a_service_without_endpoints_returns_503() {
 fn route_to_an_endpoint_with_an_invalid_address_returns_500() {
     let checkout = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let pipeline = Pipeline::new(&[GATEWAY, &service("shop", "cart", &[("cart-1", 80)]), &checkout]);
-    pipeline.proxy("infra/edge").expect_route("*", "{directResponse: {status: 500}, route: null}");
+    pipeline
+        .proxy("infra/edge")
+        .expect_route("*", "{directResponse: {status: 500}, route: null}");
     let refused = "parents: [{conditions: [{}, {type: ResolvedRefs, status: 'False', reason: InvalidAddress}]}]";
     pipeline.expect_status("HTTPRoute", "shop/checkout", refused);
 }
@@ -45,7 +47,9 @@ spec: {type: ExternalName, externalName: elsewhere.example.com, ports: [{port: 8
 ";
     let checkout = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let pipeline = Pipeline::new(&[GATEWAY, external, &checkout]);
-    pipeline.proxy("infra/edge").expect_route("*", "{directResponse: {status: 500}, route: null}");
+    pipeline
+        .proxy("infra/edge")
+        .expect_route("*", "{directResponse: {status: 500}, route: null}");
     pipeline.expect_status(
         "HTTPRoute",
         "shop/checkout",

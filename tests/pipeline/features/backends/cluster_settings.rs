@@ -46,10 +46,16 @@ impl TranslatedRoute {
     /// `configuration` has the members of the agent's configuration.
     fn new(configuration: &str, more: &[&str]) -> Self {
         let decoded = decode::config("config", &format!("{{{configuration}}}")).expect("a configuration");
-        let config = Config { running_on_host: decoded.config.rate_limit.is_some(), ..Config::new(&decoded.config) };
+        let config = Config {
+            running_on_host: decoded.config.rate_limit.is_some(),
+            ..Config::new(&decoded.config)
+        };
         let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
         let [cart, stock] = ["cart", "stock"].map(|name| service("shop", name, &[("10.0.0.1", 8080)]));
-        let decoded = decode::manifests("objects", &file(&[&[GATEWAY, &cart, &stock, &route][..], more].concat()));
+        let decoded = decode::manifests(
+            "objects",
+            &file(&[&[GATEWAY, &cart, &stock, &route][..], more].concat()),
+        );
         assert_eq!(decoded.errors, []);
         let resources: Resources = decoded.objects.into_iter().map(|found| found.object).collect();
         let outcome = pipeline::run(&resources, &config, &mut Cache::default());
@@ -57,7 +63,13 @@ impl TranslatedRoute {
     }
 
     fn cluster(&self, name: &str) -> Option<Value> {
-        let clusters = self.1.snapshots.get("infra/edge").expect("a snapshot").table.of(ResourceType::Cluster);
+        let clusters = self
+            .1
+            .snapshots
+            .get("infra/edge")
+            .expect("a snapshot")
+            .table
+            .of(ResourceType::Cluster);
         Some(to_json(ResourceType::Cluster, clusters.get(name)?).expect("a cluster is JSON"))
     }
 
@@ -69,8 +81,13 @@ impl TranslatedRoute {
     /// The types and reasons of a BackendTrafficPolicy's conditions, at all its ancestors.
     fn conditions(&self, name: &str) -> Vec<String> {
         let Self(config, outcome) = self;
-        let statuses =
-            object_statuses(&outcome.resources, config, &outcome.translation, None, &outcome.xds_build_report());
+        let statuses = object_statuses(
+            &outcome.resources,
+            config,
+            &outcome.translation,
+            None,
+            &outcome.xds_build_report(),
+        );
         let found = statuses
             .iter()
             .find(|it| it.kind == "BackendTrafficPolicy" && it.metadata.get("name").is_some_and(|it| **it == *name));
@@ -78,7 +95,9 @@ impl TranslatedRoute {
         let ancestors = list(&found.expect("a status").status, "ancestors");
         let text = |it: &Value, field: &str| it.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
         let conditions = ancestors.iter().flat_map(|ancestor| list(ancestor, "conditions"));
-        conditions.map(|it| format!("{} {}", text(&it, "type"), text(&it, "reason"))).collect()
+        conditions
+            .map(|it| format!("{} {}", text(&it, "type"), text(&it, "reason")))
+            .collect()
     }
 }
 
@@ -88,7 +107,12 @@ fn the_protocol_of_a_health_check_depends_on_behavior_unless_it_is_set() {
     let http1 =
         "{httpHealthCheck: {useAlpnProtocol: null, codecClientType: null}, tlsOptions: {alpnProtocols: [http/1.1]}}";
     for (behavior, protocol, more, expected) in [
-        ("v1.9", "", "", "{httpHealthCheck: {useAlpnProtocol: null}, tlsOptions: null}"),
+        (
+            "v1.9",
+            "",
+            "",
+            "{httpHealthCheck: {useAlpnProtocol: null}, tlsOptions: null}",
+        ),
         ("v1.9", "protocol: Auto", "", negotiated),
         ("v1.10", "", "", negotiated),
         ("v1.10", "", "http1: {}", http1),
@@ -110,7 +134,11 @@ fn the_protocol_of_a_health_check_depends_on_behavior_unless_it_is_set() {
 fn a_health_check_does_not_negotiate_on_envoy_1_39() {
     let old = "behavior: v1.10, envoyProxy: {provider: {type: Kubernetes, kubernetes: {envoyDeployment: \
                {container: {image: 'envoyproxy/envoy:distroless-v1.39.6'}}}}}";
-    let check = policy("p", ROUTE, "healthCheck: {active: {type: HTTP, http: {path: /, protocol: Auto}}}");
+    let check = policy(
+        "p",
+        ROUTE,
+        "healthCheck: {active: {type: HTTP, http: {path: /, protocol: Auto}}}",
+    );
     let made = TranslatedRoute::new(old, &[TLS, &check]);
     made.expect(OWN, "healthChecks: [{httpHealthCheck: {useAlpnProtocol: null}}]");
     assert_eq!(made.conditions("p"), ["Accepted Accepted"]);
@@ -152,7 +180,10 @@ fn http3_is_left_off_with_a_warning_for_a_backend_without_tls() {
         plain.expect(OWN, "{connectTimeout: 3s, transportSocket: null}");
         assert_eq!(plain.conditions("p"), ["Accepted Accepted", "Warning HTTP3NotUsed"]);
         let encrypted = TranslatedRoute::new("", &[&quic, TLS]);
-        encrypted.expect(OWN, "transportSocketMatches: [{transportSocket: {name: envoy.transport_sockets.quic}}]");
+        encrypted.expect(
+            OWN,
+            "transportSocketMatches: [{transportSocket: {name: envoy.transport_sockets.quic}}]",
+        );
         assert_eq!(encrypted.conditions("p"), ["Accepted Accepted"]);
     }
 }
@@ -162,10 +193,17 @@ const LIMITED: &str = "mergeType: JSONMerge, circuitBreaker: {maxConnections: 7}
 #[test]
 fn a_policy_on_a_backend_is_merged_with_that_of_the_gateway() {
     // A broken route setting doesn't withhold the cluster settings.
-    let above = policy("above", EDGE, "timeout: {tcp: {connectTimeout: 3s}}, retry: {numRetries: -1}");
+    let above = policy(
+        "above",
+        EDGE,
+        "timeout: {tcp: {connectTimeout: 3s}}, retry: {numRetries: -1}",
+    );
     TranslatedRoute::new(MERGING, &[&above]).expect(SHARED, "connectTimeout: 3s");
     let made = TranslatedRoute::new(MERGING, &[&above, &policy("p", CART, LIMITED)]);
-    made.expect(SHARED, "{connectTimeout: 3s, circuitBreakers: {thresholds: [{maxConnections: 7}]}}");
+    made.expect(
+        SHARED,
+        "{connectTimeout: 3s, circuitBreakers: {thresholds: [{maxConnections: 7}]}}",
+    );
     assert_eq!(made.conditions("p"), ["Accepted Accepted", "Merged Merged"]);
     assert_eq!(made.conditions("above"), ["Accepted Invalid"], "no route overrides it");
 }
@@ -178,7 +216,10 @@ fn a_policy_on_a_backend_needs_a_shared_cluster_and_only_cluster_settings() {
     unmerged.expect(OWN, unlimited);
     assert_eq!(unmerged.conditions("p"), ["Accepted NotMerged"]);
 
-    let other = http_route("other", "  hostnames: [a.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    let other = http_route(
+        "other",
+        "  hostnames: [a.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+    );
     let partly = TranslatedRoute::new(MERGING, &[&limited, &other, &policy("own", ROUTE, "tcpKeepalive: {}")]);
     partly.expect(OWN, unlimited);
     assert_eq!(partly.conditions("p"), ["Accepted Accepted"]);
@@ -187,7 +228,10 @@ fn a_policy_on_a_backend_needs_a_shared_cluster_and_only_cluster_settings() {
         (CART, "circuitBreaker: {maxConnections: 7}".to_owned()),
         (CART, format!("{LIMITED}, retry: {{}}")),
         (CART, format!("{LIMITED}, timeout: {{http: {{requestTimeout: 1s}}}}")),
-        ("{group: '', kind: Service, name: cart, sectionName: http}", LIMITED.to_owned()),
+        (
+            "{group: '', kind: Service, name: cart, sectionName: http}",
+            LIMITED.to_owned(),
+        ),
     ] {
         let made = TranslatedRoute::new(MERGING, &[&policy("p", target, &settings)]);
         made.expect(SHARED, unlimited);
@@ -197,12 +241,23 @@ fn a_policy_on_a_backend_needs_a_shared_cluster_and_only_cluster_settings() {
 
 #[test]
 fn consistent_hashing_keeps_backends_out_of_shared_clusters_only_in_1_9() {
-    let hashed = policy("p", EDGE, "loadBalancer: {type: ConsistentHash, consistentHash: {type: SourceIP}}");
+    let hashed = policy(
+        "p",
+        EDGE,
+        "loadBalancer: {type: ConsistentHash, consistentHash: {type: SourceIP}}",
+    );
     let backends = "[{name: cart, port: 80}, {name: stock, port: 80}]";
-    let split = http_route("split", &format!("  hostnames: [a.example.com]\n  rules: [{{backendRefs: {backends}}}]"));
+    let split = http_route(
+        "split",
+        &format!("  hostnames: [a.example.com]\n  rules: [{{backendRefs: {backends}}}]"),
+    );
     for (behavior, is_shared) in [("v1.9", false), ("v1.10", true)] {
         let made = TranslatedRoute::new(&format!("behavior: {behavior}, {MERGING}"), &[&hashed, &split]);
-        assert_eq!(made.cluster("service/shop/stock/80/http").is_some(), is_shared, "{behavior}");
+        assert_eq!(
+            made.cluster("service/shop/stock/80/http").is_some(),
+            is_shared,
+            "{behavior}"
+        );
     }
 }
 
@@ -210,7 +265,11 @@ fn consistent_hashing_keeps_backends_out_of_shared_clusters_only_in_1_9() {
 fn service_settings_configure_the_cluster_of_the_rate_limit_service() {
     let configuration = "rateLimit: {backend: {type: Redis, redis: {url: 'redis.example:6379'}}, \
                          serviceSettings: {circuitBreaker: {maxParallelRequests: 7}, healthCheck: {passive: {}}}}";
-    let limit = policy("p", ROUTE, "rateLimit: {global: {rules: [{limit: {requests: 5, unit: Hour}}]}}");
+    let limit = policy(
+        "p",
+        ROUTE,
+        "rateLimit: {global: {rules: [{limit: {requests: 5, unit: Hour}}]}}",
+    );
     TranslatedRoute::new(configuration, &[&limit]).expect(
         gateway_shared::xds::rate_limit_service::CLUSTER,
         "{circuitBreakers: {thresholds: [{maxRequests: 7}]}, outlierDetection: {interval: 3s}}",

@@ -20,7 +20,9 @@ spec:
 fn backend_in_another_namespace_is_served_only_while_granted() {
     let cart = service("stores", "cart", &[("10.0.0.1", 8080)]);
     let mut pipeline = Pipeline::new(&[GATEWAY, &cart, &http_route("checkout", ROUTE)]);
-    pipeline.proxy("infra/edge").expect_route("*", "{directResponse: {status: 500}, route: null}");
+    pipeline
+        .proxy("infra/edge")
+        .expect_route("*", "{directResponse: {status: 500}, route: null}");
 
     pipeline.expect_status(
         "HTTPRoute",
@@ -33,16 +35,25 @@ parents:
     );
 
     pipeline.write("grant.yaml", &[GRANT]);
-    assert_eq!(pipeline.proxy("infra/edge").names(ResourceType::Endpoints), ["httproute/shop/checkout/rule/0"]);
+    assert_eq!(
+        pipeline.proxy("infra/edge").names(ResourceType::Endpoints),
+        ["httproute/shop/checkout/rule/0"]
+    );
 
     pipeline.remove("grant.yaml");
-    assert_eq!(pipeline.proxy("infra/edge").names(ResourceType::Endpoints), [] as [&str; 0]);
+    assert_eq!(
+        pipeline.proxy("infra/edge").names(ResourceType::Endpoints),
+        [] as [&str; 0]
+    );
 }
 
 #[test]
 fn grant_for_another_namespace_or_name_does_not_permit_the_backend() {
     let cart = service("stores", "cart", &[("10.0.0.1", 8080)]);
-    for grant in [GRANT.replace("namespace: shop}", "namespace: infra}"), GRANT.replace("name: cart", "name: other")] {
+    for grant in [
+        GRANT.replace("namespace: shop}", "namespace: infra}"),
+        GRANT.replace("name: cart", "name: other"),
+    ] {
         let proxy = proxy_config_for(&[GATEWAY, &cart, &grant, &http_route("checkout", ROUTE)]);
         proxy.expect_route("*", "{directResponse: {status: 500}, route: null}");
     }
@@ -92,6 +103,10 @@ spec:
     for (grant, is_sent) in [("", false), (grant.as_str(), true)] {
         let proxy = proxy_config_for(&[&gateway, &certificate, &route, &cart, backend_tls, grant]);
         let secrets = proxy.names(ResourceType::Secret);
-        assert_eq!(secrets.iter().any(|name| name.contains("secrets/client")), is_sent, "{secrets:?}");
+        assert_eq!(
+            secrets.iter().any(|name| name.contains("secrets/client")),
+            is_sent,
+            "{secrets:?}"
+        );
     }
 }

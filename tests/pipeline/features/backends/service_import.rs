@@ -45,6 +45,9 @@ spec: {type: ClusterSetIP, ports: [{name: http, port: 80, protocol: TCP}]}
   - backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: cart, port: 80}]";
     let proxy = proxy_config_for(&[GATEWAY, &cart, import, &http_route("checkout", rules)]);
     for rule in 0..2 {
-        assert_eq!(proxy.endpoints(&format!("httproute/shop/checkout/rule/{rule}")), ["10.7.0.1:8080"]);
+        assert_eq!(
+            proxy.endpoints(&format!("httproute/shop/checkout/rule/{rule}")),
+            ["10.7.0.1:8080"]
+        );
     }
 }

@@ -23,7 +23,10 @@ endpoints: [{addresses: [10.0.0.3], conditions: {ready: false}}]
 ",
     );
     let proxy = proxy_config_for(&[GATEWAY, &cart, &checkout()]);
-    proxy.expect_cluster(CLUSTER, "{type: EDS, edsClusterConfig: {serviceName: httproute/shop/checkout/rule/0}}");
+    proxy.expect_cluster(
+        CLUSTER,
+        "{type: EDS, edsClusterConfig: {serviceName: httproute/shop/checkout/rule/0}}",
+    );
     // An endpoint that isn't ready drains: its active requests may finish.
     gateway_pipeline_tests::contains::assert_contains(
         proxy.resource(gateway_shared::xds::table::ResourceType::Endpoints, CLUSTER),
@@ -49,9 +52,12 @@ metadata: {name: edge, namespace: infra}
 spec: {routingType: Service}
 ";
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    for (address, endpoint) in
-        [("10.96.0.10", "10.96.0.10:80"), ("None", "10.0.0.1:8080"), ("''", "10.0.0.1:8080"), ("cart", "10.0.0.1:8080")]
-    {
+    for (address, endpoint) in [
+        ("10.96.0.10", "10.96.0.10:80"),
+        ("None", "10.0.0.1:8080"),
+        ("''", "10.0.0.1:8080"),
+        ("cart", "10.0.0.1:8080"),
+    ] {
         let cart = cart.replace("clusterIP: 10.96.0.10", &format!("clusterIP: {address}"));
         let proxy = proxy_config_for(&[&gateway, proxy, &cart, &checkout()]);
         assert_eq!(proxy.endpoints(CLUSTER), [endpoint], "{address}");

@@ -18,11 +18,18 @@ fn object(kind: &str, namespace: &str, spec: &str) -> String {
 #[test]
 fn a_bootstrap_that_is_not_yaml_makes_the_parameters_invalid() {
     for kind in ["Merge", "Replace"] {
-        let proxy = object("EnvoyProxy", "infra", &format!("bootstrap: {{type: {kind}, value: \"a: 'b\"}}"));
+        let proxy = object(
+            "EnvoyProxy",
+            "infra",
+            &format!("bootstrap: {{type: {kind}, value: \"a: 'b\"}}"),
+        );
         let translated = translated(&file(&[&with_parameters(), &proxy]));
         for kind in ["Gateway", "EnvoyProxy"] {
             let problems = translated.problems(kind, "edge");
-            assert!(problems.contains("Accepted=False InvalidParameters") && problems.contains("YAML"), "{problems}");
+            assert!(
+                problems.contains("Accepted=False InvalidParameters") && problems.contains("YAML"),
+                "{problems}"
+            );
         }
     }
 }
@@ -31,27 +38,48 @@ fn a_bootstrap_that_is_not_yaml_makes_the_parameters_invalid() {
 fn a_gateway_without_its_envoy_proxy_has_no_programmed_listener() {
     let translated = translated(&with_parameters());
     assert!(translated.problems("Gateway", "edge").contains("InvalidParameters"));
-    assert!(!translated.document["status"].to_string().contains("attachedRoutes"), "{}", translated.document["status"]);
+    assert!(
+        !translated.document["status"].to_string().contains("attachedRoutes"),
+        "{}",
+        translated.document["status"]
+    );
 }
 
 #[test]
 fn access_log_text_format_works_without_a_type() {
     let log = "telemetry: {accessLog: {settings: [{format: {text: MINE}, sinks: [{type: File, file: {path: /dev/stdout}}]}]}}";
     let translated = translated(&file(&[&with_parameters(), &object("EnvoyProxy", "infra", log)]));
-    assert!(translated.document["xds"].to_string().contains("MINE"), "{}", translated.errors);
+    assert!(
+        translated.document["xds"].to_string().contains("MINE"),
+        "{}",
+        translated.errors
+    );
 }
 
 #[test]
 fn rule_only_route_filter_on_a_backend_ref_is_rejected() {
     let filter =
         "{type: ExtensionRef, extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: edge}}";
-    let route =
-        http_route("a", &format!("  rules: [{{backendRefs: [{{name: cart, port: 80, filters: [{filter}]}}]}}]"));
-    for spec in ["directResponse: {statusCode: 403}", "urlRewrite: {hostname: {type: Header, header: x-to}}"] {
+    let route = http_route(
+        "a",
+        &format!("  rules: [{{backendRefs: [{{name: cart, port: 80, filters: [{filter}]}}]}}]"),
+    );
+    for spec in [
+        "directResponse: {statusCode: 403}",
+        "urlRewrite: {hostname: {type: Header, header: x-to}}",
+    ] {
         let cart = service("shop", "cart", &[("10.0.0.1", 80)]);
-        let translated = translated(&file(&[GATEWAY, &cart, &route, &object("HTTPRouteFilter", "shop", spec)]));
+        let translated = translated(&file(&[
+            GATEWAY,
+            &cart,
+            &route,
+            &object("HTTPRouteFilter", "shop", spec),
+        ]));
         let problems = translated.problems("HTTPRoute", "a");
-        assert!(problems.contains("ResolvedRefs=False") && problems.contains("one backendRef"), "{spec}: {problems}");
+        assert!(
+            problems.contains("ResolvedRefs=False") && problems.contains("one backendRef"),
+            "{spec}: {problems}"
+        );
     }
 }
 
@@ -69,7 +97,9 @@ fn a_udp_route_hashes_by_the_clients_address() {
     ];
     let translated = translated(&file(&documents.each_ref().map(String::as_str)));
     assert!(
-        translated.document["xds"].to_string().contains(r#""hashPolicies":[{"sourceIp":true}]"#),
+        translated.document["xds"]
+            .to_string()
+            .contains(r#""hashPolicies":[{"sourceIp":true}]"#),
         "{}",
         translated.errors
     );

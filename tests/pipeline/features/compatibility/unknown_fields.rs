@@ -15,9 +15,15 @@ fn the_routability_of_an_address_fails_closed_unless_it_is_empty() {
             &format!("  addresses: [{{value: 10.0.0.9, routability: '{routability}'}}]\n  listeners:"),
         )
     };
-    for made in [stored(&[&gateway("Cluster"), &home()]), translated(&objects(&[&gateway("Cluster"), &home()]))] {
+    for made in [
+        stored(&[&gateway("Cluster"), &home()]),
+        translated(&objects(&[&gateway("Cluster"), &home()])),
+    ] {
         assert_eq!(made.responses(), [Some(500)]);
-        assert!(made.problems("Gateway", "edge").contains("spec.addresses[0].routability: "));
+        assert!(
+            made.problems("Gateway", "edge")
+                .contains("spec.addresses[0].routability: ")
+        );
     }
     assert_eq!(stored(&[&gateway(""), &home()]).responses(), [None]);
 }
@@ -41,10 +47,16 @@ fn unknown_gateway_field_closes_its_sets_and_a_set_field_only_the_set() {
         .replace("{name: edge, namespace: infra}", "{kind: ListenerSet, name: set}");
     let made = stored(&[&gateway("authentication: {required: true}"), &set(""), &home(), &on_set]);
     assert_eq!(made.responses(), [Some(500), Some(500)]);
-    assert!(made.problems("ListenerSet", "set").contains("Gateway infra/edge, spec.authentication: "));
+    assert!(
+        made.problems("ListenerSet", "set")
+            .contains("Gateway infra/edge, spec.authentication: ")
+    );
     let made = stored(&[&gateway(""), &set(FILTERS), &home(), &on_set]);
     assert_eq!(made.responses(), [None, Some(500)]);
-    assert!(made.problems("ListenerSet", "set").contains("ListenerSet shop/set, spec.listeners[0].filters: "));
+    assert!(
+        made.problems("ListenerSet", "set")
+            .contains("ListenerSet shop/set, spec.listeners[0].filters: ")
+    );
 }
 
 #[test]
@@ -64,7 +76,10 @@ fn unknown_rule_field_closes_the_rule_and_a_route_field_all_rules() {
         );
         let made = stored(&[GATEWAY, &route("authorization: {}", "")]);
         assert_eq!(made.responses(), [Some(500), Some(500)], "{kind}");
-        assert!(made.problems(kind, "home").starts_with("Accepted=False UnsupportedValue: spec.authorization: "));
+        assert!(
+            made.problems(kind, "home")
+                .starts_with("Accepted=False UnsupportedValue: spec.authorization: ")
+        );
     }
 }
 
@@ -87,7 +102,11 @@ fn tcp_tls_and_udp_routes_with_unknown_fields_forward_nothing() {
         assert!(!forwards(&made("clients: {}, ", "")), "{kind}");
         let closed = made("", "clients: {}, ");
         assert!(!forwards(&closed), "{kind}");
-        assert!(closed.problems(kind, "home").starts_with("Accepted=False UnsupportedValue: spec.rules[0].clients: "));
+        assert!(
+            closed
+                .problems(kind, "home")
+                .starts_with("Accepted=False UnsupportedValue: spec.rules[0].clients: ")
+        );
     }
 }
 
@@ -117,14 +136,22 @@ fn unknown_fields_of_filters_backends_and_grants_fail_closed() {
             "backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: it}]",
             "spec.newer: ",
         ),
-        (grant.to_owned(), "backendRefs: [{name: far, namespace: infra, port: 80}]", "RefNotPermitted"),
+        (
+            grant.to_owned(),
+            "backendRefs: [{name: far, namespace: infra, port: 80}]",
+            "RefNotPermitted",
+        ),
     ] {
         let route = http_route("home", &format!("  rules: [{{{rule}}}]"));
         let made = |field: &str| stored(&[configuration, GATEWAY, &far, &route, &object.replace("FIELD", field)]);
         assert_eq!(made("").responses(), [None], "{object}");
         let closed = made("newer: x, ");
         assert_eq!(closed.responses(), [Some(500)], "{object}");
-        assert!(closed.problems("HTTPRoute", "home").contains(words), "{}", closed.problems("HTTPRoute", "home"));
+        assert!(
+            closed.problems("HTTPRoute", "home").contains(words),
+            "{}",
+            closed.problems("HTTPRoute", "home")
+        );
     }
 }
 
@@ -134,6 +161,12 @@ fn unknown_fields_of_a_stored_object_survive_a_round_trip() {
     let gateway =
         json!({"metadata": {"name": "edge", "newer": 1}, "spec": {"gatewayClassName": "eg", "listeners": [listener]}});
     let read = decode::object(ObjectKind::Gateway, &gateway).unwrap();
-    assert_eq!(read.metadata().unknown_fields.all().collect::<Vec<_>>(), ["spec.listeners[0].filters"]);
-    assert_eq!(decode::object(ObjectKind::Gateway, &read.manifest().unwrap()).unwrap(), read);
+    assert_eq!(
+        read.metadata().unknown_fields.all().collect::<Vec<_>>(),
+        ["spec.listeners[0].filters"]
+    );
+    assert_eq!(
+        decode::object(ObjectKind::Gateway, &read.manifest().unwrap()).unwrap(),
+        read
+    );
 }

@@ -1,7 +1,11 @@
 //! Bugs that Envoy Gateway fixed after 1.9.0, or has a pending fix for. Each is fixed with every `behavior`,
 //! except where `v1.9` users rely on the old result: the path of session cookies, and the layout of Lua filters.
 
-#![expect(clippy::indexing_slicing, clippy::unwrap_used, reason = "unexpected output fails the test")]
+#![expect(
+    clippy::indexing_slicing,
+    clippy::unwrap_used,
+    reason = "unexpected output fails the test"
+)]
 
 use gateway_pipeline_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_pipeline_tests::samples::upstream_fixes::{ON_ROUTE, TO_CART, object};
@@ -27,15 +31,29 @@ fn gateway_with_listener(protocol: &str) -> String {
 /// Translates the documents and the Service `shop/cart` with this configuration.
 fn translate(configuration: &str, documents: &[&str]) -> TranslatedManifests {
     let configuration = format!("apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\n{configuration}");
-    translated(&file(&[&configuration, &service("shop", "cart", &[("10.0.0.1", 8080)]), &file(documents)]))
+    translated(&file(&[
+        &configuration,
+        &service("shop", "cart", &[("10.0.0.1", 8080)]),
+        &file(documents),
+    ]))
 }
 
 fn status<'t>(translated: &'t TranslatedManifests, kind: &str) -> &'t Value {
-    &translated.document["status"].as_array().unwrap().iter().find(|it| it["kind"] == kind).unwrap()["status"]
+    &translated.document["status"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|it| it["kind"] == kind)
+        .unwrap()["status"]
 }
 
 fn infra_objects<'t>(translated: &'t TranslatedManifests, kind: &str) -> Vec<&'t Value> {
-    translated.document["infra"].as_array().unwrap().iter().filter(|it| it["kind"] == kind).collect()
+    translated.document["infra"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|it| it["kind"] == kind)
+        .collect()
 }
 
 #[test]
@@ -44,12 +62,17 @@ fn invalid_access_log_setting_leaves_the_other_telemetry_in_place() {
     let missing = "{type: OpenTelemetry, openTelemetry: {backendRefs: [{name: none, port: 4317}]}}";
     let settings = [
         format!("{{sinks: [{missing}, {}]}}", to_file("/all")),
-        format!("{{matches: [')+', 'response.code >= 400'], sinks: [{}]}}", to_file("/errors")),
+        format!(
+            "{{matches: [')+', 'response.code >= 400'], sinks: [{}]}}",
+            to_file("/errors")
+        ),
         format!("{{matches: [')+'], sinks: [{}]}}", to_file("/none")),
     ];
     let tracing = "tracing: {provider: {type: OpenTelemetry, host: otel.example.com, port: 4317}}";
-    let gateway =
-        gateway_with_proxy(&format!("telemetry: {{accessLog: {{settings: [{}]}}, {tracing}}}", settings.join(", ")));
+    let gateway = gateway_with_proxy(&format!(
+        "telemetry: {{accessLog: {{settings: [{}]}}, {tracing}}}",
+        settings.join(", ")
+    ));
     for behavior in BEHAVIORS {
         let translated = translate(behavior, &[&gateway]);
         let ir = &translated.document["xdsIR"]["infra/edge"];
@@ -59,9 +82,18 @@ fn invalid_access_log_setting_leaves_the_other_telemetry_in_place() {
             .iter()
             .map(|it| json!([it["path"], it["celMatches"]]))
             .collect();
-        assert_eq!(logs, [json!(["/all", null]), json!(["/errors", ["response.code >= 400"]])], "{behavior}");
+        assert_eq!(
+            logs,
+            [json!(["/all", null]), json!(["/errors", ["response.code >= 400"]])],
+            "{behavior}"
+        );
         assert_eq!(ir["tracing"]["authority"], "otel.example.com", "{behavior}");
-        assert!(translated.document["status"].to_string().contains("settings[0].sinks[0]"), "{behavior}");
+        assert!(
+            translated.document["status"]
+                .to_string()
+                .contains("settings[0].sinks[0]"),
+            "{behavior}"
+        );
     }
 }
 
@@ -71,9 +103,15 @@ fn merged_envoy_proxy_has_only_the_workload_kind_of_the_more_specific_one() {
     for (above, own) in [("Deployment", "DaemonSet"), ("DaemonSet", "Deployment")] {
         let provider =
             |kind: &str, spec: &str| format!("provider: {{type: Kubernetes, kubernetes: {{envoy{kind}: {spec}}}}}");
-        let gateway = gateway_with_proxy(&format!("mergeType: StrategicMerge, {}", provider(own, "{}")))
-            .replace("gatewayclass-controller}", &format!("gatewayclass-controller, {reference}}}"));
-        let class = object("EnvoyProxy", "infra/class", &provider(above, "{pod: {nodeSelector: {pool: edge}}}"));
+        let gateway = gateway_with_proxy(&format!("mergeType: StrategicMerge, {}", provider(own, "{}"))).replace(
+            "gatewayclass-controller}",
+            &format!("gatewayclass-controller, {reference}}}"),
+        );
+        let class = object(
+            "EnvoyProxy",
+            "infra/class",
+            &provider(above, "{pod: {nodeSelector: {pool: edge}}}"),
+        );
         let translated = translate("", &[&gateway, &class]);
         assert_eq!(infra_objects(&translated, above).len(), 0, "{above}");
         assert_eq!(
@@ -87,28 +125,59 @@ fn merged_envoy_proxy_has_only_the_workload_kind_of_the_more_specific_one() {
 fn gateway_with_a_name_of_more_than_63_characters_gets_valid_labels() {
     let name = "edge".repeat(20);
     let gateway = GATEWAY.replace("name: edge", &format!("name: {name}"));
-    for configuration in ["", "provider: {type: Kubernetes, kubernetes: {deploy: {type: GatewayNamespace}}}"] {
+    for configuration in [
+        "",
+        "provider: {type: Kubernetes, kubernetes: {deploy: {type: GatewayNamespace}}}",
+    ] {
         let translated = translate(configuration, &[&gateway]);
         for kind in ["ServiceAccount", "ConfigMap", "Deployment", "Service"] {
             let metadata = &infra_objects(&translated, kind)[0]["metadata"];
             for value in metadata["labels"].as_object().unwrap().values() {
                 assert!(value.as_str().unwrap().len() <= 63, "{kind}: {value}");
             }
-            assert_eq!(metadata["annotations"]["gateway.envoyproxy.io/owning-gateway-name"], name, "{kind}");
+            assert_eq!(
+                metadata["annotations"]["gateway.envoyproxy.io/owning-gateway-name"], name,
+                "{kind}"
+            );
         }
-        assert!(infra_objects(&translated, "Service")[0]["metadata"]["name"].as_str().unwrap().len() <= 63);
+        assert!(
+            infra_objects(&translated, "Service")[0]["metadata"]["name"]
+                .as_str()
+                .unwrap()
+                .len()
+                <= 63
+        );
     }
 }
 
 #[test]
 fn routing_type_of_a_listener_applies_to_a_route_without_a_section_name() {
     let target = "targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge, sectionName: other}]";
-    let policy = object("BackendTrafficPolicy", "infra/other", &format!("{target}, routingType: Service"));
-    let translated = translate("", &[&gateway_with_listener("HTTP"), &policy, &http_route("checkout", TO_CART)]);
+    let policy = object(
+        "BackendTrafficPolicy",
+        "infra/other",
+        &format!("{target}, routingType: Service"),
+    );
+    let translated = translate(
+        "",
+        &[
+            &gateway_with_listener("HTTP"),
+            &policy,
+            &http_route("checkout", TO_CART),
+        ],
+    );
     for (listener, address) in [("infra/edge/http", "10.0.0.1"), ("infra/edge/other", "10.96.0.10")] {
-        let routes = translated.xds("routes").iter().find(|it| it["name"] == listener).unwrap();
+        let routes = translated
+            .xds("routes")
+            .iter()
+            .find(|it| it["name"] == listener)
+            .unwrap();
         let cluster = &routes["virtualHosts"][0]["routes"][0]["route"]["cluster"];
-        let endpoints = translated.xds("endpoints").iter().find(|it| it["clusterName"] == *cluster).unwrap();
+        let endpoints = translated
+            .xds("endpoints")
+            .iter()
+            .find(|it| it["clusterName"] == *cluster)
+            .unwrap();
         assert_eq!(
             endpoints["endpoints"][0]["lbEndpoints"][0]["endpoint"]["address"]["socketAddress"]["address"],
             address
@@ -124,7 +193,10 @@ fn route_policy_has_one_ancestor_for_each_port_of_a_gateway() {
     let translated = translate("", &[&gateway_with_listener("HTTP"), &route, &policy]);
     let ancestors = status(&translated, "SecurityPolicy")["ancestors"].as_array().unwrap();
     assert_eq!(
-        ancestors.iter().map(|it| it["ancestorRef"]["port"].as_u64()).collect::<Vec<_>>(),
+        ancestors
+            .iter()
+            .map(|it| it["ancestorRef"]["port"].as_u64())
+            .collect::<Vec<_>>(),
         [Some(8080), Some(9090)]
     );
 }
@@ -133,24 +205,44 @@ fn route_policy_has_one_ancestor_for_each_port_of_a_gateway() {
 fn tcp_route_without_endpoints_has_resolved_references_and_no_available_backends() {
     let route =
         http_route("database", "  rules: [{backendRefs: [{name: empty, port: 80}]}]").replace("HTTPRoute", "TCPRoute");
-    let translated = translate("", &[&gateway_with_listener("TCP"), &route, &service("shop", "empty", &[])]);
-    let conditions = status(&translated, "TCPRoute")["parents"][0]["conditions"].as_array().unwrap();
-    let of = |kind: &str| conditions.iter().find(|it| it["type"] == kind).map(|it| it["status"].clone());
-    assert_eq!((of("ResolvedRefs"), of("BackendsAvailable")), (Some(json!("True")), Some(json!("False"))));
+    let translated = translate(
+        "",
+        &[&gateway_with_listener("TCP"), &route, &service("shop", "empty", &[])],
+    );
+    let conditions = status(&translated, "TCPRoute")["parents"][0]["conditions"]
+        .as_array()
+        .unwrap();
+    let of = |kind: &str| {
+        conditions
+            .iter()
+            .find(|it| it["type"] == kind)
+            .map(|it| it["status"].clone())
+    };
+    assert_eq!(
+        (of("ResolvedRefs"), of("BackendsAvailable")),
+        (Some(json!("True")), Some(json!("False")))
+    );
 }
 
 #[test]
 fn shared_cluster_has_the_stat_name_of_its_backend_with_cluster_stat_name() {
     let gateway = gateway_with_proxy("mergeBackends: {}, telemetry: {metrics: {clusterStatName: '%ROUTE_NAME%'}}");
     let translated = translate("", &[&gateway, &http_route("checkout", TO_CART)]);
-    let cluster = translated.xds("clusters").iter().find(|it| it["name"] == "service/shop/cart/80/http").unwrap();
+    let cluster = translated
+        .xds("clusters")
+        .iter()
+        .find(|it| it["name"] == "service/shop/cart/80/http")
+        .unwrap();
     assert_eq!(cluster["altStatName"], "shop/cart");
 }
 
 #[test]
 fn grpc_route_shares_its_cluster_if_its_policy_only_sets_http1() {
     let route = http_route("checkout", TO_CART).replace("HTTPRoute", "GRPCRoute");
-    let spec = format!("{}, mergeType: JSONMerge, http1: {{}}", ON_ROUTE.replace("HTTPRoute", "GRPCRoute"));
+    let spec = format!(
+        "{}, mergeType: JSONMerge, http1: {{}}",
+        ON_ROUTE.replace("HTTPRoute", "GRPCRoute")
+    );
     let policy = object("BackendTrafficPolicy", "shop/own", &spec);
     let translated = translate("", &[&gateway_with_proxy("mergeBackends: {}"), &route, &policy]);
     assert_eq!(
@@ -165,10 +257,18 @@ fn route_with_an_invalid_extension_policy_does_not_run_the_gateways_extensions()
     let target = "targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]";
     let above = object("EnvoyExtensionPolicy", "infra/above", &format!("{target}, {script}"));
     let broken = format!("{ON_ROUTE}, extProc: [{{backendRefs: [{{name: none, port: 80}}]}}]");
-    let (route, own) = (http_route("checkout", TO_CART), object("EnvoyExtensionPolicy", "shop/own", &broken));
+    let (route, own) = (
+        http_route("checkout", TO_CART),
+        object("EnvoyExtensionPolicy", "shop/own", &broken),
+    );
     let outcome = |documents: &[&str]| {
         let translated = translate("extensionApis: {enableLua: true}", documents);
-        (translated.responses(), translated.xds("routes")[0].to_string().contains("envoy.filters.http.lua"))
+        (
+            translated.responses(),
+            translated.xds("routes")[0]
+                .to_string()
+                .contains("envoy.filters.http.lua"),
+        )
     };
     assert_eq!(outcome(&[GATEWAY, &route, &above]), (vec![None], true));
     assert_eq!(outcome(&[GATEWAY, &route, &above, &own]), (vec![Some(500)], false));
@@ -181,21 +281,34 @@ fn authorization_actions_have_the_name_of_their_rule() {
     let translated = translate("", &[GATEWAY, &http_route("checkout", TO_CART), &policy]);
     let route = &translated.xds("routes")[0]["virtualHosts"][0]["routes"][0];
     let matcher = &route["typedPerFilterConfig"]["envoy.filters.http.rbac"]["rbac"]["matcher"];
-    assert_eq!(matcher["matcherList"]["matchers"][0]["onMatch"]["action"]["typedConfig"]["name"], "office");
+    assert_eq!(
+        matcher["matcherList"]["matchers"][0]["onMatch"]["action"]["typedConfig"]["name"],
+        "office"
+    );
     assert_eq!(matcher["onNoMatch"]["action"]["typedConfig"]["name"], "default");
 }
 
 #[test]
 fn conflicted_listener_does_not_displace_a_listener_of_a_merged_gateway() {
     let reference = "parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: class, namespace: infra}";
-    let gateway = GATEWAY.replace("gatewayclass-controller}", &format!("gatewayclass-controller, {reference}}}"));
+    let gateway = GATEWAY.replace(
+        "gatewayclass-controller}",
+        &format!("gatewayclass-controller, {reference}}}"),
+    );
     let broken = "apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
 metadata: {name: broken, namespace: infra}
 spec:
   gatewayClassName: eg
   listeners: [{name: http, protocol: HTTP, port: 8080}, {name: tcp, protocol: TCP, port: 8080}]";
-    let translated = translate("", &[&gateway, broken, &object("EnvoyProxy", "infra/class", "mergeGateways: true")]);
+    let translated = translate(
+        "",
+        &[
+            &gateway,
+            broken,
+            &object("EnvoyProxy", "infra/class", "mergeGateways: true"),
+        ],
+    );
     assert_eq!(translated.problems("Gateway", "edge"), "");
     assert!(translated.problems("Gateway", "broken").contains("ListenersNotValid"));
 }
@@ -205,13 +318,30 @@ fn invalid_cluster_stat_name_is_ignored_and_the_rest_of_the_envoy_proxy_applies(
     let gateway = gateway_with_proxy("concurrency: 7, telemetry: {metrics: {clusterStatName: '%NOPE%'}}");
     for behavior in BEHAVIORS {
         let translated = translate(behavior, &[&gateway, &http_route("checkout", TO_CART)]);
-        assert_eq!(translated.problems("Gateway", "edge") + &translated.problems("EnvoyProxy", "edge"), "");
+        assert_eq!(
+            translated.problems("Gateway", "edge") + &translated.problems("EnvoyProxy", "edge"),
+            ""
+        );
         let warning = &status(&translated, "EnvoyProxy")["ancestors"][0]["conditions"][1];
         assert_eq!(warning["reason"], "InvalidField", "{behavior}");
-        assert!(warning["message"].as_str().unwrap().starts_with("spec.telemetry.metrics.clusterStatName"));
-        assert!(translated.pod().unwrap().to_string().contains("--concurrency"), "{behavior}");
+        assert!(
+            warning["message"]
+                .as_str()
+                .unwrap()
+                .starts_with("spec.telemetry.metrics.clusterStatName")
+        );
+        assert!(
+            translated.pod().unwrap().to_string().contains("--concurrency"),
+            "{behavior}"
+        );
         assert_eq!(translated.responses(), [None], "{behavior}");
-        assert!(translated.xds("clusters").iter().all(|cluster| cluster["altStatName"].is_null()), "{behavior}");
+        assert!(
+            translated
+                .xds("clusters")
+                .iter()
+                .all(|cluster| cluster["altStatName"].is_null()),
+            "{behavior}"
+        );
     }
 }
 
@@ -226,8 +356,10 @@ fn tracing_provider_without_a_collector_inherits_that_of_the_class() {
         let class = object("EnvoyProxy", "shop/class", &above);
         for merge_type in ["StrategicMerge", "JSONMerge"] {
             let own = format!("mergeType: {merge_type}, telemetry: {{tracing: {{provider: {{serviceName: own}}}}}}");
-            let gateway = gateway_with_proxy(&own)
-                .replace("gatewayclass-controller}", &format!("gatewayclass-controller, {reference}}}"));
+            let gateway = gateway_with_proxy(&own).replace(
+                "gatewayclass-controller}",
+                &format!("gatewayclass-controller, {reference}}}"),
+            );
             let translated = translate("", &[&gateway, &class]);
             assert_eq!(translated.problems("Gateway", "edge"), "", "{collector}");
             let tracing = &translated.document["xdsIR"]["infra/edge"]["tracing"];
@@ -245,8 +377,15 @@ fn tracing_provider_without_a_collector_to_inherit_is_reported_and_not_used() {
     for behavior in BEHAVIORS {
         let translated = translate(behavior, &[&gateway, &http_route("checkout", TO_CART)]);
         let statuses = translated.document["status"].to_string();
-        assert!(statuses.contains("spec.telemetry.tracing.provider: names no collector"), "{statuses}");
-        assert_eq!(translated.document["xdsIR"]["infra/edge"]["tracing"], Value::Null, "{behavior}");
+        assert!(
+            statuses.contains("spec.telemetry.tracing.provider: names no collector"),
+            "{statuses}"
+        );
+        assert_eq!(
+            translated.document["xdsIR"]["infra/edge"]["tracing"],
+            Value::Null,
+            "{behavior}"
+        );
         assert_eq!(translated.responses(), [None], "{behavior}");
     }
 }
@@ -259,16 +398,28 @@ fn envoy_proxy_with_an_invalid_label_is_rejected_with_the_field_path() {
     };
     let too_long = format!("envoyService: {{labels: {{team: {}}}}}", "a".repeat(64));
     for (kubernetes, path) in [
-        ("envoyDeployment: {pod: {labels: {team: 'a, b'}}}", "envoyDeployment.pod.labels.team"),
-        ("envoyDaemonSet: {pod: {labels: {team-: a}}}", "envoyDaemonSet.pod.labels.team-"),
-        ("envoyDeployment: {pod: {nodeSelector: {Example/pool: a}}}", "envoyDeployment.pod.nodeSelector"),
+        (
+            "envoyDeployment: {pod: {labels: {team: 'a, b'}}}",
+            "envoyDeployment.pod.labels.team",
+        ),
+        (
+            "envoyDaemonSet: {pod: {labels: {team-: a}}}",
+            "envoyDaemonSet.pod.labels.team-",
+        ),
+        (
+            "envoyDeployment: {pod: {nodeSelector: {Example/pool: a}}}",
+            "envoyDeployment.pod.nodeSelector",
+        ),
         (too_long.as_str(), "envoyService.labels.team"),
     ] {
         let problems = problems(kubernetes);
         let expected = format!("Accepted=False InvalidParameters: spec.provider.kubernetes.{path}");
         assert!(problems.starts_with(&expected), "{problems}");
     }
-    assert_eq!(problems("envoyDeployment: {pod: {labels: {example.com/Team_1: A-b_c.1, empty: ''}}}"), "");
+    assert_eq!(
+        problems("envoyDeployment: {pod: {labels: {example.com/Team_1: A-b_c.1, empty: ''}}}"),
+        ""
+    );
 }
 
 #[test]
@@ -297,6 +448,12 @@ fn edited_lua_script_leaves_the_listener_unchanged_with_the_behavior_of_1_10() {
         assert!(translated.document["xds"].to_string().contains(comment), "{behavior}");
         translated.xds("listeners").to_vec()
     };
-    assert_eq!(listeners("behavior: v1.10", "first edit"), listeners("behavior: v1.10", "second edit"));
-    assert_ne!(listeners("behavior: v1.9", "first edit"), listeners("behavior: v1.9", "second edit"));
+    assert_eq!(
+        listeners("behavior: v1.10", "first edit"),
+        listeners("behavior: v1.10", "second edit")
+    );
+    assert_ne!(
+        listeners("behavior: v1.9", "first edit"),
+        listeners("behavior: v1.9", "second edit")
+    );
 }

@@ -26,6 +26,12 @@ route:
       requestHeadersToAdd: [{header: {key: x-variant, value: new}, appendAction: OVERWRITE_IF_EXISTS_OR_ADD}]
     - {name: httproute/shop/checkout/rule/0/backend/1, weight: 1}",
     );
-    assert_eq!(proxy.endpoints("httproute/shop/checkout/rule/0/backend/0"), ["10.0.0.1:8080"]);
-    assert_eq!(proxy.endpoints("httproute/shop/checkout/rule/0/backend/1"), ["10.0.0.2:8080"]);
+    assert_eq!(
+        proxy.endpoints("httproute/shop/checkout/rule/0/backend/0"),
+        ["10.0.0.1:8080"]
+    );
+    assert_eq!(
+        proxy.endpoints("httproute/shop/checkout/rule/0/backend/1"),
+        ["10.0.0.2:8080"]
+    );
 }

@@ -42,7 +42,11 @@ typedPerFilterConfig:
         .flatten()
         .filter_map(|filter| filter.get("name")?.as_str())
         .collect();
-    assert_eq!(filters, ["envoy.filters.http.cors", "envoy.filters.http.router"], "{listener:#}");
+    assert_eq!(
+        filters,
+        ["envoy.filters.http.cors", "envoy.filters.http.router"],
+        "{listener:#}"
+    );
 }
 
 #[test]

@@ -12,7 +12,10 @@ fn redirect_to_https_sets_the_scheme() {
   rules:
   - filters: [{type: RequestRedirect, requestRedirect: {scheme: https, statusCode: 301}}]",
     );
-    proxy.expect_route("*", "{redirect: {schemeRedirect: https, responseCode: null}, route: null}");
+    proxy.expect_route(
+        "*",
+        "{redirect: {schemeRedirect: https, responseCode: null}, route: null}",
+    );
 }
 
 #[test]
@@ -44,7 +47,10 @@ fn redirect_replaces_the_prefix_and_keeps_the_listener_port() {
     - type: RequestRedirect
       requestRedirect: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /new}}",
     );
-    proxy.expect_route("*", "redirect: {prefixRewrite: /new, portRedirect: 8080, responseCode: FOUND}");
+    proxy.expect_route(
+        "*",
+        "redirect: {prefixRewrite: /new, portRedirect: 8080, responseCode: FOUND}",
+    );
 }
 
 #[test]

@@ -10,7 +10,10 @@ use gateway_shared::values::proto_descriptors::ProtoDescriptors;
 const CART: &str = "{name: cart, port: 80}";
 
 fn route(name: &str, filters: &str, backends: &str) -> String {
-    http_route(name, &format!("  hostnames: [{name}]\n  rules: [{{filters: [{filters}], backendRefs: [{backends}]}}]"))
+    http_route(
+        name,
+        &format!("  hostnames: [{name}]\n  rules: [{{filters: [{filters}], backendRefs: [{backends}]}}]"),
+    )
 }
 
 fn backend(name: &str, spec: &str) -> String {
@@ -29,7 +32,10 @@ fn cart_with(filters: &str) -> String {
 
 fn pipeline(configuration: &str, documents: &[String]) -> Pipeline {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let all: Vec<&str> = [GATEWAY, &cart].into_iter().chain(documents.iter().map(String::as_str)).collect();
+    let all: Vec<&str> = [GATEWAY, &cart]
+        .into_iter()
+        .chain(documents.iter().map(String::as_str))
+        .collect();
     let pipeline = Pipeline::with_config(configuration, &all);
     pipeline.proxy("infra/edge");
     pipeline
@@ -47,7 +53,11 @@ fn descriptor_sets_that_envoy_rejects_are_refused() {
     for wanted in [vec![], vec![SERVICE.to_owned(); 2]] {
         assert_eq!(check(&good(&[]), &wanted), Ok(vec![SERVICE.to_owned()]));
     }
-    assert!(check(&good(&[]), &["shop.Cart".to_owned()]).unwrap_err().contains(SERVICE));
+    assert!(
+        check(&good(&[]), &["shop.Cart".to_owned()])
+            .unwrap_err()
+            .contains(SERVICE)
+    );
     let file = |name: &str, more: Vec<u8>| field(1, [field(1, name), more].concat());
     for (set, message) in [
         (b"syntax = \"proto3\";".to_vec(), "not a protobuf descriptor set"),
@@ -56,12 +66,24 @@ fn descriptor_sets_that_envoy_rejects_are_refused() {
         (good(&field(12, "editions")), "use proto2 or proto3"),
         (good(&field(4, field(1, "Denied"))), "the descriptor set is invalid"),
         (file("a.proto", Vec::new()), "defines no gRPC service"),
-        ([good(&[]), file("a.proto", field(3, "authorization.proto"))].concat(), "in imported files"),
-        ([good(&[]), file("google/rpc/status.proto", Vec::new())].concat(), "which Envoy adds"),
+        (
+            [good(&[]), file("a.proto", field(3, "authorization.proto"))].concat(),
+            "in imported files",
+        ),
+        (
+            [good(&[]), file("google/rpc/status.proto", Vec::new())].concat(),
+            "which Envoy adds",
+        ),
         (authorization(&[(GET, "/a/")], &[]), "invalid path template"),
         (authorization(&[(POST, "/a"), (BODY, "nothing")], &[]), "has no field"),
-        (authorization(&[(POST, "/a"), (BODY, "note.inner")], &[]), "is not a message"),
-        (authorization(&[(GET, "/a"), (RESPONSE_BODY, "deniedResponse")], &[]), "google.api.HttpBody"),
+        (
+            authorization(&[(POST, "/a"), (BODY, "note.inner")], &[]),
+            "is not a message",
+        ),
+        (
+            authorization(&[(GET, "/a"), (RESPONSE_BODY, "deniedResponse")], &[]),
+            "google.api.HttpBody",
+        ),
     ] {
         let found = check(&set, &[]).unwrap_err();
         assert!(found.contains(message), "{message}: {found}");
@@ -80,31 +102,65 @@ fn a_rule_with_a_filter_or_backend_that_cannot_be_used_returns_500() {
     let [first, second, json, lost, host, broken] =
         ["first", "second", "json", "lost", "host", "broken"].map(filter_ref);
     let rewrite = "{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /v1}}}";
-    let mirror = format!("{{type: RequestMirror, requestMirror: {{backendRef: {}}}}}", backend_ref("address"));
+    let mirror = format!(
+        "{{type: RequestMirror, requestMirror: {{backendRef: {}}}}}",
+        backend_ref("address")
+    );
     let cases = [
-        (first.clone(), CART.to_owned(), "only in the filters of an HTTPRoute's backendRef"),
-        (String::new(), cart_with(&format!("{first}, {second}")), "only one priority"),
-        (String::new(), cart_with(&json), "only in the filters of an HTTPRoute's rule"),
+        (
+            first.clone(),
+            CART.to_owned(),
+            "only in the filters of an HTTPRoute's backendRef",
+        ),
+        (
+            String::new(),
+            cart_with(&format!("{first}, {second}")),
+            "only one priority",
+        ),
+        (
+            String::new(),
+            cart_with(&json),
+            "only in the filters of an HTTPRoute's rule",
+        ),
         (format!("{json}, {lost}"), CART.to_owned(), "only one transcoder"),
         (lost, CART.to_owned(), "there is no ConfigMap shop/gone"),
-        (format!("{rewrite}, {json}"), CART.to_owned(), "would rewrite the gRPC path"),
+        (
+            format!("{rewrite}, {json}"),
+            CART.to_owned(),
+            "would rewrite the gRPC path",
+        ),
         (json, backend_ref("sockets"), "UnsupportedProtocol"),
         (String::new(), cart_with(&host), "`requestMirror` of an HTTPRouteFilter"),
         (format!("{mirror}, {host}"), CART.to_owned(), "no single hostname"),
         (String::new(), cart_with(&broken), "is not a header name"),
-        (String::new(), backend_ref("nowhere"), "Backend shop/nowhere: there is no Service shop/gone"),
+        (
+            String::new(),
+            backend_ref("nowhere"),
+            "Backend shop/nowhere: there is no Service shop/gone",
+        ),
         (String::new(), backend_ref("closed"), "has no TCP port 81"),
     ];
     let mut documents = vec![
         route_filter("first", "backendPriority: 0"),
         route_filter("second", "backendPriority: 1"),
         route_filter("host", "requestMirror: {hostname: {type: Backend}}"),
-        route_filter("broken", r#"credentialInjection: {header: "a\nb", credential: {valueRef: {name: key}}}"#),
-        config_map("api", "binaryData", "proto-descriptor", &authorization(&[(GET, "/a")], &[])),
+        route_filter(
+            "broken",
+            r#"credentialInjection: {header: "a\nb", credential: {valueRef: {name: key}}}"#,
+        ),
+        config_map(
+            "api",
+            "binaryData",
+            "proto-descriptor",
+            &authorization(&[(GET, "/a")], &[]),
+        ),
         transcoder("json", "api"),
         transcoder("lost", "gone"),
         backend("address", "endpoints: [{ip: {address: 192.0.2.1, port: 80}}]"),
-        backend("sockets", &of_service("cart", 80, ", appProtocols: [gateway.envoyproxy.io/ws]")),
+        backend(
+            "sockets",
+            &of_service("cart", 80, ", appProtocols: [gateway.envoyproxy.io/ws]"),
+        ),
         backend("nowhere", &of_service("gone", 80, "")),
         backend("closed", &of_service("cart", 81, "")),
     ];
@@ -125,7 +181,10 @@ fn priorities_across_separate_clusters_are_reported() {
     let second = cart_with(&filter_ref("second"));
     let documents = [
         route_filter("second", "backendPriority: 1"),
-        backend("spare", "fallback: true, endpoints: [{fqdn: {hostname: spare.example.com, port: 80}}]"),
+        backend(
+            "spare",
+            "fallback: true, endpoints: [{fqdn: {hostname: spare.example.com, port: 80}}]",
+        ),
         route("together", "", &format!("{CART}, {second}")),
         route("apart", "", &format!("{}, {second}", cart_with(header))),
         route("fallback", "", &format!("{CART}, {}", backend_ref("spare"))),
@@ -133,16 +192,25 @@ fn priorities_across_separate_clusters_are_reported() {
     for (configuration, wanted) in [("", [false, true, false]), ("behavior: v1.10", [false, true, true])] {
         let pipeline = pipeline(configuration, &documents);
         let statuses = ["shop/together", "shop/apart", "shop/fallback"].map(|name| pipeline.status("HTTPRoute", name));
-        let reported = statuses.each_ref().map(|status| status.to_string().contains("BackendPriorityIneffective"));
+        let reported = statuses
+            .each_ref()
+            .map(|status| status.to_string().contains("BackendPriorityIneffective"));
         assert_eq!(reported, wanted, "{statuses:#?}");
         let explained = pipeline.explain("HTTPRoute", "shop", "apart").to_string();
-        assert!(explained.contains("EGX-2220") && explained.contains("a backendRef has filters"), "{explained}");
+        assert!(
+            explained.contains("EGX-2220") && explained.contains("a backendRef has filters"),
+            "{explained}"
+        );
     }
 }
 
 #[test]
 fn a_backend_without_endpoints_is_a_finding() {
-    let documents = [backend("used", ""), backend("unused", "type: Endpoints"), route("a", "", &backend_ref("used"))];
+    let documents = [
+        backend("used", ""),
+        backend("unused", "type: Endpoints"),
+        route("a", "", &backend_ref("used")),
+    ];
     let pipeline = pipeline("", &documents);
     for (kind, name) in [("HTTPRoute", "a"), ("Backend", "used"), ("Backend", "unused")] {
         let explained = pipeline.explain(kind, "shop", name).to_string();
@@ -156,7 +224,15 @@ fn kubernetes_service_backend_uses_the_service_endpoints_with_its_tls() {
     let pipeline = pipeline("", &[backend("secure", spec), route("a", "", &backend_ref("secure"))]);
     let proxy = pipeline.proxy("infra/edge");
     assert_eq!(proxy.endpoints("httproute/shop/a/rule/0"), ["10.0.0.1:8080"]);
-    assert!(proxy.cluster("httproute/shop/a/rule/0").to_string().contains("UpstreamTlsContext"));
+    assert!(
+        proxy
+            .cluster("httproute/shop/a/rule/0")
+            .to_string()
+            .contains("UpstreamTlsContext")
+    );
     let explained = pipeline.explain("Service", "shop", "cart").to_string();
-    assert!(explained.contains("shop/secure") && explained.contains("sent to 1 endpoint"), "{explained}");
+    assert!(
+        explained.contains("shop/secure") && explained.contains("sent to 1 endpoint"),
+        "{explained}"
+    );
 }

@@ -58,5 +58,8 @@ fn empty_session_name_closes_only_its_rule() {
     let made = translated(&file(&[GATEWAY, &cart, &http_route("home", &rules)]));
     assert_eq!(made.responses(), [None, Some(500)]);
     let problems = made.problems("HTTPRoute", "home");
-    assert!(problems.contains("UnsupportedValue") && problems.contains("sessionPersistence.sessionName"), "{problems}");
+    assert!(
+        problems.contains("UnsupportedValue") && problems.contains("sessionPersistence.sessionName"),
+        "{problems}"
+    );
 }

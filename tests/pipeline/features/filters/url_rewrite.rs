@@ -15,13 +15,19 @@ fn rewrite(settings: &str) -> String {
 #[test]
 fn url_rewrite_replaces_the_host() {
     let proxy = serve_route(&rewrite("{hostname: cart.internal}"));
-    proxy.expect_route("*", "route: {hostRewriteLiteral: cart.internal, appendXForwardedHost: true}");
+    proxy.expect_route(
+        "*",
+        "route: {hostRewriteLiteral: cart.internal, appendXForwardedHost: true}",
+    );
 }
 
 #[test]
 fn url_rewrite_replaces_the_prefix() {
     let proxy = serve_route(&rewrite("{path: {type: ReplacePrefixMatch, replacePrefixMatch: /new}}"));
-    proxy.expect_route("*", "{match: {pathSeparatedPrefix: /old}, route: {prefixRewrite: /new}}");
+    proxy.expect_route(
+        "*",
+        "{match: {pathSeparatedPrefix: /old}, route: {prefixRewrite: /new}}",
+    );
 }
 
 #[test]
@@ -37,5 +43,8 @@ fn url_rewrite_to_a_slash_strips_the_prefix() {
 #[test]
 fn url_rewrite_replaces_the_full_path() {
     let proxy = serve_route(&rewrite("{path: {type: ReplaceFullPath, replaceFullPath: /new}}"));
-    proxy.expect_route("*", "route: {regexRewrite: {pattern: {regex: '^/.*$'}, substitution: /new}}");
+    proxy.expect_route(
+        "*",
+        "route: {regexRewrite: {pattern: {regex: '^/.*$'}, substitution: /new}}",
+    );
 }

@@ -7,21 +7,28 @@ use gateway_pipeline_tests::translated::{TranslatedManifests, translated};
 const VALID: &str = "{group: '', kind: ConfigMap, name: ca}";
 
 /// Each unknown reference, and the field that is wrong.
-const UNKNOWN: [(&str, &str); 2] =
-    [("{group: '', kind: Bundle, name: ca}", "kind"), ("{group: example.com, kind: ConfigMap, name: ca}", "group")];
+const UNKNOWN: [(&str, &str); 2] = [
+    ("{group: '', kind: Bundle, name: ca}", "kind"),
+    ("{group: example.com, kind: ConfigMap, name: ca}", "group"),
+];
 
 const TO_CART: &str = "{name: cart, port: 80}";
 
 /// Lists with an unknown reference, and the path of the wrong field from the list on.
 fn invalid_lists() -> impl Iterator<Item = (String, String)> {
     UNKNOWN.into_iter().flat_map(|(unknown, field)| {
-        [(format!("[{unknown}]"), format!("[0].{field}")), (format!("[{VALID}, {unknown}]"), format!("[1].{field}"))]
+        [
+            (format!("[{unknown}]"), format!("[0].{field}")),
+            (format!("[{VALID}, {unknown}]"), format!("[1].{field}")),
+        ]
     })
 }
 
 fn https_gateway(more: &str) -> String {
     let listener = "protocol: HTTPS, tls: {certificateRefs: [{name: edge}]},";
-    GATEWAY.replace("protocol: HTTP,", listener).replace("  listeners:", &format!("{more}  listeners:"))
+    GATEWAY
+        .replace("protocol: HTTP,", listener)
+        .replace("  listeners:", &format!("{more}  listeners:"))
 }
 
 fn translate(gateway: &str, backend: &str, more: &str) -> TranslatedManifests {
@@ -53,8 +60,14 @@ fn unknown_ca_reference_in_frontend_validation_closes_the_listener() {
     for (list, path) in invalid_lists() {
         let made = with(&list);
         let problems = made.problems("Gateway", "edge");
-        assert!(problems.contains("ResolvedRefs=False InvalidCACertificateKind"), "{problems}");
-        assert!(problems.contains(&format!("caCertificateRefs{path}")) && !forwards(&made), "{problems}");
+        assert!(
+            problems.contains("ResolvedRefs=False InvalidCACertificateKind"),
+            "{problems}"
+        );
+        assert!(
+            problems.contains(&format!("caCertificateRefs{path}")) && !forwards(&made),
+            "{problems}"
+        );
     }
 }
 
@@ -76,12 +89,18 @@ spec:
     let cas =
         invalid_lists().map(|(list, path)| (format!("caCertificateRefs: {list}"), format!("caCertificateRefs{path}")));
     let crls = UNKNOWN.map(|(unknown, field)| {
-        (format!("caCertificateRefs: [{VALID}], crl: {{refs: [{unknown}]}}"), format!("crl.refs[0].{field}"))
+        (
+            format!("caCertificateRefs: [{VALID}], crl: {{refs: [{unknown}]}}"),
+            format!("crl.refs[0].{field}"),
+        )
     });
     for (validation, path) in cas.chain(crls) {
         let made = with(&validation);
         let problems = made.problems("ClientTrafficPolicy", "clients");
-        assert!(problems.contains("Accepted=False Invalid") && problems.contains(&path), "{problems}");
+        assert!(
+            problems.contains("Accepted=False Invalid") && problems.contains(&path),
+            "{problems}"
+        );
         assert!(!forwards(&made), "{validation}");
     }
 }
@@ -100,7 +119,10 @@ spec:
         );
         let made = translate(GATEWAY, TO_CART, &policy);
         let problems = made.problems("BackendTLSPolicy", "cart");
-        assert!(problems.contains("ResolvedRefs=False InvalidKind") && problems.contains(&path), "{problems}");
+        assert!(
+            problems.contains("ResolvedRefs=False InvalidKind") && problems.contains(&path),
+            "{problems}"
+        );
         assert_eq!(made.responses(), [Some(500)], "{list}");
     }
 }
@@ -115,10 +137,20 @@ kind: Backend
 metadata: {{name: far, namespace: shop}}
 spec: {{endpoints: [{{ip: {{address: 10.0.0.2, port: 443}}}}], tls: {{caCertificateRefs: {list}}}}}"
         );
-        let made = translate(GATEWAY, "{group: gateway.envoyproxy.io, kind: Backend, name: far}", &backend);
+        let made = translate(
+            GATEWAY,
+            "{group: gateway.envoyproxy.io, kind: Backend, name: far}",
+            &backend,
+        );
         let problems = made.problems("Backend", "far");
-        assert!(problems.contains(&format!("spec.tls.caCertificateRefs{path}")), "{problems}");
-        assert!(made.problems("HTTPRoute", "home").contains("ResolvedRefs=False InvalidBackendTLS"));
+        assert!(
+            problems.contains(&format!("spec.tls.caCertificateRefs{path}")),
+            "{problems}"
+        );
+        assert!(
+            made.problems("HTTPRoute", "home")
+                .contains("ResolvedRefs=False InvalidBackendTLS")
+        );
         assert_eq!(made.responses(), [Some(500)], "{list}");
     }
 }

@@ -22,10 +22,18 @@ fn http10_default_host_is_set_only_while_routes_have_one_hostname() {
         )
     };
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let mut pipeline =
-        Pipeline::new(&[GATEWAY, POLICY, &cart, &route("a", "a.example.com"), &route("any", "*.example.com")]);
+    let mut pipeline = Pipeline::new(&[
+        GATEWAY,
+        POLICY,
+        &cart,
+        &route("a", "a.example.com"),
+        &route("any", "*.example.com"),
+    ]);
     let has_host = |pipeline: &Pipeline| {
-        pipeline.proxy("infra/edge").text(Listener).contains(r#""defaultHostForHttp10":"a.example.com""#)
+        pipeline
+            .proxy("infra/edge")
+            .text(Listener)
+            .contains(r#""defaultHostForHttp10":"a.example.com""#)
     };
     let status = |accepted: &str| format!("ancestors: [{{conditions: [{{type: Accepted, status: '{accepted}'}}]}}]");
     assert!(has_host(&pipeline));

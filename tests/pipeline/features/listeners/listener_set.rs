@@ -43,13 +43,23 @@ fn older_listener_set_wins_a_hostname_and_port_conflict() {
     let listener = "{name: web, protocol: HTTP, port: 9000, hostname: shop.example.com}";
     let objects = |first: u8, second: u8| [listener_set("a", first, listener), listener_set("b", second, listener)];
     let [a, b] = objects(1, 2);
-    let pipeline = Pipeline::new(&[&gateway("{from: All}"), &cart, &a, &b, &route("of-a", "a"), &route("of-b", "b")]);
+    let pipeline = Pipeline::new(&[
+        &gateway("{from: All}"),
+        &cart,
+        &a,
+        &b,
+        &route("of-a", "a"),
+        &route("of-b", "b"),
+    ]);
     let conflict = "conditions: [{type: Accepted, status: 'False', reason: ListenersNotValid}, {type: Programmed, status: 'False'}]";
     let right = "conditions: [{type: Accepted, status: 'True', reason: Accepted}, {type: Programmed, status: 'True'}]";
     pipeline.expect_status("ListenerSet", "shop/a", right);
     pipeline.expect_status("ListenerSet", "shop/b", conflict);
     pipeline.expect_status("Gateway", "infra/edge", "attachedListenerSets: 1");
-    assert_eq!(pipeline.proxy("infra/edge").domains(), ["infra/edge/shop/a/web: shop.example.com"]);
+    assert_eq!(
+        pipeline.proxy("infra/edge").domains(),
+        ["infra/edge/shop/a/web: shop.example.com"]
+    );
 
     // With the creation times swapped, the other one wins.
     let [a, b] = objects(2, 1);
@@ -66,18 +76,29 @@ fn conflicted_listener_does_not_take_a_hostname_from_the_winner() {
         1,
         "{name: web, protocol: TLS, port: 8080, hostname: shop.example.com, tls: {mode: Passthrough}}",
     );
-    let route =
-        http_route("checkout", "  hostnames: [shop.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    let route = http_route(
+        "checkout",
+        "  hostnames: [shop.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+    );
     let pipeline = Pipeline::new(&[&gateway("{from: All}"), &cart, &loser, &route]);
-    assert_eq!(pipeline.status("ListenerSet", "shop/loser")["conditions"][0]["status"], "False");
-    assert_eq!(pipeline.proxy("infra/edge").domains(), ["infra/edge/http: shop.example.com"]);
+    assert_eq!(
+        pipeline.status("ListenerSet", "shop/loser")["conditions"][0]["status"],
+        "False"
+    );
+    assert_eq!(
+        pipeline.proxy("infra/edge").domains(),
+        ["infra/edge/http: shop.example.com"]
+    );
 }
 
 #[test]
 fn listener_set_policies_override_gateway_policies() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let more =
-        listener_set("more", 1, "{name: one, protocol: HTTP, port: 9000}, {name: two, protocol: HTTP, port: 9001}");
+    let more = listener_set(
+        "more",
+        1,
+        "{name: one, protocol: HTTP, port: 9000}, {name: two, protocol: HTTP, port: 9001}",
+    );
     let policy = |name: &str, namespace: &str, target: &str, seconds: u8| {
         format!(
             "
@@ -92,9 +113,21 @@ spec:
     let policies = [
         policy("whole", "infra", "kind: Gateway, name: edge", 1),
         policy("of-set", "shop", "kind: ListenerSet, name: more", 2),
-        policy("of-listener", "shop", "kind: ListenerSet, name: more, sectionName: two", 3),
+        policy(
+            "of-listener",
+            "shop",
+            "kind: ListenerSet, name: more, sectionName: two",
+            3,
+        ),
     ];
-    let pipeline = Pipeline::new(&[&gateway("{from: All}"), &cart, &more, &policies[0], &policies[1], &policies[2]]);
+    let pipeline = Pipeline::new(&[
+        &gateway("{from: All}"),
+        &cart,
+        &more,
+        &policies[0],
+        &policies[1],
+        &policies[2],
+    ]);
     let conditions = "conditions: [{type: Accepted, status: 'True'}, {type: Overridden, status: 'True'}]";
     let set = format!("ancestors: [{{ancestorRef: {{kind: ListenerSet, name: more, namespace: shop}}, {conditions}}}]");
     pipeline.expect_status("ClientTrafficPolicy", "shop/of-set", &set);
@@ -105,11 +138,22 @@ spec:
         .http
         .iter()
         .map(|listener| {
-            let timeout = listener.timeout.as_ref().unwrap().http.as_ref().unwrap().request_received_timeout;
+            let timeout = listener
+                .timeout
+                .as_ref()
+                .unwrap()
+                .http
+                .as_ref()
+                .unwrap()
+                .request_received_timeout;
             (listener.core.name.as_str(), timeout.unwrap().as_secs())
         })
         .collect();
-    let wanted = [("infra/edge/http", 1), ("infra/edge/shop/more/one", 2), ("infra/edge/shop/more/two", 3)];
+    let wanted = [
+        ("infra/edge/http", 1),
+        ("infra/edge/shop/more/one", 2),
+        ("infra/edge/shop/more/two", 3),
+    ];
     assert_eq!(timeouts, wanted);
 }
 

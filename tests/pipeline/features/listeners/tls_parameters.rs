@@ -37,7 +37,9 @@ fn terminating_gateway(protocol: &str) -> String {
 
 /// The Gateway, whose EnvoyProxy has [`PARAMETERS`] and this client certificate for backends.
 fn gateway_with_backend_tls(certificate_ref: &str) -> String {
-    gateway_with_envoy_proxy(&format!("backendTLS: {{clientCertificateRef: {{{certificate_ref}}}, {PARAMETERS}}}"))
+    gateway_with_envoy_proxy(&format!(
+        "backendTLS: {{clientCertificateRef: {{{certificate_ref}}}, {PARAMETERS}}}"
+    ))
 }
 
 /// A cluster whose `commonTlsContext` has these members.
@@ -50,8 +52,12 @@ fn client_policy_sets_tls_parameters_and_session_resumption_of_an_https_listener
     let resumption = ", session: {resumption: {stateless: {}, stateful: {}}}";
     for (session, disabled) in [("", "true"), (resumption, "null")] {
         let policy = gateway_policy("ClientTrafficPolicy", &format!("tls: {{{PARAMETERS}{session}}}"));
-        let output =
-            translate(&[&terminating_gateway("HTTPS"), &tls_secret("infra", "web"), &checkout(TO_CART), &policy]);
+        let output = translate(&[
+            &terminating_gateway("HTTPS"),
+            &tls_secret("infra", "web"),
+            &checkout(TO_CART),
+            &policy,
+        ]);
         let expected = format!(
             "
 filterChains:
@@ -71,7 +77,12 @@ fn client_policy_sets_tls_parameters_and_connection_settings_of_a_tls_listener()
         timeout: {tcp: {idleTimeout: 90s}}";
     let policy = gateway_policy("ClientTrafficPolicy", &format!("tls: {{{PARAMETERS}}}, {connection}"));
     let route = checkout(TO_CART).replace("HTTPRoute", "TCPRoute");
-    let output = translate(&[&terminating_gateway("TLS"), &tls_secret("infra", "web"), &route, &policy]);
+    let output = translate(&[
+        &terminating_gateway("TLS"),
+        &tls_secret("infra", "web"),
+        &route,
+        &policy,
+    ]);
     let expected = format!(
         "
 perConnectionBufferLimitBytes: 65536
@@ -117,7 +128,10 @@ fn missing_or_cross_namespace_client_certificate_of_an_envoy_proxy_fails_closed(
         let output = translate(&[&gateway, &tls_secret("shop", "own"), &checkout(TO_BACKEND), &backend]);
         assert_eq!(output.responses(), [Some(500)], "{reference}");
         let problems = output.problems("HTTPRoute", "checkout");
-        assert!(problems.contains("ResolvedRefs=False InvalidBackendTLS"), "{reference}: {problems}");
+        assert!(
+            problems.contains("ResolvedRefs=False InvalidBackendTLS"),
+            "{reference}: {problems}"
+        );
     }
 }
 
@@ -126,8 +140,14 @@ fn ocsp_staple_of_a_listener_certificate_is_in_its_sds_secret() {
     let key = KeyPair::generate().unwrap();
     let mut params = CertificateParams::new(vec!["shop.example.com".to_owned()]).unwrap();
     params.serial_number = Some(SerialNumber::from_slice(&[7]));
-    let pair = CertAndKey { certificate: params.self_signed(&key).unwrap().pem(), key: key.serialize_pem() };
-    let stapled = format!("{}data: {{tls.ocsp-staple: '{OCSP_STAPLE}'}}", secret("infra", "web", &pair));
+    let pair = CertAndKey {
+        certificate: params.self_signed(&key).unwrap().pem(),
+        key: key.serialize_pem(),
+    };
+    let stapled = format!(
+        "{}data: {{tls.ocsp-staple: '{OCSP_STAPLE}'}}",
+        secret("infra", "web", &pair)
+    );
     let output = translate(&[&terminating_gateway("HTTPS"), &stapled, &checkout(TO_CART)]);
     let expected = format!("tlsCertificate: {{ocspStaple: {{inlineBytes: '{OCSP_STAPLE}'}}}}");
     assert_contains(named(&output, "secrets", "infra/web"), &expected);

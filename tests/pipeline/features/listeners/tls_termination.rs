@@ -7,7 +7,10 @@ use gateway_pipeline_tests::pipeline::{Pipeline, proxy_config_for};
 use gateway_shared::xds::table::ResourceType;
 
 fn gateway(listeners: &str) -> String {
-    GATEWAY.replace("  - {name: http, protocol: HTTP, port: 8080, allowedRoutes: {namespaces: {from: All}}}", listeners)
+    GATEWAY.replace(
+        "  - {name: http, protocol: HTTP, port: 8080, allowedRoutes: {namespaces: {from: All}}}",
+        listeners,
+    )
 }
 
 fn checkout() -> String {
@@ -74,7 +77,10 @@ fn listener_certificate_is_sent_as_an_sds_secret() {
 fn mismatched_private_key_disables_only_its_own_listener() {
     let ca = TestCa::new();
     let (good, other) = (ca.certificate("shop.example.com"), ca.certificate("help.example.com"));
-    let mixed = CertAndKey { certificate: other.certificate, key: good.key.clone() };
+    let mixed = CertAndKey {
+        certificate: other.certificate,
+        key: good.key.clone(),
+    };
     let listeners = "
   - name: shop
     protocol: HTTPS
@@ -96,17 +102,27 @@ fn mismatched_private_key_disables_only_its_own_listener() {
         &checkout(),
     ]);
     assert_eq!(proxy.names(ResourceType::Secret), ["infra/shop"]);
-    proxy.expect_listener("infra/edge/shop", "filterChains: [{filterChainMatch: {serverNames: [shop.example.com]}}]");
+    proxy.expect_listener(
+        "infra/edge/shop",
+        "filterChains: [{filterChainMatch: {serverNames: [shop.example.com]}}]",
+    );
 }
 
 #[test]
 fn certificate_secret_created_later_updates_status_and_snapshot() {
     let listeners = "\n  - {name: shop, protocol: HTTPS, port: 8443, tls: {certificateRefs: [{name: shop}]}}";
     let mut pipeline = Pipeline::new(&[&gateway(listeners)]);
-    let is_refused =
-        |pipeline: &Pipeline| pipeline.status("Gateway", "infra/edge").to_string().contains("InvalidCertificateRef");
+    let is_refused = |pipeline: &Pipeline| {
+        pipeline
+            .status("Gateway", "infra/edge")
+            .to_string()
+            .contains("InvalidCertificateRef")
+    };
     assert!(is_refused(&pipeline));
-    pipeline.write("later.yaml", &[&secret("infra", "shop", &TestCa::new().certificate("shop.example.com"))]);
+    pipeline.write(
+        "later.yaml",
+        &[&secret("infra", "shop", &TestCa::new().certificate("shop.example.com"))],
+    );
     assert!(!is_refused(&pipeline));
     assert_eq!(pipeline.proxy("infra/edge").names(ResourceType::Secret), ["infra/shop"]);
 }

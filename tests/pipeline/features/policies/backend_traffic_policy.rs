@@ -44,7 +44,9 @@ route:
 
 #[test]
 fn retry_of_a_rule_replaces_the_retry_of_its_policy() {
-    let route = checkout(&format!("retry: {{codes: [500], attempts: 1, backoff: 20ms}}, {TO_CART}"));
+    let route = checkout(&format!(
+        "retry: {{codes: [500], attempts: 1, backoff: 20ms}}, {TO_CART}"
+    ));
     let output = translate(&[GATEWAY, &route, &route_policy(KIND, RETRY)]);
     assert_eq!(output.problems(KIND, "route"), "");
     assert_contains(
@@ -70,9 +72,17 @@ fn dns_settings_set_the_lookup_family_and_refresh_rate_of_the_cluster() {
         ("IPv4AndIPv6", "ALL"),
     ] {
         let dns = format!("dns: {{lookupFamily: {family}, dnsRefreshRate: 7s, respectDnsTtl: false}}");
-        let output = translate(&[GATEWAY, &checkout(TO_BACKEND), &fqdn_backend(""), &route_policy(KIND, &dns)]);
+        let output = translate(&[
+            GATEWAY,
+            &checkout(TO_BACKEND),
+            &fqdn_backend(""),
+            &route_policy(KIND, &dns),
+        ]);
         let settings = format!("dnsLookupFamily: {in_envoy}, dnsRefreshRate: 7s, respectDnsTtl: null");
-        assert_contains(envoy_cluster(&output), &format!("clusterType: {{typedConfig: {{{settings}}}}}"));
+        assert_contains(
+            envoy_cluster(&output),
+            &format!("clusterType: {{typedConfig: {{{settings}}}}}"),
+        );
     }
 }
 
@@ -92,7 +102,10 @@ typedPerFilterConfig:
 fn merged_global_rate_limit_keeps_the_shared_rule_of_the_gateway() {
     let global = |rule: String| format!("rateLimit: {{global: {{rules: [{rule}]}}}}");
     let parent = gateway_policy(KIND, &global(plan_limit("free", 10, "shared: true")));
-    let own = route_policy(KIND, &format!("mergeType: StrategicMerge, {}", global(plan_limit("paid", 500, ""))));
+    let own = route_policy(
+        KIND,
+        &format!("mergeType: StrategicMerge, {}", global(plan_limit("paid", 500, ""))),
+    );
     let output = translate(&[GATEWAY, &checkout(TO_CART), &envoy_secret(), &parent, &own]);
     assert_contains(
         envoy_route(&output),
@@ -126,7 +139,10 @@ xdsIR:
               - {limit: {requests: 500, unit: Minute}, shared: null}
               - {limit: {requests: 10, unit: Minute}, shared: true}",
     );
-    assert_contains(named(&output, "secrets", "envoy-gateway-system/envoy"), "tlsCertificate: {privateKey: {}}");
+    assert_contains(
+        named(&output, "secrets", "envoy-gateway-system/envoy"),
+        "tlsCertificate: {privateKey: {}}",
+    );
 }
 
 #[test]

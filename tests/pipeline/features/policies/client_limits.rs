@@ -8,7 +8,10 @@ use gateway_pipeline_tests::translated::{TranslatedManifests, translated};
 const CLIENT: &str = "ClientTrafficPolicy";
 const BACKEND: &str = "BackendTrafficPolicy";
 const OLD_ENVOY: &str = "{provider: {type: Kubernetes, kubernetes: {envoyDeployment: {container: {image: 'envoyproxy/envoy:distroless-v1.39.6'}}}}}";
-const LIMITED: (&str, &str) = (BACKEND, "rateLimit: {local: {rules: [{limit: {requests: 1, unit: Hour}}]}}");
+const LIMITED: (&str, &str) = (
+    BACKEND,
+    "rateLimit: {local: {rules: [{limit: {requests: 1, unit: Hour}}]}}",
+);
 
 fn policy(kind: &str, settings: &str) -> String {
     format!(
@@ -46,12 +49,24 @@ fn invalid_traffic_policy_values_fail_closed_and_name_their_field() {
         |mutation: &str| format!("headers: {{earlyRequestHeaders: {{mutations: [{{remove: x-a}}, {mutation}]}}}}");
     let (client, backend) = (
         [
-            ("headers: {maxRequestHeaderLimit: 1023}".to_owned(), "spec.headers.maxRequestHeaderLimit"),
-            ("headers: {maxRequestHeaderLimit: 8193Ki}".to_owned(), "spec.headers.maxRequestHeaderLimit"),
+            (
+                "headers: {maxRequestHeaderLimit: 1023}".to_owned(),
+                "spec.headers.maxRequestHeaderLimit",
+            ),
+            (
+                "headers: {maxRequestHeaderLimit: 8193Ki}".to_owned(),
+                "spec.headers.maxRequestHeaderLimit",
+            ),
             (early("{remove: Host}"), "mutations[1].remove"),
             (early("{remove: x-a, removeOnMatch: {value: x-b}}"), "mutations[1]"),
-            (early("{write: {header: {name: x-a, value: '5%'}}}"), "mutations[1].write.header.value"),
-            (early("{removeOnMatch: {type: RegularExpression, value: '('}}"), "mutations[1].removeOnMatch.value"),
+            (
+                early("{write: {header: {name: x-a, value: '5%'}}}"),
+                "mutations[1].write.header.value",
+            ),
+            (
+                early("{removeOnMatch: {type: RegularExpression, value: '('}}"),
+                "mutations[1].removeOnMatch.value",
+            ),
             (
                 "connection: {connectionLimit: {maxConnectionDurationJitter: 5}}".to_owned(),
                 "needs maxConnectionDuration",
@@ -63,20 +78,34 @@ fn invalid_traffic_policy_values_fail_closed_and_name_their_field() {
             ),
         ],
         [
-            ("compressor: [{type: Gzip, gzip: {windowBits: 16}}]", "spec.compressor[0].gzip.windowBits"),
-            ("compressor: [{type: Gzip, gzip: {}, minContentLength: 4Gi}]", "minContentLength"),
+            (
+                "compressor: [{type: Gzip, gzip: {windowBits: 16}}]",
+                "spec.compressor[0].gzip.windowBits",
+            ),
+            (
+                "compressor: [{type: Gzip, gzip: {}, minContentLength: 4Gi}]",
+                "minContentLength",
+            ),
             (
                 "responseOverride: [{match: {statusCodes: [{value: 404}]}, response: {statusCode: -1}}]",
                 "response.statusCode",
             ),
-            ("requestBuffer: {limit: 1Mi, mode: BufferAndLimit}, httpUpgrade: [{type: websocket}]", "LimitOnly"),
+            (
+                "requestBuffer: {limit: 1Mi, mode: BufferAndLimit}, httpUpgrade: [{type: websocket}]",
+                "LimitOnly",
+            ),
         ],
     );
-    let client = client.iter().map(|(settings, field)| (CLIENT, settings.as_str(), *field));
+    let client = client
+        .iter()
+        .map(|(settings, field)| (CLIENT, settings.as_str(), *field));
     for (kind, settings, field) in client.chain(backend.map(|(settings, field)| (BACKEND, settings, field))) {
         let translated = translate_policies("v1.9", "{}", &[(kind, settings)]);
         let problems = translated.problems(kind, "rules");
-        assert!(problems.starts_with("Accepted=False") && problems.contains(field), "{settings}: {problems}");
+        assert!(
+            problems.starts_with("Accepted=False") && problems.contains(field),
+            "{settings}: {problems}"
+        );
         assert_eq!(translated.responses(), [Some(500)], "{settings}");
     }
 }
@@ -90,22 +119,36 @@ fn retry_after_header_follows_the_policy_else_the_behavior_setting() {
         ("v1.10", "headers: {disableRetryAfterHeader: true}", false),
     ] {
         let translated = translate_policies(behavior, "{}", &[LIMITED, (CLIENT, headers)]);
-        assert_eq!(has(&translated, "xds", "enableRetryAfterHeader"), is_sent, "{behavior} {headers}");
+        assert_eq!(
+            has(&translated, "xds", "enableRetryAfterHeader"),
+            is_sent,
+            "{behavior} {headers}"
+        );
     }
 }
 
 #[test]
 fn envoy_1_39_gets_neither_retry_after_nor_the_xfcc_issuer() {
-    for (headers, warns) in [("headers: {}", false), ("headers: {disableRetryAfterHeader: false}", true)] {
+    for (headers, warns) in [
+        ("headers: {}", false),
+        ("headers: {disableRetryAfterHeader: false}", true),
+    ] {
         let translated = translate_policies("v1.10", OLD_ENVOY, &[LIMITED, (CLIENT, headers)]);
         assert_eq!(translated.responses(), [None]);
         assert!(!has(&translated, "xds", "enableRetryAfterHeader"), "{headers}");
-        assert_eq!(has(&translated, "status", "Retry-After needs Envoy 1.40"), warns, "{headers}");
+        assert_eq!(
+            has(&translated, "status", "Retry-After needs Envoy 1.40"),
+            warns,
+            "{headers}"
+        );
     }
     let issuer = "headers: {xForwardedClientCert: {mode: SanitizeSet, certDetailsToAdd: [DNS, Issuer]}}";
     let translated = translate_policies("v1.9", OLD_ENVOY, &[(CLIENT, issuer)]);
     let problems = translated.problems(CLIENT, "rules");
-    assert!(problems.contains("certDetailsToAdd[1]: Issuer needs Envoy 1.40"), "{problems}");
+    assert!(
+        problems.contains("certDetailsToAdd[1]: Issuer needs Envoy 1.40"),
+        "{problems}"
+    );
     assert!(!has(&translated, "xds", "\"issuer\""));
 }
 
@@ -134,13 +177,20 @@ fn the_prometheus_listener_gets_the_compressor_settings() {
 #[test]
 fn deprecated_fields_keep_working_and_name_their_replacement() {
     let old = "enableProxyProtocol: true, headers: {preserveXRequestID: true}";
-    let translated = translate_policies("v1.10", "{}", &[(CLIENT, old), (BACKEND, "compression: [{type: Gzip}]")]);
+    let translated = translate_policies(
+        "v1.10",
+        "{}",
+        &[(CLIENT, old), (BACKEND, "compression: [{type: Gzip}]")],
+    );
     for (replacement, effect) in [
         ("use spec.proxyProtocol", "envoy.filters.listener.proxy_protocol"),
         ("use spec.headers.requestID", "preserveExternalRequestId"),
         ("use spec.compressor", "envoy.filters.http.compressor.gzip"),
     ] {
-        assert!(has(&translated, "status", replacement) && has(&translated, "xds", effect), "{replacement}");
+        assert!(
+            has(&translated, "status", replacement) && has(&translated, "xds", effect),
+            "{replacement}"
+        );
     }
 }
 
@@ -157,7 +207,14 @@ kind: Gateway
 metadata: {name: edge-2, namespace: infra}
 spec: {gatewayClassName: eg, listeners: [{name: http, protocol: HTTP, port: 8080, hostname: other.example.com}]}";
     let gateway = GATEWAY.replace("gatewayclass-controller}", class);
-    let translated = translated(&file(&[&gateway, others, &policy(CLIENT, "path: {disableMergeSlashes: true}")]));
+    let translated = translated(&file(&[
+        &gateway,
+        others,
+        &policy(CLIENT, "path: {disableMergeSlashes: true}"),
+    ]));
     let problems = translated.problems(CLIENT, "rules");
-    assert!(problems.contains("shares its port with infra/edge-2/http"), "{problems}");
+    assert!(
+        problems.contains("shares its port with infra/edge-2/http"),
+        "{problems}"
+    );
 }

@@ -25,7 +25,10 @@ fn listener_policy_overrides_gateway_policy_for_that_listener_only() {
     let proxy = pipeline.proxy("infra/edge");
     for (name, limit) in [("infra/edge/http", 7), ("infra/edge/other", 9)] {
         let listener = proxy.listener(name).to_string();
-        assert!(listener.contains(&format!(r#""maxConnections":"{limit}""#)), "{listener}");
+        assert!(
+            listener.contains(&format!(r#""maxConnections":"{limit}""#)),
+            "{listener}"
+        );
     }
     pipeline.expect_status(
         "ClientTrafficPolicy",

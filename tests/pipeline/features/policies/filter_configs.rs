@@ -78,12 +78,19 @@ typedPerFilterConfig:
 #[test]
 fn lua_script_that_fails_at_run_time_is_served_only_with_validation_disabled() {
     let script = "function envoy_on_request(handle) handle:nothing() end";
-    let policy = route_policy("EnvoyExtensionPolicy", &format!("lua: [{{type: Inline, inline: '{script}'}}]"));
+    let policy = route_policy(
+        "EnvoyExtensionPolicy",
+        &format!("lua: [{{type: Inline, inline: '{script}'}}]"),
+    );
     for (validation, response) in [("Strict", Some(500)), ("Disabled", None)] {
         let gateway = gateway_with_envoy_proxy(&format!("luaValidation: {validation}"));
         let output = translate(&[&gateway, &checkout(TO_CART), &policy]);
         assert_eq!(output.responses(), [response], "{validation}");
         let listener = named(&output, "listeners", "infra/edge/http").to_string();
-        assert_eq!(listener.contains(script), response.is_none(), "{validation}: {listener}");
+        assert_eq!(
+            listener.contains(script),
+            response.is_none(),
+            "{validation}: {listener}"
+        );
     }
 }

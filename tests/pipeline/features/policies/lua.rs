@@ -16,13 +16,21 @@ spec:
   lua: [{{type: Inline, inline: 'function envoy_on_request(handle) end -- {comment}'}}]"
     );
     let rules = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
-    let route =
-        |number: usize| http_route(&format!("r{number}"), &format!("  hostnames: [r{number}.example]\n{rules}"));
+    let route = |number: usize| {
+        http_route(
+            &format!("r{number}"),
+            &format!("  hostnames: [r{number}.example]\n{rules}"),
+        )
+    };
     let routes: Vec<String> = (0..100).map(route).collect();
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let pipeline = Pipeline::new(&[GATEWAY, &cart, &policy, &routes.join("---")]);
     let proxy = pipeline.proxy("infra/edge");
     let sent = proxy.text(Listener) + &proxy.text(Route);
     assert_eq!(sent.matches(comment.as_str()).count(), 1);
-    assert_eq!(sent.matches("envoy.filters.http.lua/").count(), 1 + routes.len(), "each route turns it on");
+    assert_eq!(
+        sent.matches("envoy.filters.http.lua/").count(),
+        1 + routes.len(),
+        "each route turns it on"
+    );
 }

@@ -26,20 +26,37 @@ fn patch_policies_fail_separately_and_apply_once_their_resource_exists() {
         GATEWAY,
         &service("shop", "cart", &[("10.0.0.1", 8080)]),
         &http_route("now", rules),
-        &patch("missing", "now", "op: replace, path: /outlier_detection/interval, value: 1s"),
-        &patch("both", "now", "op: add, jsonPath: '$.circuit_breakers.thresholds[*]', path: /max_requests, value: 7"),
+        &patch(
+            "missing",
+            "now",
+            "op: replace, path: /outlier_detection/interval, value: 1s",
+        ),
+        &patch(
+            "both",
+            "now",
+            "op: add, jsonPath: '$.circuit_breakers.thresholds[*]', path: /max_requests, value: 7",
+        ),
         &patch("early", "later", "op: add, path: /alt_stat_name, value: patched"),
     ]);
     let programmed =
         |reason: &str| format!("ancestors: [{{conditions: [{{}}, {{type: Programmed, reason: {reason}}}]}}]");
-    for (name, reason) in [("missing", "Invalid"), ("both", "Programmed"), ("early", "ResourceNotFound")] {
+    for (name, reason) in [
+        ("missing", "Invalid"),
+        ("both", "Programmed"),
+        ("early", "ResourceNotFound"),
+    ] {
         pipeline.expect_status("EnvoyPatchPolicy", &format!("infra/{name}"), &programmed(reason));
     }
     let proxy = pipeline.proxy("infra/edge");
-    proxy.expect_cluster("httproute/shop/now/rule/0", "circuitBreakers: {thresholds: [{maxRequests: 7}]}");
+    proxy.expect_cluster(
+        "httproute/shop/now/rule/0",
+        "circuitBreakers: {thresholds: [{maxRequests: 7}]}",
+    );
     pipeline.write("later.yaml", &[&http_route("later", rules)]);
     pipeline.expect_status("EnvoyPatchPolicy", "infra/early", &programmed("Programmed"));
-    pipeline.proxy("infra/edge").expect_cluster("httproute/shop/later/rule/0", "altStatName: patched");
+    pipeline
+        .proxy("infra/edge")
+        .expect_cluster("httproute/shop/later/rule/0", "altStatName: patched");
 }
 
 #[test]

@@ -8,11 +8,26 @@ use gateway_pipeline_tests::pipeline::Pipeline;
 /// Each kind of reference.
 const REFERENCES: &[(&str, &str)] = &[
     ("SecurityPolicy", "basicAuth: {users: SECRET}"),
-    ("SecurityPolicy", "apiKeyAuth: {credentialRefs: [SECRET], extractFrom: [{headers: [x-key]}]}"),
-    ("SecurityPolicy", "oidc: {clientID: a, clientSecret: SECRET, provider: {ISSUER}}"),
-    ("SecurityPolicy", "oidc: {clientIDRef: SECRET, clientSecret: {name: client}, provider: {ISSUER}}"),
-    ("SecurityPolicy", "oidc: {clientID: a, clientSecret: {name: client}, provider: {ISSUER, backendRefs: SERVICE}}"),
-    ("SecurityPolicy", "jwt: {providers: [{name: a, remoteJWKS: {uri: 'http://it/keys', backendRefs: SERVICE}}]}"),
+    (
+        "SecurityPolicy",
+        "apiKeyAuth: {credentialRefs: [SECRET], extractFrom: [{headers: [x-key]}]}",
+    ),
+    (
+        "SecurityPolicy",
+        "oidc: {clientID: a, clientSecret: SECRET, provider: {ISSUER}}",
+    ),
+    (
+        "SecurityPolicy",
+        "oidc: {clientIDRef: SECRET, clientSecret: {name: client}, provider: {ISSUER}}",
+    ),
+    (
+        "SecurityPolicy",
+        "oidc: {clientID: a, clientSecret: {name: client}, provider: {ISSUER, backendRefs: SERVICE}}",
+    ),
+    (
+        "SecurityPolicy",
+        "jwt: {providers: [{name: a, remoteJWKS: {uri: 'http://it/keys', backendRefs: SERVICE}}]}",
+    ),
     ("SecurityPolicy", "extAuth: {http: {backendRefs: SERVICE}}"),
     ("SecurityPolicy", "extAuth: {grpc: {backendRefs: SERVICE}}"),
     (
@@ -20,7 +35,10 @@ const REFERENCES: &[(&str, &str)] = &[
         "extAuth: {grpc: {backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: it, namespace: other}]}}",
     ),
     ("EnvoyExtensionPolicy", "extProc: [{backendRefs: SERVICE}]"),
-    ("EnvoyExtensionPolicy", "wasm: [{code: {type: Image, image: {url: '127.0.0.1:1/a:v1', pullSecretRef: SECRET}}}]"),
+    (
+        "EnvoyExtensionPolicy",
+        "wasm: [{code: {type: Image, image: {url: '127.0.0.1:1/a:v1', pullSecretRef: SECRET}}}]",
+    ),
     (
         "EnvoyExtensionPolicy",
         "wasm: [{code: {type: HTTP, http: {url: 'https://127.0.0.1:1/a', tls: {caCertificateRef: SECRET}}}}]",
@@ -62,7 +80,10 @@ fn with_policy(number: usize, kind: &str, spec: &str) -> String {
         .replace("SECRET", "{name: it, namespace: other}")
         .replace("SERVICE", "[{name: it, namespace: other, port: 80}]")
         .replace("ISSUER", ISSUER);
-    let route = http_route(&format!("p{number}"), "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    let route = http_route(
+        &format!("p{number}"),
+        "  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+    );
     format!(
         "{route}---
 apiVersion: gateway.envoyproxy.io/v1alpha1
@@ -77,8 +98,16 @@ spec:
 
 #[test]
 fn policy_references_across_namespaces_work_only_while_granted() {
-    let policies: String = REFERENCES.iter().enumerate().map(|(number, it)| with_policy(number, it.0, it.1)).collect();
-    let mut pipeline = Pipeline::new(&[GATEWAY, &service("shop", "cart", &[("10.0.0.1", 8080)]), &(policies + OWN)]);
+    let policies: String = REFERENCES
+        .iter()
+        .enumerate()
+        .map(|(number, it)| with_policy(number, it.0, it.1))
+        .collect();
+    let mut pipeline = Pipeline::new(&[
+        GATEWAY,
+        &service("shop", "cart", &[("10.0.0.1", 8080)]),
+        &(policies + OWN),
+    ]);
     let statuses = |pipeline: &Pipeline| -> Vec<String> {
         REFERENCES
             .iter()
@@ -87,7 +116,10 @@ fn policy_references_across_namespaces_work_only_while_granted() {
             .collect()
     };
     let without_targets = statuses(&pipeline);
-    assert!(without_targets.iter().all(|it| it.contains("ReferenceGrant")), "{without_targets:#?}");
+    assert!(
+        without_targets.iter().all(|it| it.contains("ReferenceGrant")),
+        "{without_targets:#?}"
+    );
     let target = service("other", "it", &[("10.0.0.2", 8080)]);
     pipeline.write("other.yaml", &[TARGETS, &target, GRANT]);
     // The Secret lacks the keys for Wasm. That error shows that it is read, and nothing is fetched.
@@ -101,7 +133,10 @@ fn policy_references_across_namespaces_work_only_while_granted() {
 #[test]
 fn client_ca_in_another_namespace_needs_a_reference_grant() {
     let ca = TestCa::new();
-    let gateway = GATEWAY.replace("protocol: HTTP,", "protocol: HTTPS, tls: {certificateRefs: [{name: own}]},");
+    let gateway = GATEWAY.replace(
+        "protocol: HTTP,",
+        "protocol: HTTPS, tls: {certificateRefs: [{name: own}]},",
+    );
     let policy = "apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: ClientTrafficPolicy
 metadata: {name: it, namespace: infra}
@@ -112,9 +147,15 @@ spec:
     let statuses = |pipeline: &Pipeline| pipeline.status("ClientTrafficPolicy", "infra/it").to_string();
     let without_target = statuses(&pipeline);
     assert!(without_target.contains("ReferenceGrant"), "{without_target}");
-    let grant = GRANT.replace("SecurityPolicy, namespace: shop", "ClientTrafficPolicy, namespace: infra");
+    let grant = GRANT.replace(
+        "SecurityPolicy, namespace: shop",
+        "ClientTrafficPolicy, namespace: infra",
+    );
     let target = config_map("other", "it", &ca);
-    pipeline.write("other.yaml", &[&target, &grant.replace("kind: Secret", "kind: ConfigMap")]);
+    pipeline.write(
+        "other.yaml",
+        &[&target, &grant.replace("kind: Secret", "kind: ConfigMap")],
+    );
     let granted = statuses(&pipeline);
     assert!(!granted.contains("False"), "{granted}");
     pipeline.write("other.yaml", &[&target]);

@@ -26,11 +26,17 @@ fn denying(provider: &str) -> String {
 fn authorization_may_use_a_merged_parents_jwt_provider_else_fails_closed() {
     let merged = format!("mergeType: StrategicMerge, {}", denying("login"));
     let inherited = translate_policies(V1_9, &jwt(ISSUER), &merged);
-    assert_eq!((inherited.problems("SecurityPolicy", "own"), inherited.responses()), (String::new(), vec![None]));
+    assert_eq!(
+        (inherited.problems("SecurityPolicy", "own"), inherited.responses()),
+        (String::new(), vec![None])
+    );
     for (above, own) in [(OPEN.to_owned(), merged), (jwt(ISSUER), denying("login"))] {
         let without = translate_policies(V1_9, &above, &own);
         let problems = without.problems("SecurityPolicy", "own");
-        assert!(problems.contains("rules[0].principal.jwt.provider: there is no JWT provider login"), "{problems}");
+        assert!(
+            problems.contains("rules[0].principal.jwt.provider: there is no JWT provider login"),
+            "{problems}"
+        );
         assert_eq!(without.responses(), [Some(500)]);
     }
 }
@@ -63,10 +69,19 @@ fn jwt_requirements_are_named_after_their_policies_since_1_10() {
 fn a_merged_policy_has_one_ancestor_for_each_parent_since_1_10() {
     for (behavior, count) in [(V1_9, 2), (V1_10, 1)] {
         let translated = translate_policies(behavior, OPEN, "mergeType: StrategicMerge, cors: {}");
-        let own = translated.document["status"].as_array().unwrap().iter().find(|it| it["metadata"]["name"] == "own");
+        let own = translated.document["status"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|it| it["metadata"]["name"] == "own");
         let ancestors = &own.unwrap()["status"]["ancestors"];
         assert_eq!(ancestors.as_array().unwrap().len(), count, "{ancestors}");
-        assert!(["\"Accepted\"", "\"Merged\""].iter().all(|it| ancestors.to_string().contains(it)), "{ancestors}");
+        assert!(
+            ["\"Accepted\"", "\"Merged\""]
+                .iter()
+                .all(|it| ancestors.to_string().contains(it)),
+            "{ancestors}"
+        );
     }
 }
 
@@ -100,13 +115,34 @@ fn invalid_security_policy_value_fails_closed_and_is_reported() {
             "cors: {allowOriginRegexes: ['https://a', 'https://(']}".to_owned(),
             "allowOriginRegexes[1]: \"https://(\" is not a valid",
         ),
-        ("cors: {allowOriginRegexes: ['[^.]+']}".to_owned(), "would allow every origin"),
-        (jwt("claimToHeaders: [{header: x-team, claimPath: [a.b]}]"), "claimPath: needs Envoy 1.40"),
-        (oidc("cookieNames: {idToken: same, oauthHmac: same}"), "idToken and oauthHmac both have the name"),
-        (oidc("cookieNames: {suffix: a, oauthNonce: IdToken-a}"), "idToken and oauthNonce both have the name"),
-        (oidc("cookieNames: {codeVerifier: 'a;b'}"), "spec.oidc.cookieNames.codeVerifier"),
-        (oidc("codeVerifierTTL: 0s"), "spec.oidc.codeVerifierTTL: must be at least 1s"),
-        (oidc("postLogoutRedirect: {uri: /goodbye}"), "spec.oidc.postLogoutRedirect.uri"),
+        (
+            "cors: {allowOriginRegexes: ['[^.]+']}".to_owned(),
+            "would allow every origin",
+        ),
+        (
+            jwt("claimToHeaders: [{header: x-team, claimPath: [a.b]}]"),
+            "claimPath: needs Envoy 1.40",
+        ),
+        (
+            oidc("cookieNames: {idToken: same, oauthHmac: same}"),
+            "idToken and oauthHmac both have the name",
+        ),
+        (
+            oidc("cookieNames: {suffix: a, oauthNonce: IdToken-a}"),
+            "idToken and oauthNonce both have the name",
+        ),
+        (
+            oidc("cookieNames: {codeVerifier: 'a;b'}"),
+            "spec.oidc.cookieNames.codeVerifier",
+        ),
+        (
+            oidc("codeVerifierTTL: 0s"),
+            "spec.oidc.codeVerifierTTL: must be at least 1s",
+        ),
+        (
+            oidc("postLogoutRedirect: {uri: /goodbye}"),
+            "spec.oidc.postLogoutRedirect.uri",
+        ),
     ] {
         let translated = translated(&manifests(V1_9, "1.39.6", OPEN, &own));
         let problems = translated.problems("SecurityPolicy", "own");
@@ -119,8 +155,10 @@ fn invalid_security_policy_value_fails_closed_and_is_reported() {
 fn http_authentication_on_one_tcp_or_udp_listener_fails_closed() {
     for (protocol, kind) in [("TCP", "TCPRoute"), ("UDP", "UDPRoute")] {
         let with_policy = |section: &str| {
-            let gateway = GATEWAY
-                .replace("  listeners:", &format!("  listeners:\n  - {{name: raw, protocol: {protocol}, port: 9000}}"));
+            let gateway = GATEWAY.replace(
+                "  listeners:",
+                &format!("  listeners:\n  - {{name: raw, protocol: {protocol}, port: 9000}}"),
+            );
             let route = format!(
                 "apiVersion: gateway.networking.k8s.io/v1\nkind: {kind}\nmetadata: {{name: raw, namespace: infra}}\n\
                  spec: {{parentRefs: [{{name: edge}}], rules: [{{backendRefs: [{{name: store, port: 80}}]}}]}}"
@@ -132,19 +170,28 @@ fn http_authentication_on_one_tcp_or_udp_listener_fails_closed() {
             );
             let store = service("infra", "store", &[("10.0.0.1", 8080)]).replace("TCP", protocol);
             let made = translated(&file(&[&gateway, &route, &store, &policy]));
-            let forwards = made.xds("endpoints").iter().any(|it| it.to_string().contains("10.0.0.1"));
+            let forwards = made
+                .xds("endpoints")
+                .iter()
+                .any(|it| it.to_string().contains("10.0.0.1"));
             (forwards, made.problems("SecurityPolicy", "login"))
         };
         // A policy on the whole Gateway is for its HTTP listeners.
         assert_eq!(with_policy(""), (true, String::new()), "{protocol}");
         let (forwards, problems) = with_policy("sectionName: raw");
-        assert!(!forwards && problems.contains("applies only to HTTP requests"), "{protocol}: {problems}");
+        assert!(
+            !forwards && problems.contains("applies only to HTTP requests"),
+            "{protocol}: {problems}"
+        );
     }
 }
 
 #[test]
 fn oidc_requests_the_openid_scope_exactly_once() {
-    for (scopes, expected) in [("[email]", r#"["email","openid"]"#), ("[openid, email]", r#"["openid","email"]"#)] {
+    for (scopes, expected) in [
+        ("[email]", r#"["email","openid"]"#),
+        ("[openid, email]", r#"["openid","email"]"#),
+    ] {
         let xds = translate_policies(V1_9, OPEN, &oidc(&format!("scopes: {scopes}"))).document["xds"].to_string();
         assert!(xds.contains(&format!("\"authScopes\":{expected}")), "{scopes}: {xds}");
     }
@@ -169,7 +216,10 @@ fn a_merged_policy_keeps_its_parents_config_map_context_extension() {
         &service("infra", "auth", &[("10.0.0.2", 8080)]),
         "{apiVersion: v1, kind: ConfigMap, metadata: {name: site, namespace: infra}, data: {zone: north}}",
     ]));
-    assert_eq!((translated.problems("SecurityPolicy", "own"), translated.responses()), (String::new(), vec![None]));
+    assert_eq!(
+        (translated.problems("SecurityPolicy", "own"), translated.responses()),
+        (String::new(), vec![None])
+    );
     let xds = translated.document["xds"].to_string();
     assert!(xds.contains(r#""zone":"north""#), "{xds}");
 }

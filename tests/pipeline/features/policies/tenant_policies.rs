@@ -20,9 +20,16 @@ fn to_backend(spec: &str, configuration: &str) -> TranslatedManifests {
     let backend = format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {{name: b, namespace: shop}}\nspec: {spec}"
     );
-    let route =
-        http_route("home", "  rules: [{backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: b}]}]");
-    translated(&file(&[&format!("{BACKENDS}{configuration}"), GATEWAY, &backend, &route]))
+    let route = http_route(
+        "home",
+        "  rules: [{backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: b}]}]",
+    );
+    translated(&file(&[
+        &format!("{BACKENDS}{configuration}"),
+        GATEWAY,
+        &backend,
+        &route,
+    ]))
 }
 
 fn policy(name: &str, spec: &str) -> String {
@@ -34,8 +41,13 @@ fn policy(name: &str, spec: &str) -> String {
 
 /// The route `shop/home` behind a SecurityPolicy of the same name.
 fn protected(spec: &str, more: &[&str]) -> TranslatedManifests {
-    let (cart, route) = (service("shop", "cart", &[("10.0.0.1", 8080)]), http_route("home", TO_CART));
-    translated(&file(&[&[GATEWAY, OIDC_SECRETS, &cart, &route, &policy("home", spec)], more].concat()))
+    let (cart, route) = (
+        service("shop", "cart", &[("10.0.0.1", 8080)]),
+        http_route("home", TO_CART),
+    );
+    translated(&file(
+        &[&[GATEWAY, OIDC_SECRETS, &cart, &route, &policy("home", spec)], more].concat(),
+    ))
 }
 
 #[track_caller]
@@ -49,8 +61,10 @@ fn assert_closed(made: &TranslatedManifests, message: &str) {
 fn a_dynamic_resolver_filters_loopback_and_metadata_addresses() {
     let cache = |configuration| {
         let made = to_backend("{type: DynamicResolver}", configuration);
-        let mut caches =
-            made.xds("clusters").iter().filter_map(|it| it.pointer("/clusterType/typedConfig/dnsCacheConfig"));
+        let mut caches = made
+            .xds("clusters")
+            .iter()
+            .filter_map(|it| it.pointer("/clusterType/typedConfig/dnsCacheConfig"));
         caches.next().unwrap().clone()
     };
     let protected = cache("");
@@ -68,25 +82,43 @@ fn a_dynamic_resolver_filters_loopback_and_metadata_addresses() {
         ("169.254.170.2", 32),
         ("100.100.100.200", 32),
     ] {
-        assert!(ranges.contains(&json!({"addressPrefix": address, "prefixLen": bits})), "{address}");
+        assert!(
+            ranges.contains(&json!({"addressPrefix": address, "prefixLen": bits})),
+            "{address}"
+        );
     }
     let open = cache("runtimeFlags: {disabled: [DynamicResolverProtection]}");
     assert_eq!(open.get("resolvedAddressFilter"), None);
-    assert_ne!(open["name"], protected["name"], "Envoy rejects new settings under an old name");
+    assert_ne!(
+        open["name"], protected["name"],
+        "Envoy rejects new settings under an old name"
+    );
 }
 
 #[test]
 fn backend_with_a_loopback_address_or_name_is_rejected() {
     let ip = |address: &str| format!("ip: {{address: '{address}', port: 19000}}");
     let name = |name: &str| format!("fqdn: {{hostname: {name}, port: 19000}}");
-    for endpoint in [ip("127.0.0.2"), ip("0.0.0.0"), ip("0::0"), name("localhost."), name("localhost.localdomain")] {
+    for endpoint in [
+        ip("127.0.0.2"),
+        ip("0.0.0.0"),
+        ip("0::0"),
+        name("localhost."),
+        name("localhost.localdomain"),
+    ] {
         let made = to_backend(&format!("{{endpoints: [{{{endpoint}}}]}}"), "");
-        assert!(made.problems("Backend", "b").contains("points to the proxy itself"), "{endpoint}");
+        assert!(
+            made.problems("Backend", "b").contains("points to the proxy itself"),
+            "{endpoint}"
+        );
         assert_eq!(made.responses(), [Some(500)], "{endpoint}");
     }
     let slice = service("shop", "cart", &[("localhost.localdomain", 19000)]).replace("IPv4", "FQDN");
     let made = translated(&file(&[GATEWAY, &slice, &http_route("home", TO_CART)]));
-    assert!(made.problems("HTTPRoute", "home").contains("points to the proxy itself"));
+    assert!(
+        made.problems("HTTPRoute", "home")
+            .contains("points to the proxy itself")
+    );
 }
 
 fn oidc(issuer: &str, token: &str) -> String {
@@ -103,7 +135,10 @@ fn policy_url_with_a_loopback_or_metadata_address_fails_closed() {
         ("localhost:19000", "points to the proxy itself"),
         ("169.254.169.254", "points to a cloud metadata service"),
     ] {
-        assert_closed(&protected(&oidc("https://id.example.com", &format!("http://{host}/t")), &[]), message);
+        assert_closed(
+            &protected(&oidc("https://id.example.com", &format!("http://{host}/t")), &[]),
+            message,
+        );
         let jwt = format!("jwt: {{providers: [{{name: p, remoteJWKS: {{uri: 'http://{host}/keys'}}}}]}}");
         assert_closed(&protected(&jwt, &[]), message);
     }
@@ -112,8 +147,15 @@ fn policy_url_with_a_loopback_or_metadata_address_fails_closed() {
 #[test]
 fn oidc_issuer_with_credentials_query_or_fragment_fails_closed() {
     let token = "https://id.example.com/t";
-    assert_eq!(protected(&oidc("https://id.example.com/realm", token), &[]).responses(), [None]);
-    for issuer in ["https://id.example.com/any?x=", "https://id.example.com/#", "https://ann:secret@id.example.com"] {
+    assert_eq!(
+        protected(&oidc("https://id.example.com/realm", token), &[]).responses(),
+        [None]
+    );
+    for issuer in [
+        "https://id.example.com/any?x=",
+        "https://id.example.com/#",
+        "https://ann:secret@id.example.com",
+    ] {
         assert_closed(
             &protected(&oidc(issuer, token), &[]),
             "issuer: must not have credentials, a query or a fragment",
@@ -136,7 +178,11 @@ fn grant_for_another_kind_or_group_does_not_permit_a_secret() {
         let spec = format!(
             "apiKeyAuth: {{extractFrom: [{{headers: [x-key]}}], credentialRefs: [{{{to}, name: keys, namespace: infra}}]}}"
         );
-        assert_eq!(protected(&spec, &[secret, &grant]).responses(), [(!is_open).then_some(500)], "{to}");
+        assert_eq!(
+            protected(&spec, &[secret, &grant]).responses(),
+            [(!is_open).then_some(500)],
+            "{to}"
+        );
     }
 }
 
@@ -150,8 +196,13 @@ fn listener_api_key_filter_holds_no_route_settings() {
         .iter()
         .filter_map(|it| it.pointer("/defaultFilterChain/filters/0/typedConfig/httpFilters"));
     let mut filters = managers.filter_map(Value::as_array).flatten();
-    let filter = filters.find(|it| it["name"] == "envoy.filters.http.api_key_auth").unwrap();
-    assert_eq!(filter["typedConfig"].as_object().unwrap().keys().collect::<Vec<_>>(), ["@type"]);
+    let filter = filters
+        .find(|it| it["name"] == "envoy.filters.http.api_key_auth")
+        .unwrap();
+    assert_eq!(
+        filter["typedConfig"].as_object().unwrap().keys().collect::<Vec<_>>(),
+        ["@type"]
+    );
 }
 
 #[test]
@@ -172,7 +223,10 @@ metadata: {name: token, namespace: infra}
 stringData: {token: aHVzaA==}";
     let more = [parent, &service("infra", "auth", &[("10.0.0.2", 8080)])];
     let own = "mergeType: StrategicMerge\n  extAuth: {grpc: {backendRefs: [{name: cart, port: 80}]}}";
-    assert_closed(&protected(own, &more), "is not sent to a service that this policy selects");
+    assert_closed(
+        &protected(own, &more),
+        "is not sent to a service that this policy selects",
+    );
     let inherited = "mergeType: StrategicMerge\n  cors: {allowOrigins: ['https://shop.example.com']}";
     assert_eq!(protected(inherited, &more).responses(), [None]);
 }
@@ -185,8 +239,17 @@ fn a_policy_on_a_route_of_a_conflicted_listener_harms_no_other_listener() {
     let policy = policy("queue", "authorization: {defaultAction: Deny}")
         .replace("HTTPRoute", "TCPRoute")
         .replace("shop", "infra");
-    let (cart, home) = (service("shop", "cart", &[("10.0.0.1", 8080)]), http_route("home", TO_CART));
-    let made = translated(&file(&[&GATEWAY.replace("  listeners:", listeners), route, &policy, &cart, &home]));
+    let (cart, home) = (
+        service("shop", "cart", &[("10.0.0.1", 8080)]),
+        http_route("home", TO_CART),
+    );
+    let made = translated(&file(&[
+        &GATEWAY.replace("  listeners:", listeners),
+        route,
+        &policy,
+        &cart,
+        &home,
+    ]));
     assert!(made.document["status"].to_string().contains("ProtocolConflict"));
     assert_eq!(made.responses(), [None]);
 }
@@ -200,18 +263,37 @@ fn take_over_check_lists_policies_that_would_fail_closed() {
         "ancestorRef": gateway, "controllerName": config.controller_name,
         "conditions": [{"type": "Accepted", "status": "True"}],
     }]});
-    let subject = StatusSubject::new(StatusSubjectKind::Raw(RawKind::SecurityPolicy), ObjectKey::new("shop", "home"));
+    let subject = StatusSubject::new(
+        StatusSubjectKind::Raw(RawKind::SecurityPolicy),
+        ObjectKey::new("shop", "home"),
+    );
     for (spec, closes) in [
-        ("apiKeyAuth: {extractFrom: [{headers: [x-key]}], credentialRefs: [{name: keys}]}", true),
-        ("jwt: {providers: [{name: a, localJWKS: {type: Inline, inline: 'no keys'}}]}", true),
+        (
+            "apiKeyAuth: {extractFrom: [{headers: [x-key]}], credentialRefs: [{name: keys}]}",
+            true,
+        ),
+        (
+            "jwt: {providers: [{name: a, localJWKS: {type: Inline, inline: 'no keys'}}]}",
+            true,
+        ),
         ("cors: {allowOrigins: ['*']}", false),
     ] {
         let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-        let manifests = file(&[GATEWAY, empty, &cart, &http_route("home", TO_CART), &policy("home", spec)]);
+        let manifests = file(&[
+            GATEWAY,
+            empty,
+            &cart,
+            &http_route("home", TO_CART),
+            &policy("home", spec),
+        ]);
         let decoded = decode::manifests("f", &manifests);
         assert_eq!(decoded.errors, []);
         let resources = decoded.objects.into_iter().map(|found| found.object).collect();
         let found = takeover_differences(resources, &[(subject.clone(), accepted.clone())].into(), &config);
-        assert_eq!(found.iter().any(|it| it.closes && it.object == subject), closes, "{spec}: {found:?}");
+        assert_eq!(
+            found.iter().any(|it| it.closes && it.object == subject),
+            closes,
+            "{spec}: {found:?}"
+        );
     }
 }

@@ -18,8 +18,11 @@ fn domains(namespaces: &str) -> Vec<String> {
 fn allowed_routes_same_rejects_a_route_in_another_namespace() {
     assert_eq!(domains("{from: Same}"), [] as [&str; 0]);
     let checkout = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let pipeline =
-        Pipeline::new(&[&gateway("{from: Same}"), &service("shop", "cart", &[("10.0.0.1", 8080)]), &checkout]);
+    let pipeline = Pipeline::new(&[
+        &gateway("{from: Same}"),
+        &service("shop", "cart", &[("10.0.0.1", 8080)]),
+        &checkout,
+    ]);
     pipeline.expect_status(
         "HTTPRoute",
         "shop/checkout",
@@ -33,8 +36,14 @@ parents:
 
 #[test]
 fn allowed_routes_selector_matches_namespace_labels() {
-    assert_eq!(domains("{from: Selector, selector: {matchLabels: {team: shop}}}"), ["infra/edge/http: *"]);
-    assert_eq!(domains("{from: Selector, selector: {matchLabels: {team: other}}}"), [] as [&str; 0]);
+    assert_eq!(
+        domains("{from: Selector, selector: {matchLabels: {team: shop}}}"),
+        ["infra/edge/http: *"]
+    );
+    assert_eq!(
+        domains("{from: Selector, selector: {matchLabels: {team: other}}}"),
+        [] as [&str; 0]
+    );
 }
 
 #[test]
@@ -46,5 +55,8 @@ fn route_attaches_once_its_namespace_gets_the_selected_label() {
     assert_eq!(pipeline.proxy("infra/edge").domains(), [] as [&str; 0]);
     let labelled = objects.replace("labels: {team: shop}", "labels: {open: 'yes'}");
     pipeline.write("objects.yaml", &[&labelled, &cart, &checkout]);
-    assert_eq!(pipeline.proxy("infra/edge").names(Cluster), ["httproute/shop/checkout/rule/0"]);
+    assert_eq!(
+        pipeline.proxy("infra/edge").names(Cluster),
+        ["httproute/shop/checkout/rule/0"]
+    );
 }

@@ -56,9 +56,22 @@ fn grpc_method_matches_precede_a_catch_all_http_route() {
 fn listener_with_a_grpc_route_gets_grpc_web_and_grpc_stats() {
     let proxy = serve_grpc_route("  - {backendRefs: [{name: stock, port: 80}]}");
     let listener = proxy.listener("infra/edge/http");
-    let filters = listener.pointer("/defaultFilterChain/filters/0/typedConfig/httpFilters").and_then(Value::as_array);
-    let names: Vec<&str> = filters.into_iter().flatten().filter_map(|filter| filter.get("name")?.as_str()).collect();
-    assert_eq!(names, ["envoy.filters.http.grpc_web", "envoy.filters.http.grpc_stats", "envoy.filters.http.router"]);
+    let filters = listener
+        .pointer("/defaultFilterChain/filters/0/typedConfig/httpFilters")
+        .and_then(Value::as_array);
+    let names: Vec<&str> = filters
+        .into_iter()
+        .flatten()
+        .filter_map(|filter| filter.get("name")?.as_str())
+        .collect();
+    assert_eq!(
+        names,
+        [
+            "envoy.filters.http.grpc_web",
+            "envoy.filters.http.grpc_stats",
+            "envoy.filters.http.router"
+        ]
+    );
 }
 
 #[test]
@@ -76,5 +89,8 @@ fn grpc_route_supports_header_filters_mirrors_and_session_persistence() {
     for part in ["\"from\"", "grpcroute/shop/calls/rule/0-mirror-1", "stateful_session"] {
         assert!(stock.contains(part), "{part}: {stock}");
     }
-    assert_eq!(proxy.endpoints("grpcroute/shop/calls/rule/0-mirror-1"), ["10.0.0.1:8080"]);
+    assert_eq!(
+        proxy.endpoints("grpcroute/shop/calls/rule/0-mirror-1"),
+        ["10.0.0.1:8080"]
+    );
 }

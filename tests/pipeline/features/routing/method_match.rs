@@ -10,5 +10,8 @@ fn method_match_becomes_a_method_header_matcher() {
   - matches: [{method: DELETE}]
     backendRefs: [{name: cart, port: 80}]",
     );
-    proxy.expect_route("*", "match: {headers: [{name: ':method', stringMatch: {exact: DELETE}}]}");
+    proxy.expect_route(
+        "*",
+        "match: {headers: [{name: ':method', stringMatch: {exact: DELETE}}]}",
+    );
 }

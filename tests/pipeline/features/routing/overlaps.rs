@@ -7,7 +7,10 @@ use gateway_pipeline_tests::pipeline::Pipeline;
 fn equal_matches_keep_their_order_and_the_shadowed_route_is_reported() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let route = |name: &str| {
-        http_route(name, "  rules: [{matches: [{path: {value: /same}}], backendRefs: [{name: cart, port: 80}]}]")
+        http_route(
+            name,
+            "  rules: [{matches: [{path: {value: /same}}], backendRefs: [{name: cart, port: 80}]}]",
+        )
     };
     let pipeline = Pipeline::new(&[GATEWAY, &cart, &route("first"), &route("second")]);
     pipeline.proxy("infra/edge").expect_routes(
@@ -17,5 +20,8 @@ fn equal_matches_keep_their_order_and_the_shadowed_route_is_reported() {
 - {name: httproute/shop/second/rule/0/match/0/*, match: {pathSeparatedPrefix: /same}}",
     );
     let status = pipeline.status("HTTPRoute", "shop/second").to_string();
-    assert!(status.contains("RouteRulesOverlap") && status.contains("shop/first"), "{status}");
+    assert!(
+        status.contains("RouteRulesOverlap") && status.contains("shop/first"),
+        "{status}"
+    );
 }

@@ -11,7 +11,11 @@ fn parent_refs_that_differ_only_in_port_get_separate_statuses() {
     for (kind, protocol, names) in [
         ("HTTPRoute", "HTTP", ""),
         ("GRPCRoute", "HTTP", ""),
-        ("TLSRoute", "TLS, tls: {mode: Passthrough}", "  hostnames: [a.example.com]\n"),
+        (
+            "TLSRoute",
+            "TLS, tls: {mode: Passthrough}",
+            "  hostnames: [a.example.com]\n",
+        ),
         ("TCPRoute", "TCP", ""),
         ("UDPRoute", "UDP", ""),
     ] {
@@ -36,7 +40,11 @@ fn route_status_and_attached_routes_follow_a_listener_hostname_change() {
         pipeline.write("objects.yaml", &[&gateway, &cart, &route]);
         let verdict = format!("parents: [{{conditions: [{{reason: {reason}}}, {{}}]}}]");
         pipeline.expect_status("HTTPRoute", "shop/checkout", &verdict);
-        pipeline.expect_status("Gateway", "infra/edge", &format!("listeners: [{{attachedRoutes: {count}}}]"));
+        pipeline.expect_status(
+            "Gateway",
+            "infra/edge",
+            &format!("listeners: [{{attachedRoutes: {count}}}]"),
+        );
     }
 }
 
@@ -55,6 +63,12 @@ metadata: {name: another, namespace: infra}
 spec: {gatewayClassName: bad, listeners: [{name: http, protocol: HTTP, port: 9000}]}";
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let pipeline = Pipeline::new(&[bad, GATEWAY, &cart, &http_route("checkout", RULES)]);
-    assert_eq!(pipeline.status("Gateway", "infra/another")["conditions"][0]["reason"], "InvalidParameters");
-    assert_eq!(pipeline.proxy("infra/edge").endpoints("httproute/shop/checkout/rule/0"), ["10.0.0.1:8080"]);
+    assert_eq!(
+        pipeline.status("Gateway", "infra/another")["conditions"][0]["reason"],
+        "InvalidParameters"
+    );
+    assert_eq!(
+        pipeline.proxy("infra/edge").endpoints("httproute/shop/checkout/rule/0"),
+        ["10.0.0.1:8080"]
+    );
 }

@@ -28,7 +28,11 @@ pub(super) struct Proxy {
 
 impl Proxy {
     pub(super) fn of(resources: &Resources) -> Self {
-        let config = Config { backend_enabled: true, lua_enabled: true, ..Config::default() };
+        let config = Config {
+            backend_enabled: true,
+            lua_enabled: true,
+            ..Config::default()
+        };
         let output = pipeline::run(resources, &config, &mut Cache::default());
         let table = &output.snapshots["shop/edge"].table;
         Self {
@@ -47,13 +51,22 @@ impl Proxy {
             self.describe(&format!("{listener} TCP proxy"), proxy, &mut lines);
         }
         for (listener, manager, virtual_host) in self.virtual_hosts(host) {
-            self.describe(&format!("{listener} manager"), &without(manager, &["httpFilters", "rds"]), &mut lines);
-            self.describe(&format!("{listener} host"), &without(virtual_host, &["routes", PER_FILTER]), &mut lines);
+            self.describe(
+                &format!("{listener} manager"),
+                &without(manager, &["httpFilters", "rds"]),
+                &mut lines,
+            );
+            self.describe(
+                &format!("{listener} host"),
+                &without(virtual_host, &["routes", PER_FILTER]),
+                &mut lines,
+            );
             for (index, route) in list(&virtual_host["routes"]).iter().enumerate() {
                 let place = format!("{listener} route {index}");
                 self.describe(&place, &without(route, &[PER_FILTER]), &mut lines);
-                let active =
-                    list(&manager["httpFilters"]).iter().filter_map(|it| active_filter(it, virtual_host, route));
+                let active = list(&manager["httpFilters"])
+                    .iter()
+                    .filter_map(|it| active_filter(it, virtual_host, route));
                 for (position, filter) in active.enumerate() {
                     self.describe(&format!("{place} filter {position}"), &filter, &mut lines);
                 }
@@ -69,8 +82,11 @@ impl Proxy {
             None => self.tcp_proxies(host).first().expect("a listener serves the host").1,
         };
         let single = [json!({"name": action["cluster"], "weight": 1})];
-        let targets =
-            if action["cluster"].is_string() { &single } else { list(&action["weightedClusters"]["clusters"]) };
+        let targets = if action["cluster"].is_string() {
+            &single
+        } else {
+            list(&action["weightedClusters"]["clusters"])
+        };
         let total: f64 = targets.iter().map(|target| number(&target["weight"])).sum();
         let mut shares = BTreeMap::new();
         for target in targets {
@@ -91,8 +107,9 @@ impl Proxy {
         let mut localities = Vec::new();
         for locality in list(&assignment["endpoints"]) {
             let all = list(&locality["lbEndpoints"]).iter();
-            let kept: Vec<_> =
-                all.filter(|it| seen.insert(it["endpoint"]["address"].to_string()) || eds.is_none()).collect();
+            let kept: Vec<_> = all
+                .filter(|it| seen.insert(it["endpoint"]["address"].to_string()) || eds.is_none())
+                .collect();
             if !kept.is_empty() {
                 localities.push((number(&locality["loadBalancingWeight"]), kept));
             }
@@ -110,11 +127,15 @@ impl Proxy {
     fn connection(&self, cluster: &str, endpoint: &Value) -> Value {
         let cluster = &self.clusters[cluster];
         let wanted = &endpoint["metadata"]["filterMetadata"]["envoy.transport_socket_match"];
-        let matched = list(&cluster["transportSocketMatches"]).iter().find(|it| it["match"] == *wanted);
+        let matched = list(&cluster["transportSocketMatches"])
+            .iter()
+            .find(|it| it["match"] == *wanted);
         let tls = &matched.unwrap_or(cluster)["transportSocket"]["typedConfig"];
         let http = &cluster["typedExtensionProtocolOptions"]["envoy.extensions.upstreams.http.v3.HttpProtocolOptions"];
         let address = &endpoint["endpoint"]["address"]["socketAddress"];
-        let is_name = address["address"].as_str().is_some_and(|it| it.parse::<IpAddr>().is_err());
+        let is_name = address["address"]
+            .as_str()
+            .is_some_and(|it| it.parse::<IpAddr>().is_err());
         json!({
             "address": address,
             "dns": is_name.then_some(&cluster["clusterType"]),
@@ -131,8 +152,11 @@ impl Proxy {
             return;
         }
         for name in strings(value) {
-            for (kind, all) in [("cluster", &self.clusters), ("endpoints", &self.endpoints), ("secret", &self.secrets)]
-            {
+            for (kind, all) in [
+                ("cluster", &self.clusters),
+                ("endpoints", &self.endpoints),
+                ("secret", &self.secrets),
+            ] {
                 if let Some(resource) = all.get(name) {
                     self.describe(kind, resource, lines);
                 }
@@ -144,10 +168,17 @@ impl Proxy {
     fn terminal_filters(&self, host: &str) -> Vec<(&str, &Value)> {
         let mut found = Vec::new();
         for (name, listener) in &self.listeners {
-            for chain in list(&listener["filterChains"]).iter().chain(listener.get("defaultFilterChain")) {
+            for chain in list(&listener["filterChains"])
+                .iter()
+                .chain(listener.get("defaultFilterChain"))
+            {
                 let names = list(&chain["filterChainMatch"]["serverNames"]);
                 if names.is_empty() || names.iter().any(|name| name == host) {
-                    found.extend(list(&chain["filters"]).last().map(|filter| (name.as_str(), &filter["typedConfig"])));
+                    found.extend(
+                        list(&chain["filters"])
+                            .last()
+                            .map(|filter| (name.as_str(), &filter["typedConfig"])),
+                    );
                 }
             }
         }
@@ -158,7 +189,9 @@ impl Proxy {
     fn tcp_proxies(&self, host: &str) -> Vec<(&str, &Value)> {
         let mut filters = self.terminal_filters(host);
         filters.retain(|(_, config)| {
-            config["cluster"].as_str().is_some_and(|it| it != gateway_shared::xds::EMPTY_CLUSTER)
+            config["cluster"]
+                .as_str()
+                .is_some_and(|it| it != gateway_shared::xds::EMPTY_CLUSTER)
         });
         filters
     }
@@ -167,7 +200,9 @@ impl Proxy {
     fn virtual_hosts(&self, host: &str) -> Vec<(&str, &Value, &Value)> {
         let mut found = Vec::new();
         for (listener, manager) in self.terminal_filters(host) {
-            let Some(name) = manager["rds"]["routeConfigName"].as_str() else { continue };
+            let Some(name) = manager["rds"]["routeConfigName"].as_str() else {
+                continue;
+            };
             for virtual_host in list(&self.routes[name]["virtualHosts"]) {
                 if list(&virtual_host["domains"]).iter().any(|domain| domain == host) {
                     found.push((listener, manager, virtual_host));
@@ -183,8 +218,14 @@ const PER_FILTER: &str = "typedPerFilterConfig";
 /// The config of `filter` for `route`, without its name; `None` if it has no effect there.
 fn active_filter(filter: &Value, virtual_host: &Value, route: &Value) -> Option<Value> {
     let name = filter["name"].as_str().expect("a filter has a name");
-    let kind = name.trim_start_matches("envoy.filters.http.").split('/').next().unwrap_or_default();
-    let own = route[PER_FILTER].get(name).or_else(|| virtual_host[PER_FILTER].get(name));
+    let kind = name
+        .trim_start_matches("envoy.filters.http.")
+        .split('/')
+        .next()
+        .unwrap_or_default();
+    let own = route[PER_FILTER]
+        .get(name)
+        .or_else(|| virtual_host[PER_FILTER].get(name));
     let is_active = match own {
         Some(own) => own["disabled"] != true,
         None => filter["disabled"] != true && !IDLE_BY_DEFAULT.contains(&kind),
@@ -206,12 +247,19 @@ fn active_filter(filter: &Value, virtual_host: &Value, route: &Value) -> Option<
 /// The part of the JWT filter's config that a route selects.
 fn jwt_requirement(shared: &Value, own: &Value) -> Value {
     let requirement = &shared["requirementMap"][own["requirementName"].as_str().unwrap_or_default()];
-    let providers: Vec<_> = strings(requirement).into_iter().map(|name| &shared["providers"][name]).collect();
+    let providers: Vec<_> = strings(requirement)
+        .into_iter()
+        .map(|name| &shared["providers"][name])
+        .collect();
     json!([requirement, providers])
 }
 
 fn by_name(table: &XdsResources, kind: ResourceType) -> BTreeMap<String, Value> {
-    table.of(kind).iter().map(|it| (it.name.to_string(), to_json(kind, it).expect("it can be decoded"))).collect()
+    table
+        .of(kind)
+        .iter()
+        .map(|it| (it.name.to_string(), to_json(kind, it).expect("it can be decoded")))
+        .collect()
 }
 
 fn list(value: &Value) -> &[Value] {

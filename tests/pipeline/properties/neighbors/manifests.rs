@@ -38,13 +38,28 @@ pub(super) const EXTRAS: &[&str] = &[
 /// Policies on the Route: a kind, and one field of its `spec`.
 pub(super) const POLICIES: &[(&str, &str)] = &[
     ("BackendTrafficPolicy", "compressor: [{type: Gzip, gzip: {}}]"),
-    ("BackendTrafficPolicy", "compressor: [{type: Brotli, brotli: {}}, {type: Gzip, gzip: {}, minContentLength: 1Ki}]"),
-    ("BackendTrafficPolicy", "faultInjection: {abort: {httpStatus: 503, percentage: 50}}"),
-    ("BackendTrafficPolicy", "rateLimit: {local: {rules: [{limit: {requests: 5, unit: Second}}]}}"),
+    (
+        "BackendTrafficPolicy",
+        "compressor: [{type: Brotli, brotli: {}}, {type: Gzip, gzip: {}, minContentLength: 1Ki}]",
+    ),
+    (
+        "BackendTrafficPolicy",
+        "faultInjection: {abort: {httpStatus: 503, percentage: 50}}",
+    ),
+    (
+        "BackendTrafficPolicy",
+        "rateLimit: {local: {rules: [{limit: {requests: 5, unit: Second}}]}}",
+    ),
     ("BackendTrafficPolicy", "requestBuffer: {limit: 1Ki}"),
-    ("BackendTrafficPolicy", "healthCheck: {active: {type: HTTP, http: {path: /NAME}}}"),
+    (
+        "BackendTrafficPolicy",
+        "healthCheck: {active: {type: HTTP, http: {path: /NAME}}}",
+    ),
     ("BackendTrafficPolicy", "healthCheck: {active: {type: GRPC}}"),
-    ("BackendTrafficPolicy", "loadBalancer: {type: ConsistentHash, consistentHash: {type: SourceIP}}"),
+    (
+        "BackendTrafficPolicy",
+        "loadBalancer: {type: ConsistentHash, consistentHash: {type: SourceIP}}",
+    ),
     ("BackendTrafficPolicy", "timeout: {tcp: {connectTimeout: 1s}}"),
     ("BackendTrafficPolicy", "useClientProtocol: true"),
     ("BackendTrafficPolicy", "http3: {}"),
@@ -54,24 +69,37 @@ pub(super) const POLICIES: &[(&str, &str)] = &[
     ),
     ("SecurityPolicy", "cors: {allowOrigins: ['https://NAME.example.com']}"),
     ("SecurityPolicy", "basicAuth: {users: {name: users}}"),
-    ("SecurityPolicy", "apiKeyAuth: {credentialRefs: [{name: credential}], extractFrom: [{headers: [x-NAME]}]}"),
+    (
+        "SecurityPolicy",
+        "apiKeyAuth: {credentialRefs: [{name: credential}], extractFrom: [{headers: [x-NAME]}]}",
+    ),
     (
         "SecurityPolicy",
         "authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientCIDRs: [10.0.0.0/8]}}]}",
     ),
-    ("SecurityPolicy", "extAuth: {grpc: {backendRefs: [{name: cart, port: 80}]}}"),
+    (
+        "SecurityPolicy",
+        "extAuth: {grpc: {backendRefs: [{name: cart, port: 80}]}}",
+    ),
     (
         "SecurityPolicy",
         "jwt: {providers: [{name: idp, issuer: 'https://NAME.example.com', remoteJWKS: {uri: 'https://keys.example.com/NAME'}, \
          claimToHeaders: [{claim: sub, header: x-NAME}]}]}",
     ),
-    ("EnvoyExtensionPolicy", "extProc: [{backendRefs: [{name: cart, port: 80}]}]"),
-    ("EnvoyExtensionPolicy", "lua: [{type: Inline, inline: 'function envoy_on_request(NAME) end'}]"),
+    (
+        "EnvoyExtensionPolicy",
+        "extProc: [{backendRefs: [{name: cart, port: 80}]}]",
+    ),
+    (
+        "EnvoyExtensionPolicy",
+        "lua: [{type: Inline, inline: 'function envoy_on_request(NAME) end'}]",
+    ),
 ];
 
 /// Backends, most of them at the same address. `tagged` is the Service `cart` with a filter on the backendRef.
-pub(super) const BACKENDS: &[&str] =
-    &["cart", "twin", "all", "six", "vault", "tagged", "h2c", "ws", "blue", "green", "unnamed", "alpn", "dns"];
+pub(super) const BACKENDS: &[&str] = &[
+    "cart", "twin", "all", "six", "vault", "tagged", "h2c", "ws", "blue", "green", "unnamed", "alpn", "dns",
+];
 
 const SERVICES: [&str; 6] = ["cart", "twin", "all", "six", "vault", "tagged"];
 
@@ -91,12 +119,20 @@ impl Route {
     pub(super) fn manifests(&self, name: &str) -> String {
         let kind = self.kind;
         let is_http = matches!(kind, "HTTPRoute" | "GRPCRoute");
-        let backends: Vec<_> = self.backends.iter().map(|(name, weight)| backend_ref(name, *weight, is_http)).collect();
+        let backends: Vec<_> = self
+            .backends
+            .iter()
+            .map(|(name, weight)| backend_ref(name, *weight, is_http))
+            .collect();
         let mut rule = format!("backendRefs: [{}]", backends.join(", "));
         if is_http {
             rule = format!("{}filters: [{}], {rule}", self.extra, self.usable_filters().join(", "));
         }
-        let hostnames = if kind == "TCPRoute" { "" } else { "hostnames: [NAME.example.com], " };
+        let hostnames = if kind == "TCPRoute" {
+            ""
+        } else {
+            "hostnames: [NAME.example.com], "
+        };
         let mut text = format!(
             "\n---\napiVersion: gateway.networking.k8s.io/v1\nkind: {kind}\nmetadata: {{name: NAME, namespace: shop}}\n\
              spec: {{parentRefs: [{{name: edge}}], {hostnames}rules: [{{{rule}}}]}}\n"
@@ -119,7 +155,9 @@ impl Route {
     fn usable_filters(&self) -> Vec<String> {
         let mut filters = Vec::new();
         for filter in &self.filters {
-            let is_http_only = ["URLRewrite", "CORS", "ExternalAuth"].iter().any(|kind| filter.contains(kind));
+            let is_http_only = ["URLRewrite", "CORS", "ExternalAuth"]
+                .iter()
+                .any(|kind| filter.contains(kind));
             if !filter.starts_with('{') {
                 filters.push(filter_ref(filter));
             } else if self.kind == "HTTPRoute" || !is_http_only {
@@ -179,24 +217,41 @@ fn shared_objects() -> String {
         &service("shop", "vault", &[("10.0.0.1", 8080)]),
         &six.replace("clusterIP: 10.96.0.10", "clusterIP: 'fd00::10'\n  ipFamilies: [IPv6]"),
         &route_filter("cookie", "matches: [{cookies: [{name: beta, value: 'on'}]}]"),
-        &route_filter("credential", "credentialInjection: {credential: {valueRef: {name: credential}}}"),
+        &route_filter(
+            "credential",
+            "credentialInjection: {credential: {valueRef: {name: credential}}}",
+        ),
         &route_filter(
             "transcoder",
             "grpcJSONTranscoder: {protoDescriptor: {valueRef: {group: '', kind: ConfigMap, name: api}}}",
         ),
-        &object("Backend", "dns", "endpoints: [{fqdn: {hostname: cart.example.org, port: 8080}}]").replace("\n---", ""),
+        &object(
+            "Backend",
+            "dns",
+            "endpoints: [{fqdn: {hostname: cart.example.org, port: 8080}}]",
+        )
+        .replace("\n---", ""),
     ]);
     let ca = "caCertificateRefs: [{group: '', kind: ConfigMap, name: one}]";
     for (name, settings) in [
         ("h2c", "appProtocols: [gateway.envoyproxy.io/h2c]".to_owned()),
         ("ws", "appProtocols: [gateway.envoyproxy.io/ws]".to_owned()),
-        ("blue", "tls: {sni: blue.example.com, insecureSkipVerify: true}".to_owned()),
+        (
+            "blue",
+            "tls: {sni: blue.example.com, insecureSkipVerify: true}".to_owned(),
+        ),
         ("green", format!("tls: {{sni: green.example.com, {ca}}}")),
         ("unnamed", format!("tls: {{{ca}}}")),
-        ("alpn", format!("tls: {{sni: alpn.example.com, alpnProtocols: [h2], {ca}}}")),
+        (
+            "alpn",
+            format!("tls: {{sni: alpn.example.com, alpnProtocols: [h2], {ca}}}"),
+        ),
     ] {
-        text +=
-            &object("Backend", name, &format!("endpoints: [{{ip: {{address: 10.0.0.1, port: 8080}}}}], {settings}"));
+        text += &object(
+            "Backend",
+            name,
+            &format!("endpoints: [{{ip: {{address: 10.0.0.1, port: 8080}}}}], {settings}"),
+        );
     }
     text
 }

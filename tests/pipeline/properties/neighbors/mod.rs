@@ -1,6 +1,10 @@
 //! Neighbors don't change each other: a Route for another host, or another backendRef, leaves the behavior of the
 //! existing ones as it was.
-#![expect(clippy::expect_used, clippy::indexing_slicing, reason = "a test that can't go on has failed")]
+#![expect(
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    reason = "a test that can't go on has failed"
+)]
 
 mod behavior;
 mod manifests;
@@ -18,13 +22,31 @@ fn backend_ref() -> impl Strategy<Value = (&'static str, u32)> {
 
 fn route() -> impl Strategy<Value = Route> {
     let backends = prop::collection::vec(backend_ref(), 1..3);
-    (select(KINDS), subsequence(FILTERS, 0..3), select(EXTRAS), subsequence(POLICIES, 0..4), backends)
-        .prop_map(|(kind, filters, extra, policies, backends)| Route { kind, filters, extra, policies, backends })
+    (
+        select(KINDS),
+        subsequence(FILTERS, 0..3),
+        select(EXTRAS),
+        subsequence(POLICIES, 0..4),
+        backends,
+    )
+        .prop_map(|(kind, filters, extra, policies, backends)| Route {
+            kind,
+            filters,
+            extra,
+            policies,
+            backends,
+        })
 }
 
 /// A route with only these backendRefs.
 fn plain_route(kind: &'static str, backends: &[(&'static str, u32)]) -> Route {
-    Route { kind, filters: Vec::new(), extra: "", policies: Vec::new(), backends: backends.to_vec() }
+    Route {
+        kind,
+        filters: Vec::new(),
+        extra: "",
+        policies: Vec::new(),
+        backends: backends.to_vec(),
+    }
 }
 
 /// Asserts that `neighbor`, whose name sorts before or after that of `own`, changes nothing for the host of `own`.
@@ -54,7 +76,10 @@ fn assert_independent_backends(fleet: &str, kind: &'static str, backends: &[(&'s
     let together = shares(backends);
     for connection in expected.keys().chain(together.keys()).collect::<BTreeSet<_>>() {
         let [wanted, got] = [&expected, &together].map(|shares| shares.get(connection).copied().unwrap_or_default());
-        assert!((wanted - got).abs() < 1e-9, "{kind} to {backends:?}: {got} instead of {wanted} for {connection}");
+        assert!(
+            (wanted - got).abs() < 1e-9,
+            "{kind} to {backends:?}: {got} instead of {wanted} for {connection}"
+        );
     }
 }
 
@@ -83,9 +108,15 @@ proptest! {
 fn each_route_kind_filter_and_policy_of_a_neighbor_leaves_a_plain_route_unchanged() {
     let own = plain_route("HTTPRoute", &[("cart", 1)]);
     let mut neighbors: Vec<Route> = KINDS.iter().map(|kind| plain_route(kind, &[("cart", 1)])).collect();
-    neighbors.extend(FILTERS.iter().map(|filter| Route { filters: vec![filter], ..own.clone() }));
+    neighbors.extend(FILTERS.iter().map(|filter| Route {
+        filters: vec![filter],
+        ..own.clone()
+    }));
     neighbors.extend(EXTRAS.iter().map(|extra| Route { extra, ..own.clone() }));
-    neighbors.extend(POLICIES.iter().map(|policy| Route { policies: vec![*policy], ..own.clone() }));
+    neighbors.extend(POLICIES.iter().map(|policy| Route {
+        policies: vec![*policy],
+        ..own.clone()
+    }));
     for neighbor in &neighbors {
         assert_unchanged_by_route("", &own, neighbor, "first");
     }

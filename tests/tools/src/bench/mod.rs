@@ -185,7 +185,12 @@ fn object(text: &str) -> anyhow::Result<AnyObject> {
     if let Some(error) = decoded.errors.first() {
         return Err(anyhow!("{error}"));
     }
-    decoded.objects.into_iter().next().map(|decoded| decoded.object).context("one object in each text")
+    decoded
+        .objects
+        .into_iter()
+        .next()
+        .map(|decoded| decoded.object)
+        .context("one object in each text")
 }
 
 /// The CPU time this process has used, in all its threads.
@@ -207,6 +212,10 @@ fn mib(field: &str) -> anyhow::Result<f64> {
         .lines()
         .find(|line| line.starts_with(field))
         .with_context(|| format!("no {field} in /proc/self/status"))?;
-    let kib: f64 = line.split_whitespace().nth(1).context("a size has no figure")?.parse()?;
+    let kib: f64 = line
+        .split_whitespace()
+        .nth(1)
+        .context("a size has no figure")?
+        .parse()?;
     Ok(kib / 1024.0)
 }

@@ -16,7 +16,10 @@ use super::{cpu, endpoint_slice, median, millis, object, route, service, timed};
 const ROUNDS: usize = 5;
 
 /// The xDS results for a translation that isn't served.
-static NOTHING_SERVED: XdsBuildReport = XdsBuildReport { patched: Vec::new(), refused: Vec::new() };
+static NOTHING_SERVED: XdsBuildReport = XdsBuildReport {
+    patched: Vec::new(),
+    refused: Vec::new(),
+};
 
 /// What there is beside the Gateway.
 struct Row {
@@ -91,12 +94,30 @@ pub(super) fn measure(size: Option<usize>) -> anyhow::Result<()> {
 }
 
 fn measure_row(row: &Row, size: usize) -> anyhow::Result<()> {
-    let Row { what, size: _, policies, policy, routes, one_service } = row;
-    let mut objects = super::BASE_OBJECTS.into_iter().map(object).collect::<anyhow::Result<Vec<_>>>()?;
+    let Row {
+        what,
+        size: _,
+        policies,
+        policy,
+        routes,
+        one_service,
+    } = row;
+    let mut objects = super::BASE_OBJECTS
+        .into_iter()
+        .map(object)
+        .collect::<anyhow::Result<Vec<_>>>()?;
     for index in 0..routes(size) {
         let route = route(index, "v");
-        let route = if *one_service { route.replace(&format!(r#""s{index}""#), r#""s0""#) } else { route };
-        objects.extend([object(&route)?, object(&service(index))?, object(&endpoint_slice(index, 0))?]);
+        let route = if *one_service {
+            route.replace(&format!(r#""s{index}""#), r#""s0""#)
+        } else {
+            route
+        };
+        objects.extend([
+            object(&route)?,
+            object(&service(index))?,
+            object(&endpoint_slice(index, 0))?,
+        ]);
     }
     for index in 0..policies(size) {
         objects.push(object(&policy(index, 0))?);
@@ -105,13 +126,22 @@ fn measure_row(row: &Row, size: usize) -> anyhow::Result<()> {
     let (config, mut cache) = (Config::default(), Cache::default());
     let (mut outcome, cold) = timed(&resources, &config, &mut cache)?;
     let started = cpu()?;
-    drop(object_statuses(&resources, &config, &outcome.translation, None, &NOTHING_SERVED));
+    drop(object_statuses(
+        &resources,
+        &config,
+        &outcome.translation,
+        None,
+        &NOTHING_SERVED,
+    ));
     let all = cpu()? - started;
 
     let mut times: [Vec<Duration>; 4] = Default::default();
     for round in 1..=ROUNDS {
         let [one, its_status, unrelated, no_status] = &mut times;
-        let changes = [(policy(0, round), one, its_status), (on_nothing(round), unrelated, no_status)];
+        let changes = [
+            (policy(0, round), one, its_status),
+            (on_nothing(round), unrelated, no_status),
+        ];
         for (text, translation, status_times) in changes {
             resources.insert(object(&text)?);
             let (next, time) = timed(&resources, &config, &mut cache)?;
@@ -121,7 +151,9 @@ fn measure_row(row: &Row, size: usize) -> anyhow::Result<()> {
         }
     }
     print!("{size:>6}  {what:<38}{:>8.1} ms  {:>8.1} ms", millis(cold), millis(all));
-    times.iter_mut().for_each(|times| print!("  {:>8.2} ms", millis(median(times))));
+    times
+        .iter_mut()
+        .for_each(|times| print!("  {:>8.2} ms", millis(median(times))));
     println!();
     Ok(())
 }
@@ -132,13 +164,27 @@ fn status_update_time(config: &Config, old: &PipelineOutput, new: &PipelineOutpu
     let of = |outcome| statuses(config, &held, outcome);
     let started = cpu()?;
     let now = of(new);
-    now.changed_since(&of(old)).iter().for_each(|subject| drop(now.of(subject)));
+    now.changed_since(&of(old))
+        .iter()
+        .for_each(|subject| drop(now.of(subject)));
     Ok(cpu()? - started)
 }
 
 fn statuses<'o>(config: &'o Config, held: &'o HeldFleets, outcome: &'o PipelineOutput) -> Statuses<'o> {
-    let PipelineOutput { resources, translation, config: _, snapshots: _ } = outcome;
-    Statuses { resources, config, translation, live: None, held, served: &NOTHING_SERVED }
+    let PipelineOutput {
+        resources,
+        translation,
+        config: _,
+        snapshots: _,
+    } = outcome;
+    Statuses {
+        resources,
+        config,
+        translation,
+        live: None,
+        held,
+        served: &NOTHING_SERVED,
+    }
 }
 
 /// A request timeout for the whole Gateway. The first such policy takes precedence.

@@ -79,7 +79,10 @@ pub(super) fn check(case: &TranslationCase, text: &str) -> Option<String> {
     let outcome = case.applied(text);
     let _statuses = case.statuses(&outcome);
     run_queries(&outcome);
-    let tables = outcome.snapshots.iter().filter(|(_, snapshot)| snapshot.held_back.is_none());
+    let tables = outcome
+        .snapshots
+        .iter()
+        .filter(|(_, snapshot)| snapshot.held_back.is_none());
     let mut broken = tables.flat_map(|(_, snapshot)| invariants::violations(&snapshot.table));
     if let Some(broken) = broken.next() {
         return Some(broken);
@@ -92,7 +95,9 @@ pub(super) fn check(case: &TranslationCase, text: &str) -> Option<String> {
     fresh.find_map(|(key, fresh)| {
         let nothing = Arc::default();
         let kept = after.snapshots.get(key).map_or(&nothing, |kept| &kept.table);
-        let differing = ResourceType::ALL.iter().flat_map(|kind| fresh.table.of(*kind).changes(kept.of(*kind)));
+        let differing = ResourceType::ALL
+            .iter()
+            .flat_map(|kind| fresh.table.of(*kind).changes(kept.of(*kind)));
         let names: Vec<&str> = differing.map(|it| name(&it)).collect();
         (!names.is_empty()).then(|| format!("{key} is served another {} after the case itself", names.join(", ")))
     })
@@ -116,7 +121,12 @@ fn run_queries(outcome: &PipelineOutput) {
         }
     }
     for route in outcome.resources.http_routes().iter().take(4) {
-        let host = route.spec.hostnames.first().map_or("example.com", String::as_str).replace('*', "a");
+        let host = route
+            .spec
+            .hostnames
+            .first()
+            .map_or("example.com", String::as_str)
+            .replace('*', "a");
         for gateway in outcome.resources.gateways().iter().take(2) {
             let ports = gateway.spec.listeners.iter().take(2).map(|listener| listener.port);
             for port in ports {

@@ -51,16 +51,27 @@ pub(crate) struct Args {
 static PANIC: Mutex<String> = Mutex::new(String::new());
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
-    let mut run = Run { args, began: Instant::now(), inputs: 0, faults: 0 };
+    let mut run = Run {
+        args,
+        began: Instant::now(),
+        inputs: 0,
+        faults: 0,
+    };
     let mut rng = SeededRng::new(args.seed);
     // It has as much stack as the agent's threads.
     let thread = || match args.parser {
         Some(parser) => values(&mut run, parser, &mut rng),
         None => whole_cases(&mut run, &mut rng),
     };
-    panic::set_hook(Box::new(|panic| *PANIC.lock().unwrap_or_else(PoisonError::into_inner) = panic.to_string()));
-    std::thread::scope(|scope| scope.spawn(thread).join()).ok().with_context(last_panic)??;
-    let Run { began, inputs, faults, .. } = run;
+    panic::set_hook(Box::new(|panic| {
+        *PANIC.lock().unwrap_or_else(PoisonError::into_inner) = panic.to_string()
+    }));
+    std::thread::scope(|scope| scope.spawn(thread).join())
+        .ok()
+        .with_context(last_panic)??;
+    let Run {
+        began, inputs, faults, ..
+    } = run;
     println!(
         "{inputs} inputs in {:.0?} ({} s of CPU time, seed {}), {faults} at fault; at most {} of memory",
         began.elapsed(),
@@ -68,7 +79,11 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
         args.seed,
         peak_memory()
     );
-    Ok(if faults == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if faults == 0 {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
 }
 
 fn whole_cases(run: &mut Run<'_>, rng: &mut SeededRng) -> anyhow::Result<()> {
@@ -119,7 +134,10 @@ impl Run<'_> {
     fn attempt(&mut self, origin: &str, input: &[u8], read: impl FnOnce() -> Option<String>) -> anyhow::Result<()> {
         self.inputs += 1;
         // It is there before, since nothing can be written once stack or memory have run out.
-        let file = self.args.keep.join(format!("fuzz-{origin}-{}-{}", self.args.seed, self.inputs));
+        let file = self
+            .args
+            .keep
+            .join(format!("fuzz-{origin}-{}-{}", self.args.seed, self.inputs));
         fs::write(&file, input).with_context(|| file.display().to_string())?;
         let started = cpu_seconds();
         let wrong = panic::catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(|_| Some(last_panic()));

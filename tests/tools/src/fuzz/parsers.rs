@@ -73,22 +73,54 @@ impl FuzzTarget {
     /// When a good value doesn't pass: broken ones would then show nothing.
     pub(super) fn new(parser: Parser) -> anyhow::Result<Self> {
         let route = http_route("cart", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-        let base_resources =
-            decode::manifests("around", &file(&[GATEWAY, &route, &service("shop", "cart", &[("10.0.0.1", 80)])]));
-        let base_resources = base_resources.objects.into_iter().map(|decoded| decoded.object).collect();
-        let config = Config { envoy_patch_policy_enabled: true, ..Config::default() };
-        let good = valid_inputs(parser).into_iter().map(|(field, text)| Input { field, bytes: text.into() }).collect();
-        let target = Self { parser, base_resources, config, good, kept: Vec::new() };
+        let base_resources = decode::manifests(
+            "around",
+            &file(&[GATEWAY, &route, &service("shop", "cart", &[("10.0.0.1", 80)])]),
+        );
+        let base_resources = base_resources
+            .objects
+            .into_iter()
+            .map(|decoded| decoded.object)
+            .collect();
+        let config = Config {
+            envoy_patch_policy_enabled: true,
+            ..Config::default()
+        };
+        let good = valid_inputs(parser)
+            .into_iter()
+            .map(|(field, text)| Input {
+                field,
+                bytes: text.into(),
+            })
+            .collect();
+        let target = Self {
+            parser,
+            base_resources,
+            config,
+            good,
+            kept: Vec::new(),
+        };
         for input in &target.good {
-            ensure!(target.served(input).is_some(), "{} doesn't pass", String::from_utf8_lossy(&input.bytes));
+            ensure!(
+                target.served(input).is_some(),
+                "{} doesn't pass",
+                String::from_utf8_lossy(&input.bytes)
+            );
         }
         Ok(target)
     }
 
     /// One that passed, with some changes.
     pub(super) fn mutated_input(&self, rng: &mut SeededRng) -> Input {
-        let from = if self.kept.is_empty() || rng.below(2) == 0 { &self.good } else { &self.kept };
-        let mut input = rng.pick(from).cloned().unwrap_or(Input { field: "", bytes: Vec::new() });
+        let from = if self.kept.is_empty() || rng.below(2) == 0 {
+            &self.good
+        } else {
+            &self.kept
+        };
+        let mut input = rng.pick(from).cloned().unwrap_or(Input {
+            field: "",
+            bytes: Vec::new(),
+        });
         for _ in 0..=rng.below(3) {
             match pem::parse(&input.bytes) {
                 // What is inside has parsers of its own.
@@ -119,16 +151,33 @@ impl FuzzTarget {
         let mut resources = self.base_resources.clone();
         if self.parser == Parser::Discovery {
             let oidc = [(ISSUER.into(), Ok(discovery::endpoints(&input.bytes).ok()?.into()))].into();
-            resources.set_externals(Arc::new(Externals { oidc, ..Externals::default() }));
+            resources.set_externals(Arc::new(Externals {
+                oidc,
+                ..Externals::default()
+            }));
         }
         for object in self.objects(input)? {
-            resources.insert(decode::manifests(input.field, &object.to_string()).objects.pop()?.object);
+            resources.insert(
+                decode::manifests(input.field, &object.to_string())
+                    .objects
+                    .pop()?
+                    .object,
+            );
         }
         let mut outcome = pipeline::run(&resources, &self.config, &mut pipeline::Cache::default());
-        let statuses =
-            object_statuses(&resources, &self.config, &outcome.translation, None, &outcome.xds_build_report());
+        let statuses = object_statuses(
+            &resources,
+            &self.config,
+            &outcome.translation,
+            None,
+            &outcome.xds_build_report(),
+        );
         let is_refused = serde_json::to_string(&statuses).ok()?.contains(r#""reason":"Invalid"#);
-        outcome.snapshots.pop_first().filter(|_| !is_refused).map(|(_, snapshot)| snapshot.table)
+        outcome
+            .snapshots
+            .pop_first()
+            .filter(|_| !is_refused)
+            .map(|(_, snapshot)| snapshot.table)
     }
 
     /// The objects that have `input` in them, or ask for it.
@@ -137,22 +186,48 @@ impl FuzzTarget {
         let named = json!({"name": "it"});
         let guard = |field: &str, value: Value| policy("SecurityPolicy", json!({field: value}));
         Some(match self.parser {
-            Parser::Htpasswd => vec![guard("basicAuth", json!({"users": named})), secret("infra", "it", [input])],
-            Parser::Jwks => vec![guard("jwt", json!({"providers": [{"name": "a", "localJWKS": {"inline": text}}]}))],
-            Parser::Cel => vec![guard("authorization", json!({"rules": [{"action": "Allow", "cel": text}]}))],
+            Parser::Htpasswd => vec![
+                guard("basicAuth", json!({"users": named})),
+                secret("infra", "it", [input]),
+            ],
+            Parser::Jwks => vec![guard(
+                "jwt",
+                json!({"providers": [{"name": "a", "localJWKS": {"inline": text}}]}),
+            )],
+            Parser::Cel => vec![guard(
+                "authorization",
+                json!({"rules": [{"action": "Allow", "cel": text}]}),
+            )],
             Parser::Discovery => {
-                let keys = ["client-secret", "hmac-secret"].map(|field| Input { field, bytes: field.into() });
+                let keys = ["client-secret", "hmac-secret"].map(|field| Input {
+                    field,
+                    bytes: field.into(),
+                });
                 vec![
-                    guard("oidc", json!({"provider": {"issuer": ISSUER}, "clientID": "a", "clientSecret": named})),
+                    guard(
+                        "oidc",
+                        json!({"provider": {"issuer": ISSUER}, "clientID": "a", "clientSecret": named}),
+                    ),
                     secret("infra", "it", &keys),
-                    secret(&self.config.controller_namespace, gateway_shared::names::OIDC_HMAC_SECRET, &keys),
+                    secret(
+                        &self.config.controller_namespace,
+                        gateway_shared::names::OIDC_HMAC_SECRET,
+                        &keys,
+                    ),
                 ]
             }
             Parser::Patches => {
                 let of_type = "type.googleapis.com/envoy.config.route.v3.RouteConfiguration";
                 let patch = |operation| json!({"type": of_type, "name": "infra/edge/http", "operation": operation});
-                let patches: Value = serde_json::from_str::<Vec<Value>>(&text).ok()?.into_iter().map(patch).collect();
-                vec![policy("EnvoyPatchPolicy", json!({"type": "JSONPatch", "jsonPatches": patches}))]
+                let patches: Value = serde_json::from_str::<Vec<Value>>(&text)
+                    .ok()?
+                    .into_iter()
+                    .map(patch)
+                    .collect();
+                vec![policy(
+                    "EnvoyPatchPolicy",
+                    json!({"type": "JSONPatch", "jsonPatches": patches}),
+                )]
             }
             Parser::Pem => {
                 let listener =
@@ -181,7 +256,10 @@ fn valid_inputs(parser: Parser) -> Vec<(&'static str, String)> {
         Parser::Patches => PATCHES.map(|patch| ("patches", patch.to_owned())).into(),
         Parser::Jwks => {
             // The generator of the curve.
-            let (x, y) = ("axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY", "T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU");
+            let (x, y) = (
+                "axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY",
+                "T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU",
+            );
             let keys = [
                 json!({"kty": "RSA", "alg": "RS256", "kid": "a", "n": "wxyz".repeat(43), "e": "AQAB"}),
                 json!({"kty": "EC", "alg": "ES256", "crv": "P-256", "x": x, "y": y}),
@@ -194,7 +272,12 @@ fn valid_inputs(parser: Parser) -> Vec<(&'static str, String)> {
             let authority = TestCa::new();
             let CertAndKey { certificate, key } = authority.certificate("shop.example.com");
             let (own, revoked) = (authority.ca_pem(), authority.crl(&["gone.example.com"]));
-            vec![("tls.crt", certificate), ("tls.key", key), ("ca.crt", own), ("ca.crl", revoked)]
+            vec![
+                ("tls.crt", certificate),
+                ("tls.key", key),
+                ("ca.crt", own),
+                ("ca.crl", revoked),
+            ]
         }
     }
 }
@@ -205,11 +288,23 @@ fn damage(bytes: &mut Vec<u8>, rng: &mut SeededRng) {
     let reach = 2 << rng.below(6);
     let to = bytes.len().min(from + rng.below(reach));
     let added: Vec<u8> = match rng.below(6) {
-        0 | 1 => return bytes.get_mut(from).into_iter().for_each(|byte| *byte ^= 1 << rng.below(8)),
+        0 | 1 => {
+            return bytes
+                .get_mut(from)
+                .into_iter()
+                .for_each(|byte| *byte ^= 1 << rng.below(8));
+        }
         2 => return drop(bytes.drain(from..to)),
-        3 => rng.pick(&PIECES.split('|').collect::<Vec<_>>()).copied().unwrap_or_default().into(),
+        3 => rng
+            .pick(&PIECES.split('|').collect::<Vec<_>>())
+            .copied()
+            .unwrap_or_default()
+            .into(),
         4 => rng.text(CONDITIONS).into(),
-        _ => bytes.get(from..to).unwrap_or_default().repeat(1 << rng.below(13).min(rng.below(13))),
+        _ => bytes
+            .get(from..to)
+            .unwrap_or_default()
+            .repeat(1 << rng.below(13).min(rng.below(13))),
     };
     bytes.splice(from..from, added);
     bytes.truncate(MAX_INPUT_BYTES);
@@ -229,7 +324,10 @@ fn policy(kind: &str, mut spec: Value) -> Value {
 
 /// A Secret with these entries. Of two for one field, the later takes precedence.
 fn secret<'i>(namespace: &str, name: &str, entries: impl IntoIterator<Item = &'i Input>) -> Value {
-    let data: Value = entries.into_iter().map(|it| (it.field, STANDARD.encode(&it.bytes))).collect();
+    let data: Value = entries
+        .into_iter()
+        .map(|it| (it.field, STANDARD.encode(&it.bytes)))
+        .collect();
     let metadata = json!({"name": name, "namespace": namespace});
     json!({"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls", "metadata": metadata, "data": data})
 }

@@ -49,7 +49,12 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<bool> {
     for (kind, count) in &objects.changes {
         println!("{count:>8} {kind}");
     }
-    println!("{} requests: {} failed, {} from a wrong backend", tally.sent, tally.failed.len(), tally.wrong.len());
+    println!(
+        "{} requests: {} failed, {} from a wrong backend",
+        tally.sent,
+        tally.failed.len(),
+        tally.wrong.len()
+    );
     for problem in tally.failed.iter().take(10).chain(tally.wrong.iter().take(10)) {
         println!("  {problem}");
     }
@@ -73,8 +78,13 @@ async fn churn(args: &Args, host: &mut StandaloneAgent, objects: &mut Objects) -
         host.kill_agent();
         change(objects, while_down).await?;
         host.start_agent();
-        converge(host, objects).await.with_context(|| format!("after kill {kill}"))?;
-        ensure!(Process::find(&host.state(), "envoy")?.is(&envoy), "Envoy was replaced after kill {kill}");
+        converge(host, objects)
+            .await
+            .with_context(|| format!("after kill {kill}"))?;
+        ensure!(
+            Process::find(&host.state(), "envoy")?.is(&envoy),
+            "Envoy was replaced after kill {kill}"
+        );
     }
     change(objects, warm_up).await?;
     let restarted = memory(host, objects).await?;

@@ -50,8 +50,16 @@ impl Route {
     /// The path and the Service of each rule.
     fn rules(&self, index: usize) -> [(&'static str, usize); 2] {
         let ([root, other], [a, b]) = (PATHS, services_of(index));
-        let [first, second] = if self.is_moved { [(root, b), (other, a)] } else { [(root, a), (other, b)] };
-        if self.is_reordered { [second, first] } else { [first, second] }
+        let [first, second] = if self.is_moved {
+            [(root, b), (other, a)]
+        } else {
+            [(root, a), (other, b)]
+        };
+        if self.is_reordered {
+            [second, first]
+        } else {
+            [first, second]
+        }
     }
 
     fn manifest(&self, index: usize) -> String {
@@ -119,8 +127,10 @@ impl Objects {
     pub(super) async fn create(folder: PathBuf, port: u16, seed: u64) -> Self {
         let mut services = Vec::new();
         for index in 0..SERVICES {
-            let backends =
-                [EchoBackend::start(&format!("s{index}-0")).await, EchoBackend::start(&format!("s{index}-1")).await];
+            let backends = [
+                EchoBackend::start(&format!("s{index}-0")).await,
+                EchoBackend::start(&format!("s{index}-1")).await,
+            ];
             services.push(Service { backends, omitted: 2 });
         }
         // These are the proportions that random changes lead to, so the configuration keeps its size.
@@ -130,7 +140,14 @@ impl Objects {
             ..Route::default()
         };
         let routes = (0..ROUTES).map(route).collect();
-        let objects = Self { port, changes: BTreeMap::new(), folder, rng: SeededRng::new(seed), routes, services };
+        let objects = Self {
+            port,
+            changes: BTreeMap::new(),
+            folder,
+            rng: SeededRng::new(seed),
+            routes,
+            services,
+        };
         (0..SERVICES).for_each(|index| objects.write_service(index));
         (0..ROUTES).for_each(|index| objects.write_route(index));
         objects.write_gateway(0);
@@ -156,7 +173,11 @@ impl Objects {
                 let index = PERMANENT + self.rng.below(ROUTES - PERMANENT);
                 let route = self.routes.get_mut(index).context("no such route")?;
                 route.is_removed = !route.is_removed;
-                let kind = if route.is_removed { "routes removed" } else { "routes added" };
+                let kind = if route.is_removed {
+                    "routes removed"
+                } else {
+                    "routes added"
+                };
                 self.write_route(index);
                 kind
             }
@@ -207,18 +228,30 @@ impl Objects {
                 let url = format!("r{index}.example.com{path}");
                 let answer = connection.send(&get(&url)).await?;
                 let status = if route.is_removed { 404 } else { 200 };
-                ensure!(answer.status == status, "{url}: expected status {status}, got {answer:?}");
+                ensure!(
+                    answer.status == status,
+                    "{url}: expected status {status}, got {answer:?}"
+                );
                 if route.is_removed {
                     continue;
                 }
                 let endpoints = self.services.get(service).context("no such Service")?.endpoints();
                 let backends: Vec<String> = endpoints.map(|(at, _)| format!("s{service}-{at}")).collect();
-                ensure!(backends.contains(&answer.backend()), "{url}: expected one of {backends:?}, got {answer:?}");
+                ensure!(
+                    backends.contains(&answer.backend()),
+                    "{url}: expected one of {backends:?}, got {answer:?}"
+                );
                 let header = format!("v{}", route.header);
-                ensure!(answer.header("x-soak") == Some(header.as_str()), "{url}: expected {header}, got {answer:?}");
+                ensure!(
+                    answer.header("x-soak") == Some(header.as_str()),
+                    "{url}: expected {header}, got {answer:?}"
+                );
                 let timeout = route.timeout.unwrap_or(DEFAULT_TIMEOUT) * 1_000;
                 let seen = answer.seen_header("x-envoy-expected-rq-timeout-ms");
-                ensure!(seen == Some(timeout.to_string()), "{url}: expected a timeout of {timeout} ms, got {seen:?}");
+                ensure!(
+                    seen == Some(timeout.to_string()),
+                    "{url}: expected a timeout of {timeout} ms, got {seen:?}"
+                );
             }
         }
         Ok(())
@@ -228,7 +261,10 @@ impl Objects {
     fn write_gateway(&self, revision: usize) {
         let gateway = GATEWAY
             .replace("port: 8080", &format!("port: {}", self.port))
-            .replace("labels: {team: shop}", &format!("labels: {{team: shop, revision: v{revision}}}"))
+            .replace(
+                "labels: {team: shop}",
+                &format!("labels: {{team: shop, revision: v{revision}}}"),
+            )
             .replace("from: All", "from: Selector, selector: {matchLabels: {team: shop}}");
         write(&self.folder, "gateway.yaml", &[&gateway, ENVOY_HEADERS]);
     }
@@ -236,7 +272,11 @@ impl Objects {
     fn write_service(&self, index: usize) {
         let endpoints = self.services.get(index).into_iter().flat_map(Service::endpoints);
         let endpoints: Vec<_> = endpoints.map(|(_, backend)| ("127.0.0.1", backend.port)).collect();
-        write(&self.folder, &format!("s{index}.yaml"), &[&service("shop", &format!("s{index}"), &endpoints)]);
+        write(
+            &self.folder,
+            &format!("s{index}.yaml"),
+            &[&service("shop", &format!("s{index}"), &endpoints)],
+        );
     }
 
     fn write_route(&self, index: usize) {

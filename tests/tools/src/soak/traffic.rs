@@ -31,7 +31,9 @@ pub(super) struct Tally {
 impl Traffic {
     pub(super) fn start(port: u16) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
-        let clients = (0..CLIENTS).map(|seed| client(port, SeededRng::new(seed), Arc::clone(&stop))).collect();
+        let clients = (0..CLIENTS)
+            .map(|seed| client(port, SeededRng::new(seed), Arc::clone(&stop)))
+            .collect();
         Self { stop, clients }
     }
 
@@ -58,11 +60,16 @@ async fn client(port: u16, mut rng: SeededRng, stop: Arc<AtomicBool>) -> Tally {
         match result {
             Ok(answer) if answer.status == 200 => {
                 let backend = answer.backend();
-                if !services_of(route).iter().any(|service| backend.starts_with(&format!("s{service}-"))) {
+                if !services_of(route)
+                    .iter()
+                    .any(|service| backend.starts_with(&format!("s{service}-")))
+                {
                     tally.wrong.push(describe(format!("response from backend {backend:?}")));
                 }
             }
-            Ok(answer) => tally.failed.push(describe(format!("status {}: {}", answer.status, answer.body))),
+            Ok(answer) => tally
+                .failed
+                .push(describe(format!("status {}: {}", answer.status, answer.body))),
             Err(error) => tally.failed.push(describe(format!("{error:#}"))),
         }
         tokio::time::sleep(PAUSE).await;

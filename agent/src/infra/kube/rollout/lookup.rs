@@ -31,7 +31,12 @@ pub(in crate::infra::kube) type LookupResult = (Lookup, Option<RolloutFailure>);
 impl Lookup {
     /// Reads why the workload doesn't finish.
     pub(in crate::infra::kube) async fn run(self, client: Client) -> LookupResult {
-        let Unfinished { namespace, uid, generation: _, progress } = &self.workload;
+        let Unfinished {
+            namespace,
+            uid,
+            generation: _,
+            progress,
+        } = &self.workload;
         let selected = ListParams::default().labels(progress.selector());
         let pods = list::<Pod>(client.clone(), namespace, &selected, decode_pod).await;
         let pods = pods.map_err(|why| format!("the agent can't list the pods in namespace {namespace}: {why}"));
@@ -45,9 +50,14 @@ impl Lookup {
         if let Some(uid) = progress.needs_events(uid, &observed) {
             let about = ListParams::default().fields(&format!("involvedObject.uid={uid},type=Warning"));
             // Without Events, the pod is reported later, as one that doesn't start.
-            events = list::<Event>(client, namespace, &about, decode_event).await.unwrap_or_default();
+            events = list::<Event>(client, namespace, &about, decode_event)
+                .await
+                .unwrap_or_default();
         }
-        let failure = progress.failure(&Observation { events: &events, ..observed });
+        let failure = progress.failure(&Observation {
+            events: &events,
+            ..observed
+        });
         (self, failure)
     }
 }
@@ -72,6 +82,9 @@ async fn list_untyped(api: &Api<DynamicObject>, wanted: &ListParams) -> Result<V
         Ok(Ok(list)) => Ok(list.items),
         Ok(Err(kube::Error::Api(status))) => Err(status.message),
         Ok(Err(error)) => Err(error.to_string()),
-        Err(_) => Err(format!("the API server did not respond within {} s", LIST_TIMEOUT.as_secs())),
+        Err(_) => Err(format!(
+            "the API server did not respond within {} s",
+            LIST_TIMEOUT.as_secs()
+        )),
     }
 }

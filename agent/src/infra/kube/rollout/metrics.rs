@@ -42,9 +42,19 @@ impl RolloutMetrics {
 
     /// Sets the series to the failures in `live`.
     pub(in crate::infra::kube) fn record(&mut self, live: &LiveFleets) {
-        let failures = live.iter().filter_map(|(key, fleet)| Some((key, fleet.rollout.as_ref()?)));
+        let failures = live
+            .iter()
+            .filter_map(|(key, fleet)| Some((key, fleet.rollout.as_ref()?)));
         let series: HashSet<_> = failures
-            .map(|(key, it)| (it.stuck.is_some(), FailureLabels { fleet: key.to_string(), reason: it.reason.label() }))
+            .map(|(key, it)| {
+                (
+                    it.stuck.is_some(),
+                    FailureLabels {
+                        fleet: key.to_string(),
+                        reason: it.reason.label(),
+                    },
+                )
+            })
             .collect();
         let family = |is_stuck: bool| if is_stuck { &self.stuck } else { &self.failing };
         for (is_stuck, labels) in &series {

@@ -62,11 +62,22 @@ impl Rollouts {
         self.unapplied = unapplied;
         let mut before = std::mem::take(&mut self.workloads);
         for (key, workload) in unfinished {
-            let is_same = before.get(&key).is_some_and(|it| it.workload.revision() == workload.revision());
+            let is_same = before
+                .get(&key)
+                .is_some_and(|it| it.workload.revision() == workload.revision());
             let tracked = match is_same.then(|| before.remove(&key)).flatten() {
                 Some(known) if known.workload == workload => known,
-                Some(known) => Tracked { workload, due: known.due.map(|due| due.min(now)), ..known },
-                None => Tracked { workload, since: now, due: Some(now), failure: None },
+                Some(known) => Tracked {
+                    workload,
+                    due: known.due.map(|due| due.min(now)),
+                    ..known
+                },
+                None => Tracked {
+                    workload,
+                    since: now,
+                    due: Some(now),
+                    failure: None,
+                },
             };
             self.workloads.insert(key, tracked);
         }
@@ -79,12 +90,20 @@ impl Rollouts {
             return Vec::new();
         }
         self.next_round = now.checked_add(ROUND);
-        let mut due: Vec<_> = self.workloads.iter_mut().filter(|(_, it)| it.due.is_some_and(|at| at <= now)).collect();
+        let mut due: Vec<_> = self
+            .workloads
+            .iter_mut()
+            .filter(|(_, it)| it.due.is_some_and(|at| at <= now))
+            .collect();
         due.sort_by_key(|(_, it)| it.due);
         let start = |(key, tracked): (&Arc<str>, &mut Tracked)| {
             tracked.due = None;
             let unfinished_for = now.duration_since(tracked.since);
-            Lookup { fleet: Arc::clone(key), workload: tracked.workload.clone(), unfinished_for }
+            Lookup {
+                fleet: Arc::clone(key),
+                workload: tracked.workload.clone(),
+                unfinished_for,
+            }
         };
         due.into_iter().take(MAX_LOOKUPS).map(start).collect()
     }
@@ -97,8 +116,15 @@ impl Rollouts {
 
     /// Records the result of a lookup, unless the workload has changed since.
     pub(super) fn done(&mut self, (lookup, failure): LookupResult, now: Instant) {
-        let Lookup { fleet, workload, unfinished_for } = lookup;
-        let tracked = self.workloads.get_mut(&fleet).filter(|it| it.workload.revision() == workload.revision());
+        let Lookup {
+            fleet,
+            workload,
+            unfinished_for,
+        } = lookup;
+        let tracked = self
+            .workloads
+            .get_mut(&fleet)
+            .filter(|it| it.workload.revision() == workload.revision());
         let Some(tracked) = tracked else { return };
         if tracked.workload != workload {
             tracked.due = Some(now);
@@ -116,10 +142,17 @@ impl Rollouts {
         for (key, fleet) in &mut live {
             // Without an available proxy, the fleet's problem is reported anyway.
             let serving = fleet.workload.filter(|workload| workload.available > 0);
-            let unapplied = self.unapplied.get(key).zip(serving).map(|(why, workload)| RolloutFailure {
-                stuck: Some(StuckRollout { current: 0, desired: workload.desired }),
-                ..RolloutFailure::new(FailureReason::NotApplied, why)
-            });
+            let unapplied = self
+                .unapplied
+                .get(key)
+                .zip(serving)
+                .map(|(why, workload)| RolloutFailure {
+                    stuck: Some(StuckRollout {
+                        current: 0,
+                        desired: workload.desired,
+                    }),
+                    ..RolloutFailure::new(FailureReason::NotApplied, why)
+                });
             fleet.rollout = unapplied.or_else(|| self.workloads.get(key)?.failure.clone());
         }
         Some(live)

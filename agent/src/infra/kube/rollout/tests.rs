@@ -17,13 +17,33 @@ fn unfinished(fleets: usize, generation: i64) -> BTreeMap<Arc<str>, Unfinished> 
     let spec = json!({"replicas": 1, "selector": {"matchLabels": {"a": "b"}}});
     let object = json!({"spec": spec, "status": {"observedGeneration": generation}});
     let progress = Arc::new(UnfinishedWorkload::read(InfraKind::Deployment, "a", generation, &object).unwrap());
-    let workload = Unfinished { namespace: "n".into(), uid: "u".into(), generation, progress };
-    (0..fleets).map(|number| (number.to_string().into(), workload.clone())).collect()
+    let workload = Unfinished {
+        namespace: "n".into(),
+        uid: "u".into(),
+        generation,
+        progress,
+    };
+    (0..fleets)
+        .map(|number| (number.to_string().into(), workload.clone()))
+        .collect()
 }
 
 fn live(available: i32) -> Option<LiveFleets> {
-    let workload = Some(LiveWorkload { desired: 1, existing: 1, available });
-    Some([("0".into(), LiveFleet { workload, ..LiveFleet::default() })].into())
+    let workload = Some(LiveWorkload {
+        desired: 1,
+        existing: 1,
+        available,
+    });
+    Some(
+        [(
+            "0".into(),
+            LiveFleet {
+                workload,
+                ..LiveFleet::default()
+            },
+        )]
+        .into(),
+    )
 }
 
 fn published(rollouts: &mut Rollouts) -> Option<RolloutFailure> {
@@ -52,14 +72,27 @@ fn failure_is_published_until_the_workload_changes_and_a_late_result_is_dropped(
 fn lookups_of_many_workloads_are_spread_over_rounds() {
     let (mut rollouts, now) = (Rollouts::default(), Instant::now());
     rollouts.observe(None, unfinished(MAX_LOOKUPS + 1, 1), BTreeMap::new(), now);
-    assert_eq!([now, now, now + ROUND].map(|at| rollouts.next(at).len()), [MAX_LOOKUPS, 0, 1]);
+    assert_eq!(
+        [now, now, now + ROUND].map(|at| rollouts.next(at).len()),
+        [MAX_LOOKUPS, 0, 1]
+    );
 }
 
 #[test]
 fn refused_change_is_a_stuck_rollout_while_earlier_proxies_serve() {
     let mut rollouts = Rollouts::default();
     for (available, reason) in [(1, Some(FailureReason::NotApplied)), (0, None)] {
-        rollouts.observe(live(available), BTreeMap::new(), [("0".into(), "invalid".to_owned())].into(), Instant::now());
-        assert_eq!(published(&mut rollouts).filter(|it| it.stuck.is_some()).map(|it| it.reason), reason);
+        rollouts.observe(
+            live(available),
+            BTreeMap::new(),
+            [("0".into(), "invalid".to_owned())].into(),
+            Instant::now(),
+        );
+        assert_eq!(
+            published(&mut rollouts)
+                .filter(|it| it.stuck.is_some())
+                .map(|it| it.reason),
+            reason
+        );
     }
 }

@@ -173,10 +173,18 @@ impl ReconcilerState {
                 let watched = |id: &InfraObjectId| {
                     Some(id.kind) == source.kind && source.namespace.as_ref().is_none_or(|it| **it == *id.namespace)
                 };
-                let gone: Vec<InfraObjectId> =
-                    self.store.ids().filter(|id| watched(id) && !there.contains(id)).cloned().collect();
+                let gone: Vec<InfraObjectId> = self
+                    .store
+                    .ids()
+                    .filter(|id| watched(id) && !there.contains(id))
+                    .cloned()
+                    .collect();
                 let mut concerned: Vec<_> = gone.iter().flat_map(|id| self.store.remove(id, None)).collect();
-                concerned.extend(found.into_iter().flat_map(|(id, existing)| self.store.set(id, existing)));
+                concerned.extend(
+                    found
+                        .into_iter()
+                        .flat_map(|(id, existing)| self.store.set(id, existing)),
+                );
                 self.unsynced.remove(&source);
                 self.assign_names();
                 if self.failing_watches.remove(&source).is_some() {
@@ -268,9 +276,15 @@ impl ReconcilerState {
     fn assign_names(&mut self) {
         let mut claims: BTreeMap<InfraObjectId, Arc<str>> = BTreeMap::new();
         for (key, state) in &self.fleets {
-            let DesiredState::Objects(objects) = &state.wanted else { continue };
+            let DesiredState::Objects(objects) = &state.wanted else {
+                continue;
+            };
             for object in objects.iter() {
-                let has_it = || self.store.get(&object.id).is_some_and(|it| it.fleet.as_ref() == Some(key));
+                let has_it = || {
+                    self.store
+                        .get(&object.id)
+                        .is_some_and(|it| it.fleet.as_ref() == Some(key))
+                };
                 if !claims.contains_key(&object.id) || has_it() {
                     claims.insert(object.id.clone(), Arc::clone(key));
                 }
@@ -278,10 +292,15 @@ impl ReconcilerState {
         }
         // A shared object may have outlived the fleet that made it.
         let released = self.claims.keys().filter(|id| !claims.contains_key(*id));
-        self.dirty.extend(released.filter_map(|id| self.store.get(id)?.fleet.clone()));
+        self.dirty
+            .extend(released.filter_map(|id| self.store.get(id)?.fleet.clone()));
         self.claims = claims;
         // The names that blocked these fleets may be free now.
-        let waiting = self.fleets.iter().filter(|(_, state)| state.problem.is_some()).map(|(key, _)| key);
+        let waiting = self
+            .fleets
+            .iter()
+            .filter(|(_, state)| state.problem.is_some())
+            .map(|(key, _)| key);
         self.dirty.extend(waiting.cloned());
     }
 
@@ -314,7 +333,11 @@ impl ReconcilerState {
                 continue;
             }
             self.dirty.remove(&key);
-            let FleetActions { actions, problem, requeue_at } = self.decide(&key, now);
+            let FleetActions {
+                actions,
+                problem,
+                requeue_at,
+            } = self.decide(&key, now);
             let state = self.fleets.entry(Arc::clone(&key)).or_default();
             if state.problem != problem {
                 if let Some(problem) = &problem {
@@ -351,21 +374,48 @@ impl ReconcilerState {
 
     fn decide(&self, key: &Arc<str>, now: Instant) -> FleetActions {
         match self.fleets.get(key) {
-            Some(FleetState { made_from: Some(_), wanted, applied, borrowed, .. }) => {
-                let Self { store, claims, complete, .. } = self;
-                let mut decision =
-                    diff::decide(&DiffInput { fleet: key, wanted, store, applied, claims, complete: *complete, now });
+            Some(FleetState {
+                made_from: Some(_),
+                wanted,
+                applied,
+                borrowed,
+                ..
+            }) => {
+                let Self {
+                    store,
+                    claims,
+                    complete,
+                    ..
+                } = self;
+                let mut decision = diff::decide(&DiffInput {
+                    fleet: key,
+                    wanted,
+                    store,
+                    applied,
+                    claims,
+                    complete: *complete,
+                    now,
+                });
                 decision.actions.retain(|action| !self.deletes_shared(action));
                 if let Some((id, until)) = borrowed.as_ref().filter(|(_, until)| *until > now) {
                     let is_lookup = |apply: &diff::Apply| apply.id == *id && apply.why == ApplyReason::MissingOrForeign;
-                    decision.actions.retain(|action| !matches!(action, Action::Apply(apply) if is_lookup(apply)));
+                    decision
+                        .actions
+                        .retain(|action| !matches!(action, Action::Apply(apply) if is_lookup(apply)));
                     decision.requeue_at = decision.requeue_at.into_iter().chain([*until]).min();
                 }
                 decision
             }
-            Some(FleetState { is_foreign: true, requeue_at, .. }) => {
+            Some(FleetState {
+                is_foreign: true,
+                requeue_at,
+                ..
+            }) => {
                 let requeue_at = requeue_at.or_else(|| now.checked_add(FOREIGN_RECHECK));
-                FleetActions { requeue_at, ..FleetActions::default() }
+                FleetActions {
+                    requeue_at,
+                    ..FleetActions::default()
+                }
             }
             // In the controller namespace every fleet is ours. In a Gateway's namespace, a fleet we never served may be
             // another controller's, and is garbage-collected with its Gateway.
@@ -379,12 +429,18 @@ impl ReconcilerState {
                 if !actions.is_empty() && self.translation.as_ref().is_some_and(|it| it.keeps_current_config(key)) {
                     let problem = "its GatewayClass or Gateway is invalid (see its status), so the proxies are left unchanged \
                          until that is fixed";
-                    return FleetActions { problem: Some(problem.to_owned()), ..FleetActions::default() };
+                    return FleetActions {
+                        problem: Some(problem.to_owned()),
+                        ..FleetActions::default()
+                    };
                 }
                 if !actions.is_empty() && !self.is_served_otherwise(key) {
                     actions.insert(0, Action::Confirm { known });
                 }
-                FleetActions { actions, ..FleetActions::default() }
+                FleetActions {
+                    actions,
+                    ..FleetActions::default()
+                }
             }
             _ => FleetActions::default(),
         }
@@ -392,7 +448,9 @@ impl ReconcilerState {
 
     /// Whether `action` deletes a ServiceAccount that the pods of another fleet run as.
     fn deletes_shared(&self, action: &Action) -> bool {
-        let Action::Delete { id, uid: _ } = action else { return false };
+        let Action::Delete { id, uid: _ } = action else {
+            return false;
+        };
         id.kind == InfraKind::ServiceAccount
             && !self.surroundings.gateway_namespace_mode
             && self.claims.contains_key(id)
@@ -401,7 +459,9 @@ impl ReconcilerState {
     /// Whether the translation itself explains why a fleet is gone: its Gateway is in another fleet, or its class is
     /// still ours but no longer has a fleet of its own.
     fn is_served_otherwise(&self, key: &str) -> bool {
-        let Some(translation) = &self.translation else { return false };
+        let Some(translation) = &self.translation else {
+            return false;
+        };
         match key.split_once('/') {
             Some((namespace, name)) => translation.gateway(&ObjectKey::new(namespace, name)).is_some(),
             None => translation.classes.contains_key(key),
@@ -411,7 +471,14 @@ impl ReconcilerState {
     /// Records that a fleet's task failed with an internal error; the fleet is retried later.
     pub(super) fn on_task_panic(&mut self, fleet: Arc<str>, why: &str, now: Instant) {
         let failure = format!("internal error in the agent while reconciling the proxies: {why}; retrying");
-        self.done(ReconcileResult { fleet, done: Vec::new(), failure: Some(failure) }, now);
+        self.done(
+            ReconcileResult {
+                fleet,
+                done: Vec::new(),
+                failure: Some(failure),
+            },
+            now,
+        );
     }
 
     /// Records the result of a fleet's actions.
@@ -421,7 +488,12 @@ impl ReconcilerState {
         state.busy = false;
         for step in done {
             match step {
-                CompletedStep::Applied { id, hash, why, existing } => {
+                CompletedStep::Applied {
+                    id,
+                    hash,
+                    why,
+                    existing,
+                } => {
                     let rewritten = match &state.wanted {
                         DesiredState::Objects(objects) => {
                             let rendered = objects.iter().find(|object| object.id == id && object.hash == hash);
@@ -431,7 +503,16 @@ impl ReconcilerState {
                     };
                     let repairs = diff::repairs(state.applied.get(&id), &why, now);
                     let (uid, rewritten) = (existing.uid.clone(), rewritten.unwrap_or_default());
-                    state.applied.insert(id.clone(), LastApplied { uid, hash, rewritten, repairs, at: now });
+                    state.applied.insert(
+                        id.clone(),
+                        LastApplied {
+                            uid,
+                            hash,
+                            rewritten,
+                            repairs,
+                            at: now,
+                        },
+                    );
                     self.touched.extend(self.store.set(id, *existing));
                 }
                 CompletedStep::Borrowed(id) => {
@@ -484,14 +565,22 @@ impl ReconcilerState {
     /// The live status of fleets, if it changed since the last call. `None` until every watch has finished its initial
     /// list or failed: a partial view would report running fleets as not running.
     pub(super) fn changed_status(&mut self) -> Option<LiveFleets> {
-        let shown = self.unsynced.iter().all(|source| self.failing_watches.contains_key(source));
+        let shown = self
+            .unsynced
+            .iter()
+            .all(|source| self.failing_watches.contains_key(source));
         if !shown || (self.needs_nodes() && !self.nodes_synced) {
             return None;
         }
         let mut has_changed = !std::mem::replace(&mut self.has_published, true);
         for key in std::mem::take(&mut self.touched) {
             let there = self.store.of_fleet(&key).next().is_some();
-            if !there && self.fleets.get(&key).is_none_or(|state| state.made_from.is_none() && !state.busy) {
+            if !there
+                && self
+                    .fleets
+                    .get(&key)
+                    .is_none_or(|state| state.made_from.is_none() && !state.busy)
+            {
                 self.fleets.remove(&key);
                 self.dirty.remove(&key);
                 has_changed |= self.live.remove(&key).is_some();
@@ -501,7 +590,11 @@ impl ReconcilerState {
             let names = |id: &InfraObjectId| self.claims.get(id).is_some_and(|claimed| *claimed == key);
             let mut live = fleet_status::fleet(&key, names, &self.store, &self.nodes);
             let own = state.and_then(|state| state.failure.clone().or_else(|| state.problem.clone()));
-            let blind = || self.failing_watches.iter().find(|(source, _)| self.concerns(source, &key));
+            let blind = || {
+                self.failing_watches
+                    .iter()
+                    .find(|(source, _)| self.concerns(source, &key))
+            };
             live.problem = own.or_else(|| blind().map(|(_, words)| words.clone()));
             has_changed |= self.live.get(&key) != Some(&live);
             self.live.insert(key, live);
@@ -519,7 +612,9 @@ impl ReconcilerState {
     /// The errors of the desired fleets whose last actions failed.
     pub(super) fn failures(&self) -> BTreeMap<Arc<str>, String> {
         let desired = self.fleets.iter().filter(|(_, state)| state.made_from.is_some());
-        desired.filter_map(|(key, state)| state.failure.clone().map(|why| (Arc::clone(key), why))).collect()
+        desired
+            .filter_map(|(key, state)| state.failure.clone().map(|why| (Arc::clone(key), why)))
+            .collect()
     }
 
     /// How many fleets are remembered.

@@ -27,7 +27,10 @@ use crate::infra::kube::watches::{WatchChange, WatchEvent, WatchId};
 const NAMESPACE: &str = "envoy-gateway-system";
 
 fn services() -> WatchId {
-    WatchId { kind: Some(InfraKind::Service), namespace: Some(NAMESPACE.to_owned()) }
+    WatchId {
+        kind: Some(InfraKind::Service),
+        namespace: Some(NAMESPACE.to_owned()),
+    }
 }
 
 fn settings() -> InfraSettings {
@@ -52,7 +55,10 @@ struct World {
 
 impl World {
     fn new() -> Self {
-        let surroundings = RenderContext { settings: settings(), gateway_namespace_mode: false };
+        let surroundings = RenderContext {
+            settings: settings(),
+            gateway_namespace_mode: false,
+        };
         Self {
             state: ReconcilerState::new(surroundings, [services()]),
             config: Config::default(),
@@ -80,8 +86,18 @@ impl World {
                 return steps;
             }
             for (fleet, actions) in tasks {
-                let done = actions.into_iter().filter_map(|action| simulate(action, &mut steps)).collect();
-                self.state.done(ReconcileResult { fleet, done, failure: None }, self.now);
+                let done = actions
+                    .into_iter()
+                    .filter_map(|action| simulate(action, &mut steps))
+                    .collect();
+                self.state.done(
+                    ReconcileResult {
+                        fleet,
+                        done,
+                        failure: None,
+                    },
+                    self.now,
+                );
             }
         }
     }
@@ -102,7 +118,12 @@ fn simulate(action: Action, steps: &mut Vec<String>) -> Option<CompletedStep> {
             let mut content = serde_json::Value::clone(&apply.content);
             content["metadata"]["uid"] = json!("uid");
             let (id, existing) = LiveObject::read(apply.id.kind, serde_json::from_value(content).unwrap()).unwrap();
-            Some(CompletedStep::Applied { id, hash: apply.hash, why: apply.why, existing: Box::new(existing) })
+            Some(CompletedStep::Applied {
+                id,
+                hash: apply.hash,
+                why: apply.why,
+                existing: Box::new(existing),
+            })
         }
     }
 }
@@ -153,17 +174,27 @@ fn gateway_with_parameters(name: &str) -> AnyObject {
     serde_json::from_value::<Gateway>(json).unwrap().into()
 }
 
-const APPLY_ALL: [&str; 4] = ["apply ServiceAccount", "apply ConfigMap", "apply Deployment", "apply Service"];
+const APPLY_ALL: [&str; 4] = [
+    "apply ServiceAccount",
+    "apply ConfigMap",
+    "apply Deployment",
+    "apply Service",
+];
 
 #[test]
 fn reconciler_waits_for_the_initial_list_of_every_watch() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
     assert!(world.settle().is_empty());
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Failed("no right to".to_owned())));
+    world.state.on_watch_event(WatchEvent::Objects(
+        services(),
+        WatchChange::Failed("no right to".to_owned()),
+    ));
     let news = world.state.changed_status().unwrap();
     assert_eq!(news["n/g"].problem.as_deref(), Some("no right to"));
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     assert_eq!(world.settle(), APPLY_ALL);
     let news = world.state.changed_status().unwrap();
     assert_eq!(news["n/g"].problem, None);
@@ -174,7 +205,9 @@ fn reconciler_waits_for_the_initial_list_of_every_watch() {
 fn running() -> World {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     assert_eq!(world.settle(), APPLY_ALL);
     world
 }
@@ -183,14 +216,26 @@ fn running() -> World {
 fn missing_reconnect_backoff_alone_replaces_no_proxy_pod() {
     let deployment = |world: &mut World| {
         world.translated(vec![class(), gateway(json!([]))], true);
-        world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+        world
+            .state
+            .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
         let (fleet, actions) = world.next().remove(0);
         let content = actions.iter().find_map(|action| match action {
             Action::Apply(apply) if apply.id.kind == InfraKind::Deployment => Some(Arc::clone(&apply.content)),
             _ => None,
         });
-        let done = actions.into_iter().filter_map(|action| simulate(action, &mut Vec::new())).collect();
-        world.state.done(ReconcileResult { fleet, done, failure: None }, world.now);
+        let done = actions
+            .into_iter()
+            .filter_map(|action| simulate(action, &mut Vec::new()))
+            .collect();
+        world.state.done(
+            ReconcileResult {
+                fleet,
+                done,
+                failure: None,
+            },
+            world.now,
+        );
         content.unwrap()
     };
     let current = deployment(&mut World::new());
@@ -207,11 +252,21 @@ fn missing_reconnect_backoff_alone_replaces_no_proxy_pod() {
     for (live, expected) in [(&earlier, &earlier), (&other_sidecar, &*current)] {
         let mut world = World::new();
         let object = LiveObject::read(InfraKind::Deployment, serde_json::from_value(live.clone()).unwrap()).unwrap();
-        let deployments = WatchId { kind: Some(InfraKind::Deployment), ..services() };
-        world.state.on_watch_event(WatchEvent::Objects(deployments, WatchChange::Listed(vec![object])));
+        let deployments = WatchId {
+            kind: Some(InfraKind::Deployment),
+            ..services()
+        };
+        world
+            .state
+            .on_watch_event(WatchEvent::Objects(deployments, WatchChange::Listed(vec![object])));
         assert_eq!(deployment(&mut world)["spec"]["template"], expected["spec"]["template"]);
-        world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
-        assert!(!world.settle().contains(&"apply Deployment".to_owned()), "the kept bootstrap is no drift");
+        world
+            .state
+            .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+        assert!(
+            !world.settle().contains(&"apply Deployment".to_owned()),
+            "the kept bootstrap is no drift"
+        );
     }
 }
 
@@ -219,16 +274,23 @@ fn missing_reconnect_backoff_alone_replaces_no_proxy_pod() {
 fn fleet_objects_have_the_gateway_class_as_owner() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     let tasks = world.next();
-    let Some(Action::Apply(apply)) = tasks[0].1.first() else { panic!("nothing to apply") };
+    let Some(Action::Apply(apply)) = tasks[0].1.first() else {
+        panic!("nothing to apply")
+    };
     assert_eq!(apply.content["metadata"]["ownerReferences"][0]["uid"], "class");
 }
 
 #[test]
 fn invalid_gateway_keeps_its_fleet() {
     let mut world = running();
-    world.translated(vec![class(), gateway(json!([{"type": "NamedAddress", "value": "x"}]))], true);
+    world.translated(
+        vec![class(), gateway(json!([{"type": "NamedAddress", "value": "x"}]))],
+        true,
+    );
     assert!(world.settle().is_empty());
     world.translated(vec![class(), gateway(json!([]))], true);
     assert!(world.settle().is_empty(), "and goes on with it");
@@ -241,7 +303,13 @@ fn fleet_of_deleted_gateway_is_confirmed_and_then_deleted() {
     let gone = world.settle();
     assert_eq!(
         gone,
-        ["confirm, known: true", "delete Service", "delete Deployment", "delete ConfigMap", "delete ServiceAccount"]
+        [
+            "confirm, known: true",
+            "delete Service",
+            "delete Deployment",
+            "delete ConfigMap",
+            "delete ServiceAccount"
+        ]
     );
     assert!(world.state.changed_status().unwrap().is_empty());
 }
@@ -255,13 +323,25 @@ fn orphaned_fleet_is_checked_only_once_the_input_is_complete() {
         LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
     let mut world = World::new();
     world.translated(vec![class()], false);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(vec![found])));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(vec![found])));
     assert!(world.settle().is_empty());
     world.translated(vec![class()], true);
     let tasks = world.next();
-    assert!(matches!(tasks[0].1.as_slice(), [Action::Confirm { known: false }, Action::Delete { .. }]));
+    assert!(matches!(
+        tasks[0].1.as_slice(),
+        [Action::Confirm { known: false }, Action::Delete { .. }]
+    ));
     let fleet = Arc::clone(&tasks[0].0);
-    world.state.done(ReconcileResult { fleet, done: vec![CompletedStep::NotOurs], failure: None }, world.now);
+    world.state.done(
+        ReconcileResult {
+            fleet,
+            done: vec![CompletedStep::NotOurs],
+            failure: None,
+        },
+        world.now,
+    );
     assert!(world.next().is_empty());
     world.now = world.state.wake_at().unwrap();
     assert_eq!(world.next().len(), 1, "later it is looked into again");
@@ -271,11 +351,23 @@ fn orphaned_fleet_is_checked_only_once_the_input_is_complete() {
 fn failed_reconcile_is_reported_and_retried_after_backoff() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     let (fleet, _) = world.next().remove(0);
     assert!(world.next().is_empty(), "one at a time for each fleet");
-    world.state.done(ReconcileResult { fleet, done: Vec::new(), failure: Some("refused".to_owned()) }, world.now);
-    assert_eq!(world.state.changed_status().unwrap()["n/g"].problem.as_deref(), Some("refused"));
+    world.state.done(
+        ReconcileResult {
+            fleet,
+            done: Vec::new(),
+            failure: Some("refused".to_owned()),
+        },
+        world.now,
+    );
+    assert_eq!(
+        world.state.changed_status().unwrap()["n/g"].problem.as_deref(),
+        Some("refused")
+    );
     assert!(world.next().is_empty());
     assert_eq!(world.state.wake_at(), Some(world.now + Duration::from_millis(500)));
     world.now += Duration::from_millis(500);
@@ -290,21 +382,34 @@ fn regaining_leadership_reapplies_all_objects() {
     assert_eq!(world.settle(), APPLY_ALL);
 }
 
-const DELETE_ALL: [&str; 4] = ["delete Service", "delete Deployment", "delete ConfigMap", "delete ServiceAccount"];
+const DELETE_ALL: [&str; 4] = [
+    "delete Service",
+    "delete Deployment",
+    "delete ConfigMap",
+    "delete ServiceAccount",
+];
 
 #[test]
 fn merged_gateways_keep_their_fleet_while_the_parameters_of_the_class_are_missing() {
     let mut world = World::new();
     let merged = || parameters("p", json!({"mergeGateways": true}));
     world.translated(vec![class_with_parameters(), merged(), gateway(json!([]))], true);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     assert_eq!(world.settle(), APPLY_ALL);
 
     world.translated(vec![class_with_parameters(), gateway(json!([]))], true);
     assert!(world.settle().is_empty(), "nobody knows whether they are still merged");
     let news = world.state.changed_status().unwrap();
     assert!(news["eg"].service.is_some());
-    assert!(news["eg"].problem.as_ref().unwrap().starts_with("its GatewayClass or Gateway is invalid"));
+    assert!(
+        news["eg"]
+            .problem
+            .as_ref()
+            .unwrap()
+            .starts_with("its GatewayClass or Gateway is invalid")
+    );
     world.state.on_leadership();
     assert!(world.settle().is_empty(), "nor does another leader");
 
@@ -318,7 +423,9 @@ fn fleet_kept_for_invalid_class_is_deleted_once_the_class_is_valid() {
     let mut world = World::new();
     let merged = parameters("p", json!({"mergeGateways": true}));
     world.translated(vec![class_with_parameters(), merged, gateway(json!([]))], true);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     assert_eq!(world.settle(), APPLY_ALL);
     world.translated(vec![class_with_parameters(), gateway(json!([]))], true);
     assert!(world.settle().is_empty());
@@ -333,11 +440,19 @@ fn fleet_kept_for_invalid_class_is_deleted_once_the_class_is_valid() {
 fn a_fleet_keeps_its_objects_while_the_parameters_of_its_class_are_missing() {
     let mut world = World::new();
     let internal = json!({"provider": {"type": "Kubernetes", "kubernetes": {"envoyService": {"type": "ClusterIP"}}}});
-    world.translated(vec![class_with_parameters(), parameters("p", internal), gateway(json!([]))], true);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    world.translated(
+        vec![class_with_parameters(), parameters("p", internal), gateway(json!([]))],
+        true,
+    );
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     assert_eq!(world.settle(), APPLY_ALL);
     world.translated(vec![class_with_parameters(), gateway(json!([]))], true);
-    assert!(world.settle().is_empty(), "not even the Service, which the defaults would make public");
+    assert!(
+        world.settle().is_empty(),
+        "not even the Service, which the defaults would make public"
+    );
 }
 
 #[test]
@@ -346,9 +461,19 @@ fn a_name_passes_to_the_fleet_that_waits_for_it() {
     let edge = || parameters("edge", fixed.clone());
     let mut world = World::new();
     world.translated(vec![class(), edge(), gateway_with_parameters("a")], true);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     assert_eq!(world.settle(), APPLY_ALL);
-    world.translated(vec![class(), edge(), gateway_with_parameters("a"), gateway_with_parameters("b")], true);
+    world.translated(
+        vec![
+            class(),
+            edge(),
+            gateway_with_parameters("a"),
+            gateway_with_parameters("b"),
+        ],
+        true,
+    );
     assert_eq!(world.settle(), APPLY_ALL[..3], "all of b but its Service, which a has");
     assert!(
         world.state.changed_status().unwrap()["n/b"]
@@ -376,10 +501,18 @@ fn fleet_applies_service_once_name_conflict_ends() {
         LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
     let fixed = json!({"provider": {"type": "Kubernetes", "kubernetes": {"envoyService": {"name": "edge"}}}});
     let mut world = World::new();
-    world.translated(vec![class(), parameters("edge", fixed), gateway_with_parameters("b")], false);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(vec![(id.clone(), found)])));
+    world.translated(
+        vec![class(), parameters("edge", fixed), gateway_with_parameters("b")],
+        false,
+    );
+    world.state.on_watch_event(WatchEvent::Objects(
+        services(),
+        WatchChange::Listed(vec![(id.clone(), found)]),
+    ));
     assert_eq!(world.settle(), APPLY_ALL[..3]);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Deleted(id)));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Deleted(id)));
     assert_eq!(world.settle(), APPLY_ALL[3..]);
 }
 
@@ -392,9 +525,16 @@ fn name_conflict_is_won_by_live_owner_even_if_listed_late() {
     let found: (InfraObjectId, LiveObject) =
         LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
     let mut world = World::new();
-    let objects = vec![class(), parameters("edge", fixed), gateway_with_parameters("a"), gateway_with_parameters("b")];
+    let objects = vec![
+        class(),
+        parameters("edge", fixed),
+        gateway_with_parameters("a"),
+        gateway_with_parameters("b"),
+    ];
     world.translated(objects, true);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(vec![found])));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(vec![found])));
     assert_eq!(world.settle(), [&APPLY_ALL[..3], &APPLY_ALL].concat());
     assert!(
         world.state.changed_status().unwrap()["n/a"]
@@ -414,17 +554,25 @@ fn non_leader_drops_state_of_deleted_fleets() {
     }}});
     let (id, found): (InfraObjectId, LiveObject) =
         LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(vec![(id.clone(), found)])));
+    world.state.on_watch_event(WatchEvent::Objects(
+        services(),
+        WatchChange::Listed(vec![(id.clone(), found)]),
+    ));
     assert!(world.state.changed_status().unwrap().contains_key("n/g"));
     world.translated(vec![class()], true);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Deleted(id)));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Deleted(id)));
     assert!(world.state.changed_status().unwrap().is_empty());
     assert_eq!(world.state.tracked_fleets(), 0);
 
     world.translated(vec![class(), gateway(json!([]))], true);
     assert!(world.state.changed_status().unwrap().contains_key("n/g"));
     world.translated(vec![class()], true);
-    assert!(world.state.changed_status().unwrap().is_empty(), "nothing was ever made of it");
+    assert!(
+        world.state.changed_status().unwrap().is_empty(),
+        "nothing was ever made of it"
+    );
     assert_eq!(world.state.tracked_fleets(), 0);
 }
 
@@ -432,14 +580,28 @@ fn non_leader_drops_state_of_deleted_fleets() {
 fn failing_namespace_watch_does_not_block_other_namespaces() {
     let mut world = World::new();
     world.config.gateway_namespace_mode = true;
-    let source = |namespace: &str| WatchId { kind: Some(InfraKind::Service), namespace: Some(namespace.to_owned()) };
-    let settings = InfraSettings { ca_certificate: Some("pem".into()), ..settings() };
-    let surroundings = RenderContext { settings, gateway_namespace_mode: true };
+    let source = |namespace: &str| WatchId {
+        kind: Some(InfraKind::Service),
+        namespace: Some(namespace.to_owned()),
+    };
+    let settings = InfraSettings {
+        ca_certificate: Some("pem".into()),
+        ..settings()
+    };
+    let surroundings = RenderContext {
+        settings,
+        gateway_namespace_mode: true,
+    };
     world.state = ReconcilerState::new(surroundings, [source("n"), source("gone")]);
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.on_watch_event(WatchEvent::Objects(source("gone"), WatchChange::Failed("no right to".to_owned())));
+    world.state.on_watch_event(WatchEvent::Objects(
+        source("gone"),
+        WatchChange::Failed("no right to".to_owned()),
+    ));
     assert!(world.settle().is_empty());
-    world.state.on_watch_event(WatchEvent::Objects(source("n"), WatchChange::Listed(Vec::new())));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(source("n"), WatchChange::Listed(Vec::new())));
     assert!(world.settle().contains(&"apply Deployment".to_owned()));
     assert_eq!(world.state.changed_status().unwrap()["n/g"].problem, None);
 }
@@ -448,7 +610,9 @@ fn failing_namespace_watch_does_not_block_other_namespaces() {
 fn fleet_is_retried_after_its_task_panics() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     let (fleet, _) = world.next().remove(0);
     world.state.on_task_panic(fleet, "a panic", world.now);
     world.now = world.state.wake_at().unwrap();
@@ -463,20 +627,36 @@ fn with_account(gateways: &[&str]) -> Vec<AnyObject> {
         let json = json!({"metadata": metadata, "spec": {"gatewayClassName": "eg", "listeners": listeners}});
         serde_json::from_value::<Gateway>(json).unwrap().into()
     };
-    [class_with_parameters(), parameters("p", spec)].into_iter().chain(gateways.iter().map(gateway)).collect()
+    [class_with_parameters(), parameters("p", spec)]
+        .into_iter()
+        .chain(gateways.iter().map(gateway))
+        .collect()
 }
 
 #[test]
 fn a_named_service_account_is_shared_and_stays_until_its_last_fleet_goes() {
     let mut world = World::new();
-    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    world
+        .state
+        .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     let count = |steps: &[String], words: &str| steps.iter().filter(|it| *it == words).count();
     world.translated(with_account(&["a", "b"]), true);
     let steps = world.settle();
-    assert_eq!((count(&steps, "apply ServiceAccount"), count(&steps, "apply Deployment")), (1, 2), "{steps:?}");
+    assert_eq!(
+        (count(&steps, "apply ServiceAccount"), count(&steps, "apply Deployment")),
+        (1, 2),
+        "{steps:?}"
+    );
     world.translated(with_account(&["b"]), true);
     let steps = world.settle();
-    assert_eq!((count(&steps, "delete ServiceAccount"), count(&steps, "delete Deployment")), (0, 1), "{steps:?}");
+    assert_eq!(
+        (
+            count(&steps, "delete ServiceAccount"),
+            count(&steps, "delete Deployment")
+        ),
+        (0, 1),
+        "{steps:?}"
+    );
     world.translated(with_account(&[]), true);
     assert_eq!(count(&world.settle(), "delete ServiceAccount"), 1);
 }

@@ -43,7 +43,11 @@ impl ListReader {
     /// Starts listing `scopes`. The store gets an event even on failure, and then retries.
     pub(in crate::provider::kube) fn read(&self, request: ListRequest, scopes: Vec<WatchScope>) {
         let (client, status_cache, events) = (self.client.clone(), self.status_cache.clone(), self.events.clone());
-        let ListRequest { condition, kinds: _, attempt } = request;
+        let ListRequest {
+            condition,
+            kinds: _,
+            attempt,
+        } = request;
         spawn(async move {
             tokio::time::sleep(DELAY_STEP.saturating_mul(attempt).min(MAX_DELAY)).await;
             let listing = listing(&client, &status_cache, &condition, &scopes).await;
@@ -61,7 +65,10 @@ fn log_hold(condition: &Condition, error: Option<&kube::Error>) {
     let error = error.map(ToString::to_string);
     match condition {
         Condition::PoliciesKnown => {
-            warn!(error, "not serving new routes and Gateways until the agent has all policies that may protect them");
+            warn!(
+                error,
+                "not serving new routes and Gateways until the agent has all policies that may protect them"
+            );
         }
         Condition::TargetsExist(namespace) => warn!(
             error,
@@ -85,7 +92,10 @@ async fn listing(
             found.is_none_or(|found| found.metadata.deletion_timestamp.is_some())
         }
     };
-    Ok(Listing { objects: lists.into_iter().flatten().collect(), namespace_is_terminating })
+    Ok(Listing {
+        objects: lists.into_iter().flatten().collect(),
+        namespace_is_terminating,
+    })
 }
 
 async fn list(
@@ -94,7 +104,9 @@ async fn list(
     scope: &WatchScope,
 ) -> kube::Result<Vec<(ObjectIdentity, Revision)>> {
     let watched = WATCHED.iter().find(|watched| watched.kind == scope.kind);
-    let Some((watched, version)) = watched.zip(status_cache.version(scope.kind)) else { return Ok(Vec::new()) };
+    let Some((watched, version)) = watched.zip(status_cache.version(scope.kind)) else {
+        return Ok(Vec::new());
+    };
     let api = watched.api::<PartialObjectMeta<UntypedObject>>(client, version, scope);
     let items = match api.list(&ListParams::default()).await {
         Ok(list) => list.items,
@@ -104,9 +116,18 @@ async fn list(
     };
     let entry = |item: PartialObjectMeta<UntypedObject>| {
         let metadata = item.metadata;
-        let key = ObjectKey { namespace: Arc::from(metadata.namespace?), name: Arc::from(metadata.name?) };
+        let key = ObjectKey {
+            namespace: Arc::from(metadata.namespace?),
+            name: Arc::from(metadata.name?),
+        };
         let uid = metadata.uid.unwrap_or_default().into();
-        Some(((scope.kind, key), Revision { uid, generation: metadata.generation.unwrap_or_default() }))
+        Some((
+            (scope.kind, key),
+            Revision {
+                uid,
+                generation: metadata.generation.unwrap_or_default(),
+            },
+        ))
     };
     Ok(items.into_iter().filter_map(entry).collect())
 }

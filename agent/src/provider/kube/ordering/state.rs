@@ -12,8 +12,11 @@ use crate::provider::ObjectIdentity;
 use crate::provider::kube::source::WatchScope;
 
 /// The kinds of policies that can authenticate or authorize requests.
-const POLICIES: [ObjectKind; 3] =
-    [ObjectKind::SecurityPolicy, ObjectKind::ClientTrafficPolicy, ObjectKind::EnvoyExtensionPolicy];
+const POLICIES: [ObjectKind; 3] = [
+    ObjectKind::SecurityPolicy,
+    ObjectKind::ClientTrafficPolicy,
+    ObjectKind::EnvoyExtensionPolicy,
+];
 
 /// The kinds that these policies protect.
 const TARGETS: [ObjectKind; 7] = [
@@ -65,11 +68,25 @@ impl Attachment {
         for field in ATTACHING_FIELDS {
             object.pointer(field).hash(&mut hasher);
         }
-        let sections = ["/spec/rules", "/spec/listeners"].into_iter().filter_map(|at| object.pointer(at)?.as_array());
-        sections.flatten().for_each(|section| section.get("name").hash(&mut hasher));
-        let uid = object.pointer("/metadata/uid").and_then(Value::as_str).unwrap_or_default().into();
-        let generation = object.pointer("/metadata/generation").and_then(Value::as_i64).unwrap_or_default();
-        Some(Self { revision: Revision { uid, generation }, fingerprint: hasher.finish() })
+        let sections = ["/spec/rules", "/spec/listeners"]
+            .into_iter()
+            .filter_map(|at| object.pointer(at)?.as_array());
+        sections
+            .flatten()
+            .for_each(|section| section.get("name").hash(&mut hasher));
+        let uid = object
+            .pointer("/metadata/uid")
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+            .into();
+        let generation = object
+            .pointer("/metadata/generation")
+            .and_then(Value::as_i64)
+            .unwrap_or_default();
+        Some(Self {
+            revision: Revision { uid, generation },
+            fingerprint: hasher.finish(),
+        })
     }
 }
 
@@ -88,9 +105,10 @@ impl Condition {
     pub(in crate::provider::kube) fn narrow(&self, watched: &WatchScope) -> Option<WatchScope> {
         match self {
             Self::PoliciesKnown => Some(watched.clone()),
-            Self::TargetsExist(namespace) => watched
-                .covers(&ObjectKey::new(namespace, ""))
-                .then(|| WatchScope { namespace: Some(Arc::clone(namespace)), ..watched.clone() }),
+            Self::TargetsExist(namespace) => watched.covers(&ObjectKey::new(namespace, "")).then(|| WatchScope {
+                namespace: Some(Arc::clone(namespace)),
+                ..watched.clone()
+            }),
         }
     }
 }
@@ -169,7 +187,10 @@ impl<T> Ordering<T> {
 
     /// The objects of this kind with a held change.
     pub(crate) fn held_keys(&self, kind: &str) -> impl Iterator<Item = ObjectKey> {
-        self.held.keys().filter(move |(found, _)| *found == kind).map(|(_, key)| key.clone())
+        self.held
+            .keys()
+            .filter(move |(found, _)| *found == kind)
+            .map(|(_, key)| key.clone())
     }
 
     /// Returns the new version of an object, unless it is held.
@@ -221,7 +242,8 @@ impl<T> Ordering<T> {
 
     /// The lists to fetch now. Each condition has one request in flight, so a burst of changes shares its lists.
     pub(crate) fn start_due_lists(&mut self) -> Vec<ListRequest> {
-        self.queues.retain(|_, queue| queue.requested.is_some() || !queue.next.is_empty());
+        self.queues
+            .retain(|_, queue| queue.requested.is_some() || !queue.next.is_empty());
         let mut due = Vec::new();
         for (condition, queue) in self.queues.iter_mut().filter(|(_, queue)| queue.requested.is_none()) {
             queue.requested = Some(std::mem::take(&mut queue.next));
@@ -232,7 +254,11 @@ impl<T> Ordering<T> {
                 Condition::PoliciesKnown => POLICIES.iter().map(|kind| kind.names().kind).collect(),
                 Condition::TargetsExist(namespace) => self.targets_in(namespace).map(|((kind, _), _)| *kind).collect(),
             };
-            ListRequest { condition, kinds: kinds.into_iter().collect(), attempt }
+            ListRequest {
+                condition,
+                kinds: kinds.into_iter().collect(),
+                attempt,
+            }
         };
         due.into_iter().map(request).collect()
     }
@@ -246,7 +272,9 @@ impl<T> Ordering<T> {
         is_waiting: impl Fn(&ObjectIdentity) -> bool,
     ) -> Vec<(ObjectIdentity, Change<T>)> {
         let is_met = listing.is_some_and(|listing| self.is_met(condition, listing, is_waiting));
-        let Some(queue) = self.queues.get_mut(condition) else { return Vec::new() };
+        let Some(queue) = self.queues.get_mut(condition) else {
+            return Vec::new();
+        };
         let requested = queue.requested.take().unwrap_or_default();
         if !is_met {
             queue.attempt = queue.attempt.saturating_add(1);
@@ -254,11 +282,17 @@ impl<T> Ordering<T> {
             return Vec::new();
         }
         queue.attempt = 0;
-        requested.iter().filter_map(|identity| self.held.remove_entry(identity)).collect()
+        requested
+            .iter()
+            .filter_map(|identity| self.held.remove_entry(identity))
+            .collect()
     }
 
     fn is_met(&self, condition: &Condition, listing: &Listing, is_waiting: impl Fn(&ObjectIdentity) -> bool) -> bool {
-        let Listing { objects, namespace_is_terminating } = listing;
+        let Listing {
+            objects,
+            namespace_is_terminating,
+        } = listing;
         match condition {
             Condition::PoliciesKnown => objects.iter().all(|(identity, listed)| {
                 let is_current = |seen: &Revision| seen.uid == listed.uid && seen.generation >= listed.generation;
@@ -267,7 +301,10 @@ impl<T> Ordering<T> {
                     && !is_waiting(identity)
             }),
             Condition::TargetsExist(namespace) => self.targets_in(namespace).all(|(identity, seen)| {
-                !namespace_is_terminating && objects.get(identity).is_some_and(|listed| listed.uid == seen.revision.uid)
+                !namespace_is_terminating
+                    && objects
+                        .get(identity)
+                        .is_some_and(|listed| listed.uid == seen.revision.uid)
             }),
         }
     }

@@ -14,7 +14,11 @@ const ROUTE: &str = "HTTPRoute";
 const POLICY: &str = "SecurityPolicy";
 
 fn scope(kind: &'static str) -> WatchScope {
-    WatchScope { kind, extension: None, namespace: None }
+    WatchScope {
+        kind,
+        extension: None,
+        namespace: None,
+    }
 }
 
 fn object(name: &str, generation: i64, spec: &Value) -> Value {
@@ -57,9 +61,18 @@ fn synced(policies: &[Value]) -> ObjectStore {
 
 fn listing(objects: &[(&'static str, &str, i64)]) -> Listing {
     let entry = |&(kind, name, generation): &(&'static str, &str, i64)| {
-        ((kind, ObjectKey::new("shop", name)), Revision { uid: name.into(), generation })
+        (
+            (kind, ObjectKey::new("shop", name)),
+            Revision {
+                uid: name.into(),
+                generation,
+            },
+        )
     };
-    Listing { objects: objects.iter().map(entry).collect(), namespace_is_terminating: false }
+    Listing {
+        objects: objects.iter().map(entry).collect(),
+        namespace_is_terminating: false,
+    }
 }
 
 /// The condition of the one list request that is due.
@@ -75,7 +88,11 @@ fn respond(store: &mut ObjectStore, listing: Option<Listing>) {
 
 /// The generation that translation gets.
 fn served(store: &ObjectStore, kind: &str, name: &str) -> Option<i64> {
-    store.loaded().resources.get(kind, &ObjectKey::new("shop", name)).map(|object| object.metadata().generation)
+    store
+        .loaded()
+        .resources
+        .get(kind, &ObjectKey::new("shop", name))
+        .map(|object| object.metadata().generation)
 }
 
 #[test]
@@ -83,7 +100,10 @@ fn new_route_is_held_until_the_listed_policies_have_arrived() {
     let mut store = synced(&[policy("cart", 1)]);
     put(&mut store, ROUTE, object("admin", 1, &json!({})));
     respond(&mut store, None);
-    respond(&mut store, Some(listing(&[(POLICY, "login", 1), (POLICY, "unseen", 1)])));
+    respond(
+        &mut store,
+        Some(listing(&[(POLICY, "login", 1), (POLICY, "unseen", 1)])),
+    );
     respond(&mut store, Some(listing(&[(POLICY, "login", 2)])));
     assert_eq!(served(&store, ROUTE, "admin"), None);
     put(&mut store, POLICY, policy("cart", 2));
@@ -95,14 +115,28 @@ fn new_route_is_held_until_the_listed_policies_have_arrived() {
 #[test]
 fn new_route_is_held_while_its_policy_waits_for_a_secret() {
     let mut store = synced(&[]);
-    put(&mut store, "Secret", json!({"metadata": {"namespace": "shop", "name": "users"}}));
-    put(&mut store, POLICY, object("login", 1, &json!({"basicAuth": {"users": {"name": "users"}}})));
+    put(
+        &mut store,
+        "Secret",
+        json!({"metadata": {"namespace": "shop", "name": "users"}}),
+    );
+    put(
+        &mut store,
+        POLICY,
+        object("login", 1, &json!({"basicAuth": {"users": {"name": "users"}}})),
+    );
     put(&mut store, ROUTE, object("admin", 1, &json!({})));
     respond(&mut store, Some(listing(&[(POLICY, "login", 1)])));
-    assert_eq!((served(&store, POLICY, "login"), served(&store, ROUTE, "admin")), (None, None));
+    assert_eq!(
+        (served(&store, POLICY, "login"), served(&store, ROUTE, "admin")),
+        (None, None)
+    );
     delete(&mut store, "Secret", "users");
     respond(&mut store, Some(listing(&[(POLICY, "login", 1)])));
-    assert_eq!((served(&store, POLICY, "login"), served(&store, ROUTE, "admin")), (Some(1), Some(1)));
+    assert_eq!(
+        (served(&store, POLICY, "login"), served(&store, ROUTE, "admin")),
+        (Some(1), Some(1))
+    );
 }
 
 #[test]
@@ -113,16 +147,31 @@ fn list_that_was_requested_before_a_route_arrived_does_not_release_it() {
     put(&mut store, ROUTE, object("second", 1, &json!({})));
     assert!(store.lists_to_read().is_empty());
     store.apply(StoreEvent::Compared(condition, Some(listing(&[]))));
-    assert_eq!((served(&store, ROUTE, "first"), served(&store, ROUTE, "second")), (Some(1), None));
+    assert_eq!(
+        (served(&store, ROUTE, "first"), served(&store, ROUTE, "second")),
+        (Some(1), None)
+    );
 }
 
 #[test]
 fn route_edit_is_held_only_if_it_changes_the_attachment() {
     let mut store = synced(&[]);
-    put(&mut store, ROUTE, object("cart", 2, &json!({"hostnames": ["cart.example.com"]})));
+    put(
+        &mut store,
+        ROUTE,
+        object("cart", 2, &json!({"hostnames": ["cart.example.com"]})),
+    );
     assert_eq!(served(&store, ROUTE, "cart"), Some(2));
-    put(&mut store, ROUTE, object("cart", 3, &json!({"rules": [{"name": "admin"}]})));
-    put(&mut store, ROUTE, object("cart", 4, &json!({"rules": [{"name": "admin"}], "hostnames": []})));
+    put(
+        &mut store,
+        ROUTE,
+        object("cart", 3, &json!({"rules": [{"name": "admin"}]})),
+    );
+    put(
+        &mut store,
+        ROUTE,
+        object("cart", 4, &json!({"rules": [{"name": "admin"}], "hostnames": []})),
+    );
     assert_eq!(served(&store, ROUTE, "cart"), Some(2));
     respond(&mut store, Some(listing(&[])));
     assert_eq!(served(&store, ROUTE, "cart"), Some(4));
@@ -160,7 +209,13 @@ fn deleted_or_retargeted_policy_stays_until_the_deletion_of_its_route_has_arrive
 fn deleted_policy_of_an_existing_route_stays_only_in_a_terminating_namespace() {
     let mut store = synced(&[policy("cart", 1)]);
     delete(&mut store, POLICY, "login");
-    respond(&mut store, Some(Listing { namespace_is_terminating: true, ..listing(&[(ROUTE, "cart", 1)]) }));
+    respond(
+        &mut store,
+        Some(Listing {
+            namespace_is_terminating: true,
+            ..listing(&[(ROUTE, "cart", 1)])
+        }),
+    );
     assert_eq!(served(&store, POLICY, "login"), Some(1));
     respond(&mut store, Some(listing(&[(ROUTE, "cart", 1)])));
     assert_eq!(served(&store, POLICY, "login"), None);

@@ -25,11 +25,24 @@ impl EndpointCounters {
     /// What is wrong with the endpoint, as far as one sample shows.
     pub const fn failure(self) -> Option<EndpointFailure> {
         match self {
-            Self { refused: attempts @ 1.., requests: 0, .. } => {
-                Some(EndpointFailure::Refuses { attempts, seconds: None })
-            }
-            Self { refused: attempts @ 1.., open: 0, .. } => Some(EndpointFailure::MayRefuse { attempts }),
-            Self { bad: requests @ 1.., good: 0, .. } => Some(EndpointFailure::Fails { requests }),
+            Self {
+                refused: attempts @ 1..,
+                requests: 0,
+                ..
+            } => Some(EndpointFailure::Refuses {
+                attempts,
+                seconds: None,
+            }),
+            Self {
+                refused: attempts @ 1..,
+                open: 0,
+                ..
+            } => Some(EndpointFailure::MayRefuse { attempts }),
+            Self {
+                bad: requests @ 1..,
+                good: 0,
+                ..
+            } => Some(EndpointFailure::Fails { requests }),
             _ => None,
         }
     }
@@ -63,11 +76,16 @@ impl ClusterStatuses {
     /// Parses a line: `CLUSTER::FIELD::VALUE` or `CLUSTER::ADDRESS::FIELD::VALUE`.
     pub fn read(&mut self, line: &str) {
         if let Some(cluster) = self.clusters.last_mut()
-            && let Some(rest) = line.strip_prefix(cluster.name.as_str()).and_then(|rest| rest.strip_prefix("::"))
+            && let Some(rest) = line
+                .strip_prefix(cluster.name.as_str())
+                .and_then(|rest| rest.strip_prefix("::"))
         {
             cluster.read(rest);
         } else if let Some((name, _)) = line.split_once("::observability_name::") {
-            self.clusters.push(ClusterStatus { name: name.to_owned(), ..ClusterStatus::default() });
+            self.clusters.push(ClusterStatus {
+                name: name.to_owned(),
+                ..ClusterStatus::default()
+            });
         }
     }
 
@@ -77,14 +95,25 @@ impl ClusterStatuses {
             healthy: hosts.iter().filter(|it| it.is_healthy()).count(),
             total: hosts.len(),
         };
-        self.clusters.iter().map(|cluster| (cluster.name.clone(), count(&cluster.hosts))).collect()
+        self.clusters
+            .iter()
+            .map(|cluster| (cluster.name.clone(), count(&cluster.hosts)))
+            .collect()
     }
 
     /// The addresses of each cluster's healthy endpoints.
     pub(super) fn healthy_addresses(&self) -> BTreeMap<String, Vec<String>> {
-        let healthy =
-            |hosts: &[HostStatus]| hosts.iter().filter(|it| it.is_healthy()).map(|it| it.address.clone()).collect();
-        self.clusters.iter().map(|cluster| (cluster.name.clone(), healthy(&cluster.hosts))).collect()
+        let healthy = |hosts: &[HostStatus]| {
+            hosts
+                .iter()
+                .filter(|it| it.is_healthy())
+                .map(|it| it.address.clone())
+                .collect()
+        };
+        self.clusters
+            .iter()
+            .map(|cluster| (cluster.name.clone(), healthy(&cluster.hosts)))
+            .collect()
     }
 
     /// How many requests the cluster `name` got.
@@ -95,17 +124,35 @@ impl ClusterStatuses {
 
     /// How many requests the endpoints of each cluster answered without an error.
     pub fn successes(&self) -> impl Iterator<Item = (&str, u64)> {
-        self.clusters.iter().map(|it| (it.name.as_str(), it.hosts.iter().map(|host| host.counts.good).sum()))
+        self.clusters
+            .iter()
+            .map(|it| (it.name.as_str(), it.hosts.iter().map(|host| host.counts.good).sum()))
     }
 
     /// The endpoints of dynamic clusters as Envoy sees them, by cluster: region, address and, for those that get no
     /// requests, the reason.
     pub fn endpoints(self) -> BTreeMap<String, Vec<(String, String, String)>> {
-        let one = |HostStatus { address, region, counts: _, is_ready, failed }| {
-            (region, address, if failed.is_empty() && !is_ready { "not ready".to_owned() } else { failed.join(", ") })
+        let one = |HostStatus {
+                       address,
+                       region,
+                       counts: _,
+                       is_ready,
+                       failed,
+                   }| {
+            (
+                region,
+                address,
+                if failed.is_empty() && !is_ready {
+                    "not ready".to_owned()
+                } else {
+                    failed.join(", ")
+                },
+            )
         };
         let served = self.clusters.into_iter().filter(|cluster| cluster.added_via_api);
-        served.map(|cluster| (cluster.name, cluster.hosts.into_iter().map(one).collect())).collect()
+        served
+            .map(|cluster| (cluster.name, cluster.hosts.into_iter().map(one).collect()))
+            .collect()
     }
 
     /// Request counts for the endpoints of `clusters`, by their EDS locality region.
@@ -115,9 +162,19 @@ impl ClusterStatuses {
             let mut regions: BTreeMap<String, traffic::Counts> = BTreeMap::new();
             for host in &cluster.hosts {
                 // A request whose connection failed is only counted in `refused`.
-                let EndpointCounters { refused, open: _, requests, good: _, bad } = host.counts;
+                let EndpointCounters {
+                    refused,
+                    open: _,
+                    requests,
+                    good: _,
+                    bad,
+                } = host.counts;
                 let (total, failed) = (requests.saturating_add(refused), bad.saturating_add(refused));
-                let counts = traffic::Counts { total, failed, ..traffic::Counts::default() };
+                let counts = traffic::Counts {
+                    total,
+                    failed,
+                    ..traffic::Counts::default()
+                };
                 regions.entry(host.region.clone()).or_default().add(&counts);
             }
             regions
@@ -132,11 +189,21 @@ impl ClusterStatuses {
         mut diagnose: impl FnMut(&str, &str, EndpointCounters) -> Option<EndpointFailure>,
     ) -> Vec<FailingEndpoint> {
         let mut failing = Vec::new();
-        for ClusterStatus { name, added_via_api: _, hosts } in &self.clusters {
+        for ClusterStatus {
+            name,
+            added_via_api: _,
+            hosts,
+        } in &self.clusters
+        {
             for host in hosts.iter().filter(|host| host.is_ready) {
                 if let Some(what) = diagnose(name, &host.address, host.counts) {
                     let (cluster, address) = (name.clone(), host.address.clone());
-                    failing.push(FailingEndpoint { cluster, address, used: host.is_healthy(), what });
+                    failing.push(FailingEndpoint {
+                        cluster,
+                        address,
+                        used: host.is_healthy(),
+                        what,
+                    });
                 }
             }
         }
@@ -147,18 +214,27 @@ impl ClusterStatuses {
     /// The addresses of the endpoints of the cluster `name`.
     pub fn addresses(&self, name: &str) -> impl Iterator<Item = &str> {
         let named = self.clusters.iter().filter(move |cluster| cluster.name == name);
-        named.flat_map(|cluster| &cluster.hosts).map(|host| host.address.as_str())
+        named
+            .flat_map(|cluster| &cluster.hosts)
+            .map(|host| host.address.as_str())
     }
 }
 
 impl ClusterStatus {
     fn read(&mut self, line: &str) {
         self.added_via_api |= line == "added_via_api::true";
-        let Some((address, rest)) = split_field(line) else { return };
-        let Some((field, value)) = split_field(rest) else { return };
+        let Some((address, rest)) = split_field(line) else {
+            return;
+        };
+        let Some((field, value)) = split_field(rest) else {
+            return;
+        };
         // This field starts a new host. The address can't be used for that: two backends may share an endpoint.
         if field == "cx_active" {
-            self.hosts.push(HostStatus { address: address.to_owned(), ..HostStatus::default() });
+            self.hosts.push(HostStatus {
+                address: address.to_owned(),
+                ..HostStatus::default()
+            });
         }
         if let Some(host) = self.hosts.last_mut() {
             host.read(field, value);
@@ -168,7 +244,13 @@ impl ClusterStatus {
 
 impl HostStatus {
     fn read(&mut self, field: &str, value: &str) {
-        let EndpointCounters { refused, open, requests, good, bad } = &mut self.counts;
+        let EndpointCounters {
+            refused,
+            open,
+            requests,
+            good,
+            bad,
+        } = &mut self.counts;
         let add = |count: &mut u64| *count = count.saturating_add(value.parse().unwrap_or_default());
         match field {
             "cx_connect_fail" => add(refused),
@@ -200,7 +282,11 @@ impl HostStatus {
 /// Splits at the first `::` that isn't part of an IPv6 address.
 fn split_field(text: &str) -> Option<(&str, &str)> {
     let bytes = text.as_bytes();
-    let mut at = if bytes.first() == Some(&b'[') { text.find(']')? } else { 0 };
+    let mut at = if bytes.first() == Some(&b'[') {
+        text.find(']')?
+    } else {
+        0
+    };
     while !matches!(bytes.get(at..)?, [b':', b':', ..]) {
         at += 1;
     }
@@ -234,7 +320,12 @@ mod tests {
             statuses.read(line);
         }
         for (address, flags, _) in hosts {
-            for field in ["cx_active::0", "rq_total::2", &format!("health_flags::{flags}"), "region::r::1"] {
+            for field in [
+                "cx_active::0",
+                "rq_total::2",
+                &format!("health_flags::{flags}"),
+                "region::r::1",
+            ] {
                 statuses.read(&format!("ab::{address}::{field}"));
             }
         }

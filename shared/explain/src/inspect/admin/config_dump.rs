@@ -74,12 +74,18 @@ impl ConfigDump {
 
     /// The names of its route configurations.
     pub fn route_configurations(self) -> Vec<String> {
-        self.configs.into_iter().filter_map(|config| config.route_config.name).collect()
+        self.configs
+            .into_iter()
+            .filter_map(|config| config.route_config.name)
+            .collect()
     }
 
     /// The names of the routes in its route configurations.
     pub fn routes(self) -> impl Iterator<Item = String> {
-        let hosts = self.configs.into_iter().flat_map(|config| config.route_config.virtual_hosts);
+        let hosts = self
+            .configs
+            .into_iter()
+            .flat_map(|config| config.route_config.virtual_hosts);
         hosts.flat_map(|host| host.routes).filter_map(|route| route.name)
     }
 }
@@ -88,7 +94,10 @@ impl ConfigDump {
 pub fn requests(statuses: &ClusterStatuses, update_times: ConfigDump) -> BTreeMap<String, ClusterRequestCount> {
     let one = |config: DumpEntry| {
         let name = config.cluster.name?;
-        let (since, sent) = (u64::try_from(config.last_updated?.unix_milliseconds()).ok()?, statuses.requests(&name)?);
+        let (since, sent) = (
+            u64::try_from(config.last_updated?.unix_milliseconds()).ok()?,
+            statuses.requests(&name)?,
+        );
         Some((name, ClusterRequestCount { since, sent }))
     };
     update_times.configs.into_iter().filter_map(one).collect()
@@ -106,7 +115,11 @@ pub fn admin_facts(listeners: ConfigDump, warming: ConfigDump, statuses: &Cluste
             admin.active_listeners.push(name);
         }
     }
-    admin.warming_clusters = warming.configs.into_iter().filter_map(|config| config.cluster.name).collect();
+    admin.warming_clusters = warming
+        .configs
+        .into_iter()
+        .filter_map(|config| config.cluster.name)
+        .collect();
     admin.endpoints = statuses.endpoint_counts();
     admin.healthy_addresses = statuses.healthy_addresses();
     admin

@@ -68,14 +68,26 @@ pub fn changes(before: &PipelineOutput, after: &PipelineOutput) -> Vec<AccessCha
     // A Route needs one entry to show that it changes.
     let mut distinct = BTreeMap::new();
     for change in found {
-        let requests = if change.effect == AccessEffect::Changed { String::new() } else { change.requests.clone() };
-        distinct.entry((change.effect, change.route.clone(), change.through.clone(), requests)).or_insert(change);
+        let requests = if change.effect == AccessEffect::Changed {
+            String::new()
+        } else {
+            change.requests.clone()
+        };
+        distinct
+            .entry((change.effect, change.route.clone(), change.through.clone(), requests))
+            .or_insert(change);
     }
     distinct.into_values().collect()
 }
 
 fn change(effect: AccessEffect, of: &ServedMatch<'_>, protections: Vec<Protection>) -> AccessChange {
-    AccessChange { effect, route: Some(of.route_object()), requests: of.describe(), through: of.through(), protections }
+    AccessChange {
+        effect,
+        route: Some(of.route_object()),
+        requests: of.describe(),
+        through: of.through(),
+        protections,
+    }
 }
 
 /// Records what the requests of `previous` lose if `current` gets them.
@@ -150,7 +162,10 @@ fn check_added(
     }
 
     // A second way to the same rule must be protected like one that exists.
-    let ways: Vec<_> = old.of_route(added).filter(|it| it.forwards() && overlap::of_matches(it, added)).collect();
+    let ways: Vec<_> = old
+        .of_route(added)
+        .filter(|it| it.forwards() && overlap::of_matches(it, added))
+        .collect();
     if let Some(way) = ways.iter().min_by_key(|way| protection::lost(way, added).len()) {
         check_protections(way, added, found);
     }
@@ -164,7 +179,11 @@ fn check_removed(
     found: &mut Vec<AccessChange>,
 ) {
     found.push(change(AccessEffect::Changed, removed, Vec::new()));
-    for next in new.covering(removed).into_iter().filter(|next| overlap::of_matches(removed, next)) {
+    for next in new
+        .covering(removed)
+        .into_iter()
+        .filter(|next| overlap::of_matches(removed, next))
+    {
         let came_first =
             next.hostname == removed.hostname && old.same_as(next).is_some_and(|it| it.rank < removed.rank);
         if came_first {
@@ -179,7 +198,9 @@ fn check_removed(
 
 /// Whether the Route of `served` has a reference that no ReferenceGrant permitted.
 fn lacked_a_grant(before: &PipelineOutput, served: &ServedMatch<'_>) -> bool {
-    let Some(route) = before.translation.routes.get(served.id) else { return false };
+    let Some(route) = before.translation.routes.get(served.id) else {
+        return false;
+    };
     let mut faults = route.parents.iter().flat_map(|parent| &parent.faults);
     faults.any(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED)
 }

@@ -6,7 +6,9 @@ use super::served::ServedMatch;
 
 /// Whether a request can satisfy both matches, apart from its host and port.
 pub(super) fn of_matches(a: &ServedMatch<'_>, b: &ServedMatch<'_>) -> bool {
-    let (Some(a), Some(b)) = (a.http(), b.http()) else { return true };
+    let (Some(a), Some(b)) = (a.http(), b.http()) else {
+        return true;
+    };
     let paths_overlap = match (&a.path_match, &b.path_match) {
         (Some(a), Some(b)) => of_paths(a, b),
         _ => true,
@@ -29,5 +31,9 @@ fn of_paths(a: &StringMatch, b: &StringMatch) -> bool {
 /// Whether the lists require different values for one name.
 fn contradict(a: &[StringMatch], b: &[StringMatch]) -> bool {
     let is_exact = |it: &&StringMatch| it.exact.is_some() && it.invert != Some(true);
-    a.iter().filter(is_exact).any(|a| b.iter().filter(is_exact).any(|b| a.name == b.name && a.exact != b.exact))
+    a.iter().filter(is_exact).any(|a| {
+        b.iter()
+            .filter(is_exact)
+            .any(|b| a.name == b.name && a.exact != b.exact)
+    })
 }

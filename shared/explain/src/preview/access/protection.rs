@@ -46,9 +46,18 @@ pub(super) fn required(served: &ServedMatch<'_>) -> Vec<Protection> {
     let asks_a_service = served.security().is_some_and(|it| it.ext_auth.is_some()) || has_auth_filter(served);
     present([
         (Protection::Tls, served.has_tls()),
-        (Protection::ClientCertificate, certificate_requirement(served) == CertificateRequirement::Verified),
-        (Protection::Authentication, served.security().is_some_and(SecurityFeatures::authenticates)),
-        (Protection::Authorization, served.authorization().is_some() || asks_a_service),
+        (
+            Protection::ClientCertificate,
+            certificate_requirement(served) == CertificateRequirement::Verified,
+        ),
+        (
+            Protection::Authentication,
+            served.security().is_some_and(SecurityFeatures::authenticates),
+        ),
+        (
+            Protection::Authorization,
+            served.authorization().is_some() || asks_a_service,
+        ),
     ])
 }
 
@@ -77,16 +86,25 @@ pub(super) fn lost(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> Vec<Protecti
     let has_extensions = |served: &ServedMatch<'_>| served.http().is_some_and(HttpRoute::has_extensions);
     present([
         (Protection::Tls, had_tls && !new.has_tls()),
-        (Protection::ClientCertificate, certificate_requirement(new) < certificate_requirement(old)),
+        (
+            Protection::ClientCertificate,
+            certificate_requirement(new) < certificate_requirement(old),
+        ),
         (Protection::Authentication, loses_authentication),
         (Protection::Authorization, loses_authorization),
         (Protection::BackendTls, loses_backend_tls(old, new)),
-        (Protection::Other, (was.csrf.is_some() && is.csrf.is_none()) || (has_extensions(old) && !has_extensions(new))),
+        (
+            Protection::Other,
+            (was.csrf.is_some() && is.csrf.is_none()) || (has_extensions(old) && !has_extensions(new)),
+        ),
     ])
 }
 
 fn present<const N: usize>(all: [(Protection, bool); N]) -> Vec<Protection> {
-    all.into_iter().filter(|(_, is_present)| *is_present).map(|(protection, _)| protection).collect()
+    all.into_iter()
+        .filter(|(_, is_present)| *is_present)
+        .map(|(protection, _)| protection)
+        .collect()
 }
 
 fn is_dropped<T: PartialEq>(old: Option<&T>, new: Option<&T>, is_replaced: bool) -> bool {
@@ -107,13 +125,24 @@ fn trusts_other_addresses(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> bool 
         return false;
     };
     let checks_addresses = authorization.uses_client_ip_geo_locations()
-        || authorization.rules.iter().any(|rule| !rule.principal.client_cidrs.is_empty());
+        || authorization
+            .rules
+            .iter()
+            .any(|rule| !rule.principal.client_cidrs.is_empty());
     checks_addresses && is.client_ip_detection.is_some() && is.client_ip_detection != was.client_ip_detection
 }
 
 fn loses_backend_tls(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> bool {
-    let verified = old.backends().into_iter().filter(|it| it.tls.as_ref().is_some_and(|tls| !tls.insecure_skip_verify));
+    let verified = old
+        .backends()
+        .into_iter()
+        .filter(|it| it.tls.as_ref().is_some_and(|tls| !tls.insecure_skip_verify));
     let verified: Vec<_> = verified.filter_map(|it| it.metadata.as_deref()).collect();
-    let open = new.backends().into_iter().filter(|it| it.tls.as_ref().is_none_or(|tls| tls.insecure_skip_verify));
-    open.filter(|it| !it.invalid).filter_map(|it| it.metadata.as_deref()).any(|it| verified.contains(&it))
+    let open = new
+        .backends()
+        .into_iter()
+        .filter(|it| it.tls.as_ref().is_none_or(|tls| tls.insecure_skip_verify));
+    open.filter(|it| !it.invalid)
+        .filter_map(|it| it.metadata.as_deref())
+        .any(|it| verified.contains(&it))
 }

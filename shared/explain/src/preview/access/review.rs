@@ -13,9 +13,17 @@ pub fn review(changes: &[AccessChange], own: &[ReportedObject]) -> Result<Vec<St
     let is_own = |object: &ReportedObject| own.iter().any(|it| it.kind == object.kind && it.key() == object.key());
     let mut reachable = Vec::new();
     for change in changes {
-        let AccessChange { effect, route, requests, through, protections } = change;
+        let AccessChange {
+            effect,
+            route,
+            requests,
+            through,
+            protections,
+        } = change;
         let is_meant = route.iter().chain(through).any(is_own);
-        let route = route.as_ref().map_or_else(|| "a Route that you may not get".to_owned(), ToString::to_string);
+        let route = route
+            .as_ref()
+            .map_or_else(|| "a Route that you may not get".to_owned(), ToString::to_string);
         let protections = list(protections.iter().map(ToString::to_string), "and");
         match effect {
             AccessEffect::Unprotected => return Err(format!("{requests} ({route}) would lose {protections}")),

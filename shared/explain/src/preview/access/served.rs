@@ -62,7 +62,11 @@ impl<'a> ServedMatches<'a> {
     pub(super) fn of(output: &'a PipelineOutput) -> Self {
         let mut listeners: BTreeMap<&str, RankedListener<'a>> = BTreeMap::new();
         for listener in output.translation.xds.values().flat_map(|xds| &xds.http) {
-            let ranks = listener.routes.iter().enumerate().map(|(rank, it)| ((&*it.name, &*it.hostname), rank));
+            let ranks = listener
+                .routes
+                .iter()
+                .enumerate()
+                .map(|(rank, it)| ((&*it.name, &*it.hostname), rank));
             listeners.insert(&listener.core.name, (listener, ranks.collect()));
         }
         let mut matches = Self::default();
@@ -81,13 +85,29 @@ impl<'a> ServedMatches<'a> {
         (id, route): (&'a RouteId, &'a RouteFragment),
         parent: &'a ParentDecision,
     ) {
-        let ParentOutcome::Ours { gateway, ir_key, listeners, .. } = &parent.outcome else { return };
+        let ParentOutcome::Ours {
+            gateway,
+            ir_key,
+            listeners,
+            ..
+        } = &parent.outcome
+        else {
+            return;
+        };
         for decision in listeners {
-            let ListenerOutcome::Attached { hostnames, listener_ready: true, routes, layer4 } = &decision.outcome
+            let ListenerOutcome::Attached {
+                hostnames,
+                listener_ready: true,
+                routes,
+                layer4,
+            } = &decision.outcome
             else {
                 continue;
             };
-            let listener = output.translation.gateway(gateway).and_then(|it| it.listener(&decision.ir_name));
+            let listener = output
+                .translation
+                .gateway(gateway)
+                .and_then(|it| it.listener(&decision.ir_name));
             let Some(listener) = listener else { continue };
             let ranked = http_listeners.get(&*decision.ir_name);
             let served = |hostname: &'a str, rank, handler| ServedMatch {
@@ -122,7 +142,10 @@ impl<'a> ServedMatches<'a> {
         // Only the first of two equal matches of a Route gets requests.
         if self.same_as(&served).is_none() {
             self.by_route.entry(served.id).or_default().push(served);
-            self.by_address.entry(served.address(served.hostname)).or_default().push(served);
+            self.by_address
+                .entry(served.address(served.hostname))
+                .or_default()
+                .push(served);
         }
     }
 
@@ -153,19 +176,33 @@ impl<'a> ServedMatches<'a> {
             hostnames.insert(format!("*.{domain}"));
             rest = domain;
         }
-        hostnames.iter().filter_map(|hostname| self.by_address.get(&other.address(hostname))).flatten().collect()
+        hostnames
+            .iter()
+            .filter_map(|hostname| self.by_address.get(&other.address(hostname)))
+            .flatten()
+            .collect()
     }
 }
 
 impl<'a> ServedMatch<'a> {
     fn address(&self, hostname: &str) -> Address<'a> {
-        (self.fleet, self.decision.port, self.listener.listener.protocol == ProtocolType::Udp, hostname.to_owned())
+        (
+            self.fleet,
+            self.decision.port,
+            self.listener.listener.protocol == ProtocolType::Udp,
+            hostname.to_owned(),
+        )
     }
 
     fn has_requests_of(&self, other: &Self) -> bool {
         let conditions = |it: &Self| {
             let route = it.http()?;
-            Some((&route.path_match, &route.header_matches, &route.query_param_matches, &route.cookie_matches))
+            Some((
+                &route.path_match,
+                &route.header_matches,
+                &route.query_param_matches,
+                &route.cookie_matches,
+            ))
         };
         (self.hostname, self.decision.port, self.fleet) == (other.hostname, other.decision.port, other.fleet)
             && conditions(self) == conditions(other)
@@ -194,22 +231,34 @@ impl<'a> ServedMatch<'a> {
     }
 
     pub(super) fn backends(&self) -> Vec<&'a DestinationSetting> {
-        let Some(destination) = self.destination() else { return Vec::new() };
+        let Some(destination) = self.destination() else {
+            return Vec::new();
+        };
         let is_used = |name: &str| destination.backend_cluster_refs.iter().any(|it| *it.name == *name);
-        let shared = self.decision.clusters.iter().filter(|it| is_used(&it.name)).filter_map(|it| it.setting.as_ref());
+        let shared = self
+            .decision
+            .clusters
+            .iter()
+            .filter(|it| is_used(&it.name))
+            .filter_map(|it| it.setting.as_ref());
         destination.settings.iter().chain(shared).collect()
     }
 
     /// Whether its requests go to a backend.
     pub(super) fn forwards(&self) -> bool {
-        let responds = self.http().is_some_and(|route| route.direct_response.is_some() || route.redirect.is_some());
+        let responds = self
+            .http()
+            .is_some_and(|route| route.direct_response.is_some() || route.redirect.is_some());
         !responds && self.backends().iter().any(|backend| !backend.invalid)
     }
 
     /// Whether all its requests get a server error from Envoy.
     pub(super) fn fails(&self) -> bool {
         match self.http() {
-            Some(HttpRoute { direct_response: Some(response), .. }) => response.status_code >= Some(500),
+            Some(HttpRoute {
+                direct_response: Some(response),
+                ..
+            }) => response.status_code >= Some(500),
             Some(HttpRoute { redirect: Some(_), .. }) => false,
             _ => !self.forwards(),
         }
@@ -267,7 +316,10 @@ impl<'a> ServedMatch<'a> {
         let mut others = BTreeSet::from([object(self.listener.parent.kind.kind(), &self.listener.parent.key)]);
         others.extend(self.policies().map(|id| object(id.kind.names().kind, &id.key)));
         for backend in self.backends().iter().filter_map(|it| it.metadata.as_deref()) {
-            others.insert(object(&backend.kind, &ObjectKey::new(&backend.namespace, &backend.name)));
+            others.insert(object(
+                &backend.kind,
+                &ObjectKey::new(&backend.namespace, &backend.name),
+            ));
         }
         let gateway = object("Gateway", self.gateway);
         others.remove(&gateway);
@@ -286,7 +338,12 @@ impl<'a> ServedMatch<'a> {
         let origin = format!("{scheme}://{}:{}", self.hostname, self.decision.port);
         let Some(route) = self.http() else { return origin };
         let mut text = origin + &route.path_match.as_ref().map_or_else(|| "/".to_owned(), value_of);
-        for condition in route.header_matches.iter().chain(&route.query_param_matches).chain(&route.cookie_matches) {
+        for condition in route
+            .header_matches
+            .iter()
+            .chain(&route.query_param_matches)
+            .chain(&route.cookie_matches)
+        {
             text = match condition.name.as_str() {
                 ":method" => format!("{} {text}", value_of(condition)),
                 name => format!("{text} with {name}: {}", value_of(condition)),
@@ -297,7 +354,10 @@ impl<'a> ServedMatch<'a> {
 }
 
 fn value_of(condition: &StringMatch) -> String {
-    match (condition.exact.as_ref().or(condition.prefix.as_ref()), &condition.safe_regex) {
+    match (
+        condition.exact.as_ref().or(condition.prefix.as_ref()),
+        &condition.safe_regex,
+    ) {
         (Some(value), _) => value.clone(),
         (None, Some(expression)) => format!(" ~ {}", expression.as_str()),
         (None, None) => condition.suffix.clone().unwrap_or_default(),
@@ -306,5 +366,11 @@ fn value_of(condition: &StringMatch) -> String {
 
 fn object(kind: &str, key: &ObjectKey) -> ReportedObject {
     let (namespace, name) = (key.namespace.to_string(), key.name.to_string());
-    ReportedObject { kind: kind.to_owned(), namespace, name, generation: None, origin: None }
+    ReportedObject {
+        kind: kind.to_owned(),
+        namespace,
+        name,
+        generation: None,
+        origin: None,
+    }
 }

@@ -20,7 +20,9 @@ fn certificate_names(context: &ExplainContext<'_>, listener: &ListenerContext) -
     if !listener.ready || !terminates_tls(listener) {
         return None;
     }
-    let each = context.certificates_of(listener).map(|(_, pem)| in_pem(pem?).into_iter().next().map(|leaf| leaf.names));
+    let each = context
+        .certificates_of(listener)
+        .map(|(_, pem)| in_pem(pem?).into_iter().next().map(|leaf| leaf.names));
     Some(each.collect::<Option<Vec<_>>>()?.concat()).filter(|names| !names.is_empty())
 }
 
@@ -35,14 +37,19 @@ fn finding(
     if names.iter().any(|name| covers(name, hostname)) {
         return None;
     }
-    let index = gateway.listeners_of(&listener.parent).iter().position(|it| it.ir_name == listener.ir_name)?;
+    let index = gateway
+        .listeners_of(&listener.parent)
+        .iter()
+        .position(|it| it.ir_name == listener.ir_name)?;
     let cause = format!(
         "the certificate of listener {} is for {}, so clients reject it for {hostname}",
         listener.listener.name,
         list(names, "and")
     );
-    let finding =
-        CERTIFICATE_FOR_ANOTHER_NAME.found(context.subject(listener.parent.kind.kind(), &listener.parent.key), cause);
+    let finding = CERTIFICATE_FOR_ANOTHER_NAME.found(
+        context.subject(listener.parent.kind.kind(), &listener.parent.key),
+        cause,
+    );
     Some(
         finding
             .at(format!("spec.listeners[{index}].tls.certificateRefs"))
@@ -57,7 +64,13 @@ pub(in crate::reports) fn of_listener(
     listener: &ListenerContext,
 ) -> Option<Finding> {
     let hostname = listener.listener.hostname.as_deref()?;
-    finding(context, gateway, listener, &certificate_names(context, listener)?, hostname)
+    finding(
+        context,
+        gateway,
+        listener,
+        &certificate_names(context, listener)?,
+        hostname,
+    )
 }
 
 /// A finding for each listener whose certificates don't fit a hostname of the Route.
@@ -69,8 +82,12 @@ pub(super) fn of_route(
     let each = parent.attachments().filter_map(|(decision, _, routes)| {
         let listener = gateway.listener(&decision.ir_name)?;
         let names = certificate_names(context, listener)?;
-        let mut hostnames =
-            listener.listener.hostname.as_deref().into_iter().chain(routes.iter().map(|route| &*route.hostname));
+        let mut hostnames = listener
+            .listener
+            .hostname
+            .as_deref()
+            .into_iter()
+            .chain(routes.iter().map(|route| &*route.hostname));
         hostnames.find_map(|hostname| finding(context, gateway, listener, &names, hostname))
     });
     each.collect()

@@ -14,7 +14,10 @@ const FIELDS_REQUIRING_CERTIFICATE: [&str; 3] = ["subjectAltNames", "certificate
 /// A finding for each field of `policy` that contradicts mode `VerifyIfGiven`.
 pub(super) fn not_optional(subject: &ReportedObject, policy: &RawObject) -> Vec<Finding> {
     let field = |name: &str| value_at(&policy.spec, &format!("tls.clientValidation.{name}"));
-    let optional = match (field("mode").and_then(Value::as_str), field("optional").and_then(Value::as_bool)) {
+    let optional = match (
+        field("mode").and_then(Value::as_str),
+        field("optional").and_then(Value::as_bool),
+    ) {
         (Some("VerifyIfGiven"), _) => "mode: VerifyIfGiven",
         (None, Some(true)) => "optional: true",
         _ => return Vec::new(),
@@ -24,9 +27,17 @@ pub(super) fn not_optional(subject: &ReportedObject, policy: &RawObject) -> Vec<
         let cause = format!("Envoy rejects clients without a certificate despite `{optional}`, because {name} is set");
         let required = Fix::set(subject, "spec.tls.clientValidation.mode", "RequireAndVerify");
         let removed = Fix::remove(subject, &path).with("to accept clients without a certificate");
-        CERTIFICATE_NOT_OPTIONAL.found(subject.clone(), cause).fix(required).fix(removed).at(path)
+        CERTIFICATE_NOT_OPTIONAL
+            .found(subject.clone(), cause)
+            .fix(required)
+            .fix(removed)
+            .at(path)
     };
-    FIELDS_REQUIRING_CERTIFICATE.into_iter().filter(|name| field(name).is_some_and(has_entries)).map(finding).collect()
+    FIELDS_REQUIRING_CERTIFICATE
+        .into_iter()
+        .filter(|name| field(name).is_some_and(has_entries))
+        .map(finding)
+        .collect()
 }
 
 /// Whether `value` is a list with entries, or has one.

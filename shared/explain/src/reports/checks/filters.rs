@@ -19,21 +19,35 @@ pub(super) fn unused(rule: &ServedRule<'_>) -> Vec<Finding> {
 
 /// A rule injects only its last credential.
 fn replaced_credentials(rule: &ServedRule<'_>) -> Vec<Finding> {
-    let Some(all) = rule.ir.credential_injection.as_ref().and_then(|_| rule.field("filters")) else {
+    let Some(all) = rule
+        .ir
+        .credential_injection
+        .as_ref()
+        .and_then(|_| rule.field("filters"))
+    else {
         return Vec::new();
     };
     let filters = all.value.as_array().into_iter().flatten().enumerate();
-    let mut injecting: Vec<_> =
-        filters.filter(|(_, it)| sets(rule, it, "spec.credentialInjection") == Some(true)).collect();
-    let Some((last, used)) = injecting.pop() else { return Vec::new() };
+    let mut injecting: Vec<_> = filters
+        .filter(|(_, it)| sets(rule, it, "spec.credentialInjection") == Some(true))
+        .collect();
+    let Some((last, used)) = injecting.pop() else {
+        return Vec::new();
+    };
     let finding = |(index, _): (usize, &Value)| {
         let cause = format!(
             "`credentialInjection` has no effect: a rule injects only its last credential, that of filters[{last}]"
         );
-        let finding = UNREACHABLE_SETTING.found(all.object.clone(), cause).at(format!("{}[{index}]", all.path));
+        let finding = UNREACHABLE_SETTING
+            .found(all.object.clone(), cause)
+            .at(format!("{}[{index}]", all.path));
         finding.fix("keep one `credentialInjection` for each rule")
     };
-    injecting.into_iter().filter(|(_, filter)| *filter != used).map(finding).collect()
+    injecting
+        .into_iter()
+        .filter(|(_, filter)| *filter != used)
+        .map(finding)
+        .collect()
 }
 
 /// A rate limit for a Route that forwards nothing. A policy that also covers other traffic works as meant.
@@ -44,11 +58,16 @@ pub(super) fn rate_limit(rule: &ServedRule<'_>, _: &str) -> Vec<Finding> {
             return None;
         }
         let manifest = rule.context.route_manifest(rule.route.kind, &rule.route.key);
-        let has_backends =
-            |it: &Value| it.get("backendRefs").and_then(Value::as_array).is_some_and(|it| !it.is_empty());
+        let has_backends = |it: &Value| {
+            it.get("backendRefs")
+                .and_then(Value::as_array)
+                .is_some_and(|it| !it.is_empty())
+        };
         let forwards = value_at(&manifest, "spec.rules")?.as_array()?.iter().any(has_backends);
         let setting = rule.setting(BackendTrafficPolicy, "spec.rateLimit")?;
-        let targets = rule.setting(BackendTrafficPolicy, "spec.targetRefs").filter(|it| it.object == setting.object)?;
+        let targets = rule
+            .setting(BackendTrafficPolicy, "spec.targetRefs")
+            .filter(|it| it.object == setting.object)?;
         let is_route = |it: &Value| it.get("kind").is_some_and(|kind| kind == rule.route.kind.kind());
         if forwards || !matches!(targets.value.as_array()?.as_slice(), [only] if is_route(only)) {
             return None;
@@ -66,7 +85,9 @@ pub(super) fn rate_limit(rule: &ServedRule<'_>, _: &str) -> Vec<Finding> {
 
 /// The filters that would change the response, if it weren't a direct response.
 fn hidden_by_response(rule: &ServedRule<'_>) -> Vec<Finding> {
-    let Some(all) = rule.ir.direct_response.as_ref().and_then(|_| rule.field("filters")) else { return Vec::new() };
+    let Some(all) = rule.ir.direct_response.as_ref().and_then(|_| rule.field("filters")) else {
+        return Vec::new();
+    };
     let filters = || all.value.as_array().into_iter().flatten();
     let Some(response) = filters().position(|it| sets(rule, it, "spec.directResponse") == Some(true)) else {
         return Vec::new();
@@ -74,7 +95,10 @@ fn hidden_by_response(rule: &ServedRule<'_>) -> Vec<Finding> {
     let finding = |(index, filter): (usize, &Value)| {
         let path = format!("{}[{index}]", all.path);
         let (name, fix) = match filter.get("type")?.as_str()? {
-            "RequestRedirect" => ("redirect", Fix::remove(&all.object, &path).with("to keep the direct response")),
+            "RequestRedirect" => (
+                "redirect",
+                Fix::remove(&all.object, &path).with("to keep the direct response"),
+            ),
             "CORS" if index > response => ("CORS filter", "move the CORS filter before the direct response".into()),
             _ => return None,
         };

@@ -72,7 +72,11 @@ pub(super) struct Limit {
 impl Limit {
     /// A zero duration disables a timeout.
     fn time(name: &'static str, time: Duration, fields: &'static [Field]) -> Option<Self> {
-        (!time.is_zero()).then_some(Self { name, amount: Amount::Time(time), fields })
+        (!time.is_zero()).then_some(Self {
+            name,
+            amount: Amount::Time(time),
+            fields,
+        })
     }
 
     /// The field that sets it; `None` if it is a default.
@@ -85,16 +89,32 @@ impl Limit {
                 let spec = &rule.context.outcome.resources.raw_objects().with_id(id)?.spec;
                 let value = value_at(spec, path).filter(|value| self.amount.is(value))?.clone();
                 let object = rule.context.subject_of(ExplainKind::Raw(kind), &id.key);
-                Some((Setting { object, path: format!("spec.{path}"), value }, scope(spec)))
+                Some((
+                    Setting {
+                        object,
+                        path: format!("spec.{path}"),
+                        value,
+                    },
+                    scope(spec),
+                ))
             }),
         })
     }
 }
 
 fn scope(policy: &Value) -> Scope {
-    let lists = ["targetRefs", "targetSelectors"].into_iter().filter_map(|field| policy.get(field)?.as_array());
-    let mut kinds = lists.flatten().chain(policy.get("targetRef")).filter_map(|target| target.get("kind")?.as_str());
-    if kinds.all(|kind| kind.ends_with("Route")) { Scope::Route } else { Scope::Gateway }
+    let lists = ["targetRefs", "targetSelectors"]
+        .into_iter()
+        .filter_map(|field| policy.get(field)?.as_array());
+    let mut kinds = lists
+        .flatten()
+        .chain(policy.get("targetRef"))
+        .filter_map(|target| target.get("kind")?.as_str());
+    if kinds.all(|kind| kind.ends_with("Route")) {
+        Scope::Route
+    } else {
+        Scope::Gateway
+    }
 }
 
 /// Reads one limit of a rule at a listener; `None` if it doesn't apply.
@@ -125,21 +145,40 @@ fn ext_auth<'f>(rule: &ServedRule<'f>) -> Option<&'f ExtAuth> {
 
 pub(super) fn request_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     const OF_POLICY: Field = Field::Policy(BackendTrafficPolicy, "timeout.http.requestTimeout");
-    let fields: &[Field] =
-        if rule.ir.retry.is_some() { &[REQUEST, OF_POLICY] } else { &[BACKEND_REQUEST, REQUEST, OF_POLICY] };
-    Limit::time("request timeout", rule.ir.request_timeout().unwrap_or(HttpRoute::DEFAULT_TIMEOUT), fields)
+    let fields: &[Field] = if rule.ir.retry.is_some() {
+        &[REQUEST, OF_POLICY]
+    } else {
+        &[BACKEND_REQUEST, REQUEST, OF_POLICY]
+    };
+    Limit::time(
+        "request timeout",
+        rule.ir.request_timeout().unwrap_or(HttpRoute::DEFAULT_TIMEOUT),
+        fields,
+    )
 }
 
 /// The rule's `timeouts.request`, if its retries come from a policy. `backendRequest` then replaces it in the IR.
 pub(super) fn timeout_of_policy_retries(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     retry(rule).filter(|_| rule.ir.retry.is_none() && rule.ir.timeout.is_some())?;
-    Limit::time("request timeout", rule.field("timeouts.request")?.value.as_str()?.parse().ok()?, &[REQUEST])
+    Limit::time(
+        "request timeout",
+        rule.field("timeouts.request")?.value.as_str()?.parse().ok()?,
+        &[REQUEST],
+    )
 }
 
 pub(super) fn per_try_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     const OF_POLICY: Field = Field::Policy(BackendTrafficPolicy, "retry.perRetry.timeout");
-    let fields: &[Field] = if rule.ir.retry.is_some() { &[BACKEND_REQUEST] } else { &[OF_POLICY] };
-    Limit::time("per-try timeout", rule.ir.effective_retry()?.per_retry.as_ref()?.timeout?, fields)
+    let fields: &[Field] = if rule.ir.retry.is_some() {
+        &[BACKEND_REQUEST]
+    } else {
+        &[OF_POLICY]
+    };
+    Limit::time(
+        "per-try timeout",
+        rule.ir.effective_retry()?.per_retry.as_ref()?.timeout?,
+        fields,
+    )
 }
 
 /// How long Envoy waits for one response.
@@ -149,31 +188,58 @@ pub(super) fn response_wait(rule: &ServedRule<'_>, listener: &HttpListener) -> O
 
 pub(super) fn back_off(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     const OF_POLICY: Field = Field::Policy(BackendTrafficPolicy, "retry.perRetry.backOff.baseInterval");
-    let fields: &[Field] = if rule.ir.retry.is_some() { &[Field::Rule("retry.backoff")] } else { &[OF_POLICY] };
-    Limit::time("retry backoff", retry(rule)?.per_retry.as_ref()?.back_off.as_ref()?.base_interval?, fields)
+    let fields: &[Field] = if rule.ir.retry.is_some() {
+        &[Field::Rule("retry.backoff")]
+    } else {
+        &[OF_POLICY]
+    };
+    Limit::time(
+        "retry backoff",
+        retry(rule)?.per_retry.as_ref()?.back_off.as_ref()?.base_interval?,
+        fields,
+    )
 }
 
 pub(super) fn retries(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     let fields = &[Field::Policy(BackendTrafficPolicy, "retry.numRetries")];
-    Some(Limit { name: "retry limit", amount: Amount::Count(retry(rule)?.retries().into()), fields })
+    Some(Limit {
+        name: "retry limit",
+        amount: Amount::Count(retry(rule)?.retries().into()),
+        fields,
+    })
 }
 
 pub(super) fn attempts_per_priority(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     let fields = &[Field::Policy(BackendTrafficPolicy, "retry.numAttemptsPerPriority")];
     let amount = Amount::Count(retry(rule)?.num_attempts_per_priority?.into());
-    Some(Limit { name: "per-priority attempt limit", amount, fields })
+    Some(Limit {
+        name: "per-priority attempt limit",
+        amount,
+        fields,
+    })
 }
 
 pub(super) fn connect_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     let fields = &[Field::Policy(BackendTrafficPolicy, "timeout.tcp.connectTimeout")];
-    Limit::time("connect timeout", backend_timeouts(rule)?.tcp.as_ref()?.connect_timeout?, fields)
+    Limit::time(
+        "connect timeout",
+        backend_timeouts(rule)?.tcp.as_ref()?.connect_timeout?,
+        fields,
+    )
 }
 
 pub(super) fn idle_timeout(rule: &ServedRule<'_>, listener: &HttpListener) -> Option<Limit> {
     const PATH: &str = "timeout.http.streamIdleTimeout";
     let own = http_timeouts(rule).and_then(|it| it.stream_idle_timeout);
-    let fields = &[Field::Policy(BackendTrafficPolicy, PATH), Field::Policy(ClientTrafficPolicy, PATH)];
-    Limit::time("stream idle timeout", own.or_else(|| client_timeouts(listener)?.stream_idle_timeout)?, fields)
+    let fields = &[
+        Field::Policy(BackendTrafficPolicy, PATH),
+        Field::Policy(ClientTrafficPolicy, PATH),
+    ];
+    Limit::time(
+        "stream idle timeout",
+        own.or_else(|| client_timeouts(listener)?.stream_idle_timeout)?,
+        fields,
+    )
 }
 
 pub(super) fn stream_duration(rule: &ServedRule<'_>, listener: &HttpListener) -> Option<Limit> {
@@ -187,31 +253,69 @@ pub(super) fn stream_duration(rule: &ServedRule<'_>, listener: &HttpListener) ->
 }
 
 pub(super) fn received_timeout(_: &ServedRule<'_>, listener: &HttpListener) -> Option<Limit> {
-    let fields = &[Field::Policy(ClientTrafficPolicy, "timeout.http.requestReceivedTimeout")];
-    Limit::time("request receive timeout", client_timeouts(listener)?.request_received_timeout?, fields)
+    let fields = &[Field::Policy(
+        ClientTrafficPolicy,
+        "timeout.http.requestReceivedTimeout",
+    )];
+    Limit::time(
+        "request receive timeout",
+        client_timeouts(listener)?.request_received_timeout?,
+        fields,
+    )
 }
 
 pub(super) fn headers_timeout(_: &ServedRule<'_>, listener: &HttpListener) -> Option<Limit> {
-    let fields = &[Field::Policy(ClientTrafficPolicy, "timeout.http.requestHeadersReceivedTimeout")];
-    Limit::time("header receive timeout", client_timeouts(listener)?.request_headers_received_timeout?, fields)
+    let fields = &[Field::Policy(
+        ClientTrafficPolicy,
+        "timeout.http.requestHeadersReceivedTimeout",
+    )];
+    Limit::time(
+        "header receive timeout",
+        client_timeouts(listener)?.request_headers_received_timeout?,
+        fields,
+    )
 }
 
 pub(super) fn fault_delay(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     let delay = rule.ir.traffic.as_ref()?.fault_injection.as_ref()?.delay.as_ref()?;
     let fields = &[Field::Policy(BackendTrafficPolicy, "faultInjection.delay.fixedDelay")];
-    Limit::time("injected delay", delay.fixed_delay.filter(|_| delay.percentage.is_none_or(|it| it > 0.0))?, fields)
+    Limit::time(
+        "injected delay",
+        delay
+            .fixed_delay
+            .filter(|_| delay.percentage.is_none_or(|it| it > 0.0))?,
+        fields,
+    )
 }
 
 pub(super) fn ext_auth_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     let fields = &[Field::Policy(SecurityPolicy, "extAuth.timeout")];
-    Limit::time("authorization timeout", ext_auth(rule)?.timeout.unwrap_or(ExtAuth::DEFAULT_TIMEOUT), fields)
+    Limit::time(
+        "authorization timeout",
+        ext_auth(rule)?.timeout.unwrap_or(ExtAuth::DEFAULT_TIMEOUT),
+        fields,
+    )
 }
 
 pub(super) fn ext_auth_backend_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
-    let timeout = ext_auth(rule)?.traffic.as_ref()?.cluster.timeout.as_ref()?.http.as_ref()?.request_timeout?;
+    let timeout = ext_auth(rule)?
+        .traffic
+        .as_ref()?
+        .cluster
+        .timeout
+        .as_ref()?
+        .http
+        .as_ref()?
+        .request_timeout?;
     let fields = &[
-        Field::Policy(SecurityPolicy, "extAuth.http.backendSettings.timeout.http.requestTimeout"),
-        Field::Policy(SecurityPolicy, "extAuth.grpc.backendSettings.timeout.http.requestTimeout"),
+        Field::Policy(
+            SecurityPolicy,
+            "extAuth.http.backendSettings.timeout.http.requestTimeout",
+        ),
+        Field::Policy(
+            SecurityPolicy,
+            "extAuth.grpc.backendSettings.timeout.http.requestTimeout",
+        ),
     ];
     Limit::time("request timeout", timeout, fields)
 }
@@ -219,7 +323,11 @@ pub(super) fn ext_auth_backend_timeout(rule: &ServedRule<'_>, _: &HttpListener) 
 pub(super) fn buffer_limit(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     let limit = &rule.ir.traffic.as_ref()?.request_buffer.as_ref()?.limit;
     let fields = &[Field::Policy(BackendTrafficPolicy, "requestBuffer.limit")];
-    Some(Limit { name: "request buffer limit", amount: Amount::Bytes(Quantity(limit.0.clone()).value()?), fields })
+    Some(Limit {
+        name: "request buffer limit",
+        amount: Amount::Bytes(Quantity(limit.0.clone()).value()?),
+        fields,
+    })
 }
 
 /// The buffer limit, if it is meant to reject larger requests.
@@ -230,11 +338,22 @@ pub(super) fn maximum_body(rule: &ServedRule<'_>, listener: &HttpListener) -> Op
 pub(super) fn ext_auth_body(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     let amount = Amount::Bytes(ext_auth(rule)?.body_to_ext_auth.as_ref()?.max_request_bytes.into());
     let fields = &[Field::Policy(SecurityPolicy, "extAuth.bodyToExtAuth.maxRequestBytes")];
-    Some(Limit { name: "authorization body limit", amount, fields })
+    Some(Limit {
+        name: "authorization body limit",
+        amount,
+        fields,
+    })
 }
 
 pub(super) fn external_auth_body(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
-    let amount = Amount::Bytes(rule.ir.external_auth.iter().filter_map(|it| it.max_body_bytes).min()?.into());
+    let amount = Amount::Bytes(
+        rule.ir
+            .external_auth
+            .iter()
+            .filter_map(|it| it.max_body_bytes)
+            .min()?
+            .into(),
+    );
     Some(Limit {
         name: "authorization body limit",
         amount,

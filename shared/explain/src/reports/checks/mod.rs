@@ -28,8 +28,12 @@ use super::traffic::rule::ServedRule;
 
 /// The findings for `route` under `parent`.
 pub(super) fn of_route(context: &ExplainContext<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
-    let ParentOutcome::Ours { gateway, ir_key, .. } = &parent.outcome else { return Vec::new() };
-    let Some(gateway) = context.outcome.translation.gateway(gateway) else { return Vec::new() };
+    let ParentOutcome::Ours { gateway, ir_key, .. } = &parent.outcome else {
+        return Vec::new();
+    };
+    let Some(gateway) = context.outcome.translation.gateway(gateway) else {
+        return Vec::new();
+    };
     let mut findings = certificate::of_route(context, gateway, parent);
     findings.extend(backends::empty_backend_findings(context, route, parent));
     findings.extend(ports::container_port(context, route, parent));
@@ -56,8 +60,10 @@ pub(super) fn of_policy(context: &ExplainContext<'_>, subject: &ReportedObject, 
         }
         findings.extend(extensions::of_policy(subject, policy));
     }
-    if matches!(policy.id.kind, RawKind::SecurityPolicy | RawKind::BackendTrafficPolicy | RawKind::ClientTrafficPolicy)
-    {
+    if matches!(
+        policy.id.kind,
+        RawKind::SecurityPolicy | RawKind::BackendTrafficPolicy | RawKind::ClientTrafficPolicy
+    ) {
         let all = context.policy_findings.get_or_init(|| of_policies(context));
         findings.extend(all.get(subject).into_iter().flatten().cloned());
     }
@@ -84,11 +90,16 @@ fn of_policies(context: &ExplainContext<'_>) -> BTreeMap<ReportedObject, Vec<Fin
     let mut all = BTreeMap::<_, Vec<Finding>>::new();
     for route in context.outcome.translation.routes.values() {
         for parent in &route.parents {
-            let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { continue };
+            let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
+                continue;
+            };
             let of_rules = ServedRule::under(context, route, parent).flat_map(|rule| of_settings(&rule, ir_key));
             for finding in of_rules.chain(ports::container_port(context, route, parent)) {
                 let known = all.entry(finding.object.clone()).or_default();
-                if known.iter().all(|it| (&it.code, &it.path) != (&finding.code, &finding.path)) {
+                if known
+                    .iter()
+                    .all(|it| (&it.code, &it.path) != (&finding.code, &finding.path))
+                {
                     known.push(finding);
                 }
             }

@@ -23,10 +23,15 @@ pub(super) enum PathLookup<'f> {
 
 /// The paths of an OIDC policy that Envoy doesn't match as they are written.
 pub(super) fn unmatched_oidc_paths(rule: &ServedRule<'_>, _: &str) -> Vec<Finding> {
-    let Some(oidc) = rule.ir.security.as_ref().and_then(|security| security.oidc.as_deref()) else { return Vec::new() };
+    let Some(oidc) = rule.ir.security.as_ref().and_then(|security| security.oidc.as_deref()) else {
+        return Vec::new();
+    };
     let mut causes = Vec::new();
     if oidc.redirect_path.contains("%REQ(") {
-        causes.push(("spec.oidc.redirectURL", format!("logins fail: no request has the path {}", oidc.redirect_path)));
+        causes.push((
+            "spec.oidc.redirectURL",
+            format!("logins fail: no request has the path {}", oidc.redirect_path),
+        ));
     }
     let (field, path) = ("spec.oidc.logoutPath", &oidc.logout_path);
     if !path.starts_with('/') || path.contains(['?', '#']) {
@@ -35,13 +40,19 @@ pub(super) fn unmatched_oidc_paths(rule: &ServedRule<'_>, _: &str) -> Vec<Findin
         .setting(RawKind::SecurityPolicy, field)
         .is_some_and(|written| written.value.as_str() != Some(path.as_str()))
     {
-        causes.push((field, format!("every request for {path} ends the session, with any query")));
+        causes.push((
+            field,
+            format!("every request for {path} ends the session, with any query"),
+        ));
     }
     let mut findings = Vec::new();
     for (field, cause) in causes {
         if let Some(setting) = rule.setting(RawKind::SecurityPolicy, field) {
             findings.push(
-                OIDC_PATH_NOT_MATCHED.found(setting.object, cause).at(setting.path).fix(OIDC_PATH_NOT_MATCHED.fix),
+                OIDC_PATH_NOT_MATCHED
+                    .found(setting.object, cause)
+                    .at(setting.path)
+                    .fix(OIDC_PATH_NOT_MATCHED.fix),
             );
         }
     }
@@ -55,8 +66,16 @@ pub(super) fn routes_of_host<'f>(
     ir_name: &str,
     hostname: &str,
 ) -> Vec<&'f HttpRoute> {
-    let mut listeners = context.outcome.translation.xds.get(ir_key).into_iter().flat_map(|xds| &xds.http);
-    let Some(listener) = listeners.find(|it| *it.core.name == *ir_name) else { return Vec::new() };
+    let mut listeners = context
+        .outcome
+        .translation
+        .xds
+        .get(ir_key)
+        .into_iter()
+        .flat_map(|xds| &xds.http);
+    let Some(listener) = listeners.find(|it| *it.core.name == *ir_name) else {
+        return Vec::new();
+    };
     let mut known = context.routes_by_host.borrow_mut();
     let hosts = known.entry(ir_name.to_owned()).or_insert_with(|| {
         let mut hosts = BTreeMap::<_, Vec<usize>>::new();
@@ -65,7 +84,12 @@ pub(super) fn routes_of_host<'f>(
         }
         hosts
     });
-    hosts.get(hostname).into_iter().flatten().filter_map(|index| Some(&**listener.routes.get(*index)?)).collect()
+    hosts
+        .get(hostname)
+        .into_iter()
+        .flatten()
+        .filter_map(|index| Some(&**listener.routes.get(*index)?))
+        .collect()
 }
 
 /// The route for `path` among those with `hostname` at the listener `ir_name`.
@@ -77,9 +101,15 @@ pub(super) fn route_for_path<'f>(
     path: &str,
 ) -> PathLookup<'f> {
     for route in routes_of_host(context, ir_key, ir_name, hostname) {
-        let Some(fits) = matches_path(route, path) else { return PathLookup::Unknown };
+        let Some(fits) = matches_path(route, path) else {
+            return PathLookup::Unknown;
+        };
         if fits {
-            return if has_conditions(route) { PathLookup::Unknown } else { PathLookup::Route(route) };
+            return if has_conditions(route) {
+                PathLookup::Unknown
+            } else {
+                PathLookup::Route(route)
+            };
         }
     }
     PathLookup::None
@@ -87,7 +117,9 @@ pub(super) fn route_for_path<'f>(
 
 /// Whether the path match of `route` takes `path`; `None` for a regular expression.
 pub(super) fn matches_path(route: &HttpRoute, path: &str) -> Option<bool> {
-    let Some(wanted) = &route.path_match else { return Some(true) };
+    let Some(wanted) = &route.path_match else {
+        return Some(true);
+    };
     if let Some(exact) = &wanted.exact {
         return Some(exact == path);
     }
@@ -102,14 +134,22 @@ pub(super) fn has_conditions(route: &HttpRoute) -> bool {
 /// The finding for a `*` in a prefix or exact path.
 pub(super) fn literal_star(rule: &ServedRule<'_>) -> Option<Finding> {
     let wanted = rule.ir.path_match.as_ref()?;
-    let value = wanted.prefix.as_deref().or(wanted.exact.as_deref()).filter(|value| value.contains('*'))?;
+    let value = wanted
+        .prefix
+        .as_deref()
+        .or(wanted.exact.as_deref())
+        .filter(|value| value.contains('*'))?;
     let matches = rule.field("matches")?;
     let is_it = |it: &serde_json::Value| {
         it.pointer("/path/value")
             .and_then(|it| it.as_str())
             .is_some_and(|it| it.trim_end_matches('/') == value.trim_end_matches('/'))
     };
-    let path = format!("{}[{}].path.value", matches.path, matches.value.as_array()?.iter().position(is_it)?);
+    let path = format!(
+        "{}[{}].path.value",
+        matches.path,
+        matches.value.as_array()?.iter().position(is_it)?
+    );
     let finding = LITERAL_STAR.found(
         rule.subject(),
         format!("the `*` in {value} isn't a wildcard: it only matches a literal `*` in the URL"),

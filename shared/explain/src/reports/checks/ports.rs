@@ -46,7 +46,11 @@ fn sockets(xds: &Xds) -> Vec<(&str, u32, [Value; 5])> {
             ($listener.core.name.as_str(), $listener.core.port, values)
         }};
     }
-    xds.http.iter().map(|it| socket!(it)).chain(xds.tcp.iter().map(|it| socket!(it))).collect()
+    xds.http
+        .iter()
+        .map(|it| socket!(it))
+        .chain(xds.tcp.iter().map(|it| socket!(it)))
+        .collect()
 }
 
 /// A finding for each socket setting of `policy` that another listener on the same port doesn't share.
@@ -69,15 +73,21 @@ pub(super) fn conflicting_socket_settings(
             };
             gateway.listeners.iter().filter(is_meant).find_map(|listener| {
                 let (_, port, own) = all.iter().find(|(name, ..)| **name == *listener.ir_name)?;
-                let (other, ..) =
-                    all.iter().find(|(_, at, values)| at == port && values.get(index) != own.get(index))?;
+                let (other, ..) = all
+                    .iter()
+                    .find(|(_, at, values)| at == port && values.get(index) != own.get(index))?;
                 Some((listener.listener.port, *other))
             })
         })?;
         let cause = format!(
             "spec.{field} applies to all of port {port}, and listener {other} there doesn't have the same value"
         );
-        Some(SETTING_OF_PORT.found(subject.clone(), cause).at(format!("spec.{field}")).fix(SETTING_OF_PORT.fix))
+        Some(
+            SETTING_OF_PORT
+                .found(subject.clone(), cause)
+                .at(format!("spec.{field}"))
+                .fix(SETTING_OF_PORT.fix),
+        )
     };
     FIELDS.into_iter().enumerate().filter_map(of_field).collect()
 }
@@ -88,24 +98,46 @@ pub(super) fn container_port(
     route: &RouteFragment,
     parent: &ParentDecision,
 ) -> Vec<Finding> {
-    let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { return Vec::new() };
-    let Some(xds) = context.outcome.translation.xds.get(ir_key) else { return Vec::new() };
+    let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
+        return Vec::new();
+    };
+    let Some(xds) = context.outcome.translation.xds.get(ir_key) else {
+        return Vec::new();
+    };
     let mut findings = Vec::new();
     let mut add = |object: ReportedObject, path: String, what: &str, listener: &ListenerDecision, port: u32| {
-        let cause = format!("{what} has the container port {port} instead of the listener's port {}", listener.port);
-        let finding = CONTAINER_PORT_SENT.found(object, cause).at(path).fix(CONTAINER_PORT_SENT.fix);
+        let cause = format!(
+            "{what} has the container port {port} instead of the listener's port {}",
+            listener.port
+        );
+        let finding = CONTAINER_PORT_SENT
+            .found(object, cause)
+            .at(path)
+            .fix(CONTAINER_PORT_SENT.fix);
         if !findings.contains(&finding) {
             findings.push(finding);
         }
     };
     for rule in ServedRule::under(context, route, parent).filter(|rule| rule.ir.destination.is_some()) {
-        let Some(port) = other_local_port(xds, rule.listener) else { continue };
+        let Some(port) = other_local_port(xds, rule.listener) else {
+            continue;
+        };
         if let Some(setting) = rule.setting(BackendTrafficPolicy, PROXY_PROTOCOL) {
             add(setting.object, setting.path, PROXY_HEADER, rule.listener, port);
         }
         for header in &rule.ir.add_request_headers {
-            if header.value.iter().any(|value| value.as_str().contains("%DOWNSTREAM_LOCAL_PORT%")) {
-                add(rule.subject(), rule.path("filters"), &format!("the header {}", header.name), rule.listener, port);
+            if header
+                .value
+                .iter()
+                .any(|value| value.as_str().contains("%DOWNSTREAM_LOCAL_PORT%"))
+            {
+                add(
+                    rule.subject(),
+                    rule.path("filters"),
+                    &format!("the header {}", header.name),
+                    rule.listener,
+                    port,
+                );
             }
         }
     }
@@ -143,9 +175,15 @@ fn policy_with_proxy_protocol(context: &ExplainContext<'_>, route: &RouteFragmen
 
 /// The finding for a rule that depends on the client address, on a listener that lets every client name its own.
 pub(super) fn chosen_client_address(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
-    let Some(protection) = protection_by_address(rule.ir) else { return Vec::new() };
-    let Some(xds) = rule.context.outcome.translation.xds.get(ir_key) else { return Vec::new() };
-    let Some(listener) = xds.http.iter().find(|it| *it.core.name == *rule.listener.ir_name) else { return Vec::new() };
+    let Some(protection) = protection_by_address(rule.ir) else {
+        return Vec::new();
+    };
+    let Some(xds) = rule.context.outcome.translation.xds.get(ir_key) else {
+        return Vec::new();
+    };
+    let Some(listener) = xds.http.iter().find(|it| *it.core.name == *rule.listener.ir_name) else {
+        return Vec::new();
+    };
     let (path, why, fix) = if listener.client_trust().is_ok_and(|trust| trust.trusts_every_address()) {
         (
             "spec.clientIPDetection.xForwardedFor.trustedCIDRs",
@@ -161,16 +199,26 @@ pub(super) fn chosen_client_address(rule: &ServedRule<'_>, ir_key: &str) -> Vec<
     } else {
         return Vec::new();
     };
-    let Some(setting) = rule.setting(ClientTrafficPolicy, path) else { return Vec::new() };
+    let Some(setting) = rule.setting(ClientTrafficPolicy, path) else {
+        return Vec::new();
+    };
     let cause = format!("{why}, and bypass {protection} of {}", rule.subject());
-    vec![CLIENT_CHOOSES_ADDRESS.found(setting.object, cause).at(setting.path).fix(fix)]
+    vec![
+        CLIENT_CHOOSES_ADDRESS
+            .found(setting.object, cause)
+            .at(setting.path)
+            .fix(fix),
+    ]
 }
 
 /// The protection of `route` that depends on the client address.
 fn protection_by_address(route: &HttpRoute) -> Option<&'static str> {
     if let Some(authorization) = route.security.as_ref().and_then(|it| it.authorization.as_deref())
         && (authorization.uses_client_ip_geo_locations()
-            || authorization.rules.iter().any(|rule| !rule.principal.client_cidrs.is_empty()))
+            || authorization
+                .rules
+                .iter()
+                .any(|rule| !rule.principal.client_cidrs.is_empty()))
     {
         return Some("the authorization rules");
     }

@@ -16,8 +16,12 @@ const LIMIT_ONLY: &str = "set `requestBuffer.mode: LimitOnly` for this Route";
 
 pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
     let forwards = rule.ir.direct_response.is_none() && rule.ir.redirect.is_none();
-    let Some(xds) = rule.context.outcome.translation.xds.get(ir_key).filter(|_| forwards) else { return Vec::new() };
-    let Some(listener) = xds.http.iter().find(|it| *it.core.name == *rule.listener.ir_name) else { return Vec::new() };
+    let Some(xds) = rule.context.outcome.translation.xds.get(ir_key).filter(|_| forwards) else {
+        return Vec::new();
+    };
+    let Some(listener) = xds.http.iter().find(|it| *it.core.name == *rule.listener.ir_name) else {
+        return Vec::new();
+    };
     let mut findings: Vec<Finding> = grpc_over_http1(rule, xds, listener).into_iter().collect();
     if let Some(traffic) = rule.ir.traffic.as_deref() {
         findings.extend(refused_websockets(rule, traffic).or_else(|| dropped_trailers(rule, traffic, listener)));
@@ -30,36 +34,60 @@ pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
 /// A finding at the field `path` of the rule's BackendTrafficPolicy.
 fn at_policy(rule: &ServedRule<'_>, path: &str, cause: impl Into<String>, fix: &str) -> Option<Finding> {
     let setting = rule.setting(BackendTrafficPolicy, path)?;
-    Some(UNREACHABLE_SETTING.found(setting.object, cause.into()).at(setting.path).fix(fix.to_owned()))
+    Some(
+        UNREACHABLE_SETTING
+            .found(setting.object, cause.into())
+            .at(setting.path)
+            .fix(fix.to_owned()),
+    )
 }
 
 fn has_backend(rule: &ServedRule<'_>, is_it: impl Fn(&DestinationSetting) -> bool) -> bool {
-    rule.settings().into_iter().any(|(_, setting)| !setting.invalid && is_it(setting))
+    rule.settings()
+        .into_iter()
+        .any(|(_, setting)| !setting.invalid && is_it(setting))
 }
 
 /// gRPC needs HTTP/2, so the converted requests of HTTP/1 clients fail in a cluster that uses the client's version.
 fn grpc_over_http1(rule: &ServedRule<'_>, xds: &Xds, listener: &HttpListener) -> Option<Finding> {
-    let has_web = listener.grpc.as_ref().is_some_and(|it| it.enable_grpc_web == Some(true));
+    let has_web = listener
+        .grpc
+        .as_ref()
+        .is_some_and(|it| it.enable_grpc_web == Some(true));
     let transcodes = rule.ir.grpc_json_transcoder.is_some();
     let offered = listener.tls.as_ref().and_then(|tls| tls.alpn_protocols.as_ref());
     let is_http2_only = offered.is_some_and(|it| !it.is_empty() && it.iter().all(|name| name == "h2"));
     if !(has_web || transcodes) || is_http2_only || !has_backend(rule, DestinationSetting::speaks_http2) {
         return None;
     }
-    let mut shared = rule.ir.destination.iter().flat_map(|destination| &destination.backend_cluster_refs);
+    let mut shared = rule
+        .ir
+        .destination
+        .iter()
+        .flat_map(|destination| &destination.backend_cluster_refs);
     let follows_client = rule.ir.follows_client_protocol()
-        || shared
-            .any(|to| xds.backend_clusters.iter().any(|it| it.name == to.name && it.use_client_protocol == Some(true)));
+        || shared.any(|to| {
+            xds.backend_clusters
+                .iter()
+                .any(|it| it.name == to.name && it.use_client_protocol == Some(true))
+        });
     if !follows_client {
         return None;
     }
     // A GRPCRoute has gRPC-Web by default, which doesn't show that any client uses it.
     let what = match transcodes {
         true => "transcoded",
-        false => rule.setting(ClientTrafficPolicy, "spec.grpc.enableWeb").map(|_| "gRPC-Web")?,
+        false => rule
+            .setting(ClientTrafficPolicy, "spec.grpc.enableWeb")
+            .map(|_| "gRPC-Web")?,
     };
     let cause = format!("{what} requests of HTTP/1 clients reach the backend as HTTP/1.1, but gRPC needs HTTP/2");
-    at_policy(rule, "spec.useClientProtocol", cause, "set `useClientProtocol: false` for this Route")
+    at_policy(
+        rule,
+        "spec.useClientProtocol",
+        cause,
+        "set `useClientProtocol: false` for this Route",
+    )
 }
 
 /// A backend has a WebSocket application protocol, and the route doesn't allow that upgrade.
@@ -68,7 +96,11 @@ fn refused_websockets(rule: &ServedRule<'_>, traffic: &TrafficFeatures) -> Optio
         [] if traffic.buffers_requests() => ("spec.requestBuffer", "Envoy buffers whole requests", LIMIT_ONLY),
         [] => return None,
         all if traffic.has_connect_upgrade() || all.iter().any(|it| is_websocket(&it.r#type)) => return None,
-        _ => ("spec.httpUpgrade", "`httpUpgrade` doesn't list websocket", "add `type: websocket` to `httpUpgrade`"),
+        _ => (
+            "spec.httpUpgrade",
+            "`httpUpgrade` doesn't list websocket",
+            "add `type: websocket` to `httpUpgrade`",
+        ),
     };
     if !has_backend(rule, |it| it.force_http1_upstream) {
         return None;
@@ -103,7 +135,10 @@ fn unauthorized_upgrades(rule: &ServedRule<'_>, traffic: &TrafficFeatures) -> Op
     let (cause, fix) = if uses_http && traffic.has_connect_upgrade() {
         let cause = "CONNECT requests can't be authorized: Envoy calls the HTTP authorization service with the method \
                      CONNECT, and that call fails";
-        (cause.to_owned(), "use a gRPC authorization service for this Route, and don't send it the body".to_owned())
+        (
+            cause.to_owned(),
+            "use a gRPC authorization service for this Route, and don't send it the body".to_owned(),
+        )
     } else {
         let field = body_field?;
         (
@@ -126,7 +161,12 @@ fn processed_upgrades(rule: &ServedRule<'_>, ir_key: &str) -> Option<Finding> {
     let setting = rule.setting(EnvoyExtensionPolicy, "spec.extProc")?;
     let cause = "with Envoy 1.39, upgrades get no response if `processingMode.request.body` is Streamed";
     let fix = "use Envoy 1.40, or move the upgrade to a rule without the processor";
-    Some(UNREACHABLE_SETTING.found(setting.object, cause).at(setting.path).fix(fix))
+    Some(
+        UNREACHABLE_SETTING
+            .found(setting.object, cause)
+            .at(setting.path)
+            .fix(fix),
+    )
 }
 
 fn is_websocket(upgrade: &str) -> bool {

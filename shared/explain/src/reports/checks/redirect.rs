@@ -11,12 +11,22 @@ use crate::reports::report::Finding;
 use crate::reports::traffic::rule::ServedRule;
 
 fn scheme_of(listener: &ListenerContext) -> &'static str {
-    if listener.listener.protocol == ProtocolType::Http { "http" } else { "https" }
+    if listener.listener.protocol == ProtocolType::Http {
+        "http"
+    } else {
+        "https"
+    }
 }
 
 /// The finding for the redirect of `rule`, if it stays on the same host and can't work.
 pub(super) fn finding(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option<Finding> {
-    let Redirect { scheme, hostname, path, port, status_code: _ } = rule.ir.redirect.as_deref()?;
+    let Redirect {
+        scheme,
+        hostname,
+        path,
+        port,
+        status_code: _,
+    } = rule.ir.redirect.as_deref()?;
     if hostname.as_deref().is_some_and(|it| *it != *rule.ir.hostname) {
         return None;
     }
@@ -31,7 +41,9 @@ pub(super) fn finding(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option
     let found = |cause: String| USELESS_REDIRECT.found(rule.subject(), cause).at(&field);
 
     let here = gateway.listener(&rule.listener.ir_name)?;
-    let default_port = scheme.as_deref().map_or(here.listener.port, |it| if it == "https" { 443 } else { 80 });
+    let default_port = scheme
+        .as_deref()
+        .map_or(here.listener.port, |it| if it == "https" { 443 } else { 80 });
     let port = port.and_then(|it| i32::try_from(it).ok()).unwrap_or(default_port);
     let scheme = scheme.as_deref().unwrap_or_else(|| scheme_of(here));
     let is_here = port == here.listener.port && scheme == scheme_of(here);
@@ -51,20 +63,29 @@ pub(super) fn finding(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option
             return None;
         }
         let is_http = |it: &&ListenerContext| matches!(it.listener.protocol, ProtocolType::Http | ProtocolType::Https);
-        let meant =
-            gateway.listeners.iter().filter(is_http).filter(|it| scheme_of(it) == scheme && it.ir_name != here.ir_name);
+        let meant = gateway
+            .listeners
+            .iter()
+            .filter(is_http)
+            .filter(|it| scheme_of(it) == scheme && it.ir_name != here.ir_name);
         let patch = meant.map(|it| Fix::set(&rule.subject(), &format!("{field}.port"), it.listener.port));
-        let finding =
-            found(format!("the redirect leads to {scheme} on port {port}, and no Gateway has such a listener"));
-        return Some(
-            finding
-                .fixes(candidates::one_of(patch))
-                .fix(format!("add an {} listener, and set `{field}.port` to its port", scheme.to_uppercase())),
-        );
+        let finding = found(format!(
+            "the redirect leads to {scheme} on port {port}, and no Gateway has such a listener"
+        ));
+        return Some(finding.fixes(candidates::one_of(patch)).fix(format!(
+            "add an {} listener, and set `{field}.port` to its port",
+            scheme.to_uppercase()
+        )));
     }
 
-    let own = rule.ir.path_match.as_ref().map_or(Some("/"), |it| it.exact.as_deref().or(it.prefix.as_deref()))?;
-    let replaced = path.as_ref().and_then(|it| it.full_replace.as_deref().or(it.prefix_match_replace.as_deref()));
+    let own = rule
+        .ir
+        .path_match
+        .as_ref()
+        .map_or(Some("/"), |it| it.exact.as_deref().or(it.prefix.as_deref()))?;
+    let replaced = path
+        .as_ref()
+        .and_then(|it| it.full_replace.as_deref().or(it.prefix_match_replace.as_deref()));
     let target = replaced.unwrap_or(own).split('?').next()?;
     match route_for_path(rule.context, &gateway.ir_key, &here.ir_name, &rule.ir.hostname, target) {
         PathLookup::Route(route) if route.name == rule.ir.name => {

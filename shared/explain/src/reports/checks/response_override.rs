@@ -13,22 +13,47 @@ use crate::reports::report::Finding;
 use crate::reports::traffic::rule::ServedRule;
 
 pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
-    let overrides = rule.ir.traffic.iter().flat_map(|it| &it.response_override).flat_map(|it| &it.rules);
-    overrides.enumerate().filter_map(|(index, it)| finding(rule, ir_key, index, it.redirect.as_ref()?)).collect()
+    let overrides = rule
+        .ir
+        .traffic
+        .iter()
+        .flat_map(|it| &it.response_override)
+        .flat_map(|it| &it.rules);
+    overrides
+        .enumerate()
+        .filter_map(|(index, it)| finding(rule, ir_key, index, it.redirect.as_ref()?))
+        .collect()
 }
 
 fn finding(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirect) -> Option<Finding> {
-    let Redirect { scheme: _, hostname, path, port: _, status_code: _ } = redirect;
+    let Redirect {
+        scheme: _,
+        hostname,
+        path,
+        port: _,
+        status_code: _,
+    } = redirect;
     let full_path = path.as_ref().and_then(|it| it.full_replace.as_deref());
     let path = full_path.and_then(|it| it.split('?').next());
     let mut routes = routes_of_target(rule, ir_key, hostname.as_deref().unwrap_or(&rule.ir.hostname))?;
     routes.retain(|route| path.is_none_or(|path| matches_path(route, path) != Some(false)));
     // The request's own hostname may belong to another namespace than the policy.
-    let target = format!("{}{}", hostname.as_deref().unwrap_or_default(), path.unwrap_or_default());
-    let target = if target.is_empty() { "the target".to_owned() } else { target };
+    let target = format!(
+        "{}{}",
+        hostname.as_deref().unwrap_or_default(),
+        path.unwrap_or_default()
+    );
+    let target = if target.is_empty() {
+        "the target".to_owned()
+    } else {
+        target
+    };
     let is_certain = |it: &HttpRoute| path.is_some_and(|path| matches_path(it, path).is_some()) && !has_conditions(it);
     let for_get: Vec<&HttpRoute> = routes.iter().copied().filter(|it| takes_get(it)).collect();
-    let reachable = for_get.iter().position(|it| is_certain(it)).map_or(for_get.len(), |last| last + 1);
+    let reachable = for_get
+        .iter()
+        .position(|it| is_certain(it))
+        .map_or(for_get.len(), |last| last + 1);
     let (problem, fix) = if routes.is_empty() {
         (
             format!("no route there matches {target}: clients get the original response"),
@@ -44,7 +69,11 @@ fn finding(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirec
             format!("`apiKeyAuth.sanitize` has removed the API key that {target} requires: authentication fails"),
             format!("serve {target} from a rule without `apiKeyAuth`, or turn off `sanitize`"),
         )
-    } else if for_get.iter().take(reachable).all(|it| needs_removed_session(rule.ir, it)) {
+    } else if for_get
+        .iter()
+        .take(reachable)
+        .all(|it| needs_removed_session(rule.ir, it))
+    {
         (
             format!("the OIDC filter has removed the session cookies that {target} requires: authentication fails"),
             format!("serve {target} from a rule without `oidc`"),
@@ -52,8 +81,14 @@ fn finding(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirec
     } else {
         return None;
     };
-    let cause = format!("Envoy follows the redirect itself, inside listener {}, and {problem}", rule.listener.listener);
-    let setting = rule.setting(BackendTrafficPolicy, &format!("spec.responseOverride[{index}].redirect"))?;
+    let cause = format!(
+        "Envoy follows the redirect itself, inside listener {}, and {problem}",
+        rule.listener.listener
+    );
+    let setting = rule.setting(
+        BackendTrafficPolicy,
+        &format!("spec.responseOverride[{index}].redirect"),
+    )?;
     let finding = USELESS_REDIRECT.found(setting.object, cause).at(setting.path);
     Some(finding.fix(fix).fix(
         "to redirect the client instead, replace `redirect` with a `response` that has `statusCode: 302` and sets the \
@@ -63,13 +98,17 @@ fn finding(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirec
 
 fn takes_get(route: &HttpRoute) -> bool {
     let methods = route.header_matches.iter().filter(|it| it.name == ":method");
-    methods.filter_map(|it| it.exact.as_deref()).all(|method| method == "GET")
+    methods
+        .filter_map(|it| it.exact.as_deref())
+        .all(|method| method == "GET")
 }
 
 /// Whether both routes have one OIDC login. Its filter removes the session's signature from a request that it accepts.
 fn needs_removed_session(origin: &HttpRoute, target: &HttpRoute) -> bool {
     let [origin, target] = [origin, target].map(|route| route.security.as_ref()?.oidc.as_deref());
-    origin.zip(target).is_some_and(|(origin, target)| origin.name == target.name && !target.pass_through_auth_header)
+    origin
+        .zip(target)
+        .is_some_and(|(origin, target)| origin.name == target.name && !target.pass_through_auth_header)
 }
 
 /// Whether `target` requires an API key, and `origin` removes it from every place where `target` looks for it.
@@ -96,10 +135,14 @@ fn routes_of_target<'f>(rule: &ServedRule<'f>, ir_key: &str, host: &str) -> Opti
         it.core.name == own.core.name || (own.tls.is_none() && it.tls.is_none() && it.core.port == own.core.port)
     };
     // Envoy only searches the most specific virtual host.
-    let wildcards = host.match_indices('.').filter_map(|(dot, _)| Some(format!("*{}", host.get(dot..)?)));
+    let wildcards = host
+        .match_indices('.')
+        .filter_map(|(dot, _)| Some(format!("*{}", host.get(dot..)?)));
     for domain in [host.to_owned()].into_iter().chain(wildcards).chain(["*".to_owned()]) {
         let names = all.iter().filter(shares_routes).map(|it| it.core.name.as_str());
-        let routes: Vec<_> = names.flat_map(|name| routes_of_host(rule.context, ir_key, name, &domain)).collect();
+        let routes: Vec<_> = names
+            .flat_map(|name| routes_of_host(rule.context, ir_key, name, &domain))
+            .collect();
         if !routes.is_empty() {
             return Some(routes);
         }

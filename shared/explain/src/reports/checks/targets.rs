@@ -41,7 +41,15 @@ const SETTINGS: &[(RawKind, TargetRequirement, &[&str])] = &[
     (
         RawKind::ClientTrafficPolicy,
         TargetRequirement::Http,
-        &["clientIPDetection", "headers", "healthCheck", "http1", "http2", "path", "timeout.http"],
+        &[
+            "clientIPDetection",
+            "headers",
+            "healthCheck",
+            "http1",
+            "http2",
+            "path",
+            "timeout.http",
+        ],
     ),
     (RawKind::ClientTrafficPolicy, TargetRequirement::Tls, &["http3", "tls"]),
 ];
@@ -53,7 +61,9 @@ fn meets_requirement(
     target: &PolicyTarget,
     need: TargetRequirement,
 ) -> Option<bool> {
-    let PolicyTarget::Named { kind, name, section } = target else { return None };
+    let PolicyTarget::Named { kind, name, section } = target else {
+        return None;
+    };
     match kind.names().1 {
         "TCPRoute" | "TLSRoute" | "UDPRoute" => Some(need != TargetRequirement::Http),
         "Gateway" => {
@@ -78,16 +88,29 @@ pub(super) fn without_effect(
     policy: &RawObject,
 ) -> Vec<Finding> {
     let lacks = |need| {
-        policy.targets.iter().all(|target| meets_requirement(context, &subject.namespace, target, need) == Some(false))
+        policy
+            .targets
+            .iter()
+            .all(|target| meets_requirement(context, &subject.namespace, target, need) == Some(false))
     };
-    let idle = SETTINGS.iter().filter(|(kind, need, _)| *kind == policy.id.kind && lacks(*need));
+    let idle = SETTINGS
+        .iter()
+        .filter(|(kind, need, _)| *kind == policy.id.kind && lacks(*need));
     let fields = idle.flat_map(|(_, need, fields)| fields.iter().map(move |field| (need, field)));
     let set = fields.filter(|(_, field)| policy.spec.pointer(&format!("/{}", field.replace('.', "/"))).is_some());
     let finding = |(need, field): (&TargetRequirement, &&str)| {
-        let (path, why) =
-            (format!("spec.{field}"), if *need == TargetRequirement::Http { "carries HTTP" } else { "terminates TLS" });
-        let finding =
-            NO_EFFECT_ON_TARGET.found(subject.clone(), format!("{path} has no effect: no target of the policy {why}"));
+        let (path, why) = (
+            format!("spec.{field}"),
+            if *need == TargetRequirement::Http {
+                "carries HTTP"
+            } else {
+                "terminates TLS"
+            },
+        );
+        let finding = NO_EFFECT_ON_TARGET.found(
+            subject.clone(),
+            format!("{path} has no effect: no target of the policy {why}"),
+        );
         finding
             .fix(format!("attach the policy to a listener or Route that {why}"))
             .fix(Fix::remove(subject, &path))

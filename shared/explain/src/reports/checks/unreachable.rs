@@ -48,7 +48,13 @@ const CONFLICTS: &[Conflict] = {
         timeout_of_policy_retries,
     };
     &[
-        Conflict(per_try_timeout, Above, request_timeout, ENDS_FIRST, RAISE_REQUEST_TIMEOUT),
+        Conflict(
+            per_try_timeout,
+            Above,
+            request_timeout,
+            ENDS_FIRST,
+            RAISE_REQUEST_TIMEOUT,
+        ),
         Conflict(
             back_off,
             AtLeast,
@@ -56,7 +62,13 @@ const CONFLICTS: &[Conflict] = {
             "requests can time out before their first retry",
             RAISE_REQUEST_TIMEOUT,
         ),
-        Conflict(connect_timeout, Above, request_timeout, ENDS_FIRST, RAISE_REQUEST_TIMEOUT),
+        Conflict(
+            connect_timeout,
+            Above,
+            request_timeout,
+            ENDS_FIRST,
+            RAISE_REQUEST_TIMEOUT,
+        ),
         Conflict(
             timeout_of_policy_retries,
             Above,
@@ -71,8 +83,20 @@ const CONFLICTS: &[Conflict] = {
             "no retry goes to the next priority",
             "lower it, or raise `retry.numRetries`",
         ),
-        Conflict(request_timeout, Above, stream_duration, ENDS_FIRST, RAISE_STREAM_DURATION),
-        Conflict(per_try_timeout, Above, stream_duration, ENDS_FIRST, RAISE_STREAM_DURATION),
+        Conflict(
+            request_timeout,
+            Above,
+            stream_duration,
+            ENDS_FIRST,
+            RAISE_STREAM_DURATION,
+        ),
+        Conflict(
+            per_try_timeout,
+            Above,
+            stream_duration,
+            ENDS_FIRST,
+            RAISE_STREAM_DURATION,
+        ),
         Conflict(
             response_wait,
             AboveInherited,
@@ -80,7 +104,13 @@ const CONFLICTS: &[Conflict] = {
             "Envoy ends the request first if the backend sends nothing",
             "set `timeout.http.streamIdleTimeout` in a BackendTrafficPolicy for the Route",
         ),
-        Conflict(headers_timeout, Above, received_timeout, ENDS_FIRST, "lower it, or raise `requestReceivedTimeout`"),
+        Conflict(
+            headers_timeout,
+            Above,
+            received_timeout,
+            ENDS_FIRST,
+            "lower it, or raise `requestReceivedTimeout`",
+        ),
         Conflict(fault_delay, AtLeast, idle_timeout, NEVER_FORWARDED, SHORTEN_DELAY),
         Conflict(fault_delay, AtLeast, stream_duration, NEVER_FORWARDED, SHORTEN_DELAY),
         Conflict(fault_delay, AtLeast, received_timeout, NEVER_FORWARDED, SHORTEN_DELAY),
@@ -105,7 +135,13 @@ const CONFLICTS: &[Conflict] = {
             BODY_REJECTED,
             "lower it, or raise `extAuth.bodyToExtAuth.maxRequestBytes` in the SecurityPolicy",
         ),
-        Conflict(buffer_limit, Above, external_auth_body, BODY_REJECTED, "lower it, or raise `forwardBody.maxSize`"),
+        Conflict(
+            buffer_limit,
+            Above,
+            external_auth_body,
+            BODY_REJECTED,
+            "lower it, or raise `forwardBody.maxSize`",
+        ),
         Conflict(
             maximum_body,
             Below,
@@ -117,14 +153,24 @@ const CONFLICTS: &[Conflict] = {
 };
 
 pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
-    let mut listeners = rule.context.outcome.translation.xds.get(ir_key).into_iter().flat_map(|xds| &xds.http);
+    let mut listeners = rule
+        .context
+        .outcome
+        .translation
+        .xds
+        .get(ir_key)
+        .into_iter()
+        .flat_map(|xds| &xds.http);
     let forwards = rule.ir.direct_response.is_none() && rule.ir.redirect.is_none();
     let Some(listener) = listeners.find(|it| forwards && *it.core.name == *rule.listener.ir_name) else {
         return Vec::new();
     };
     let mut findings: Vec<Finding> = status_codes_without_trigger(rule).into_iter().collect();
     for finding in CONFLICTS.iter().filter_map(|conflict| conflict.finding(rule, listener)) {
-        if findings.iter().all(|it| (&it.object, &it.path) != (&finding.object, &finding.path)) {
+        if findings
+            .iter()
+            .all(|it| (&it.object, &it.path) != (&finding.object, &finding.path))
+        {
             findings.push(finding);
         }
     }
@@ -168,22 +214,39 @@ impl Conflict {
             setting.text(),
             other.name
         );
-        Some(UNREACHABLE_SETTING.found(setting.object, cause).at(setting.path).fix(fix))
+        Some(
+            UNREACHABLE_SETTING
+                .found(setting.object, cause)
+                .at(setting.path)
+                .fix(fix),
+        )
     }
 }
 
 /// Envoy reads a policy's `httpStatusCodes` only for the trigger `retriable-status-codes`.
 fn status_codes_without_trigger(rule: &ServedRule<'_>) -> Option<Finding> {
     let retry = rule.ir.effective_retry().filter(|retry| retry.retries() > 0)?;
-    let codes = retry.retry_on.as_ref()?.http_status_codes.iter().filter(|code| !retry.is_triggered_by_status(**code));
+    let codes = retry
+        .retry_on
+        .as_ref()?
+        .http_status_codes
+        .iter()
+        .filter(|code| !retry.is_triggered_by_status(**code));
     let codes: Vec<String> = codes.map(u16::to_string).collect();
     if codes.is_empty() {
         return None;
     }
     let setting = rule.setting(BackendTrafficPolicy, "spec.retry.retryOn.triggers")?;
     let trigger = TriggerEnum::RetriableStatusCodes.as_str();
-    let cause =
-        format!("Envoy doesn't retry status {}: `httpStatusCodes` needs the trigger {trigger}", list(codes, "or"));
+    let cause = format!(
+        "Envoy doesn't retry status {}: `httpStatusCodes` needs the trigger {trigger}",
+        list(codes, "or")
+    );
     let add = Fix::patch(&setting.object, vec![fix::append(&setting.path, trigger)]);
-    Some(UNREACHABLE_SETTING.found(setting.object, cause).at(setting.path).fix(add))
+    Some(
+        UNREACHABLE_SETTING
+            .found(setting.object, cause)
+            .at(setting.path)
+            .fix(add),
+    )
 }

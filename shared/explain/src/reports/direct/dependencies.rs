@@ -68,7 +68,11 @@ pub(super) fn depends_on_envoy_proxy(context: &ExplainContext<'_>, finding: &Fin
 /// Whether `finding` is about authorization by geolocation, which needs a ClientTrafficPolicy and GeoIP databases.
 fn is_about_geolocation(context: &ExplainContext<'_>, finding: &Finding) -> bool {
     let has_locations = |authorization: &Value| {
-        let mut rules = authorization.get("rules").and_then(Value::as_array).into_iter().flatten();
+        let mut rules = authorization
+            .get("rules")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten();
         rules.any(|rule| rule.pointer("/principal/clientIPGeoLocations").is_some())
     };
     is_below(finding, ObjectKind::SecurityPolicy, "spec.authorization")
@@ -103,7 +107,12 @@ fn needs_backend_api(context: &ExplainContext<'_>, finding: &Finding) -> bool {
 
 /// Whether a Secret refers to an SDS server. Only the Secrets that some object refers to are read.
 fn has_sds_secret(context: &ExplainContext<'_>) -> bool {
-    context.outcome.resources.secrets().iter().any(|secret| secret.r#type.as_deref() == Some(SDS_SECRET_TYPE))
+    context
+        .outcome
+        .resources
+        .secrets()
+        .iter()
+        .any(|secret| secret.r#type.as_deref() == Some(SDS_SECRET_TYPE))
 }
 
 /// The objects of `kind` that the field of `finding` refers to.
@@ -122,16 +131,25 @@ fn fields(context: &ExplainContext<'_>, finding: &Finding) -> Vec<(String, Value
     let resources = &context.outcome.resources;
     let at = |kind: &str, key: &ObjectKey, path: &str| {
         let manifest = resources.get(kind, key)?.manifest().ok()?;
-        let field =
-            reference_at(&manifest, path).map(|(_, reference)| reference).or_else(|| value_at(&manifest, path))?;
+        let field = reference_at(&manifest, path)
+            .map(|(_, reference)| reference)
+            .or_else(|| value_at(&manifest, path))?;
         Some((key.namespace.to_string(), field.clone()))
     };
-    let of_all = |kind: &str, path: &str| resources.keys(kind).iter().filter_map(|key| at(kind, key, path)).collect();
+    let of_all = |kind: &str, path: &str| {
+        resources
+            .keys(kind)
+            .iter()
+            .filter_map(|key| at(kind, key, path))
+            .collect()
+    };
     let (kind, key) = (finding.object.kind.as_str(), finding.object.object_key());
     if is_about_envoy_proxy(finding) && !is_below(finding, ObjectKind::EnvoyProxy, "") {
         return of_all(ObjectKind::EnvoyProxy.names().kind, "spec");
     }
-    let Some(path) = finding.path.as_deref() else { return Vec::new() };
+    let Some(path) = finding.path.as_deref() else {
+        return Vec::new();
+    };
     let is_merged =
         matches!(resources.get(kind, &key), Some(AnyObject::Raw(policy)) if policy.spec.get("mergeType").is_some());
     match at(kind, &key, path) {

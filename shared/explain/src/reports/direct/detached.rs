@@ -30,11 +30,20 @@ pub(super) fn outdated_endpoints(
 ) -> Option<Finding> {
     generated.clusters.iter().find_map(|cluster| {
         let (has, current) = (proxy.endpoints.get(cluster)?, addresses(table, cluster)?);
-        let in_words = |all: &BTreeSet<String>| if all.is_empty() { "none".to_owned() } else { list(all, "and") };
+        let in_words = |all: &BTreeSet<String>| {
+            if all.is_empty() {
+                "none".to_owned()
+            } else {
+                list(all, "and")
+            }
+        };
         (*has != current).then(|| {
             let cause = format!("Envoy's endpoints of cluster {cluster} are out of date: {}", proxy.why);
             let finding = STALE_PROXY.found(subject.clone(), cause);
-            finding.fact("Envoy has", in_words(has)).fact("current", in_words(&current)).fix(STALE_PROXY.fix)
+            finding
+                .fact("Envoy has", in_words(has))
+                .fact("current", in_words(&current))
+                .fix(STALE_PROXY.fix)
         })
     })
 }
@@ -43,7 +52,10 @@ pub(super) fn outdated_endpoints(
 fn addresses(table: &XdsResources, cluster: &str) -> Option<BTreeSet<String>> {
     let assignment =
         ClusterLoadAssignment::decode(table.of(ResourceType::Endpoints).get(cluster)?.body.as_ref()).ok()?;
-    let endpoints = assignment.endpoints.into_iter().flat_map(|locality| locality.lb_endpoints);
+    let endpoints = assignment
+        .endpoints
+        .into_iter()
+        .flat_map(|locality| locality.lb_endpoints);
     let addresses = endpoints.filter_map(|endpoint| match endpoint.host_identifier? {
         HostIdentifier::Endpoint(endpoint) => format_address(&endpoint.address?),
         HostIdentifier::EndpointName(_) => None,
@@ -72,11 +84,16 @@ pub(super) fn why_unconfirmed(
             let mut policies = route.policies.iter().map(|it| &it.policy);
             let of_policies = policies.find_map(|policy| first_referenced(context, policy.kind.row(), &policy.key));
             of_policies.or_else(|| {
-                route.gateways().find_map(|gateway| first_referenced(context, ObjectKind::Gateway, gateway))
+                route
+                    .gateways()
+                    .find_map(|gateway| first_referenced(context, ObjectKind::Gateway, gateway))
             })
         }
     };
-    Some(format!("{}, so Envoy may have an earlier version of {}", proxy.why, content?))
+    Some(format!(
+        "{}, so Envoy may have an earlier version of {}",
+        proxy.why, content?
+    ))
 }
 
 /// The first Secret or ConfigMap that an object refers to.
@@ -84,5 +101,7 @@ fn first_referenced(context: &ExplainContext<'_>, kind: ObjectKind, key: &Object
     let object = context.outcome.resources.get(kind.names().kind, key)?;
     let first =
         |wanted: ObjectKind| Some(context.subject(wanted.names().kind, referenced_by_object(&object, wanted).first()?));
-    first(ObjectKind::Secret).or_else(|| first(ObjectKind::ConfigMap)).map(|subject| subject.to_string())
+    first(ObjectKind::Secret)
+        .or_else(|| first(ObjectKind::ConfigMap))
+        .map(|subject| subject.to_string())
 }

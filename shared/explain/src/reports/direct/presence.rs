@@ -22,17 +22,29 @@ use crate::trace::backend::format_address;
 pub fn with_our_resource_names(mut admin: AdminFacts, addresses: &str, table: &XdsResources) -> AdminFacts {
     let ours = table.of(ResourceType::Listener);
     let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
-    let others =
-        addresses.lines().filter_map(|line| line.split_once("::")).filter(|(name, _)| ours.get(name).is_none());
+    let others = addresses
+        .lines()
+        .filter_map(|line| line.split_once("::"))
+        .filter(|(name, _)| ours.get(name).is_none());
     let ports: BTreeSet<String> = others.filter_map(|(_, address)| port(address)).collect();
     for resource in ours.iter() {
-        let address = Listener::decode(resource.body.as_ref()).ok().and_then(|it| format_address(&it.address?));
-        if address.as_deref().and_then(port).is_some_and(|port| ports.contains(&port)) {
+        let address = Listener::decode(resource.body.as_ref())
+            .ok()
+            .and_then(|it| format_address(&it.address?));
+        if address
+            .as_deref()
+            .and_then(port)
+            .is_some_and(|port| ports.contains(&port))
+        {
             admin.active_listeners.push(resource.name.to_string());
         }
     }
     // The routes in them are compared instead.
-    admin.routes = table.of(ResourceType::Route).iter().map(|resource| resource.name.to_string()).collect();
+    admin.routes = table
+        .of(ResourceType::Route)
+        .iter()
+        .map(|resource| resource.name.to_string())
+        .collect();
     admin
 }
 
@@ -66,8 +78,12 @@ pub(in crate::reports) fn layer(
             let (lacking, named_otherwise) = missing_at_proxy(admin, generated);
             if !lacking.is_empty() {
                 let cause = format!("Envoy doesn't have {}", list(lacking, "and"));
-                findings
-                    .push(NOT_AT_PROXY.found(subject.clone(), cause).fact("proxy", &proxy.node).fix(NOT_AT_PROXY.fix));
+                findings.push(
+                    NOT_AT_PROXY
+                        .found(subject.clone(), cause)
+                        .fact("proxy", &proxy.node)
+                        .fix(NOT_AT_PROXY.fix),
+                );
             }
             let otherwise = |name| format!("the controller generates other clusters for the rule than {name}");
             unknown = named_otherwise.map(otherwise).or(unknown);
@@ -83,7 +99,10 @@ pub(in crate::reports) fn layer(
         (None, Some(why)) => Layer::unknown(LayerName::Delivery, &why),
         (None, None) if answered == 0 => Layer::unknown(LayerName::Delivery, "there is no configuration to deliver"),
         (None, None) => {
-            let summary = format!("its resources are at {}; only names are compared", words::proxies(answered));
+            let summary = format!(
+                "its resources are at {}; only names are compared",
+                words::proxies(answered)
+            );
             Layer::yes(LayerName::Delivery, summary)
         }
     }
@@ -91,17 +110,38 @@ pub(in crate::reports) fn layer(
 
 /// What a proxy lacks of `generated`, and a cluster in whose place it has another one of the same rule.
 fn missing_at_proxy<'p>(admin: &AdminFacts, generated: &'p GeneratedResources) -> (Vec<String>, Option<&'p String>) {
-    let GeneratedResources { listeners, routes, clusters, route_configurations: _, virtual_hosts: _, counted: _ } =
-        generated;
+    let GeneratedResources {
+        listeners,
+        routes,
+        clusters,
+        route_configurations: _,
+        virtual_hosts: _,
+        counted: _,
+    } = generated;
     let has_listener =
         |name: &&String| admin.active_listeners.contains(name) || admin.warming_listeners.contains(*name);
-    let listeners = listeners.iter().filter(|name| !has_listener(name)).map(|name| format!("listener {name}"));
+    let listeners = listeners
+        .iter()
+        .filter(|name| !has_listener(name))
+        .map(|name| format!("listener {name}"));
     let rules: BTreeSet<&str> = routes.iter().map(|name| RuleId::prefix(name)).collect();
-    let rules = rules.into_iter().filter(|rule| !admin.rules.contains(*rule)).map(|rule| format!("a route for {rule}"));
-    let is_replaced =
-        |name: &&String| admin.endpoints.keys().any(|other| RuleId::prefix(other) == RuleId::prefix(name));
-    let (replaced, clusters): (Vec<&String>, Vec<&String>) =
-        clusters.iter().filter(|name| !admin.has_cluster(name)).partition(is_replaced);
+    let rules = rules
+        .into_iter()
+        .filter(|rule| !admin.rules.contains(*rule))
+        .map(|rule| format!("a route for {rule}"));
+    let is_replaced = |name: &&String| {
+        admin
+            .endpoints
+            .keys()
+            .any(|other| RuleId::prefix(other) == RuleId::prefix(name))
+    };
+    let (replaced, clusters): (Vec<&String>, Vec<&String>) = clusters
+        .iter()
+        .filter(|name| !admin.has_cluster(name))
+        .partition(is_replaced);
     let clusters = clusters.into_iter().map(|name| format!("cluster {name}"));
-    (listeners.chain(rules).chain(clusters).collect(), replaced.first().copied())
+    (
+        listeners.chain(rules).chain(clusters).collect(),
+        replaced.first().copied(),
+    )
 }

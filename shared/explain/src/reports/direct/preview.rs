@@ -18,31 +18,72 @@ use gateway_pipeline::{Cache, PipelineOutput};
 /// cluster's own objects as new ones.
 pub fn preview(outcome: &PipelineOutput, reading: &ClusterRead, manifests: &[AnyObject]) -> (Preview, Vec<String>) {
     // Stored statuses say nothing about objects that aren't applied yet, and both sides must be judged alike.
-    let statuses = if manifests.is_empty() { reading.statuses.clone() } else { BTreeMap::new() };
-    let compared = ClusterRead { statuses, unread: reading.unread.clone(), stand_ins: reading.stand_ins.clone() };
-    let sources = Sources { cluster: Some(compared), ..Sources::default() };
-    let PipelineOutput { resources, config, translation: _, snapshots: _ } = outcome;
-    let mut preview =
-        preview_from(Cache::default(), resources, manifests, config, &VisibleObjects::Everything, &sources);
-    preview.findings.retain(|it| it.state != FindingState::Fixed || !has_code(&it.finding, &[NOT_READ]));
-    if manifests.is_empty() {
-        preview.findings.iter_mut().for_each(|judged| judged.state = FindingState::New);
+    let statuses = if manifests.is_empty() {
+        reading.statuses.clone()
     } else {
-        preview.assumed.push("the running controller translates the manifests as the plugin does".to_owned());
+        BTreeMap::new()
+    };
+    let compared = ClusterRead {
+        statuses,
+        unread: reading.unread.clone(),
+        stand_ins: reading.stand_ins.clone(),
+    };
+    let sources = Sources {
+        cluster: Some(compared),
+        ..Sources::default()
+    };
+    let PipelineOutput {
+        resources,
+        config,
+        translation: _,
+        snapshots: _,
+    } = outcome;
+    let mut preview = preview_from(
+        Cache::default(),
+        resources,
+        manifests,
+        config,
+        &VisibleObjects::Everything,
+        &sources,
+    );
+    preview
+        .findings
+        .retain(|it| it.state != FindingState::Fixed || !has_code(&it.finding, &[NOT_READ]));
+    if manifests.is_empty() {
+        preview
+            .findings
+            .iter_mut()
+            .for_each(|judged| judged.state = FindingState::New);
+    } else {
+        preview
+            .assumed
+            .push("the running controller translates the manifests as the plugin does".to_owned());
     }
     let is_changed = |object: &ReportedObject| {
-        let mut changed = preview.objects.iter().filter(|applied| applied.change != ChangeKind::Unchanged);
+        let mut changed = preview
+            .objects
+            .iter()
+            .filter(|applied| applied.change != ChangeKind::Unchanged);
         changed.any(|applied| (&applied.object.kind, applied.object.key()) == (&object.kind, object.key()))
     };
     let is_open = |it: &&PreviewFinding| {
         has_code(&it.finding, &[NOT_READ]) && (it.state == FindingState::New || is_changed(&it.finding.object))
     };
-    let mut unknown: BTreeSet<String> =
-        preview.findings.iter().filter(is_open).map(|it| it.finding.cause.clone()).collect();
+    let mut unknown: BTreeSet<String> = preview
+        .findings
+        .iter()
+        .filter(is_open)
+        .map(|it| it.finding.cause.clone())
+        .collect();
     if !manifests.is_empty() {
-        let gateways = reading.stand_ins.iter().filter(|(kind, _)| *kind == ObjectKind::Gateway);
+        let gateways = reading
+            .stand_ins
+            .iter()
+            .filter(|(kind, _)| *kind == ObjectKind::Gateway);
         unknown.extend(gateways.filter_map(|(kind, key)| reading.unread.object(*kind, key)));
-        let new = manifests.iter().filter(|it| resources.metadata(it.kind(), &it.key()).is_none());
+        let new = manifests
+            .iter()
+            .filter(|it| resources.metadata(it.kind(), &it.key()).is_none());
         unknown.extend(new.filter_map(|object| reading.unread.object(object.row(), &object.key())));
     }
     if !manifests.is_empty() && !unknown.is_empty() {

@@ -79,7 +79,10 @@ impl UnreadObjects {
 
     /// Why it is unknown whether an object exists.
     pub fn object(&self, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
-        self.objects.get(&(kind, key.clone())).cloned().unwrap_or_else(|| self.list(kind, &key.namespace))
+        self.objects
+            .get(&(kind, key.clone()))
+            .cloned()
+            .unwrap_or_else(|| self.list(kind, &key.namespace))
     }
 
     /// The objects whose request by name failed, each with the reason.
@@ -89,7 +92,10 @@ impl UnreadObjects {
 
     /// Why some Gateways, Routes or policies may be unknown.
     pub fn of_routing(&self) -> Option<String> {
-        let mut kinds = self.lists.keys().filter(|kind| kind.names().group.starts_with("gateway."));
+        let mut kinds = self
+            .lists
+            .keys()
+            .filter(|kind| kind.names().group.starts_with("gateway."));
         kinds.find_map(|kind| self.list(*kind, "").filter(|_| kind.names().namespaced))
     }
 
@@ -97,18 +103,28 @@ impl UnreadObjects {
     pub fn any(&self) -> Option<String> {
         let of_list = || self.lists.keys().find_map(|kind| self.list(*kind, ""));
         let of_object = || self.failed().next().map(|(_, why)| why.clone());
-        self.of_routing().or_else(of_object).or_else(|| self.configuration.clone()).or_else(of_list)
+        self.of_routing()
+            .or_else(of_object)
+            .or_else(|| self.configuration.clone())
+            .or_else(of_list)
     }
 
     /// Everything, with the objects of each kind in one entry.
     pub fn missing(&self) -> Vec<UnreadItem> {
         let missing = |what: String, why: &String| UnreadItem { what, why: why.clone() };
-        let mut all: Vec<UnreadItem> =
-            self.configuration.iter().map(|why| missing("the configuration".to_owned(), why)).collect();
+        let mut all: Vec<UnreadItem> = self
+            .configuration
+            .iter()
+            .map(|why| missing("the configuration".to_owned(), why))
+            .collect();
         let failed: Vec<_> = self.failed().collect();
         for of_kind in failed.chunk_by(|(one, _), (next, _)| one.0 == next.0) {
             let keys = list(of_kind.iter().map(|((_, key), _)| key.to_string()), "and");
-            all.extend(of_kind.first().map(|((kind, _), why)| missing(format!("{} {keys}", kind.names().kind), why)));
+            all.extend(
+                of_kind
+                    .first()
+                    .map(|((kind, _), why)| missing(format!("{} {keys}", kind.names().kind), why)),
+            );
         }
         for (kind, UnlistedKind { why, except }) in &self.lists {
             let what = match (kind, except.is_empty()) {

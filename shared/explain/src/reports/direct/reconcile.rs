@@ -26,14 +26,22 @@ pub(in crate::reports) fn of_route(
     parents: &[&ParentDecision],
     layers: Vec<Layer>,
 ) -> Vec<Layer> {
-    let Some(reading) = context.cluster_read() else { return layers };
-    let places: Vec<String> = parents.iter().map(|it| words::parent(&it.parent, &route.key.namespace)).collect();
+    let Some(reading) = context.cluster_read() else {
+        return layers;
+    };
+    let places: Vec<String> = parents
+        .iter()
+        .map(|it| words::parent(&it.parent, &route.key.namespace))
+        .collect();
     let gateways = parents.iter().filter_map(|parent| match &parent.outcome {
         ParentOutcome::Ours { gateway, .. } | ParentOutcome::FailedGateway { gateway } => Some(gateway),
         _ => None,
     });
-    let mut policies: Vec<ObjectId> =
-        route.policies.iter().map(|it| (it.policy.kind.row(), it.policy.key.clone())).collect();
+    let mut policies: Vec<ObjectId> = route
+        .policies
+        .iter()
+        .map(|it| (it.policy.kind.row(), it.policy.key.clone()))
+        .collect();
     policies.dedup();
     let subject = context.subject(route.kind.kind(), &route.key);
     let own_status = SelectedStatus::of(reading, &subject, &places);
@@ -55,11 +63,21 @@ pub(in crate::reports) fn of_listener(
     listener: &ListenerContext,
     layers: Vec<Layer>,
 ) -> Vec<Layer> {
-    let Some(reading) = context.cluster_read() else { return layers };
+    let Some(reading) = context.cluster_read() else {
+        return layers;
+    };
     let subject = context.subject(listener.parent.kind.kind(), &listener.parent.key);
     let own_status = SelectedStatus::of(reading, &subject, &[listener_place(&listener.listener.name)]);
     let ancestors = UnreadAncestors::of(context, [gateway.gateway.key()].iter());
-    LayerReconciler { context, reading, subject, own_status, ancestors, policies: Vec::new() }.reconcile(layers, None)
+    LayerReconciler {
+        context,
+        reading,
+        subject,
+        own_status,
+        ancestors,
+        policies: Vec::new(),
+    }
+    .reconcile(layers, None)
 }
 
 /// The `layers` of an object, as the running controller has them. Those of a Route are left to [`of_route`].
@@ -68,20 +86,45 @@ pub(in crate::reports) fn of_object(
     subject: &ReportedObject,
     layers: Vec<Layer>,
 ) -> Vec<Layer> {
-    let Some(reading) = context.cluster_read() else { return layers };
-    let Some(kind) = ExplainKind::parse(&subject.kind).filter(|kind| kind.route().is_none()) else { return layers };
-    if let Some(why) = reading.unread.of_routing().filter(|_| layers.iter().any(Layer::is_unused)) {
+    let Some(reading) = context.cluster_read() else {
+        return layers;
+    };
+    let Some(kind) = ExplainKind::parse(&subject.kind).filter(|kind| kind.route().is_none()) else {
+        return layers;
+    };
+    if let Some(why) = reading
+        .unread
+        .of_routing()
+        .filter(|_| layers.iter().any(Layer::is_unused))
+    {
         return Layer::all_unknown(&why);
     }
     let queried = (!reading.stand_ins.is_empty()).then(|| (kind, kind.key(&subject.namespace, &subject.name)));
     let fleets = concern::of_objects(context, queried);
-    let fleets = fleets.keys().filter_map(|ir_key| context.outcome.translation.fleets.get(ir_key));
-    let gateways: Vec<ObjectKey> = fleets.flat_map(|fleet| &fleet.gateways).map(|it| it.gateway.key()).collect();
-    let (own_status, ancestors) =
-        (SelectedStatus::of(reading, subject, &[]), UnreadAncestors::of(context, gateways.iter()));
-    let incomplete = reading.unread.list(ObjectKind::Gateway, "").filter(|_| kind == ExplainKind::GatewayClass);
-    LayerReconciler { context, reading, subject: subject.clone(), own_status, ancestors, policies: Vec::new() }
-        .reconcile(layers, incomplete)
+    let fleets = fleets
+        .keys()
+        .filter_map(|ir_key| context.outcome.translation.fleets.get(ir_key));
+    let gateways: Vec<ObjectKey> = fleets
+        .flat_map(|fleet| &fleet.gateways)
+        .map(|it| it.gateway.key())
+        .collect();
+    let (own_status, ancestors) = (
+        SelectedStatus::of(reading, subject, &[]),
+        UnreadAncestors::of(context, gateways.iter()),
+    );
+    let incomplete = reading
+        .unread
+        .list(ObjectKind::Gateway, "")
+        .filter(|_| kind == ExplainKind::GatewayClass);
+    LayerReconciler {
+        context,
+        reading,
+        subject: subject.clone(),
+        own_status,
+        ancestors,
+        policies: Vec::new(),
+    }
+    .reconcile(layers, incomplete)
 }
 
 /// The parts of an object's stored status that a question is about.
@@ -98,7 +141,9 @@ impl<'f> SelectedStatus<'f> {
     fn of(reading: &'f ClusterRead, object: &ReportedObject, places: &[String]) -> Option<Self> {
         let id = (ObjectKind::named(&object.kind)?, object.object_key());
         let all = reading.statuses.get(&id).into_iter().flatten();
-        let parts: Vec<&StoredStatus> = all.filter(|part| places.is_empty() || places.contains(&part.place)).collect();
+        let parts: Vec<&StoredStatus> = all
+            .filter(|part| places.is_empty() || places.contains(&part.place))
+            .collect();
         let is_current = !parts.is_empty() && places.iter().all(|place| parts.iter().any(|it| it.place == *place));
         (id.0.names().status && !reading.stand_ins.contains(&id)).then(|| Self {
             object: object.clone(),
@@ -129,14 +174,19 @@ impl<'f> LayerReconciler<'f> {
         let mut undelivered: Option<String> = None;
         let one = |layer: Layer| match (layer.name, incomplete.clone()) {
             (LayerName::Attachment, _) => {
-                let open = self.ancestors.gateway.clone().or_else(|| self.ancestors.settings.clone());
+                let open = self
+                    .ancestors
+                    .gateway
+                    .clone()
+                    .or_else(|| self.ancestors.settings.clone());
                 self.reconcile_with_status(layer, open, &mut incomplete)
             }
             (LayerName::Ir, open) => self.reconcile_with_status(layer, open, &mut incomplete),
             (name, Some(why)) => Layer::unknown(name, &why),
-            (LayerName::Snapshot, None) if layer.verdict == Verdict::Yes => {
-                Layer { summary: format!("translated locally, {}", layer.summary), ..layer }
-            }
+            (LayerName::Snapshot, None) if layer.verdict == Verdict::Yes => Layer {
+                summary: format!("translated locally, {}", layer.summary),
+                ..layer
+            },
             (LayerName::Snapshot, None) => self.reconcile_with_status(layer, None, &mut incomplete),
             (LayerName::Delivery, None) => {
                 let why = match layer.verdict {
@@ -184,19 +234,34 @@ impl<'f> LayerReconciler<'f> {
             answers.extend(self.controller_only_errors(layer.name));
         }
         let is_made_up = self.ancestors.gateway.is_some();
-        let (evidence, code) = if is_made_up { (Vec::new(), None) } else { (layer.evidence.clone(), layer.code) };
+        let (evidence, code) = if is_made_up {
+            (Vec::new(), None)
+        } else {
+            (layer.evidence.clone(), layer.code)
+        };
         if !is_judged && answers.is_empty() {
-            return Layer { evidence, code, ..layer };
+            return Layer {
+                evidence,
+                code,
+                ..layer
+            };
         }
         for answer in answers {
-            if !findings.iter().any(|it| (&it.code, &it.cause) == (&answer.code, &answer.cause)) {
+            if !findings
+                .iter()
+                .any(|it| (&it.code, &it.cause) == (&answer.code, &answer.cause))
+            {
                 findings.push(answer);
             }
         }
         findings.sort_by_key(|finding| (finding.severity, !has_code(finding, &[NOT_READ])));
         let unknown = findings.iter().find(|finding| has_code(finding, &[NOT_READ]));
         let judged = match (findings.first().filter(|it| is_error(it)), unknown) {
-            (Some(worst), _) => Layer { evidence, code, ..Layer::no(layer.name, worst.cause.clone(), Vec::new()) },
+            (Some(worst), _) => Layer {
+                evidence,
+                code,
+                ..Layer::no(layer.name, worst.cause.clone(), Vec::new())
+            },
             (None, Some(unknown)) => Layer::unknown(layer.name, &unknown.cause),
             (None, None) if !is_judged && layer.verdict != Verdict::No => layer,
             (None, None) if layer.verdict == Verdict::Yes && incomplete.is_none() => layer,
@@ -220,8 +285,16 @@ impl<'f> LayerReconciler<'f> {
         let listener = path.and_then(|path| {
             let (listener, _) = path.split_once(']').filter(|_| path.starts_with("spec.listeners["))?;
             let key = object.object_key();
-            let manifest = self.context.outcome.resources.get(&object.kind, &key)?.manifest().ok()?;
-            Some(listener_place(value_at(&manifest, &format!("{listener}].name"))?.as_str()?))
+            let manifest = self
+                .context
+                .outcome
+                .resources
+                .get(&object.kind, &key)?
+                .manifest()
+                .ok()?;
+            Some(listener_place(
+                value_at(&manifest, &format!("{listener}].name"))?.as_str()?,
+            ))
         });
         let is_own = (&object.kind, object.key()) == (&self.subject.kind, self.subject.key());
         let own = self.own_status.clone().filter(|_| !is_own || listener.is_none());
@@ -245,7 +318,12 @@ impl<'f> LayerReconciler<'f> {
             is_answered &= status.is_current;
             for (part, refusal) in status.errors() {
                 if refusal.layer == layer || layer == LayerName::Snapshot {
-                    return Some(controller_error_finding(CONTROLLER_REFUSES, &status.object, part, refusal));
+                    return Some(controller_error_finding(
+                        CONTROLLER_REFUSES,
+                        &status.object,
+                        part,
+                        refusal,
+                    ));
                 }
                 is_answered &= refusal.layer > layer;
             }
@@ -273,7 +351,11 @@ impl<'f> LayerReconciler<'f> {
     /// The errors of `layer` that only the controller reports: for the object, and as warnings for its policies.
     fn controller_only_errors(&self, layer: LayerName) -> Vec<Finding> {
         let is_comparable = self.ancestors.gateway.is_none() && self.ancestors.settings.is_none();
-        let definition = if is_comparable { STATUS_DIFFERS } else { CONTROLLER_REFUSES };
+        let definition = if is_comparable {
+            STATUS_DIFFERS
+        } else {
+            CONTROLLER_REFUSES
+        };
         let of_policies = self.policies.iter().filter_map(|(kind, key)| {
             Some((
                 SelectedStatus::of(self.reading, &self.context.subject(kind.names().kind, key), &[])?,
@@ -281,11 +363,16 @@ impl<'f> LayerReconciler<'f> {
             ))
         });
         let mut found = Vec::new();
-        for (status, severity) in
-            self.own_status.clone().map(|own| (own, Severity::Error)).into_iter().chain(of_policies)
+        for (status, severity) in self
+            .own_status
+            .clone()
+            .map(|own| (own, Severity::Error))
+            .into_iter()
+            .chain(of_policies)
         {
-            let theirs =
-                status.errors().filter(|(part, it)| part.ours_is_error_free == Some(true) && it.layer == layer);
+            let theirs = status
+                .errors()
+                .filter(|(part, it)| part.ours_is_error_free == Some(true) && it.layer == layer);
             let finding = |(part, refusal)| Finding {
                 severity,
                 ..controller_error_finding(definition, &status.object, part, refusal)
@@ -299,10 +386,17 @@ impl<'f> LayerReconciler<'f> {
     fn why_unprocessed(&self) -> Option<String> {
         let is_served =
             |own: &&SelectedStatus<'_>| !matches!(ExplainKind::parse(&own.object.kind), Some(ExplainKind::Used(_)));
-        let own = self.own_status.iter().filter(is_served).find(|own| !own.is_current).map(|own| own.object.clone());
+        let own = self
+            .own_status
+            .iter()
+            .filter(is_served)
+            .find(|own| !own.is_current)
+            .map(|own| own.object.clone());
         let policy = self.policies.iter().find(|id| !self.reading.statuses.contains_key(id));
         let object = own.or_else(|| policy.map(|(kind, key)| self.context.subject(kind.names().kind, key)))?;
-        Some(format!("the controller has written no status for the current generation of {object}"))
+        Some(format!(
+            "the controller has written no status for the current generation of {object}"
+        ))
     }
 }
 
@@ -311,7 +405,10 @@ fn is_error(finding: &Finding) -> bool {
 }
 
 fn first_finding_is(layer: &Layer, definition: catalogue::FindingType) -> bool {
-    layer.findings.first().is_some_and(|finding| has_code(finding, &[definition]))
+    layer
+        .findings
+        .first()
+        .is_some_and(|finding| has_code(finding, &[definition]))
 }
 
 /// The finding for an error in a stored status.
@@ -321,16 +418,41 @@ fn controller_error_finding(
     part: &StoredStatus,
     refusal: &ErrorCondition,
 ) -> Finding {
-    let ErrorCondition { layer: _, condition, message } = refusal;
-    let only = if definition == STATUS_DIFFERS { " that the plugin doesn't find" } else { "" };
-    let place = if part.place.is_empty() { String::new() } else { format!(", for {}", part.place) };
-    let finding = definition.found(object.clone(), format!("the controller reports an error{only}: {message}"));
-    finding.fact("status", format!("{condition}{place}")).fix(CONTROLLER_REFUSES.fix)
+    let ErrorCondition {
+        layer: _,
+        condition,
+        message,
+    } = refusal;
+    let only = if definition == STATUS_DIFFERS {
+        " that the plugin doesn't find"
+    } else {
+        ""
+    };
+    let place = if part.place.is_empty() {
+        String::new()
+    } else {
+        format!(", for {}", part.place)
+    };
+    let finding = definition.found(
+        object.clone(),
+        format!("the controller reports an error{only}: {message}"),
+    );
+    finding
+        .fact("status", format!("{condition}{place}"))
+        .fix(CONTROLLER_REFUSES.fix)
 }
 
 /// The finding in the place of an error that the controller doesn't report.
 fn overruled_finding(error: &Finding) -> Finding {
-    let cause = format!("the controller reports no error, but the plugin finds one: {}", error.cause);
-    let finding = Finding { path: error.path.clone(), ..STATUS_DIFFERS.found(error.object.clone(), cause) };
-    finding.fact("local finding", error.code.clone()).fix(STATUS_DIFFERS.fix)
+    let cause = format!(
+        "the controller reports no error, but the plugin finds one: {}",
+        error.cause
+    );
+    let finding = Finding {
+        path: error.path.clone(),
+        ..STATUS_DIFFERS.found(error.object.clone(), cause)
+    };
+    finding
+        .fact("local finding", error.code.clone())
+        .fix(STATUS_DIFFERS.fix)
 }

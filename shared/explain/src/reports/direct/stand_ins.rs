@@ -63,13 +63,24 @@ pub(super) fn add<'v>(
 
 /// The Gateways that a Route or ListenerSet names as parents, each with the reference.
 fn gateways_of(object: &Value) -> impl Iterator<Item = (ObjectKey, &Value)> {
-    let own = object.pointer("/metadata/namespace").and_then(Value::as_str).unwrap_or("default");
-    let several = object.pointer("/spec/parentRefs").and_then(Value::as_array).into_iter().flatten();
-    several.chain(object.pointer("/spec/parentRef")).filter_map(move |parent| {
-        let text = |field: &str| parent.get(field).and_then(Value::as_str);
-        let key = ObjectKey::new(text("namespace").unwrap_or(own), text("name")?);
-        text("kind").is_none_or(|kind| kind == "Gateway").then_some((key, parent))
-    })
+    let own = object
+        .pointer("/metadata/namespace")
+        .and_then(Value::as_str)
+        .unwrap_or("default");
+    let several = object
+        .pointer("/spec/parentRefs")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
+    several
+        .chain(object.pointer("/spec/parentRef"))
+        .filter_map(move |parent| {
+            let text = |field: &str| parent.get(field).and_then(Value::as_str);
+            let key = ObjectKey::new(text("namespace").unwrap_or(own), text("name")?);
+            text("kind")
+                .is_none_or(|kind| kind == "Gateway")
+                .then_some((key, parent))
+        })
 }
 
 /// Adds the listener that a Route of `kind` expects at `parent`, unless there is one of its name.

@@ -66,13 +66,33 @@ impl Cluster {
             "endpoints": [{"addresses": ["10.1.0.4"], "conditions": {"ready": true}}],
         });
         let objects = vec![
-            (ObjectKind::GatewayClass, object("", "eg", json!({"controllerName": CONTROLLER_NAME}))),
-            (ObjectKind::Gateway, object("infra", "edge", json!({"gatewayClassName": "eg", "listeners": [listener]}))),
+            (
+                ObjectKind::GatewayClass,
+                object("", "eg", json!({"controllerName": CONTROLLER_NAME})),
+            ),
+            (
+                ObjectKind::Gateway,
+                object(
+                    "infra",
+                    "edge",
+                    json!({"gatewayClassName": "eg", "listeners": [listener]}),
+                ),
+            ),
             (ObjectKind::HttpRoute, route(backend)),
-            (ObjectKind::Service, object("shop", "cart", json!({"clusterIP": "10.96.0.7", "ports": [{"port": 80}]}))),
+            (
+                ObjectKind::Service,
+                object(
+                    "shop",
+                    "cart",
+                    json!({"clusterIP": "10.96.0.7", "ports": [{"port": 80}]}),
+                ),
+            ),
             (ObjectKind::EndpointSlice, slice),
         ];
-        Self { objects, ..Self::default() }
+        Self {
+            objects,
+            ..Self::default()
+        }
     }
 
     fn manifest_mut(&mut self, kind: ObjectKind) -> &mut Value {
@@ -83,7 +103,13 @@ impl Cluster {
     fn without_access(mut self, kind: ObjectKind) -> Self {
         self.objects.retain(|(of, _)| *of != kind);
         let why = format!("you may not list {}", kind.names().plural);
-        self.unread.lists.insert(kind, UnlistedKind { why, ..UnlistedKind::default() });
+        self.unread.lists.insert(
+            kind,
+            UnlistedKind {
+                why,
+                ..UnlistedKind::default()
+            },
+        );
         self
     }
 
@@ -99,17 +125,33 @@ impl Cluster {
 
     /// With a proxy that has these `rules`, the Route's cluster, and a listener of another name on the port.
     fn with_proxy(self, rules: &[&str], healthy: usize) -> Self {
-        let endpoints = [(RULE.to_owned(), EndpointCount { healthy, total: healthy })].into();
+        let endpoints = [(
+            RULE.to_owned(),
+            EndpointCount {
+                healthy,
+                total: healthy,
+            },
+        )]
+        .into();
         let rules = rules.iter().map(|rule| (*rule).to_owned()).collect();
-        Self { admin: Some(AdminFacts { rules, endpoints, ..AdminFacts::default() }), ..self }
+        Self {
+            admin: Some(AdminFacts {
+                rules,
+                endpoints,
+                ..AdminFacts::default()
+            }),
+            ..self
+        }
     }
 
     fn with_context<T>(&self, question: impl FnOnce(&ExplainContext<'_>) -> T) -> T {
         let (outcome, sources) = translate_cluster(&self.objects, &[], self.unread.clone(), &Config::default(), None);
         let mut fleets = BTreeMap::new();
         for (ir_key, snapshot) in &outcome.snapshots {
-            let admin =
-                self.admin.clone().map(|it| with_our_resource_names(it, "tcp-8080::0.0.0.0:8080\n", &snapshot.table));
+            let admin = self
+                .admin
+                .clone()
+                .map(|it| with_our_resource_names(it, "tcp-8080::0.0.0.0:8080\n", &snapshot.table));
             let admin = Some(admin.map_or_else(|| MaybeKnown::unknown("no port-forward"), MaybeKnown::Is));
             let proxies = MaybeKnown::Is(vec![ProxyFacts {
                 connected: true,
@@ -117,18 +159,35 @@ impl Cluster {
                 detached: self.detached.clone(),
                 ..ProxyFacts::default()
             }]);
-            let snapshot = MaybeKnown::Is(SnapshotFacts { table: (*snapshot.table).clone(), held_back: None });
+            let snapshot = MaybeKnown::Is(SnapshotFacts {
+                table: (*snapshot.table).clone(),
+                held_back: None,
+            });
             fleets.insert(
                 Arc::clone(ir_key),
-                FleetEvidence { snapshot, proxies, infra: MaybeKnown::unknown("not asked") },
+                FleetEvidence {
+                    snapshot,
+                    proxies,
+                    infra: MaybeKnown::unknown("not asked"),
+                },
             );
         }
-        question(&ExplainContext::new(&outcome, &sources, Some(&LiveEvidence { fleets, ..LiveEvidence::default() })))
+        question(&ExplainContext::new(
+            &outcome,
+            &sources,
+            Some(&LiveEvidence {
+                fleets,
+                ..LiveEvidence::default()
+            }),
+        ))
     }
 
     fn report(&self, kind: &str, namespace: &str, name: &str) -> Report {
-        let question =
-            ExplainQuery { kind: ExplainKind::parse(kind).unwrap(), key: ObjectKey::new(namespace, name), all: true };
+        let question = ExplainQuery {
+            kind: ExplainKind::parse(kind).unwrap(),
+            key: ObjectKey::new(namespace, name),
+            all: true,
+        };
         self.with_context(|context| explain(&question, context))
     }
 
@@ -137,7 +196,11 @@ impl Cluster {
     fn check(&self, verdicts: &[Verdict], codes: &[&str]) -> Report {
         let report = self.report("httproute", "shop", "cart");
         let layers = &report.layers[..verdicts.len()];
-        let found: Vec<&str> = layers.iter().flat_map(|layer| &layer.findings).map(|it| it.code.as_str()).collect();
+        let found: Vec<&str> = layers
+            .iter()
+            .flat_map(|layer| &layer.findings)
+            .map(|it| it.code.as_str())
+            .collect();
         let actual: Vec<Verdict> = layers.iter().map(|layer| layer.verdict).collect();
         assert_eq!((actual.as_slice(), found.as_slice()), (verdicts, codes), "{report:#?}");
         report
@@ -150,9 +213,21 @@ fn route_serves_only_with_a_current_status_and_a_proxy_that_has_it() {
     current().with_proxy(&[RULE], 1).check(&[Yes; 5], &[]);
     let report = current().check(&[Yes, Yes, Yes, Unknown, Unknown], &[]);
     assert_eq!(report.layers[3].reason(), "no port-forward");
-    Cluster::new("cart").with_status(1, "True").with_proxy(&[RULE], 1).check(&[Yes, Yes, Yes, Unknown, Unknown], &[]);
-    current().with_proxy(&[], 1).check(&[Yes, Yes, Yes, No, Unknown], &["EGX-4105"]);
-    assert_eq!(current().with_proxy(&[RULE], 0).report("httproute", "shop", "cart").layers[4].verdict, No);
+    Cluster::new("cart")
+        .with_status(1, "True")
+        .with_proxy(&[RULE], 1)
+        .check(&[Yes, Yes, Yes, Unknown, Unknown], &[]);
+    current()
+        .with_proxy(&[], 1)
+        .check(&[Yes, Yes, Yes, No, Unknown], &["EGX-4105"]);
+    assert_eq!(
+        current()
+            .with_proxy(&[RULE], 0)
+            .report("httproute", "shop", "cart")
+            .layers[4]
+            .verdict,
+        No
+    );
 }
 
 #[test]
@@ -160,11 +235,17 @@ fn unreadable_object_makes_a_layer_unknown_unless_a_current_status_decides() {
     let blind = || Cluster::new("cart").without_access(ObjectKind::Service);
     let report = blind().check(&[Yes, Unknown, Unknown, Unknown, Unknown], &["EGX-9104"]);
     assert_eq!(report.layers[1].reason(), "you may not list services in namespace shop");
-    blind().with_status(2, "True").check(&[Yes, Yes, Unknown, Unknown, Unknown], &[]);
+    blind()
+        .with_status(2, "True")
+        .check(&[Yes, Yes, Unknown, Unknown, Unknown], &[]);
     blind().with_status(2, "False").check(&[Yes, No], &["EGX-6107"]);
     blind().with_status(1, "False").check(&[Yes, Unknown], &["EGX-9104"]);
-    Cluster::new("cart").without_access(ObjectKind::EndpointSlice).check(&[Yes, Unknown], &["EGX-9104"]);
-    Cluster::new("cart").without_access(ObjectKind::GatewayClass).check(&[Unknown, Yes], &["EGX-9104"]);
+    Cluster::new("cart")
+        .without_access(ObjectKind::EndpointSlice)
+        .check(&[Yes, Unknown], &["EGX-9104"]);
+    Cluster::new("cart")
+        .without_access(ObjectKind::GatewayClass)
+        .check(&[Unknown, Yes], &["EGX-9104"]);
     assert_eq!(blind().report("service", "shop", "cart").verdict, Unknown);
 }
 
@@ -175,28 +256,50 @@ fn unreadable_certificate_secret_is_unknown_instead_of_missing() {
     listener["protocol"] = "HTTPS".into();
     listener["tls"] = json!({"mode": "Terminate", "certificateRefs": [{"kind": "Secret", "name": "tls"}]});
     cluster.check(&[Yes, No], &["EGX-2101"]);
-    cluster.unread.objects.insert((ObjectKind::Secret, ObjectKey::new("infra", "tls")), Some("forbidden".to_owned()));
+    cluster.unread.objects.insert(
+        (ObjectKind::Secret, ObjectKey::new("infra", "tls")),
+        Some("forbidden".to_owned()),
+    );
     cluster.check(&[Yes, Unknown], &["EGX-9104"]);
     assert_eq!(cluster.report("gateway", "infra", "edge").verdict, Unknown);
 }
 
 #[test]
 fn missing_backend_is_found_even_if_the_gateway_is_unreadable() {
-    let tenant =
-        |backend| Cluster::new(backend).without_access(ObjectKind::Gateway).without_access(ObjectKind::GatewayClass);
+    let tenant = |backend| {
+        Cluster::new(backend)
+            .without_access(ObjectKind::Gateway)
+            .without_access(ObjectKind::GatewayClass)
+    };
     let report = tenant("crat").check(&[Unknown, No], &["EGX-9104", "EGX-2201"]);
-    assert!(!serde_json::to_string(&report).unwrap().contains("unknown-http"), "{report:#?}");
-    tenant("cart").with_status(2, "True").check(&[Yes, Yes, Unknown, Unknown, Unknown], &[]);
+    assert!(
+        !serde_json::to_string(&report).unwrap().contains("unknown-http"),
+        "{report:#?}"
+    );
+    tenant("cart")
+        .with_status(2, "True")
+        .check(&[Yes, Yes, Unknown, Unknown, Unknown], &[]);
     let rows = tenant("cart").with_context(|context| status(context, &Filter::default()).items);
-    assert_eq!(rows.iter().map(|row| row.object.to_string()).collect::<Vec<_>>(), ["HTTPRoute shop/cart"]);
+    assert_eq!(
+        rows.iter().map(|row| row.object.to_string()).collect::<Vec<_>>(),
+        ["HTTPRoute shop/cart"]
+    );
 }
 
 #[test]
 fn current_stored_status_takes_precedence_over_local_translation() {
-    Cluster::new("crat").with_status(2, "False").check(&[Yes, No], &["EGX-2201"]);
-    Cluster::new("crat").with_status(1, "True").check(&[Yes, No], &["EGX-2201"]);
-    Cluster::new("crat").with_status(2, "True").check(&[Yes, Yes, Unknown, Unknown, Unknown], &["EGX-6106"]);
-    let report = Cluster::new("cart").with_status(2, "False").check(&[Yes, No], &["EGX-6106"]);
+    Cluster::new("crat")
+        .with_status(2, "False")
+        .check(&[Yes, No], &["EGX-2201"]);
+    Cluster::new("crat")
+        .with_status(1, "True")
+        .check(&[Yes, No], &["EGX-2201"]);
+    Cluster::new("crat")
+        .with_status(2, "True")
+        .check(&[Yes, Yes, Unknown, Unknown, Unknown], &["EGX-6106"]);
+    let report = Cluster::new("cart")
+        .with_status(2, "False")
+        .check(&[Yes, No], &["EGX-6106"]);
     assert!(report.layers[1].summary.ends_with("its words"), "{report:#?}");
 }
 
@@ -214,7 +317,9 @@ fn unfetched_wasm_module_is_no_finding_without_an_agent() {
         "targetRefs": [{"group": "gateway.networking.k8s.io", "kind": "HTTPRoute", "name": "cart"}],
         "wasm": [{"name": "guard", "code": {"type": "HTTP", "http": {"url": "https://example.com/guard.wasm"}}}],
     });
-    cluster.objects.push((ObjectKind::EnvoyExtensionPolicy, object("shop", "guard", spec)));
+    cluster
+        .objects
+        .push((ObjectKind::EnvoyExtensionPolicy, object("shop", "guard", spec)));
     cluster.check(&[Yes, Yes], &[]);
 }
 
@@ -226,11 +331,18 @@ fn trace_is_unconfirmed_without_a_proxy_and_unknown_with_unread_objects() {
             cluster.with_context(|context| with_uncertainty(context, trace(context, &request, None).ok().unwrap()));
         (trace.answer.status, trace.answer.text == "unknown", doubt.is_some())
     };
-    assert_eq!(traced(Cluster::new("cart").with_status(2, "True").with_proxy(&[RULE], 1)), (None, false, false));
+    assert_eq!(
+        traced(Cluster::new("cart").with_status(2, "True").with_proxy(&[RULE], 1)),
+        (None, false, false)
+    );
     assert_eq!(traced(Cluster::new("cart").with_status(2, "True")), (None, false, true));
     assert_eq!(traced(Cluster::new("crat")), (Some(500), false, false));
     for kind in [ObjectKind::Service, ObjectKind::HttpRoute, ObjectKind::Gateway] {
-        assert_eq!(traced(Cluster::new("cart").without_access(kind)), (None, true, true), "{kind:?}");
+        assert_eq!(
+            traced(Cluster::new("cart").without_access(kind)),
+            (None, true, true),
+            "{kind:?}"
+        );
     }
 }
 
@@ -245,19 +357,31 @@ fn preview_reports_no_new_error_for_an_unreadable_service() {
         (preview.is_worse(), unknown.is_empty())
     };
     assert_eq!(previewed(Cluster::new("cart")), (true, true));
-    assert_eq!(previewed(Cluster::new("cart").without_access(ObjectKind::Service)), (false, false));
+    assert_eq!(
+        previewed(Cluster::new("cart").without_access(ObjectKind::Service)),
+        (false, false)
+    );
 }
 
 #[test]
 fn a_proxy_without_a_control_plane_is_outdated_if_its_endpoints_differ() {
     let with = |address: &str| {
         let endpoints = [(RULE.to_owned(), [address.to_owned()].into())].into();
-        let detached = Some(DetachedProxy { why: "the agent is stopped".to_owned(), endpoints });
-        Cluster { detached, ..Cluster::new("cart").with_status(2, "True").with_proxy(&[RULE], 1) }
+        let detached = Some(DetachedProxy {
+            why: "the agent is stopped".to_owned(),
+            endpoints,
+        });
+        Cluster {
+            detached,
+            ..Cluster::new("cart").with_status(2, "True").with_proxy(&[RULE], 1)
+        }
     };
     with("10.1.0.4:80").check(&[Yes; 5], &[]);
     let report = with("10.1.0.9:80").check(&[Yes, Yes, Yes, No], &["EGX-4107"]);
-    assert!(report.layers[3].summary.ends_with("the agent is stopped"), "{report:#?}");
+    assert!(
+        report.layers[3].summary.ends_with("the agent is stopped"),
+        "{report:#?}"
+    );
 }
 
 /// A cluster whose Route has a policy of `kind` with the field `name`.
@@ -281,26 +405,45 @@ fn disabled_feature_is_unknown_if_the_configuration_is_unreadable() {
     let mut to_backend = Cluster::new("cart");
     to_backend.manifest_mut(ObjectKind::HttpRoute)["spec"]["rules"][0]["backendRefs"][0] =
         json!({"group": "gateway.envoyproxy.io", "kind": "Backend", "name": "cart", "port": 80});
-    assert_eq!(with_and_without_configuration(to_backend, "httproute", "cart"), [No, Unknown]);
+    assert_eq!(
+        with_and_without_configuration(to_backend, "httproute", "cart"),
+        [No, Unknown]
+    );
 
     let limit = json!({"global": {"rules": [{"limit": {"requests": 1, "unit": "Second"}}]}});
     let limited = with_policy(ObjectKind::BackendTrafficPolicy, "rateLimit", limit);
-    assert_eq!(with_and_without_configuration(limited, "backendtrafficpolicy", "guard"), [No, Unknown]);
+    assert_eq!(
+        with_and_without_configuration(limited, "backendtrafficpolicy", "guard"),
+        [No, Unknown]
+    );
 
-    assert_eq!(with_and_without_configuration(Cluster::new("crat"), "httproute", "cart"), [No, No]);
+    assert_eq!(
+        with_and_without_configuration(Cluster::new("crat"), "httproute", "cart"),
+        [No, No]
+    );
 }
 
 #[test]
 fn undeclared_dynamic_module_is_unknown_if_the_gateway_class_is_unreadable() {
     let verdict = |cluster: Cluster| cluster.report("envoyextensionpolicy", "shop", "guard").layers[1].verdict;
-    let with_module = || with_policy(ObjectKind::EnvoyExtensionPolicy, "dynamicModule", json!([{"name": "m"}]));
+    let with_module = || {
+        with_policy(
+            ObjectKind::EnvoyExtensionPolicy,
+            "dynamicModule",
+            json!([{"name": "m"}]),
+        )
+    };
     assert_eq!(verdict(with_module()), No);
     assert_eq!(verdict(with_module().without_access(ObjectKind::GatewayClass)), Unknown);
 }
 
 #[test]
 fn trace_blames_the_invalid_policy_for_every_rule_that_fails_closed() {
-    let mut cluster = with_policy(ObjectKind::SecurityPolicy, "basicAuth", json!({"users": {"name": "gone"}}));
+    let mut cluster = with_policy(
+        ObjectKind::SecurityPolicy,
+        "basicAuth",
+        json!({"users": {"name": "gone"}}),
+    );
     let rule = |index: usize| {
         let path = json!({"type": "Exact", "value": format!("/{index}")});
         json!({"matches": [{"path": path}], "backendRefs": [{"kind": "Service", "name": "cart", "port": 80}]})
@@ -309,6 +452,9 @@ fn trace_blames_the_invalid_policy_for_every_rule_that_fails_closed() {
     for index in [0, 5] {
         let request = Request::parse("GET", &format!("http://shop.example.com:8080/{index}"), &[], None).unwrap();
         let traced = cluster.with_context(|context| trace(context, &request, None).ok().unwrap());
-        assert!(traced.cause.as_ref().is_some_and(|cause| cause.ends_with("(EGX-2211)")), "{traced:#?}");
+        assert!(
+            traced.cause.as_ref().is_some_and(|cause| cause.ends_with("(EGX-2211)")),
+            "{traced:#?}"
+        );
     }
 }

@@ -65,16 +65,38 @@ pub fn translate_cluster(
     let is_unread = |kind: ObjectKind, key: &ObjectKey| {
         unread.object(kind, key).is_some() && !manifests.iter().any(|(of, it)| *of == kind && key_of(it) == *key)
     };
-    let stand_ins = stand_ins::add(&mut resources, objects.iter().chain(manifests), is_unread, &config.controller_name);
+    let stand_ins = stand_ins::add(
+        &mut resources,
+        objects.iter().chain(manifests),
+        is_unread,
+        &config.controller_name,
+    );
     let mut outcome = pipeline::run(&resources, config, &mut pipeline::Cache::default());
     // Only the controller has fetched OIDC discovery documents and Wasm modules. Its statuses report failures.
-    if !resources.externals().missing_urls(&outcome.translation.wanted).is_empty() {
-        let answered = resources.externals().clone().with_placeholders_for(&outcome.translation.wanted);
+    if !resources
+        .externals()
+        .missing_urls(&outcome.translation.wanted)
+        .is_empty()
+    {
+        let answered = resources
+            .externals()
+            .clone()
+            .with_placeholders_for(&outcome.translation.wanted);
         resources.set_externals(Arc::new(answered));
         outcome = pipeline::run(&resources, config, &mut pipeline::Cache::default());
     }
-    let reading = ClusterRead { statuses: compare_statuses(&outcome, &stored), unread, stand_ins };
-    (outcome, Sources { cluster: Some(reading), ..Sources::default() })
+    let reading = ClusterRead {
+        statuses: compare_statuses(&outcome, &stored),
+        unread,
+        stand_ins,
+    };
+    (
+        outcome,
+        Sources {
+            cluster: Some(reading),
+            ..Sources::default()
+        },
+    )
 }
 
 /// The `stored` statuses that describe their object's current generation, each beside ours.
@@ -82,19 +104,41 @@ fn compare_statuses(
     outcome: &PipelineOutput,
     stored: &BTreeMap<StatusSubject, Value>,
 ) -> BTreeMap<ObjectId, Vec<StoredStatus>> {
-    let PipelineOutput { resources, config, translation, snapshots: _ } = outcome;
+    let PipelineOutput {
+        resources,
+        config,
+        translation,
+        snapshots: _,
+    } = outcome;
     let (held, served) = (HeldFleets::new(), outcome.xds_build_report());
-    let statuses = Statuses { resources, config, translation, live: None, held: &held, served: &served };
+    let statuses = Statuses {
+        resources,
+        config,
+        translation,
+        live: None,
+        held: &held,
+        served: &served,
+    };
     let controller = &config.controller_name;
     let one = |(subject, status): (&StatusSubject, &Value)| {
         let generation = resources.metadata(subject.kind.names().kind, &subject.key)?.generation;
-        ObservedGenerations::deserialize(status).ok()?.by(controller).filter(|observed| *observed == generation)?;
+        ObservedGenerations::deserialize(status)
+            .ok()?
+            .by(controller)
+            .filter(|observed| *observed == generation)?;
         let ours = error_conditions(subject, &statuses.of(subject).unwrap_or_default(), controller);
         let beside_ours = |(place, error): (String, Option<ErrorCondition>)| {
             let ours_is_error_free = ours.get(&place).map(Option::is_none);
-            StoredStatus { place, error, ours_is_error_free }
+            StoredStatus {
+                place,
+                error,
+                ours_is_error_free,
+            }
         };
-        let parts = error_conditions(subject, status, controller).into_iter().map(beside_ours).collect();
+        let parts = error_conditions(subject, status, controller)
+            .into_iter()
+            .map(beside_ours)
+            .collect();
         Some(((subject.kind.object_kind(), subject.key.clone()), parts))
     };
     stored.iter().filter_map(one).collect()
@@ -108,7 +152,14 @@ fn error_conditions(
     controller: &str,
 ) -> BTreeMap<String, Option<ErrorCondition>> {
     let mut places: BTreeMap<String, Option<ErrorCondition>> = BTreeMap::new();
-    for FlatCondition { place, about, status, reason, message } in flat_conditions(status, controller) {
+    for FlatCondition {
+        place,
+        about,
+        status,
+        reason,
+        message,
+    } in flat_conditions(status, controller)
+    {
         let fails = match about {
             _ if status == "Unknown" => continue,
             "Accepted" | "ResolvedRefs" | "BackendsAvailable" => status == "False",
@@ -135,7 +186,11 @@ fn error_conditions(
         let known = places.entry(place).or_default();
         if fails && known.as_ref().is_none_or(|known| layer < known.layer) {
             let condition = format!("{about}={status} ({reason})");
-            *known = Some(ErrorCondition { layer, condition, message: message.to_owned() });
+            *known = Some(ErrorCondition {
+                layer,
+                condition,
+                message: message.to_owned(),
+            });
         }
     }
     places

@@ -31,8 +31,11 @@ const DEPEND_ON_GATEWAY: [FindingType; 14] = [
 ];
 
 /// The findings that a Route in any namespace can make untrue.
-const DEPEND_ON_ALL_ROUTES: [FindingType; 3] =
-    [catalogue::USELESS_REDIRECT, catalogue::CALLBACK_NOT_ROUTED, catalogue::PREFLIGHT_NOT_ROUTED];
+const DEPEND_ON_ALL_ROUTES: [FindingType; 3] = [
+    catalogue::USELESS_REDIRECT,
+    catalogue::CALLBACK_NOT_ROUTED,
+    catalogue::PREFLIGHT_NOT_ROUTED,
+];
 
 /// What is unknown about the Gateways that serve an object.
 #[derive(Default)]
@@ -48,10 +51,18 @@ impl UnreadAncestors {
         let mut ancestors = Self::default();
         let translation = &context.outcome.translation;
         for key in gateways {
-            ancestors.gateway = ancestors.gateway.or_else(|| context.why_unread(ObjectKind::Gateway, key));
-            let Some(gateway_context) = translation.gateway(key) else { continue };
+            ancestors.gateway = ancestors
+                .gateway
+                .or_else(|| context.why_unread(ObjectKind::Gateway, key));
+            let Some(gateway_context) = translation.gateway(key) else {
+                continue;
+            };
             let class = gateway_context.gateway.spec.gateway_class_name.as_str();
-            let of_class = translation.classes.get(class).and_then(|it| it.envoy_proxy.as_ref()).map(|it| it.key());
+            let of_class = translation
+                .classes
+                .get(class)
+                .and_then(|it| it.envoy_proxy.as_ref())
+                .map(|it| it.key());
             let mut proxies = of_class.iter().chain(&gateway_context.own_envoy_proxy);
             ancestors.settings = ancestors
                 .settings
@@ -70,31 +81,54 @@ pub(super) fn why_uncertain(
     subject: &ReportedObject,
     finding: &Finding,
 ) -> Option<String> {
-    let Finding { object, path, cause, .. } = finding;
+    let Finding {
+        object, path, cause, ..
+    } = finding;
     let key = object.object_key();
-    let manifest = context.outcome.resources.get(&object.kind, &key).and_then(|it| it.manifest().ok());
+    let manifest = context
+        .outcome
+        .resources
+        .get(&object.kind, &key)
+        .and_then(|it| it.manifest().ok());
     let manifest = manifest.unwrap_or_default();
     let of_object = || context.why_unread(ObjectKind::named(&object.kind)?, &key);
-    let of_gateway = || ancestors.gateway.clone().filter(|_| has_code(finding, &DEPEND_ON_GATEWAY));
+    let of_gateway = || {
+        ancestors
+            .gateway
+            .clone()
+            .filter(|_| has_code(finding, &DEPEND_ON_GATEWAY))
+    };
     let of_envoy_proxy = || {
         let why = ancestors.gateway.clone().or_else(|| ancestors.settings.clone());
         why.filter(|_| depends_on_envoy_proxy(context, finding))
     };
-    let of_configuration = || unread.configuration.clone().filter(|_| depends_on_configuration(context, finding));
+    let of_configuration = || {
+        unread
+            .configuration
+            .clone()
+            .filter(|_| depends_on_configuration(context, finding))
+    };
     let of_labels = || {
         let selects =
             has_code(finding, &[catalogue::NAMESPACE_NOT_ALLOWED]) && manifest.to_string().contains("Selector");
-        context.why_unread(ObjectKind::Namespace, &ObjectKey::cluster(&subject.namespace)).filter(|_| selects)
+        context
+            .why_unread(ObjectKind::Namespace, &ObjectKey::cluster(&subject.namespace))
+            .filter(|_| selects)
     };
     let of_other_routes = || {
         let selects_nothing = has_code(finding, &[catalogue::ATTACHED_TO_NOTHING]) && path.is_none();
-        unread.of_routing().filter(|_| selects_nothing || has_code(finding, &DEPEND_ON_ALL_ROUTES))
+        unread
+            .of_routing()
+            .filter(|_| selects_nothing || has_code(finding, &DEPEND_ON_ALL_ROUTES))
     };
     // The reference may be in an object between this one and the unread one. Only the cause then names the latter.
     let of_named = || {
-        let mut named =
-            unread.failed().filter(|((kind, key), _)| cause.contains(&format!("{} {key}", kind.names().kind)));
-        named.find_map(|((kind, key), _)| context.why_unread(*kind, key)).filter(|_| !is_missing_grant(finding))
+        let mut named = unread
+            .failed()
+            .filter(|((kind, key), _)| cause.contains(&format!("{} {key}", kind.names().kind)));
+        named
+            .find_map(|((kind, key), _)| context.why_unread(*kind, key))
+            .filter(|_| !is_missing_grant(finding))
     };
     of_object()
         .or_else(of_gateway)
@@ -108,7 +142,10 @@ pub(super) fn why_uncertain(
 
 /// Whether the finding holds no matter whether the referenced object exists.
 fn is_missing_grant(finding: &Finding) -> bool {
-    has_code(finding, &[catalogue::REFERENCE_NOT_PERMITTED, catalogue::CERTIFICATE_NOT_PERMITTED])
+    has_code(
+        finding,
+        &[catalogue::REFERENCE_NOT_PERMITTED, catalogue::CERTIFICATE_NOT_PERMITTED],
+    )
 }
 
 /// Why a reference at, around or below the finding's field of `manifest` may resolve after all.
@@ -119,15 +156,35 @@ fn unread_reference(
     manifest: &Value,
 ) -> Option<String> {
     let (own, path) = (&finding.object.namespace, finding.path.as_deref().unwrap_or("spec"));
-    let path = if path.starts_with("spec.kubernetesService") { "spec" } else { path };
-    let field = reference_at(manifest, path).map(|(_, reference)| reference).or_else(|| value_at(manifest, path))?;
-    let named_kind = field.get("kind").and_then(Value::as_str).filter(|kind| ObjectKind::named(kind).is_none());
+    let path = if path.starts_with("spec.kubernetesService") {
+        "spec"
+    } else {
+        path
+    };
+    let field = reference_at(manifest, path)
+        .map(|(_, reference)| reference)
+        .or_else(|| value_at(manifest, path))?;
+    let named_kind = field
+        .get("kind")
+        .and_then(Value::as_str)
+        .filter(|kind| ObjectKind::named(kind).is_none());
     if let Some(kind) = named_kind {
-        let is_of_a_server = context.outcome.config.extension_kinds().iter().any(|it| it.kind == kind);
-        return if is_of_a_server { unread.list(ObjectKind::Extension, "") } else { unread.configuration.clone() };
+        let is_of_a_server = context
+            .outcome
+            .config
+            .extension_kinds()
+            .iter()
+            .any(|it| it.kind == kind);
+        return if is_of_a_server {
+            unread.list(ObjectKind::Extension, "")
+        } else {
+            unread.configuration.clone()
+        };
     }
     // A Route has its own code for a Service without endpoints. Any other referrer is just invalid.
-    let is_route = ObjectKind::named(&finding.object.kind).and_then(RouteKind::of).is_some();
+    let is_route = ObjectKind::named(&finding.object.kind)
+        .and_then(RouteKind::of)
+        .is_some();
     let needs_endpoints =
         !is_route && finding.severity == Severity::Error && finding.path.is_some() && !path.starts_with("spec.target");
     let may_lack_endpoints = |kind: ObjectKind, key: &ObjectKey| {
@@ -135,21 +192,31 @@ fn unread_reference(
         has_code(finding, &[catalogue::NO_READY_ENDPOINTS]) || (needs_endpoints && exists)
     };
     let doubt = |kind: ObjectKind, key: ObjectKey| {
-        let key = if kind.names().namespaced { key } else { ObjectKey::cluster(&key.name) };
+        let key = if kind.names().namespaced {
+            key
+        } else {
+            ObjectKey::cluster(&key.name)
+        };
         let is_parent = matches!(kind, ObjectKind::Gateway | ObjectKind::ListenerSet);
         let needs_a_grant = kind.names().namespaced && !is_parent && *key.namespace != **own;
         let has_slices = matches!(kind, ObjectKind::Service | ObjectKind::ServiceImport);
         context
             .why_unread(kind, &key)
             .filter(|_| !is_missing_grant(finding))
-            .or_else(|| unread.list(ObjectKind::ReferenceGrant, &key.namespace).filter(|_| needs_a_grant))
+            .or_else(|| {
+                unread
+                    .list(ObjectKind::ReferenceGrant, &key.namespace)
+                    .filter(|_| needs_a_grant)
+            })
             .or_else(|| {
                 unread
                     .list(ObjectKind::EndpointSlice, &key.namespace)
                     .filter(|_| has_slices && may_lack_endpoints(kind, &key))
             })
     };
-    ObjectKind::ALL
-        .iter()
-        .find_map(|kind| referenced_by_value(field, own, *kind).into_iter().find_map(|key| doubt(*kind, key)))
+    ObjectKind::ALL.iter().find_map(|kind| {
+        referenced_by_value(field, own, *kind)
+            .into_iter()
+            .find_map(|key| doubt(*kind, key))
+    })
 }

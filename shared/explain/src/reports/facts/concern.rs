@@ -52,9 +52,12 @@ impl ClusterSelection {
 
 /// The fleets and clusters needed to answer `questions`.
 pub fn of_questions(context: &ExplainContext<'_>, questions: &[ExplainQuery]) -> EvidenceScope {
-    let objects = questions
-        .iter()
-        .map(|question| (question.kind, crate::reports::resolve(context, question.kind, &question.key)));
+    let objects = questions.iter().map(|question| {
+        (
+            question.kind,
+            crate::reports::resolve(context, question.kind, &question.key),
+        )
+    });
     of_objects(context, objects)
 }
 
@@ -96,7 +99,9 @@ pub fn of_objects(
             ExplainKind::Raw(kind) => {
                 let object = context.outcome.resources.raw_objects().get(kind.names().kind, &key);
                 let fleets = object.map(|object| fleets_of(context, object)).unwrap_or_default();
-                let limiter = object.filter(|object| configures_global_rate_limit(object)).map(|_| CLUSTER.to_owned());
+                let limiter = object
+                    .filter(|object| configures_global_rate_limit(object))
+                    .map(|_| CLUSTER.to_owned());
                 fleets
                     .iter()
                     .for_each(|ir_key| add(ir_key, ClusterSelection::Named(limiter.iter().cloned().collect())));
@@ -107,10 +112,16 @@ pub fn of_objects(
             }
             ExplainKind::Used(kind) => {
                 let usages = context.usages(kind);
-                let Some(Usage { users, clusters, .. }) = usages.get(&key) else { continue };
-                clusters.iter().for_each(|(ir_key, names)| add(ir_key, ClusterSelection::Named(names.clone())));
-                let users: Vec<(ExplainKind, ObjectKey)> =
-                    users.iter().filter_map(|(kind, key)| Some((ExplainKind::of(*kind)?, key.clone()))).collect();
+                let Some(Usage { users, clusters, .. }) = usages.get(&key) else {
+                    continue;
+                };
+                clusters
+                    .iter()
+                    .for_each(|(ir_key, names)| add(ir_key, ClusterSelection::Named(names.clone())));
+                let users: Vec<(ExplainKind, ObjectKey)> = users
+                    .iter()
+                    .filter_map(|(kind, key)| Some((ExplainKind::of(*kind)?, key.clone())))
+                    .collect();
                 let fleets = of_objects(context, users).into_keys();
                 fleets.for_each(|ir_key| add(&ir_key, ClusterSelection::Named(BTreeSet::new())));
             }
@@ -121,40 +132,78 @@ pub fn of_objects(
 
 /// The rules whose recent requests are needed to explain `objects`, or all of `scope` if none are given.
 pub fn requests(scope: &EvidenceScope, objects: &[(ExplainKind, ObjectKey)]) -> RequestScope {
-    let queried = scope.iter().filter(|(_, clusters)| **clusters != ClusterSelection::Unasked);
-    let routes = objects.iter().map(|(kind, key)| kind.route().map(|kind| RuleId::of_route(kind.kind(), key)));
-    let routes = routes.collect::<Option<BTreeSet<String>>>().filter(|routes| !routes.is_empty());
-    RequestScope { fleets: queried.map(|(ir_key, _)| Arc::clone(ir_key)).collect(), routes }
+    let queried = scope
+        .iter()
+        .filter(|(_, clusters)| **clusters != ClusterSelection::Unasked);
+    let routes = objects
+        .iter()
+        .map(|(kind, key)| kind.route().map(|kind| RuleId::of_route(kind.kind(), key)));
+    let routes = routes
+        .collect::<Option<BTreeSet<String>>>()
+        .filter(|routes| !routes.is_empty());
+    RequestScope {
+        fleets: queried.map(|(ir_key, _)| Arc::clone(ir_key)).collect(),
+        routes,
+    }
 }
 
 /// The clusters a Route sends to through `parent`.
 fn clusters_of(parent: &ParentDecision) -> BTreeSet<String> {
-    let of_http = parent.attachments().flat_map(|(_, _, routes)| routes).flat_map(|route| {
-        let limiter = has_global_rate_limit(route).then(|| CLUSTER.to_owned());
-        clusters(route).chain(services::of(route).into_iter().map(|service| service.cluster)).chain(limiter)
-    });
-    let below = parent.layer4_routes().filter_map(|(_, route)| only_cluster(route.destination()?));
+    let of_http = parent
+        .attachments()
+        .flat_map(|(_, _, routes)| routes)
+        .flat_map(|route| {
+            let limiter = has_global_rate_limit(route).then(|| CLUSTER.to_owned());
+            clusters(route)
+                .chain(services::of(route).into_iter().map(|service| service.cluster))
+                .chain(limiter)
+        });
+    let below = parent
+        .layer4_routes()
+        .filter_map(|(_, route)| only_cluster(route.destination()?));
     of_http.chain(below).collect()
 }
 
 /// The objects that match `filter`.
 pub fn objects(context: &ExplainContext<'_>, filter: &Filter) -> Vec<(ExplainKind, ObjectKey)> {
     let resources = &context.outcome.resources;
-    let classes = resources.gateway_classes().iter().map(|it| (ExplainKind::GatewayClass, it.key(), &it.metadata));
-    let gateways = resources.gateways().iter().map(|it| (ExplainKind::Gateway, it.key(), &it.metadata));
-    let sets = resources.listener_sets().iter().map(|it| (ExplainKind::ListenerSet, it.key(), &it.metadata));
+    let classes = resources
+        .gateway_classes()
+        .iter()
+        .map(|it| (ExplainKind::GatewayClass, it.key(), &it.metadata));
+    let gateways = resources
+        .gateways()
+        .iter()
+        .map(|it| (ExplainKind::Gateway, it.key(), &it.metadata));
+    let sets = resources
+        .listener_sets()
+        .iter()
+        .map(|it| (ExplainKind::ListenerSet, it.key(), &it.metadata));
     let routes = context.outcome.translation.routes.keys().filter_map(|id| {
-        Some((ExplainKind::Route(id.kind), id.key.clone(), context.route_metadata(id.kind, &id.key)?))
+        Some((
+            ExplainKind::Route(id.kind),
+            id.key.clone(),
+            context.route_metadata(id.kind, &id.key)?,
+        ))
     });
     let written = resources.raw_objects().iter();
     let written = written.map(|it| (ExplainKind::Raw(it.id.kind), it.id.key.clone(), &it.metadata));
     let used = filter.referenced_kinds().flat_map(|kind| {
         let keys = resources.keys(kind.names().kind).into_iter();
         keys.filter_map(move |key| {
-            Some((ExplainKind::Used(kind), key.clone(), resources.metadata(kind.names().kind, &key)?))
+            Some((
+                ExplainKind::Used(kind),
+                key.clone(),
+                resources.metadata(kind.names().kind, &key)?,
+            ))
         })
     });
-    let all = classes.chain(gateways).chain(sets).chain(routes).chain(written).chain(used);
+    let all = classes
+        .chain(gateways)
+        .chain(sets)
+        .chain(routes)
+        .chain(written)
+        .chain(used);
     let wanted = all.filter(|(kind, key, metadata)| {
         filter.matches_named(*kind, &key.name, metadata) && !context.is_stand_in(kind.row(), key)
     });

@@ -9,8 +9,13 @@ use prost::Message as _;
 
 /// The name that Envoy's statistics have for the cluster `name`.
 pub(crate) fn stat_name(table: &XdsResources, name: &str) -> String {
-    let cluster = table.of(ResourceType::Cluster).get(name).and_then(|it| Cluster::decode(it.body.as_ref()).ok());
-    let other = cluster.map(|cluster| cluster.alt_stat_name).filter(|name| !name.is_empty());
+    let cluster = table
+        .of(ResourceType::Cluster)
+        .get(name)
+        .and_then(|it| Cluster::decode(it.body.as_ref()).ok());
+    let other = cluster
+        .map(|cluster| cluster.alt_stat_name)
+        .filter(|name| !name.is_empty());
     other.as_deref().unwrap_or(name).replace(':', "_")
 }
 

@@ -63,30 +63,61 @@ impl ExtensionUseIndex {
     pub(super) fn of(outcome: &PipelineOutput) -> Self {
         let mut all = Self::default();
         for (ir_key, ir) in &outcome.translation.xds {
-            for (listener, route) in ir.http.iter().flat_map(|it| it.routes.iter().map(|route| (&it.core.name, route)))
+            for (listener, route) in ir
+                .http
+                .iter()
+                .flat_map(|it| it.routes.iter().map(|route| (&it.core.name, route)))
             {
                 for object in route.extension_refs.iter().filter_map(|it| it.object.as_ref()) {
                     let [ir_key, route] = [ir_key, &route.name].map(Arc::clone);
-                    let reference = RouteReference { ir_key, listener: listener.as_str().into(), route };
-                    all.0.entry(object.to_string().into()).or_default().references.push(reference);
+                    let reference = RouteReference {
+                        ir_key,
+                        listener: listener.as_str().into(),
+                        route,
+                    };
+                    all.0
+                        .entry(object.to_string().into())
+                        .or_default()
+                        .references
+                        .push(reference);
                 }
             }
-            let (http, tcp) =
-                (ir.http.iter().map(|it| (&it.core, &it.tls)), ir.tcp.iter().map(|it| (&it.core, &it.tls)));
+            let (http, tcp) = (
+                ir.http.iter().map(|it| (&it.core, &it.tls)),
+                ir.tcp.iter().map(|it| (&it.core, &it.tls)),
+            );
             for (core, tls) in http.chain(tcp) {
-                for certificate in tls.iter().flat_map(|it| &it.certificates).filter_map(|it| it.extension.as_ref()) {
-                    let Some(object) = &certificate.object.object else { continue };
+                for certificate in tls
+                    .iter()
+                    .flat_map(|it| &it.certificates)
+                    .filter_map(|it| it.extension.as_ref())
+                {
+                    let Some(object) = &certificate.object.object else {
+                        continue;
+                    };
                     let gateway = ObjectKey::new(&certificate.gateway_namespace, &certificate.gateway_name);
                     let (ir_key, listener) = (Arc::clone(ir_key), core.name.as_str().into());
-                    let reference = CertificateReference { ir_key, listener, gateway };
-                    all.0.entry(object.to_string().into()).or_default().listeners.push(reference);
+                    let reference = CertificateReference {
+                        ir_key,
+                        listener,
+                        gateway,
+                    };
+                    all.0
+                        .entry(object.to_string().into())
+                        .or_default()
+                        .listeners
+                        .push(reference);
                 }
             }
         }
         for (ir_key, snapshot) in &outcome.snapshots {
             for (id, question) in &*snapshot.questions {
                 for object in objects_in(question) {
-                    let call = HookCall { ir_key: Arc::clone(ir_key), id: *id, request: Arc::clone(question) };
+                    let call = HookCall {
+                        ir_key: Arc::clone(ir_key),
+                        id: *id,
+                        request: Arc::clone(question),
+                    };
                     all.0.entry(object).or_default().hook_calls.push(call);
                 }
             }
@@ -95,6 +126,9 @@ impl ExtensionUseIndex {
     }
 
     pub(super) fn uses_of(&self, object: &RawObject) -> ExtensionUses {
-        self.0.get(object.manifest().to_string().as_bytes()).cloned().unwrap_or_default()
+        self.0
+            .get(object.manifest().to_string().as_bytes())
+            .cloned()
+            .unwrap_or_default()
     }
 }

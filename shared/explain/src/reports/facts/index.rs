@@ -40,25 +40,42 @@ impl XdsIndex {
     pub(in crate::reports) fn of(table: &XdsResources) -> Self {
         let mut index = Self::default();
         for resource in table.of(ResourceType::Listener).iter() {
-            let Ok(listener) = Listener::decode(resource.body.as_ref()) else { continue };
-            let filters = listener.listener_filters.iter().filter_map(|filter| match &filter.config_type {
-                Some(ListenerFilterConfig::TypedConfig(config)) => Some(config),
-                _ => None,
-            });
+            let Ok(listener) = Listener::decode(resource.body.as_ref()) else {
+                continue;
+            };
+            let filters = listener
+                .listener_filters
+                .iter()
+                .filter_map(|filter| match &filter.config_type {
+                    Some(ListenerFilterConfig::TypedConfig(config)) => Some(config),
+                    _ => None,
+                });
             for cluster in filters.flat_map(udp_clusters) {
-                index.proxied.entry(cluster).or_default().insert(resource.name.to_string());
+                index
+                    .proxied
+                    .entry(cluster)
+                    .or_default()
+                    .insert(resource.name.to_string());
             }
             for chain in listener.filter_chains.iter().chain(&listener.default_filter_chain) {
-                index.listeners.extend(route_configurations(chain).map(|name| (name, resource.name.to_string())));
+                index
+                    .listeners
+                    .extend(route_configurations(chain).map(|name| (name, resource.name.to_string())));
                 for cluster in chain.filters.iter().flat_map(tcp_clusters) {
-                    index.proxied.entry(cluster).or_default().insert(resource.name.to_string());
+                    index
+                        .proxied
+                        .entry(cluster)
+                        .or_default()
+                        .insert(resource.name.to_string());
                 }
             }
         }
         for resource in table.of(ResourceType::Route).iter() {
             for host in hosts(&resource.body) {
                 let place = || (resource.name.to_string(), host.name().to_owned());
-                index.hosts.extend(host.route_names().map(|route| (route.to_owned(), place())));
+                index
+                    .hosts
+                    .extend(host.route_names().map(|route| (route.to_owned(), place())));
             }
         }
         index
@@ -67,11 +84,16 @@ impl XdsIndex {
 
 /// The clusters that a filter sends connections to.
 pub(crate) fn tcp_clusters(filter: &Filter) -> Vec<String> {
-    let Some(ConfigType::TypedConfig(config)) = &filter.config_type else { return Vec::new() };
+    let Some(ConfigType::TypedConfig(config)) = &filter.config_type else {
+        return Vec::new();
+    };
     if !config.type_url.ends_with(".TcpProxy") {
         return Vec::new();
     }
-    match TcpProxy::decode(config.value.as_slice()).ok().and_then(|proxy| proxy.cluster_specifier) {
+    match TcpProxy::decode(config.value.as_slice())
+        .ok()
+        .and_then(|proxy| proxy.cluster_specifier)
+    {
         Some(ClusterSpecifier::Cluster(name)) => vec![name],
         Some(ClusterSpecifier::WeightedClusters(weighted)) => {
             weighted.clusters.into_iter().map(|cluster| cluster.name).collect()
@@ -86,13 +108,17 @@ pub(crate) fn udp_clusters(config: &Any) -> Option<String> {
         return None;
     }
     let proxy = UdpProxyConfig::decode(config.value.as_slice()).ok()?;
-    let UdpRouteSpecifier::Matcher(matcher) = proxy.route_specifier? else { return None };
+    let UdpRouteSpecifier::Matcher(matcher) = proxy.route_specifier? else {
+        return None;
+    };
     // A UDP listener has a single route. With authorization rules, every entry of the list leads to it.
     let forward = match matcher.matcher_type {
         Some(MatcherType::MatcherList(list)) => list.matchers.into_iter().next()?.on_match?,
         _ => *matcher.on_no_match?,
     };
-    let OnMatch::Action(action) = forward.on_match? else { return None };
+    let OnMatch::Action(action) = forward.on_match? else {
+        return None;
+    };
     let route = UdpRoute::decode(action.typed_config?.value.as_slice()).ok()?;
     Some(route.cluster)
 }
@@ -100,7 +126,9 @@ pub(crate) fn udp_clusters(config: &Any) -> Option<String> {
 /// The route configurations that a filter chain requests over RDS.
 pub(crate) fn route_configurations(chain: &FilterChain) -> impl Iterator<Item = String> {
     chain.filters.iter().filter_map(|filter| {
-        let Some(ConfigType::TypedConfig(config)) = &filter.config_type else { return None };
+        let Some(ConfigType::TypedConfig(config)) = &filter.config_type else {
+            return None;
+        };
         let manager = HttpConnectionManager::decode(config.value.as_slice()).ok()?;
         match manager.route_specifier? {
             RouteSpecifier::Rds(rds) if config.type_url.ends_with(".HttpConnectionManager") => {

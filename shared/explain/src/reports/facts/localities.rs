@@ -35,11 +35,19 @@ pub fn localities(table: &XdsResources, cluster: &str) -> Vec<Locality> {
         let cluster = table.of(ResourceType::Cluster).get(cluster)?;
         Cluster::decode(cluster.body.as_ref()).ok()?.load_assignment
     };
-    let groups = sent.or_else(own).into_iter().flat_map(|assignment| assignment.endpoints);
+    let groups = sent
+        .or_else(own)
+        .into_iter()
+        .flat_map(|assignment| assignment.endpoints);
     let known = groups.filter_map(|group| {
         let (object, port) = group.metadata.as_ref().and_then(object_in_metadata)?;
         let region = group.locality.map(|locality| locality.region).unwrap_or_default();
-        Some(Locality { region, object, port, endpoints: group.lb_endpoints.len() })
+        Some(Locality {
+            region,
+            object,
+            port,
+            endpoints: group.lb_endpoints.len(),
+        })
     });
     known.collect()
 }
@@ -51,16 +59,27 @@ pub(crate) fn panic_threshold(cluster: &Cluster) -> f64 {
     let mut configs = policies.filter_map(|it| it.typed_extension_config.as_ref()?.typed_config.as_ref());
     let fails = configs.any(|config| {
         let localities = match config.type_url.rsplit('.').next() {
-            Some("LeastRequest") => LeastRequest::decode(&*config.value).ok().and_then(|it| it.locality_lb_config),
-            Some("RoundRobin") => RoundRobin::decode(&*config.value).ok().and_then(|it| it.locality_lb_config),
+            Some("LeastRequest") => LeastRequest::decode(&*config.value)
+                .ok()
+                .and_then(|it| it.locality_lb_config),
+            Some("RoundRobin") => RoundRobin::decode(&*config.value)
+                .ok()
+                .and_then(|it| it.locality_lb_config),
             Some("Random") => Random::decode(&*config.value).ok().and_then(|it| it.locality_lb_config),
             _ => None,
         };
         let specifier = localities.and_then(|it| it.locality_config_specifier);
         matches!(specifier, Some(LocalityConfigSpecifier::ZoneAwareLbConfig(zones)) if zones.fail_traffic_on_panic)
     });
-    let given = cluster.common_lb_config.as_ref().and_then(|it| it.healthy_panic_threshold);
-    if fails { 0.0 } else { given.map_or(DEFAULT, |it| it.value) }
+    let given = cluster
+        .common_lb_config
+        .as_ref()
+        .and_then(|it| it.healthy_panic_threshold);
+    if fails {
+        0.0
+    } else {
+        given.map_or(DEFAULT, |it| it.value)
+    }
 }
 
 /// The panic threshold of the cluster `name`, if `table` has that cluster.
@@ -71,9 +90,19 @@ pub(crate) fn panic_threshold_in(table: &XdsResources, name: &str) -> Option<f64
 
 /// The object and port named in our `envoy-gateway` filter metadata.
 pub(crate) fn object_in_metadata(metadata: &Metadata) -> Option<(ReportedObject, Option<String>)> {
-    let resources = metadata.filter_metadata.get("envoy-gateway")?.fields.get("resources")?.kind.as_ref()?;
-    let Value::ListValue(resources) = resources else { return None };
-    let Some(Value::StructValue(object)) = resources.values.first()?.kind.as_ref() else { return None };
+    let resources = metadata
+        .filter_metadata
+        .get("envoy-gateway")?
+        .fields
+        .get("resources")?
+        .kind
+        .as_ref()?;
+    let Value::ListValue(resources) = resources else {
+        return None;
+    };
+    let Some(Value::StructValue(object)) = resources.values.first()?.kind.as_ref() else {
+        return None;
+    };
     let text = |field: &str| match object.fields.get(field)?.kind.as_ref()? {
         Value::StringValue(text) => Some(text.clone()),
         _ => None,

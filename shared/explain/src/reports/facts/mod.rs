@@ -109,7 +109,8 @@ impl<'a> ExplainContext<'a> {
 
     /// Whether an object is a placeholder for one that couldn't be read.
     pub(crate) fn is_stand_in(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
-        self.cluster_read().is_some_and(|reading| reading.stand_ins.contains(&(kind, key.clone())))
+        self.cluster_read()
+            .is_some_and(|reading| reading.stand_ins.contains(&(kind, key.clone())))
     }
 
     /// Why an object is unknown, if it may exist but couldn't be read.
@@ -123,7 +124,8 @@ impl<'a> ExplainContext<'a> {
     pub(crate) fn visible(&self, resource: &str, keys: impl Iterator<Item = ObjectKey>) -> Vec<ObjectKey> {
         let kind = ObjectKind::ALL.iter().find(|kind| kind.names().plural == resource);
         let is_real = |key: &ObjectKey| kind.is_none_or(|kind| !self.is_stand_in(*kind, key));
-        keys.filter(|key| self.visible.allows(resource, &key.namespace) && is_real(key)).collect()
+        keys.filter(|key| self.visible.allows(resource, &key.namespace) && is_real(key))
+            .collect()
     }
 
     /// Whether an answer may name an object.
@@ -138,8 +140,13 @@ impl<'a> ExplainContext<'a> {
 
     /// The names of the objects of `kind` in `namespace` that suggestions may name.
     pub(super) fn names_in(&self, kind: &str, namespace: &str) -> Vec<String> {
-        let Some(known) = ObjectKind::named(kind) else { return Vec::new() };
-        let keys = self.visible(known.names().plural, self.outcome.resources.keys_in(kind, namespace).into_iter());
+        let Some(known) = ObjectKind::named(kind) else {
+            return Vec::new();
+        };
+        let keys = self.visible(
+            known.names().plural,
+            self.outcome.resources.keys_in(kind, namespace).into_iter(),
+        );
         keys.iter().map(|key| key.name.to_string()).collect()
     }
 
@@ -155,7 +162,11 @@ impl<'a> ExplainContext<'a> {
 
     /// The object of `kind` with this key, as reports name it.
     pub fn subject(&self, kind: &str, key: &ObjectKey) -> ReportedObject {
-        let generation = self.outcome.resources.metadata(kind, key).map(|metadata| metadata.generation);
+        let generation = self
+            .outcome
+            .resources
+            .metadata(kind, key)
+            .map(|metadata| metadata.generation);
         // The key of an extension resource includes its real kind.
         let extension = of_extension_key(key).filter(|_| kind == ObjectKind::Extension.names().kind);
         let (own_kind, name) = extension.map_or((kind, &*key.name), |(_, kind, name)| (kind, name));
@@ -190,17 +201,26 @@ impl<'a> ExplainContext<'a> {
         listener: &ListenerContext,
     ) -> impl Iterator<Item = (ObjectKey, Option<&'a [u8]>)> {
         let secrets = self.outcome.resources.secrets();
-        listener.listener.tls.iter().flat_map(|tls| &tls.certificate_refs).map(move |reference| {
-            let namespace = reference.namespace.as_deref().unwrap_or(&listener.parent.key.namespace);
-            let key = ObjectKey::new(namespace, &reference.name);
-            let chain = secrets.get(&key).and_then(|secret| secret.value("tls.crt"));
-            (key, chain)
-        })
+        listener
+            .listener
+            .tls
+            .iter()
+            .flat_map(|tls| &tls.certificate_refs)
+            .map(move |reference| {
+                let namespace = reference.namespace.as_deref().unwrap_or(&listener.parent.key.namespace);
+                let key = ObjectKey::new(namespace, &reference.name);
+                let chain = secrets.get(&key).and_then(|secret| secret.value("tls.crt"));
+                (key, chain)
+            })
     }
 
     /// The layer `name` when live state can't decide it: because of `reason`, or because only files were read.
     pub(super) fn undecided_layer(&self, name: LayerName, reason: &str) -> Layer {
-        if self.live.is_some() { Layer::unknown(name, reason) } else { files_only_layer(name) }
+        if self.live.is_some() {
+            Layer::unknown(name, reason)
+        } else {
+            files_only_layer(name)
+        }
     }
 
     /// The live state of one fleet.
@@ -209,14 +229,21 @@ impl<'a> ExplainContext<'a> {
     /// Why it is unknown, worded to follow `unknown, because`.
     pub fn fleet(&self, ir_key: &str) -> Result<&'a FleetEvidence, String> {
         let live = self.live.ok_or_else(|| NO_AGENT.to_owned())?;
-        live.fleets.get(ir_key).ok_or_else(|| format!("the agent has no data on the proxies of {ir_key} yet"))
+        live.fleets
+            .get(ir_key)
+            .ok_or_else(|| format!("the agent has no data on the proxies of {ir_key} yet"))
     }
 
     /// Whether the request log has all recent requests of a fleet. Otherwise Envoy's counters have to do: the log is
     /// switched off, or the agent has just started.
     pub(crate) fn has_request_log(&self, ir_key: &Arc<str>) -> bool {
-        let Some(all) = self.live.and_then(|live| live.requests.as_ref()) else { return false };
-        let first = requests::RuleId { ir_key: Arc::clone(ir_key), rule: Arc::default() };
+        let Some(all) = self.live.and_then(|live| live.requests.as_ref()) else {
+            return false;
+        };
+        let first = requests::RuleId {
+            ir_key: Arc::clone(ir_key),
+            rule: Arc::default(),
+        };
         let is_settled = |proxy: &evidence::ProxyFacts| proxy.connected_seconds >= requests::WINDOW_SECONDS;
         all.range(first..).next().is_some_and(|(id, _)| id.ir_key == *ir_key)
             || matches!(self.fleet(ir_key).map(|fleet| &fleet.proxies), Ok(MaybeKnown::Is(all)) if all.iter().all(is_settled))
@@ -224,7 +251,9 @@ impl<'a> ExplainContext<'a> {
 
     /// The admin data of the connected proxies of a fleet that responded.
     pub(crate) fn admin_facts(&self, ir_key: &str) -> Vec<&'a AdminFacts> {
-        let Ok(MaybeKnown::Is(proxies)) = self.fleet(ir_key).map(|fleet| &fleet.proxies) else { return Vec::new() };
+        let Ok(MaybeKnown::Is(proxies)) = self.fleet(ir_key).map(|fleet| &fleet.proxies) else {
+            return Vec::new();
+        };
         let admin = |proxy: &'a evidence::ProxyFacts| match &proxy.admin {
             Some(MaybeKnown::Is(admin)) if proxy.connected => Some(admin),
             _ => None,
@@ -252,12 +281,16 @@ impl<'a> ExplainContext<'a> {
             };
         }
         let snapshot = self.outcome.snapshots.get(ir_key);
-        snapshot.map(|snapshot| &*snapshot.table).ok_or_else(|| format!("there is no snapshot for {ir_key}"))
+        snapshot
+            .map(|snapshot| &*snapshot.table)
+            .ok_or_else(|| format!("there is no snapshot for {ir_key}"))
     }
 
     /// Where an extension resource is used.
     pub(super) fn extension_uses(&self, object: &RawObject) -> ExtensionUses {
-        self.extension_uses.get_or_init(|| ExtensionUseIndex::of(self.outcome)).uses_of(object)
+        self.extension_uses
+            .get_or_init(|| ExtensionUseIndex::of(self.outcome))
+            .uses_of(object)
     }
 
     /// The usage of the objects of `kind`, by key; unused objects are omitted.
@@ -265,8 +298,12 @@ impl<'a> ExplainContext<'a> {
         if let Some(known) = self.usages.borrow().get(&kind) {
             return Rc::clone(known);
         }
-        let tables =
-            self.outcome.translation.fleets.keys().filter_map(|ir_key| Some((ir_key, self.table(ir_key).ok()?)));
+        let tables = self
+            .outcome
+            .translation
+            .fleets
+            .keys()
+            .filter_map(|ir_key| Some((ir_key, self.table(ir_key).ok()?)));
         let usages = Rc::new(usage::of_all(kind, &self.outcome.resources, tables));
         self.usages.borrow_mut().insert(kind, Rc::clone(&usages));
         usages
@@ -285,7 +322,10 @@ impl<'a> ExplainContext<'a> {
 
 /// The layer `name` when only live state could decide it, and there is none.
 pub(super) fn files_only_layer(name: LayerName) -> Layer {
-    Layer { code: Some(LayerCode::FilesOnly), ..Layer::unknown(name, NO_AGENT) }
+    Layer {
+        code: Some(LayerCode::FilesOnly),
+        ..Layer::unknown(name, NO_AGENT)
+    }
 }
 
 /// The manifest of `object`, for following field paths in it.
@@ -302,13 +342,25 @@ pub(crate) fn value_at<'v>(manifest: &'v Value, path: &str) -> Option<&'v Value>
 pub(super) fn reference_at<'v, 'p>(manifest: &'v Value, path: &'p str) -> Option<(&'p str, &'v Value)> {
     // Many values have a `name`; only the field name shows that this one is an object reference.
     let is_reference = |(path, value): &(&str, &Value)| {
-        let field = path.rsplit('.').next().unwrap_or_default().split('[').next().unwrap_or_default();
+        let field = path
+            .rsplit('.')
+            .next()
+            .unwrap_or_default()
+            .split('[')
+            .next()
+            .unwrap_or_default();
         let refers = ["Ref", "Refs", "Secret"].iter().any(|ending| field.ends_with(ending)) || field == "users";
         refers && value.get("name").is_some_and(Value::is_string)
     };
     let ends = path.match_indices(['.', '[']).map(|(end, _)| end).chain([path.len()]);
-    let around = ends.collect::<Vec<_>>().into_iter().rev().filter_map(|end| path.get(..end));
-    around.filter_map(|path| Some((path, value_at(manifest, path)?))).find(is_reference)
+    let around = ends
+        .collect::<Vec<_>>()
+        .into_iter()
+        .rev()
+        .filter_map(|end| path.get(..end));
+    around
+        .filter_map(|path| Some((path, value_at(manifest, path)?)))
+        .find(is_reference)
 }
 
 #[cfg(test)]
@@ -325,7 +377,11 @@ mod tests {
                 "backendRefs": [{"name": "a"}, {"name": "b", "namespace": "x"}],
             }]},
         });
-        let name = |path| reference_at(&route, path).and_then(|(_, found)| found.get("name")).and_then(Value::as_str);
+        let name = |path| {
+            reference_at(&route, path)
+                .and_then(|(_, found)| found.get("name"))
+                .and_then(Value::as_str)
+        };
         assert_eq!(name("spec.rules[0].backendRefs[1]"), Some("b"));
         assert_eq!(name("spec.rules[0].backendRefs[1].namespace"), Some("b"));
         assert_eq!(name("spec.rules[0].backendRefs[7]"), None);

@@ -55,10 +55,17 @@ pub(crate) fn source_object(context: &ExplainContext<'_>, name: &str) -> Option<
 pub(in crate::reports) fn of_route(context: &ExplainContext<'_>, parents: &[&ParentDecision]) -> Provenance {
     let mut provenance = Provenance::new();
     for parent in parents {
-        let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else { continue };
+        let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else {
+            continue;
+        };
         let index = context.index(ir_key);
         for listener in listeners {
-            let ListenerOutcome::Attached { routes, layer4, listener_ready: true, hostnames: _ } = &listener.outcome
+            let ListenerOutcome::Attached {
+                routes,
+                layer4,
+                listener_ready: true,
+                hostnames: _,
+            } = &listener.outcome
             else {
                 continue;
             };
@@ -66,8 +73,11 @@ pub(in crate::reports) fn of_route(context: &ExplainContext<'_>, parents: &[&Par
                 let generated = provenance.entry(Arc::clone(ir_key)).or_default();
                 let clusters = only_cluster(destination);
                 // Without a valid backend, the listener still refers to a cluster with the destination's name.
-                let listeners =
-                    index.proxied.get(clusters.as_deref().unwrap_or(&destination.name)).into_iter().flatten();
+                let listeners = index
+                    .proxied
+                    .get(clusters.as_deref().unwrap_or(&destination.name))
+                    .into_iter()
+                    .flatten();
                 generated.listeners.extend(listeners.cloned());
                 if generated.listeners.is_empty() {
                     // If no listener is in the index, fall back to the IR listener's name.
@@ -87,7 +97,9 @@ pub(in crate::reports) fn of_route(context: &ExplainContext<'_>, parents: &[&Par
                 generated.route_configurations.insert(configuration.to_owned());
                 generated.routes.insert(route.name.to_string());
                 generated.virtual_hosts.extend(host.map(|(_, host)| host.clone()));
-                generated.clusters.extend(clusters(route).chain(required_service_clusters(route)));
+                generated
+                    .clusters
+                    .extend(clusters(route).chain(required_service_clusters(route)));
                 generated.counted |= has_global_rate_limit(route);
             }
         }
@@ -102,7 +114,10 @@ pub(in crate::reports) fn of_fleets<'k>(
 ) -> Provenance {
     let mut provenance = listeners_and_routes_of(context, fleets);
     for (ir_key, generated) in &mut provenance {
-        generated.clusters = context.table(ir_key).map(|table| names(table, ResourceType::Cluster)).unwrap_or_default();
+        generated.clusters = context
+            .table(ir_key)
+            .map(|table| names(table, ResourceType::Cluster))
+            .unwrap_or_default();
         // This cluster is meant to have no endpoints.
         generated.clusters.remove(EMPTY_CLUSTER);
         // No client's request depends on this one.
@@ -110,9 +125,10 @@ pub(in crate::reports) fn of_fleets<'k>(
         // The rate limit service's cluster is checked separately.
         generated.counted = generated.clusters.remove(rate_limit_service::CLUSTER);
         // Another controller has other clusters of its own. Those of Routes are judged with their Routes.
-        if let (Some(_), Ok(MaybeKnown::Is(proxies))) =
-            (context.cluster_read(), context.fleet(ir_key).map(|fleet| &fleet.proxies))
-        {
+        if let (Some(_), Ok(MaybeKnown::Is(proxies))) = (
+            context.cluster_read(),
+            context.fleet(ir_key).map(|fleet| &fleet.proxies),
+        ) {
             for proxy in proxies {
                 if let Some(MaybeKnown::Is(admin)) = &proxy.admin {
                     generated.clusters.retain(|name| admin.has_cluster(name));
@@ -140,7 +156,11 @@ pub(in crate::reports) fn listeners_and_routes_of<'k>(
 }
 
 fn names(table: &XdsResources, kind: ResourceType) -> BTreeSet<String> {
-    table.of(kind).iter().map(|resource| resource.name.to_string()).collect()
+    table
+        .of(kind)
+        .iter()
+        .map(|resource| resource.name.to_string())
+        .collect()
 }
 
 /// The fleets that a policy affects.
@@ -167,10 +187,15 @@ pub(in crate::reports) fn of_listener(
     gateway: &GatewayContext,
     listener: &ListenerContext,
 ) -> Provenance {
-    let of_port = gateway.listeners.iter().filter(|other| other.listener.port == listener.listener.port);
+    let of_port = gateway
+        .listeners
+        .iter()
+        .filter(|other| other.listener.port == listener.listener.port);
     let names = of_port.map(|it| Arc::clone(&it.ir_name)).collect();
     let mut provenance = listeners_and_routes_of(context, [&gateway.ir_key]);
-    provenance.values_mut().for_each(|generated| generated.keep_ports_of(&names));
+    provenance
+        .values_mut()
+        .for_each(|generated| generated.keep_ports_of(&names));
     provenance
 }
 
@@ -178,10 +203,14 @@ pub(in crate::reports) fn of_listener(
 pub(in crate::reports) fn of_rule(route: &RouteFragment, rule: usize) -> Provenance {
     let mut provenance = Provenance::new();
     for parent in &route.parents {
-        let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { continue };
+        let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
+            continue;
+        };
         let of_http = routes_of(parent, rule).flat_map(|route| clusters(route).chain(required_service_clusters(route)));
         // TLS, TCP and UDP Routes have a single rule.
-        let below = parent.layer4_routes().filter_map(|(_, route)| only_cluster(route.destination()?));
+        let below = parent
+            .layer4_routes()
+            .filter_map(|(_, route)| only_cluster(route.destination()?));
         let generated = provenance.entry(Arc::clone(ir_key)).or_default();
         generated.clusters.extend(of_http.chain(below));
         generated.counted |= routes_of(parent, rule).any(|route| has_global_rate_limit(route));
@@ -191,7 +220,10 @@ pub(in crate::reports) fn of_rule(route: &RouteFragment, rule: usize) -> Provena
 
 /// The IR routes generated from one rule.
 pub(in crate::reports) fn routes_of(parent: &ParentDecision, rule: usize) -> impl Iterator<Item = &Arc<HttpRoute>> {
-    parent.attachments().flat_map(|(_, _, routes)| routes).filter(move |route| rule_of(&route.name) == Some(rule))
+    parent
+        .attachments()
+        .flat_map(|(_, _, routes)| routes)
+        .filter(move |route| rule_of(&route.name) == Some(rule))
 }
 
 /// By fleet: the IR names of the listeners that share a port with a policy's targets; `None` if it targets a whole
@@ -209,17 +241,35 @@ fn listeners_on_target_ports(
             found.extend(fleets.map(|fleet| (Arc::clone(&fleet.ir_key), None)));
             continue;
         }
-        let set = resources.listener_sets().get(&key).filter(|_| place.kind.as_deref() == Some(ListenerSet::KIND));
+        let set = resources
+            .listener_sets()
+            .get(&key)
+            .filter(|_| place.kind.as_deref() == Some(ListenerSet::KIND));
         let gateway = set.map_or_else(|| Some(key.clone()), |set| set.gateway());
-        let Some(gateway_context) = gateway.and_then(|gateway| translation.gateway(&gateway)) else { continue };
+        let Some(gateway_context) = gateway.and_then(|gateway| translation.gateway(&gateway)) else {
+            continue;
+        };
         let is_meant = |listener: &&ListenerContext| {
             (set.is_none() || listener.parent.key == key)
-                && place.section_name.as_ref().is_none_or(|section| listener.listener.name == *section)
+                && place
+                    .section_name
+                    .as_ref()
+                    .is_none_or(|section| listener.listener.name == *section)
         };
-        let ports: BTreeSet<i32> =
-            gateway_context.listeners.iter().filter(is_meant).map(|it| it.listener.port).collect();
-        let near = gateway_context.listeners.iter().filter(|it| ports.contains(&it.listener.port));
-        if let Some(names) = found.entry(Arc::clone(&gateway_context.ir_key)).or_insert_with(|| Some(BTreeSet::new())) {
+        let ports: BTreeSet<i32> = gateway_context
+            .listeners
+            .iter()
+            .filter(is_meant)
+            .map(|it| it.listener.port)
+            .collect();
+        let near = gateway_context
+            .listeners
+            .iter()
+            .filter(|it| ports.contains(&it.listener.port));
+        if let Some(names) = found
+            .entry(Arc::clone(&gateway_context.ir_key))
+            .or_insert_with(|| Some(BTreeSet::new()))
+        {
             names.extend(near.map(|it| Arc::clone(&it.ir_name)));
         }
     }
@@ -231,8 +281,13 @@ fn listeners_on_target_ports(
     }
     if policy.id.kind == RawKind::Extension {
         let uses = context.extension_uses(policy);
-        let of_routes =
-            uses.references.into_iter().map(|RouteReference { ir_key, listener, route: _ }| (ir_key, listener));
+        let of_routes = uses.references.into_iter().map(
+            |RouteReference {
+                 ir_key,
+                 listener,
+                 route: _,
+             }| (ir_key, listener),
+        );
         for (ir_key, listener) in of_routes.chain(uses.listeners.into_iter().map(|it| (it.ir_key, it.listener))) {
             if let Some(names) = found.entry(ir_key).or_insert_with(|| Some(BTreeSet::new())) {
                 names.insert(listener);
@@ -261,9 +316,18 @@ impl GeneratedResources {
 
     /// Every resource, by type and name, in the order that summaries list them.
     pub(in crate::reports) fn resources(&self) -> impl Iterator<Item = (ResourceType, &str)> {
-        let Self { listeners, route_configurations, clusters, virtual_hosts: _, routes: _, counted: _ } = self;
+        let Self {
+            listeners,
+            route_configurations,
+            clusters,
+            virtual_hosts: _,
+            routes: _,
+            counted: _,
+        } = self;
         let listeners = listeners.iter().map(|name| (ResourceType::Listener, name.as_str()));
-        let routes = route_configurations.iter().map(|name| (ResourceType::Route, name.as_str()));
+        let routes = route_configurations
+            .iter()
+            .map(|name| (ResourceType::Route, name.as_str()));
         let clusters = clusters.iter().map(|name| (ResourceType::Cluster, name.as_str()));
         listeners.chain(routes).chain(clusters)
     }
@@ -289,28 +353,52 @@ pub(in crate::reports) fn destinations(route: &HttpRoute) -> impl Iterator<Item 
 /// The clusters that `route` sends requests to.
 pub(in crate::reports) fn clusters(route: &HttpRoute) -> impl Iterator<Item = String> {
     let own = route.destination.as_deref().into_iter().flat_map(|destination| {
-        let shared = destination.backend_cluster_refs.iter().map(|shared| shared.name.to_string());
+        let shared = destination
+            .backend_cluster_refs
+            .iter()
+            .map(|shared| shared.name.to_string());
         let splits = route.needs_cluster_per_setting() || !destination.backend_cluster_refs.is_empty();
         // For backends without endpoints, Envoy sends a direct response.
-        let used = destination.settings.iter().filter(|it| !it.endpoints.is_empty() || it.is_dynamic_resolver);
+        let used = destination
+            .settings
+            .iter()
+            .filter(|it| !it.endpoints.is_empty() || it.is_dynamic_resolver);
         let each = used.filter(move |_| splits).map(|setting| setting.name.to_string());
-        (!splits).then(|| only_cluster(destination)).flatten().into_iter().chain(each).chain(shared)
+        (!splits)
+            .then(|| only_cluster(destination))
+            .flatten()
+            .into_iter()
+            .chain(each)
+            .chain(shared)
     });
-    own.chain(route.mirrors.iter().filter_map(|mirror| only_cluster(&mirror.destination)))
+    own.chain(
+        route
+            .mirrors
+            .iter()
+            .filter_map(|mirror| only_cluster(&mirror.destination)),
+    )
 }
 
 /// The clusters of the ext_authz and ext_proc services that must respond for a request to `route` to succeed.
 pub(super) fn required_service_clusters(route: &HttpRoute) -> impl Iterator<Item = String> {
-    let auth = route.security.as_ref().and_then(|security| security.ext_auth.as_deref());
+    let auth = route
+        .security
+        .as_ref()
+        .and_then(|security| security.ext_auth.as_deref());
     let auth = auth.filter(|auth| auth.fail_open != Some(true)).and_then(|auth| {
         let http = auth.http.as_ref().map(|http| &http.destination);
         http.or_else(|| auth.grpc.as_ref().map(|grpc| &grpc.destination))
     });
-    let processors = route.envoy_extensions.iter().flat_map(|extensions| &extensions.ext_procs);
+    let processors = route
+        .envoy_extensions
+        .iter()
+        .flat_map(|extensions| &extensions.ext_procs);
     let needed = processors.filter(|it| it.fail_open != Some(true) && it.shadow_mode != Some(true));
     let own = route.external_auth.iter().map(|auth| &auth.destination);
     let destinations = auth.into_iter().chain(own).chain(needed.map(|it| &it.destination));
-    destinations.filter(|it| !it.settings.is_empty()).map(|it| it.name.to_string())
+    destinations
+        .filter(|it| !it.settings.is_empty())
+        .map(|it| it.name.to_string())
 }
 
 /// Whether the rate limit service counts requests to `route`.
@@ -326,20 +414,38 @@ pub fn configures_global_rate_limit(policy: &RawObject) -> bool {
 
 /// The cluster of a destination that has one for all its backends.
 pub(in crate::reports) fn only_cluster(destination: &RouteDestination) -> Option<String> {
-    let shared = destination.backend_cluster_refs.first().map(|shared| shared.name.to_string());
-    shared.or_else(|| destination.settings.iter().any(|it| !it.invalid).then(|| destination.name.to_string()))
+    let shared = destination
+        .backend_cluster_refs
+        .first()
+        .map(|shared| shared.name.to_string());
+    shared.or_else(|| {
+        destination
+            .settings
+            .iter()
+            .any(|it| !it.invalid)
+            .then(|| destination.name.to_string())
+    })
 }
 
 /// Converts `provenance` to its report form.
 pub(in crate::reports) fn for_report(provenance: &Provenance) -> Vec<GeneratedNames> {
     let list = |names: &BTreeSet<String>| names.iter().cloned().collect();
     let became = provenance.iter().map(|(fleet, generated)| {
-        let GeneratedResources { listeners, route_configurations, clusters, virtual_hosts, routes: _, counted: _ } =
-            generated;
+        let GeneratedResources {
+            listeners,
+            route_configurations,
+            clusters,
+            virtual_hosts,
+            routes: _,
+            counted: _,
+        } = generated;
         GeneratedNames {
             fleet: fleet.to_string(),
             listeners: list(listeners),
-            route_configurations: route_configurations.iter().map(|name| plain_name(name).to_owned()).collect(),
+            route_configurations: route_configurations
+                .iter()
+                .map(|name| plain_name(name).to_owned())
+                .collect(),
             virtual_hosts: list(virtual_hosts),
             clusters: list(clusters),
         }

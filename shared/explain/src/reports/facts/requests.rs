@@ -36,7 +36,11 @@ pub struct RuleId {
 impl RuleId {
     /// The part of the name of an Envoy route that names its rule.
     pub fn prefix(route: &str) -> &str {
-        route.match_indices('/').nth(4).and_then(|(end, _)| route.get(..end)).unwrap_or(route)
+        route
+            .match_indices('/')
+            .nth(4)
+            .and_then(|(end, _)| route.get(..end))
+            .unwrap_or(route)
     }
 
     /// The Route and the index of the rule that `name`, of an Envoy route or cluster, belongs to.
@@ -48,8 +52,13 @@ impl RuleId {
     pub fn route(name: &str) -> Option<RouteId> {
         let mut steps = name.split('/');
         let kind = steps.next()?;
-        let kind = RouteKind::ALL.into_iter().find(|known| known.kind().eq_ignore_ascii_case(kind))?;
-        Some(RouteId { kind, key: ObjectKey::new(steps.next()?, steps.next()?) })
+        let kind = RouteKind::ALL
+            .into_iter()
+            .find(|known| known.kind().eq_ignore_ascii_case(kind))?;
+        Some(RouteId {
+            kind,
+            key: ObjectKey::new(steps.next()?, steps.next()?),
+        })
     }
 
     /// What the names of all rules of a Route begin with.
@@ -84,7 +93,11 @@ impl<'n> ListenerId<'n> {
 
     /// Its name in a [`RuleId`].
     pub fn name(&self) -> String {
-        let unit = if self.counts_connections { "connections" } else { "requests" };
+        let unit = if self.counts_connections {
+            "connections"
+        } else {
+            "requests"
+        };
         format!("{}{} {unit} {}", Self::PREFIX, self.port, self.chain)
     }
 
@@ -92,7 +105,11 @@ impl<'n> ListenerId<'n> {
     pub fn parse(name: &'n str) -> Option<Self> {
         let mut parts = name.strip_prefix(Self::PREFIX)?.splitn(3, ' ');
         let (port, unit, chain) = (parts.next()?.parse().ok()?, parts.next()?, parts.next()?);
-        Some(Self { counts_connections: unit == "connections", port, chain })
+        Some(Self {
+            counts_connections: unit == "connections",
+            port,
+            chain,
+        })
     }
 }
 
@@ -224,7 +241,16 @@ impl RequestOutcome {
         let [flags, details, reason, cluster] =
             [line.flags, line.details, line.reason, line.cluster].map(str::to_owned);
         let (status, grpc_status, is_upgrade) = (line.status, line.grpc_status, line.is_upgrade);
-        Self { status, flags, details, reason, cluster, grpc_status, is_upgrade, cause: Some(cause) }
+        Self {
+            status,
+            flags,
+            details,
+            reason,
+            cluster,
+            grpc_status,
+            is_upgrade,
+            cause: Some(cause),
+        }
     }
 
     /// Whether the client got the start of a response, and not its end.
@@ -236,9 +262,22 @@ impl RequestOutcome {
 impl OutcomeGroup {
     /// Why they didn't succeed.
     pub fn cause(&self) -> Cause {
-        let RequestOutcome { status, flags, details, reason, cause, .. } = &self.outcome;
-        let line =
-            RequestLogLine { status: *status, flags, details, reason, route: &self.route, ..RequestLogLine::default() };
+        let RequestOutcome {
+            status,
+            flags,
+            details,
+            reason,
+            cause,
+            ..
+        } = &self.outcome;
+        let line = RequestLogLine {
+            status: *status,
+            flags,
+            details,
+            reason,
+            route: &self.route,
+            ..RequestLogLine::default()
+        };
         cause.or_else(|| Cause::of(&line)).unwrap_or(Cause::Unknown)
     }
 }
@@ -293,7 +332,11 @@ impl RuleRequests {
 
     /// How many recent requests had an outcome with `effect`.
     pub fn with_effect(&self, effect: CauseEffect) -> u64 {
-        self.others.iter().filter(|it| it.cause().effect() == effect).map(|it| it.count).sum()
+        self.others
+            .iter()
+            .filter(|it| it.cause().effect() == effect)
+            .map(|it| it.count)
+            .sum()
     }
 
     /// The outcomes other than success, the most frequent first.
@@ -307,7 +350,11 @@ impl RuleRequests {
     pub fn failures_in_a_row(&self) -> u64 {
         let is_later = |time: &&u64| self.last_success.is_none_or(|success| **time < success);
         let later = self.last_failures.iter().filter(is_later).count();
-        let uncounted = if later == self.last_failures.len() { self.failures_since_success } else { 0 };
+        let uncounted = if later == self.last_failures.len() {
+            self.failures_since_success
+        } else {
+            0
+        };
         (later as u64).max(uncounted).min(self.failed())
     }
 
@@ -353,7 +400,11 @@ impl RuleRequests {
         self.streak.merge(streak);
         others.into_iter().for_each(|responses| self.add(responses));
         for attempts in endpoints {
-            match self.endpoints.iter_mut().find(|known| known.address == attempts.address) {
+            match self
+                .endpoints
+                .iter_mut()
+                .find(|known| known.address == attempts.address)
+            {
                 Some(known) => {
                     known.failed += attempts.failed;
                     known.succeeded += attempts.succeeded;

@@ -20,9 +20,21 @@ pub struct ObservedGenerations {
 impl ObservedGenerations {
     /// The latest generation that `controller` has observed.
     pub fn by(&self, controller: &str) -> Option<i64> {
-        let Self { controller_name, observed_generation, conditions, parents, ancestors } = self;
-        let inside = [conditions, parents, ancestors].into_iter().flatten().filter_map(|it| it.by(controller));
-        inside.chain(*observed_generation).max().filter(|_| controller_name.as_ref().is_none_or(|it| it == controller))
+        let Self {
+            controller_name,
+            observed_generation,
+            conditions,
+            parents,
+            ancestors,
+        } = self;
+        let inside = [conditions, parents, ancestors]
+            .into_iter()
+            .flatten()
+            .filter_map(|it| it.by(controller));
+        inside
+            .chain(*observed_generation)
+            .max()
+            .filter(|_| controller_name.as_ref().is_none_or(|it| it == controller))
     }
 }
 
@@ -30,7 +42,10 @@ impl ObservedGenerations {
 pub(in crate::reports) fn finding(context: &ExplainContext<'_>, subject: &ReportedObject) -> Option<Finding> {
     let stale = context.live.map(|live| &live.stale).filter(|stale| !stale.is_empty())?;
     let cause = match stale.get(&(subject.kind.clone(), subject.object_key()))? {
-        Some(observed) => format!("its status describes generation {observed}, not {}", subject.generation?),
+        Some(observed) => format!(
+            "its status describes generation {observed}, not {}",
+            subject.generation?
+        ),
         None => "it has no status".to_owned(),
     };
     Some(
@@ -51,6 +66,9 @@ mod tests {
         let entry = |controller, generation| json!({"controllerName": controller, "conditions": [{"observedGeneration": generation}]});
         let route =
             ObservedGenerations::deserialize(json!({"parents": [entry("ours", 3), entry("theirs", 4)]})).unwrap();
-        assert_eq!(["ours", "theirs", "nobody"].map(|controller| route.by(controller)), [Some(3), Some(4), None]);
+        assert_eq!(
+            ["ours", "theirs", "nobody"].map(|controller| route.by(controller)),
+            [Some(3), Some(4), None]
+        );
     }
 }

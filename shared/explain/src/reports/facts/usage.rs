@@ -40,13 +40,25 @@ pub(super) fn of_all<'t>(
 ) -> BTreeMap<ObjectKey, Usage> {
     let mut all: BTreeMap<ObjectKey, Usage> = BTreeMap::new();
     if kind == ObjectKind::ReferenceGrant {
-        let usage = |grant| Usage { users: permitted_referrers(grant, resources), ..Usage::default() };
-        return resources.reference_grants().iter().map(|grant| (grant.key(), usage(grant))).collect();
+        let usage = |grant| Usage {
+            users: permitted_referrers(grant, resources),
+            ..Usage::default()
+        };
+        return resources
+            .reference_grants()
+            .iter()
+            .map(|grant| (grant.key(), usage(grant)))
+            .collect();
     }
     // Objects in other API groups have no relevant references.
-    for row in ObjectKind::ALL.iter().filter(|row| row.names().group.starts_with("gateway.")) {
+    for row in ObjectKind::ALL
+        .iter()
+        .filter(|row| row.names().group.starts_with("gateway."))
+    {
         for key in resources.keys(row.names().kind) {
-            let Some(object) = resources.get(row.names().kind, &key) else { continue };
+            let Some(object) = resources.get(row.names().kind, &key) else {
+                continue;
+            };
             for named in referenced_by_object(&object, kind) {
                 all.entry(named).or_default().users.insert((*row, key.clone()));
             }
@@ -55,13 +67,21 @@ pub(super) fn of_all<'t>(
     for (ir_key, table) in tables.filter(|_| kind.has(Capability::Backend)) {
         for cluster in table.of(ResourceType::Cluster).iter() {
             let mut endpoints: BTreeMap<(String, ObjectKey), usize> = BTreeMap::new();
-            for Locality { object, endpoints: more, .. } in localities(table, &cluster.name) {
+            for Locality {
+                object,
+                endpoints: more,
+                ..
+            } in localities(table, &cluster.name)
+            {
                 let key = object.object_key();
                 // A Backend of type KubernetesService stands for its Service.
                 let backend = resources.backends().get(&key).filter(|_| object.kind == Backend::KIND);
                 let service = backend.and_then(|it| it.spec.kubernetes_service.as_ref());
                 let named = match service.filter(|_| kind == ObjectKind::Service) {
-                    Some(service) => (kind.names().kind.to_owned(), ObjectKey::new(&key.namespace, &service.name)),
+                    Some(service) => (
+                        kind.names().kind.to_owned(),
+                        ObjectKey::new(&key.namespace, &service.name),
+                    ),
                     None => (object.kind, key),
                 };
                 *endpoints.entry(named).or_default() += more;
@@ -69,7 +89,11 @@ pub(super) fn of_all<'t>(
             let is_shared = endpoints.len() > 1;
             for ((_, key), count) in endpoints.into_iter().filter(|((of, _), _)| of == kind.names().kind) {
                 let usage = all.entry(key).or_default();
-                usage.clusters.entry(Arc::clone(ir_key)).or_default().insert(cluster.name.to_string());
+                usage
+                    .clusters
+                    .entry(Arc::clone(ir_key))
+                    .or_default()
+                    .insert(cluster.name.to_string());
                 usage.is_shared |= is_shared;
                 usage.endpoints = usage.endpoints.max(count);
             }
@@ -83,7 +107,11 @@ fn permitted_referrers(grant: &ReferenceGrant, resources: &Resources) -> Users {
     let namespace = grant.key().namespace;
     let known = |group: &str, kind: &str| ObjectKind::named(kind).filter(|kind| kind.names().group == group);
     let needs_it = |object: &AnyObject| {
-        let targets = if let AnyObject::Raw(policy) = object { policy.targets.as_slice() } else { &[] };
+        let targets = if let AnyObject::Raw(policy) = object {
+            policy.targets.as_slice()
+        } else {
+            &[]
+        };
         grant.spec.to.iter().any(|to| {
             let is_granted = |key: &ObjectKey| {
                 key.namespace == namespace && to.name.as_deref().is_none_or(|name| *name == *key.name)
@@ -94,8 +122,19 @@ fn permitted_referrers(grant: &ReferenceGrant, resources: &Resources) -> Users {
                     .any(|target| matches!(target, PolicyTarget::Selected { kind, .. } if kind.names().1 == to.kind))
         })
     };
-    let referrers = grant.spec.from.iter().filter(|from| known(&from.group, &from.kind).is_some()).flat_map(|from| {
-        resources.keys_in(&from.kind, &from.namespace).into_iter().filter_map(|key| resources.get(&from.kind, &key))
-    });
-    referrers.filter(needs_it).map(|object| (object.row(), object.key())).collect()
+    let referrers = grant
+        .spec
+        .from
+        .iter()
+        .filter(|from| known(&from.group, &from.kind).is_some())
+        .flat_map(|from| {
+            resources
+                .keys_in(&from.kind, &from.namespace)
+                .into_iter()
+                .filter_map(|key| resources.get(&from.kind, &key))
+        });
+    referrers
+        .filter(needs_it)
+        .map(|object| (object.row(), object.key()))
+        .collect()
 }

@@ -74,14 +74,21 @@ spec: {parentRefs: [{name: vault-edge, namespace: bank}], rules: [{backendRefs: 
         let outcome = translate(decode::manifests("f", &with_class(MANIFESTS)));
         let sources = Sources::default();
         let context = ExplainContext::new(&outcome, &sources, None).with_visibility(visible);
-        let question =
-            ExplainQuery { kind: ExplainKind::Route(RouteKind::Http), key: ObjectKey::new("mine", name), all: true };
+        let question = ExplainQuery {
+            kind: ExplainKind::Route(RouteKind::Http),
+            key: ObjectKey::new("mine", name),
+            all: true,
+        };
         serde_json::to_string(&explain(&question, &context)).unwrap()
     }
 
     #[test]
     fn suggestions_never_name_objects_that_the_caller_may_not_list() {
-        for (route, secret) in [("vault", "vault-route"), ("spy", "bank/vault-edge"), ("prober", "vault-service")] {
+        for (route, secret) in [
+            ("vault", "vault-route"),
+            ("spy", "bank/vault-edge"),
+            ("prober", "vault-service"),
+        ] {
             let all = explanation_json(route, VisibleObjects::Everything);
             assert!(all.contains(secret), "{route}: {all}");
             let own = ["httproutes", "gateways", "services"].map(|resource| (resource, Some("mine".to_owned())));

@@ -543,6 +543,10 @@ mod tests {
 
     #[test]
     fn finding_codes_are_unique_and_sorted() {
-        assert!(CATALOGUE.windows(2).all(|pair| matches!(pair, [a, b] if a.number < b.number)));
+        assert!(
+            CATALOGUE
+                .windows(2)
+                .all(|pair| matches!(pair, [a, b] if a.number < b.number))
+        );
     }
 }

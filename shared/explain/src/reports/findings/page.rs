@@ -18,14 +18,25 @@ pub fn page(mistakes: impl Fn(&str) -> Vec<String>) -> String {
             Severity::Warning => "warning",
             Severity::Info => "info",
         };
-        let FindingType { number: _, severity: _, title, cause, fix } = definition;
+        let FindingType {
+            number: _,
+            severity: _,
+            title,
+            cause,
+            fix,
+        } = definition;
         let code = definition.code();
         // Writing to a String never fails.
-        let _ = write!(page, "\n## {code}\n\n**{title}** ({severity})\n\n{cause}\n\n*Fix:* {fix}\n");
+        let _ = write!(
+            page,
+            "\n## {code}\n\n**{title}** ({severity})\n\n{cause}\n\n*Fix:* {fix}\n"
+        );
         let mistakes = mistakes(&code);
         if !mistakes.is_empty() {
             page.push_str("\n*Common causes:*\n\n");
-            mistakes.iter().for_each(|mistake| page.push_str(&format!("- {mistake}\n")));
+            mistakes
+                .iter()
+                .for_each(|mistake| page.push_str(&format!("- {mistake}\n")));
         }
     }
     page

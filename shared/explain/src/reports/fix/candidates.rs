@@ -23,8 +23,14 @@ pub(crate) fn similar_names<'a>(wanted: &str, names: impl IntoIterator<Item = &'
 /// as `api-v1` and `api-v2`, are names of different things.
 pub(crate) fn is_typo(wanted: &str, name: &str) -> bool {
     let marks = |text: &str| -> String {
-        let letters = text.split(['-', '.', '/']).filter(|part| part.len() == 1).flat_map(str::chars);
-        letters.chain(text.chars().filter(char::is_ascii_digit)).collect::<String>().to_lowercase()
+        let letters = text
+            .split(['-', '.', '/'])
+            .filter(|part| part.len() == 1)
+            .flat_map(str::chars);
+        letters
+            .chain(text.chars().filter(char::is_ascii_digit))
+            .collect::<String>()
+            .to_lowercase()
     };
     distance(wanted, name) <= 1 && marks(wanted) == marks(name)
 }
@@ -37,7 +43,11 @@ pub(crate) fn for_misspelled<'a>(
 ) -> Vec<Fix> {
     let mut fixes = Vec::new();
     for name in similar_names(wanted, names) {
-        fixes.push(if is_typo(wanted, name) { make(name) } else { make(name).by_hand() });
+        fixes.push(if is_typo(wanted, name) {
+            make(name)
+        } else {
+            make(name).by_hand()
+        });
     }
     one_of(fixes)
 }
@@ -59,5 +69,9 @@ pub(crate) fn one_of(fixes: impl IntoIterator<Item = Fix>) -> Vec<Fix> {
     if omitted > 0 {
         distinct.push(format!("or choose one of {omitted} more candidates").into());
     }
-    if distinct.len() == 1 { distinct } else { distinct.into_iter().map(Fix::by_hand).collect() }
+    if distinct.len() == 1 {
+        distinct
+    } else {
+        distinct.into_iter().map(Fix::by_hand).collect()
+    }
 }

@@ -26,7 +26,9 @@ pub fn patched(text: &str, patch: &Patch) -> Result<Option<String>, String> {
         let place = object_pointer(&value, (&patch.kind, &patch.namespace, &patch.name))?;
         Some((document, value, place))
     });
-    let Some((document, mut value, place)) = found else { return Ok(None) };
+    let Some((document, mut value, place)) = found else {
+        return Ok(None);
+    };
     let mut changed = document.text.to_owned();
     for operation in &patch.operations {
         let steps = operation.path.as_deref().unwrap_or_default().split('/').skip(1);
@@ -39,8 +41,13 @@ pub fn patched(text: &str, patch: &Patch) -> Result<Option<String>, String> {
     if parse_document(&changed).as_ref() != Some(&value) {
         return Err("its YAML style can't be edited automatically".to_owned());
     }
-    let (before, after) = (text.get(..document.start), text.get(document.start + document.text.len()..));
-    Ok(Some([before.unwrap_or_default(), &changed, after.unwrap_or_default()].concat()))
+    let (before, after) = (
+        text.get(..document.start),
+        text.get(document.start + document.text.len()..),
+    );
+    Ok(Some(
+        [before.unwrap_or_default(), &changed, after.unwrap_or_default()].concat(),
+    ))
 }
 
 /// Appends an object to the text.
@@ -52,14 +59,24 @@ pub fn with_object(text: &str, manifest: &Value) -> Result<String, String> {
         return Err("a second object can't be added to a JSON file".to_owned());
     }
     let object = serde_yaml::to_string(manifest).map_err(|error| error.to_string())?;
-    let newline = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };
+    let newline = if text.is_empty() || text.ends_with('\n') {
+        ""
+    } else {
+        "\n"
+    };
     Ok(format!("{text}{newline}---\n{object}"))
 }
 
 /// The 1-based line in `text` of the field at `path` of `object`, or of its closest existing parent. With duplicate
 /// objects the last one wins.
 pub fn line_of(text: &str, object: &ReportedObject, path: &str) -> Option<usize> {
-    let ReportedObject { kind, namespace, name, generation: _, origin: _ } = object;
+    let ReportedObject {
+        kind,
+        namespace,
+        name,
+        generation: _,
+        origin: _,
+    } = object;
     let (document, place) = documents(text).into_iter().rev().find_map(|document| {
         let place = object_pointer(&parse_document(document.text)?, (kind, namespace, name))?;
         Some((document, place))
@@ -68,10 +85,15 @@ pub fn line_of(text: &str, object: &ReportedObject, path: &str) -> Option<usize>
     let (mut node, mut at) = (&root, root.place.start);
     for step in place.split('/').skip(1).chain(steps(path)) {
         let next = match &node.content {
-            Content::Mapping(fields) => fields.iter().find(|field| field.name == step).map(|it| (&it.value, it.start)),
-            Content::Sequence(items) => {
-                step.parse::<usize>().ok().and_then(|index| items.get(index)).map(|item| (item, item.place.start))
-            }
+            Content::Mapping(fields) => fields
+                .iter()
+                .find(|field| field.name == step)
+                .map(|it| (&it.value, it.start)),
+            Content::Sequence(items) => step
+                .parse::<usize>()
+                .ok()
+                .and_then(|index| items.get(index))
+                .map(|item| (item, item.place.start)),
             Content::Scalar => None,
         };
         let Some(next) = next else { break };
@@ -104,7 +126,10 @@ fn object_pointer(value: &Value, object: (&str, &str, &str)) -> Option<String> {
 /// Applies one operation at the path `steps` to the text.
 fn apply_operation(text: &str, steps: &[String], operation: &JsonPatchOperation) -> Option<String> {
     let root = YamlNode::of(text)?;
-    let source = TextEditor { text, is_json: text.trim_start().starts_with(['{', '[']) };
+    let source = TextEditor {
+        text,
+        is_json: text.trim_start().starts_with(['{', '[']),
+    };
     match (&operation.op, &operation.value) {
         (JsonPatchOp::Add | JsonPatchOp::Replace, Some(value)) => source.set(&root, steps, value),
         (JsonPatchOp::Remove, None) => source.remove(&root, steps),
@@ -145,7 +170,10 @@ impl YamlNode {
             .map_while(Result::ok)
             .filter_map(|(event, span)| Some((event, span.byte_range()?)));
         let (first, place) = events.by_ref().find(|(event, _)| {
-            matches!(event, Event::MappingStart(..) | Event::SequenceStart(..) | Event::Scalar(..))
+            matches!(
+                event,
+                Event::MappingStart(..) | Event::SequenceStart(..) | Event::Scalar(..)
+            )
         })?;
         Self::read(text, &first, place, &mut events)
     }
@@ -155,7 +183,13 @@ impl YamlNode {
         let start = place.start;
         // The parser's span for a closing bracket can extend past the end of the line.
         let closed = |place: Range<usize>| Some(start + text.get(start..place.end)?.rfind(['}', ']'])? + 1);
-        let node = |end: usize, content| Some(Self { place: start..end, is_flow, content });
+        let node = |end: usize, content| {
+            Some(Self {
+                place: start..end,
+                is_flow,
+                content,
+            })
+        };
         match event {
             Event::Scalar(..) | Event::Alias(..) => {
                 let written = text.get(place)?;
@@ -191,7 +225,12 @@ impl YamlNode {
                         // The value is empty, so the parser's span points at the next token.
                         value.place = colon..colon;
                     }
-                    fields.push(YamlField { name, start: place.start, colon, value });
+                    fields.push(YamlField {
+                        name,
+                        start: place.start,
+                        colon,
+                        value,
+                    });
                 }
             }
             _ => None,
@@ -212,13 +251,21 @@ impl TextEditor<'_> {
     }
 
     fn value(&self, value: &Value) -> String {
-        if self.is_json { value.to_string() } else { flow_yaml(value) }
+        if self.is_json {
+            value.to_string()
+        } else {
+            flow_yaml(value)
+        }
     }
 
     /// `name: value`.
     fn field(&self, name: &str, value: &Value) -> String {
         let whole = self.value(&Value::Object([(name.to_owned(), value.clone())].into_iter().collect()));
-        whole.trim_start_matches('{').strip_suffix('}').unwrap_or_default().to_owned()
+        whole
+            .trim_start_matches('{')
+            .strip_suffix('}')
+            .unwrap_or_default()
+            .to_owned()
     }
 
     /// The end of the line that `at` is on, before its line break.
@@ -316,11 +363,24 @@ impl TextEditor<'_> {
         let (parts, index, nothing) = match &node.content {
             Content::Mapping(fields) => {
                 let parts: Vec<_> = fields.iter().map(|field| field.start..field.value.place.end).collect();
-                (parts, fields.iter().position(|field| field.name == *last)?, Value::Object(serde_json::Map::new()))
+                (
+                    parts,
+                    fields.iter().position(|field| field.name == *last)?,
+                    Value::Object(serde_json::Map::new()),
+                )
             }
             Content::Sequence(items) => {
-                let start = |item: &YamlNode| if node.is_flow { Some(item.place.start) } else { self.dash(item) };
-                let parts = items.iter().map(|item| Some(start(item)?..item.place.end)).collect::<Option<Vec<_>>>()?;
+                let start = |item: &YamlNode| {
+                    if node.is_flow {
+                        Some(item.place.start)
+                    } else {
+                        self.dash(item)
+                    }
+                };
+                let parts = items
+                    .iter()
+                    .map(|item| Some(start(item)?..item.place.end))
+                    .collect::<Option<Vec<_>>>()?;
                 (parts, last.parse().ok()?, Value::Array(Vec::new()))
             }
             Content::Scalar => return None,
@@ -407,23 +467,51 @@ spec:
         gateway(set("spec.gatewayClassName", "other"), ": eg ", ": other ");
         gateway(set("spec.listeners[0].port", 8080), "port: 80\n", "port: 8080\n");
         gateway(set("spec.listeners[1].port", 8443), "443", "8443");
-        gateway(set("spec.listeners[1].hostname", "*.a"), "443}", "443, hostname: \"*.a\"}");
+        gateway(
+            set("spec.listeners[1].hostname", "*.a"),
+            "443}",
+            "443, hostname: \"*.a\"}",
+        );
         gateway(
             set("spec.listeners[0].allowedRoutes.namespaces", json!({"from": "All"})),
             "protocol: HTTP\n",
             "protocol: HTTP\n    allowedRoutes: {namespaces: {from: All}}\n",
         );
-        gateway(append("spec.listeners", json!({"name": "x"})), "443}\n", "443}\n  - {name: x}\n");
-        gateway(remove("spec.listeners[1]"), "\n  # the second\n  - {name: \"tls\", port: 443}", "");
-        gateway(remove("spec.listeners[0].name"), "name: http # plain\n\n    port", "port");
+        gateway(
+            append("spec.listeners", json!({"name": "x"})),
+            "443}\n",
+            "443}\n  - {name: x}\n",
+        );
+        gateway(
+            remove("spec.listeners[1]"),
+            "\n  # the second\n  - {name: \"tls\", port: 443}",
+            "",
+        );
+        gateway(
+            remove("spec.listeners[0].name"),
+            "name: http # plain\n\n    port",
+            "port",
+        );
         gateway(remove("spec.listeners[1].name"), "{name: \"tls\", port", "{port");
         gateway(remove("spec.listeners[1].port"), ", port: 443", "");
 
         let route = |operation, from, to| assert_edit("HTTPRoute", "größe", operation, from, to);
-        route(set("spec.parentRefs", json!([{"name": "edge"}])), "parentRefs:\n", "parentRefs: [{name: edge}]\n");
-        route(append("spec.parentRefs", json!({"name": "edge"})), "parentRefs:\n", "parentRefs: [{name: edge}]\n");
+        route(
+            set("spec.parentRefs", json!([{"name": "edge"}])),
+            "parentRefs:\n",
+            "parentRefs: [{name: edge}]\n",
+        );
+        route(
+            append("spec.parentRefs", json!({"name": "edge"})),
+            "parentRefs:\n",
+            "parentRefs: [{name: edge}]\n",
+        );
         route(append("spec.rules", json!({})), "rules: []", "rules: [{}]");
-        route(set("spec.hostnames", json!(["c"])), "hostnames:\n  - a.example\n  - b.example\n", "hostnames: [c]\n");
+        route(
+            set("spec.hostnames", json!(["c"])),
+            "hostnames:\n  - a.example\n  - b.example\n",
+            "hostnames: [c]\n",
+        );
         route(remove("spec.hostnames[0]"), "- a.example\n  - b", "- b");
     }
 
@@ -433,13 +521,22 @@ spec:
             let (kind, name) = (kind.to_owned(), name.to_owned());
             line_of(
                 TEXT,
-                &ReportedObject { kind, namespace: String::new(), name, generation: None, origin: None },
+                &ReportedObject {
+                    kind,
+                    namespace: String::new(),
+                    name,
+                    generation: None,
+                    origin: None,
+                },
                 path,
             )
         };
         let at = |text: &str| TEXT.lines().position(|line| line.contains(text)).map(|index| index + 1);
         assert_eq!(line("Gateway", "edge", "spec.listeners[0].port"), at("port: 80"));
-        assert_eq!(line("Gateway", "edge", "spec.listeners[0].allowedRoutes.kinds"), at("name: http"));
+        assert_eq!(
+            line("Gateway", "edge", "spec.listeners[0].allowedRoutes.kinds"),
+            at("name: http")
+        );
         assert_eq!(line("Gateway", "edge", "spec.listeners[1].port"), at("port: 443"));
         assert_eq!(line("HTTPRoute", "größe", "spec.hostnames[1]"), at("b.example"));
         assert_eq!(line("HTTPRoute", "other", "spec"), None);
@@ -456,7 +553,12 @@ spec:
 ---
 kind: Other
 ";
-        let changed = apply_patch(text, "Gateway", "edge", vec![set("spec.allowedListeners.namespaces.from", "All")]);
+        let changed = apply_patch(
+            text,
+            "Gateway",
+            "edge",
+            vec![set("spec.allowedListeners.namespaces.from", "All")],
+        );
         let added = "All}}}\n  allowedListeners: {namespaces: {from: All}}\n---";
         assert_eq!(changed, text.replace("All}}}\n---", added));
     }

@@ -74,15 +74,26 @@ impl From<&str> for Fix {
 impl Fix {
     /// Change `object` by `operations`.
     pub fn patch(object: &ReportedObject, operations: Vec<JsonPatchOperation>) -> Self {
-        let ReportedObject { kind, namespace, name, generation: _, origin: _ } = object;
+        let ReportedObject {
+            kind,
+            namespace,
+            name,
+            generation: _,
+            origin: _,
+        } = object;
         let patch = Patch {
-            api_version: ObjectKind::named(kind).map(|kind| kind.names().api_version()).unwrap_or_default(),
+            api_version: ObjectKind::named(kind)
+                .map(|kind| kind.names().api_version())
+                .unwrap_or_default(),
             kind: kind.clone(),
             namespace: namespace.clone(),
             name: name.clone(),
             operations,
         };
-        Self { text: patch.describe(), action: Some(Action::Patch(patch)) }
+        Self {
+            text: patch.describe(),
+            action: Some(Action::Patch(patch)),
+        }
     }
 
     /// Set the field at `path` of `object`, whether or not it is already set.
@@ -114,14 +125,24 @@ impl Fix {
             namespace => format!(" in namespace {namespace}"),
         };
         let spec = flow_yaml(manifest.get("spec").unwrap_or(&Value::Null));
-        let words = format!("create a {} ({}){place} with `spec: {spec}`", text("/kind"), text("/apiVersion"));
-        Self { text: words, action: Some(Action::Create(manifest)) }
+        let words = format!(
+            "create a {} ({}){place} with `spec: {spec}`",
+            text("/kind"),
+            text("/apiVersion")
+        );
+        Self {
+            text: words,
+            action: Some(Action::Create(manifest)),
+        }
     }
 
     /// Run `command`, which must be complete, with no placeholders. Build it with [`ShellCommand`].
     pub fn command(command: impl Into<String>) -> Self {
         let command = command.into();
-        Self { text: command.clone(), action: Some(Action::Command(command)) }
+        Self {
+            text: command.clone(),
+            action: Some(Action::Command(command)),
+        }
     }
 
     /// Appends a condition or purpose to the description: `if Gateway infra/edge is meant`.
@@ -153,8 +174,11 @@ impl Fix {
             Action::Create(manifest) => {
                 // As JSON, a manifest with escapes stays on one line, so nothing in it can end the here-document.
                 let json = escape::json(&manifest.to_string()).into_owned();
-                let manifest =
-                    if json.contains('\\') { json + "\n" } else { serde_yaml::to_string(manifest).unwrap_or_default() };
+                let manifest = if json.contains('\\') {
+                    json + "\n"
+                } else {
+                    serde_yaml::to_string(manifest).unwrap_or_default()
+                };
                 format!("kubectl create -f - <<'EOF'\n{manifest}EOF")
             }
             Action::Command(command) => escape::one_line(command).into_owned(),
@@ -165,26 +189,55 @@ impl Fix {
 impl Patch {
     /// `set `spec.parentRefs[0].name: edge` in HTTPRoute shop/checkout`.
     fn describe(&self) -> String {
-        let Self { api_version: _, kind, namespace, name, operations } = self;
+        let Self {
+            api_version: _,
+            kind,
+            namespace,
+            name,
+            operations,
+        } = self;
         let changes: Vec<String> = operations.iter().map(describe_operation).collect();
-        let place = if namespace.is_empty() { name.clone() } else { format!("{namespace}/{name}") };
+        let place = if namespace.is_empty() {
+            name.clone()
+        } else {
+            format!("{namespace}/{name}")
+        };
         format!("{} in {kind} {place}", changes.join(" and "))
     }
 
     /// The `kubectl` command that applies the patch.
     fn command(&self) -> String {
-        let Self { api_version, kind, namespace, name, operations } = self;
-        let group = api_version.split_once('/').map(|(group, _)| format!(".{group}")).unwrap_or_default();
-        let command = ShellCommand::new("kubectl patch").argument(&(kind.to_lowercase() + &group)).argument(name);
+        let Self {
+            api_version,
+            kind,
+            namespace,
+            name,
+            operations,
+        } = self;
+        let group = api_version
+            .split_once('/')
+            .map(|(group, _)| format!(".{group}"))
+            .unwrap_or_default();
+        let command = ShellCommand::new("kubectl patch")
+            .argument(&(kind.to_lowercase() + &group))
+            .argument(name);
         let operations = json!(operations).to_string();
-        command.namespace(namespace).words("--type=json").option("-p", &escape::json(&operations)).into()
+        command
+            .namespace(namespace)
+            .words("--type=json")
+            .option("-p", &escape::json(&operations))
+            .into()
     }
 }
 
 /// The operation that sets the field at `path`, whether or not it is already set.
 pub fn set(path: &str, value: impl Into<Value>) -> JsonPatchOperation {
     // `add` would insert before the list item instead of replacing it.
-    let op = if path.ends_with(']') { JsonPatchOp::Replace } else { JsonPatchOp::Add };
+    let op = if path.ends_with(']') {
+        JsonPatchOp::Replace
+    } else {
+        JsonPatchOp::Add
+    };
     operation(op, pointer(path), Some(value.into()))
 }
 
@@ -200,16 +253,28 @@ pub fn remove(path: &str) -> JsonPatchOperation {
 
 /// The operation that gives an object a label.
 pub fn label(name: &str, value: &str) -> JsonPatchOperation {
-    operation(JsonPatchOp::Add, format!("/metadata/labels/{}", escaped(name)), Some(value.into()))
+    operation(
+        JsonPatchOp::Add,
+        format!("/metadata/labels/{}", escaped(name)),
+        Some(value.into()),
+    )
 }
 
 const fn operation(op: JsonPatchOp, path: String, value: Option<Value>) -> JsonPatchOperation {
-    JsonPatchOperation { op, path: Some(path), json_path: None, from: None, value }
+    JsonPatchOperation {
+        op,
+        path: Some(path),
+        json_path: None,
+        from: None,
+        value,
+    }
 }
 
 /// The steps of a path such as `spec.parentRefs[0].name`.
 pub(super) fn steps(path: &str) -> impl Iterator<Item = &str> {
-    path.split(['.', '[']).map(|step| step.trim_end_matches(']')).filter(|step| !step.is_empty())
+    path.split(['.', '['])
+        .map(|step| step.trim_end_matches(']'))
+        .filter(|step| !step.is_empty())
 }
 
 /// `spec.parentRefs[0].name` as a JSON pointer.
@@ -252,10 +317,17 @@ pub(super) fn flow_yaml(value: &Value) -> String {
         Value::String(text) if is_plain(text) => text.clone(),
         Value::Array(items) => format!("[{}]", items.iter().map(flow_yaml).collect::<Vec<_>>().join(", ")),
         Value::Object(fields) => {
-            let key =
-                |name: &String| if is_plain(name) { name.clone() } else { Value::from(name.as_str()).to_string() };
-            let fields: Vec<String> =
-                fields.iter().map(|(name, value)| format!("{}: {}", key(name), flow_yaml(value))).collect();
+            let key = |name: &String| {
+                if is_plain(name) {
+                    name.clone()
+                } else {
+                    Value::from(name.as_str()).to_string()
+                }
+            };
+            let fields: Vec<String> = fields
+                .iter()
+                .map(|(name, value)| format!("{}: {}", key(name), flow_yaml(value)))
+                .collect();
             format!("{{{}}}", fields.join(", "))
         }
         // Everything else is written as JSON, which is valid YAML.
@@ -310,9 +382,18 @@ mod tests {
     #[test]
     fn advice_has_no_script_and_a_suggestion_starts_with_did_you_mean() {
         assert_eq!(Fix::from("wait").script(), None);
-        assert_eq!(serde_json::to_value(Fix::from("wait")).unwrap(), json!({"text": "wait"}));
+        assert_eq!(
+            serde_json::to_value(Fix::from("wait")).unwrap(),
+            json!({"text": "wait"})
+        );
         let guess = Fix::set(&gateway(), "spec.gatewayClassName", "eg").did_you_mean("eg");
-        assert!(guess.text.starts_with("did you mean eg? Set `spec.gatewayClassName: eg`"), "{}", guess.text);
+        assert!(
+            guess
+                .text
+                .starts_with("did you mean eg? Set `spec.gatewayClassName: eg`"),
+            "{}",
+            guess.text
+        );
         let again: Fix = serde_json::from_value(serde_json::to_value(&guess).unwrap()).unwrap();
         assert_eq!(again, guess);
     }

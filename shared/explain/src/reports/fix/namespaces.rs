@@ -20,7 +20,10 @@ pub(crate) fn select(
     namespace: &ReportedObject,
     what: &str,
 ) -> Vec<Fix> {
-    let LabelSelector { match_labels, match_expressions } = selector;
+    let LabelSelector {
+        match_labels,
+        match_expressions,
+    } = selector;
     let name = namespace.name.as_str();
     let named = match_labels.get(Namespace::NAME_LABEL);
     let listed = match_expressions.iter().find(|it| it.key == Namespace::NAME_LABEL);
@@ -28,15 +31,25 @@ pub(crate) fn select(
         if !match_expressions.is_empty() {
             return vec![format!("label namespace {name} so that it matches `{path}.selector` of {owner}").into()];
         }
-        return vec![Fix::patch(namespace, match_labels.iter().map(|(key, value)| label(key, value)).collect())];
+        return vec![Fix::patch(
+            namespace,
+            match_labels.iter().map(|(key, value)| label(key, value)).collect(),
+        )];
     }
     // The API server owns the name label, so relabeling the namespace can't help.
     let mut fixes = Vec::new();
     if match_labels.len() + match_expressions.len() == 1 {
         if let Some(other) = named {
-            fixes.push(Fix::set(owner, &format!("{path}.selector"), by_name(&[other.as_str(), name])));
+            fixes.push(Fix::set(
+                owner,
+                &format!("{path}.selector"),
+                by_name(&[other.as_str(), name]),
+            ));
         } else if listed.is_some_and(|it| it.operator == LabelSelectorOperator::In) {
-            fixes.push(Fix::patch(owner, vec![append(&format!("{path}.selector.matchExpressions[0].values"), name)]));
+            fixes.push(Fix::patch(
+                owner,
+                vec![append(&format!("{path}.selector.matchExpressions[0].values"), name)],
+            ));
         }
     }
     fixes.push(format!("move the {what} to an allowed namespace, or change `{path}` in {owner}").into());

@@ -11,12 +11,16 @@ use crate::reports::status::ObjectState;
 /// Keeps the worst `limit` parts of each tier. The rest are collapsed into a count below their parent, and their
 /// descendants are dropped.
 pub(super) fn collapse(links: Links, limit: usize, resolver: &StateResolver<'_>) -> Links {
-    Tier::ALL.into_iter().fold(links, |links, tier| collapse_tier(links, tier, limit, resolver))
+    Tier::ALL
+        .into_iter()
+        .fold(links, |links, tier| collapse_tier(links, tier, limit, resolver))
 }
 
 fn collapse_tier(links: Links, tier: Tier, limit: usize, resolver: &StateResolver<'_>) -> Links {
-    let parts: Vec<&GraphPart> =
-        links.parts().filter(|part| part.tier() == tier && part.collapsed_count().is_none()).collect();
+    let parts: Vec<&GraphPart> = links
+        .parts()
+        .filter(|part| part.tier() == tier && part.collapsed_count().is_none())
+        .collect();
     if parts.len() <= limit {
         return links;
     }
@@ -31,7 +35,11 @@ fn collapse_tier(links: Links, tier: Tier, limit: usize, resolver: &StateResolve
     }
     let mut left = links.without(surplus.iter().map(|(_, part)| *part).collect());
     for (above, states) in more {
-        let counted = GraphPart::More { tier, below: above.map(|above| Box::new(above.clone())), states };
+        let counted = GraphPart::More {
+            tier,
+            below: above.map(|above| Box::new(above.clone())),
+            states,
+        };
         match above {
             Some(above) => left.link(above, &counted),
             None => left.insert(&counted),

@@ -47,13 +47,22 @@ impl<'g> Layout<'g> {
         let mut children: BTreeMap<&str, Vec<&Node>> = BTreeMap::new();
         let mut with_parent = BTreeSet::new();
         for edge in &graph.edges {
-            children.entry(&edge.from).or_default().extend(nodes.get(edge.to.as_str()));
+            children
+                .entry(&edge.from)
+                .or_default()
+                .extend(nodes.get(edge.to.as_str()));
             with_parent.insert(edge.to.as_str());
         }
         // Keep the order of the nodes, which is worst first.
-        let order: BTreeMap<&str, usize> =
-            graph.nodes.iter().enumerate().map(|(place, node)| (node.id.as_str(), place)).collect();
-        children.values_mut().for_each(|nodes| nodes.sort_by_key(|node| order.get(node.id.as_str())));
+        let order: BTreeMap<&str, usize> = graph
+            .nodes
+            .iter()
+            .enumerate()
+            .map(|(place, node)| (node.id.as_str(), place))
+            .collect();
+        children
+            .values_mut()
+            .for_each(|nodes| nodes.sort_by_key(|node| order.get(node.id.as_str())));
         let has_parent = |node: &Node| with_parent.contains(node.id.as_str());
         let roots: Vec<&Node> = graph.nodes.iter().filter(|node| !has_parent(node)).collect();
         let mut layout = Self::default();
@@ -66,7 +75,10 @@ impl<'g> Layout<'g> {
             layout.columns.insert(tier, column * (WIDTH + COLUMN_GAP));
             layout.width = column * (WIDTH + COLUMN_GAP) + WIDTH;
         }
-        let mut progress = LayoutProgress { children, filled: BTreeMap::new() };
+        let mut progress = LayoutProgress {
+            children,
+            filled: BTreeMap::new(),
+        };
         for root in roots {
             layout.place(root, HEADING_HEIGHT, &mut progress);
         }
@@ -81,14 +93,25 @@ impl<'g> Layout<'g> {
         let from = from.max(progress.filled.get(&node.tier).copied().unwrap_or_default());
         let children = progress.children.get(node.id.as_str()).cloned().unwrap_or_default();
         let (policies, others): (Vec<&Node>, Vec<&Node>) = children.into_iter().partition(|it| it.tier == Tier::Policy);
-        let fresh = others.into_iter().filter(|it| !self.placed.contains_key(it.id.as_str())).collect::<Vec<_>>();
+        let fresh = others
+            .into_iter()
+            .filter(|it| !self.placed.contains_key(it.id.as_str()))
+            .collect::<Vec<_>>();
         let beside = fresh.into_iter().map(|it| self.place(it, from, progress)).min();
         let y = beside.unwrap_or(from).max(from);
         let end = y + HEIGHT + policies.len() * POLICY_HEIGHT;
         progress.filled.insert(node.tier, end + ROW_GAP);
         self.height = self.height.max(end);
         if let Some(x) = self.columns.get(&node.tier) {
-            self.placed.insert(&node.id, PlacedNode { node, policies, x: *x, y });
+            self.placed.insert(
+                &node.id,
+                PlacedNode {
+                    node,
+                    policies,
+                    x: *x,
+                    y,
+                },
+            );
         }
         y
     }

@@ -45,7 +45,9 @@ impl Links {
 
     /// Every (parent, child) pair.
     pub(super) fn pairs(&self) -> impl Iterator<Item = (&GraphPart, &GraphPart)> {
-        self.children.iter().flat_map(|(upper, lower)| lower.iter().map(move |lower| (upper, lower)))
+        self.children
+            .iter()
+            .flat_map(|(upper, lower)| lower.iter().map(move |lower| (upper, lower)))
     }
 
     /// The parents of `part`.
@@ -62,7 +64,10 @@ impl Links {
     pub(super) fn connected_to(&self, start: &[GraphPart]) -> Self {
         let mut kept = reachable(start, |part| self.parents(part));
         kept.extend(reachable(start, |part| self.children(part)));
-        let policies = kept.iter().flat_map(|part| self.children(part)).filter(|it| it.tier() == Tier::Policy);
+        let policies = kept
+            .iter()
+            .flat_map(|part| self.children(part))
+            .filter(|it| it.tier() == Tier::Policy);
         kept.extend(policies.collect::<Vec<_>>());
         self.only(&|part| kept.contains(part))
     }
@@ -73,8 +78,12 @@ impl Links {
         let above = self.parents.iter().filter(|(part, _)| is_kept(part));
         let below = self.children.iter().filter(|(part, _)| is_kept(part));
         Self {
-            parents: above.map(|(part, next)| (part.clone(), next.iter().filter(kept).cloned().collect())).collect(),
-            children: below.map(|(part, next)| (part.clone(), next.iter().filter(kept).cloned().collect())).collect(),
+            parents: above
+                .map(|(part, next)| (part.clone(), next.iter().filter(kept).cloned().collect()))
+                .collect(),
+            children: below
+                .map(|(part, next)| (part.clone(), next.iter().filter(kept).cloned().collect()))
+                .collect(),
         }
     }
 
@@ -83,7 +92,10 @@ impl Links {
         let mut gone = FxHashSet::default();
         while let Some(part) = going.pop() {
             if gone.insert(part) {
-                going.extend(self.children(part).filter(|lower| self.parents(lower).all(|upper| gone.contains(upper))));
+                going.extend(
+                    self.children(part)
+                        .filter(|lower| self.parents(lower).all(|upper| gone.contains(upper))),
+                );
             }
         }
         self.only(&|part| !gone.contains(part))

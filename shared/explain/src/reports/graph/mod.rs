@@ -32,13 +32,19 @@ pub fn graph(context: &ExplainContext<'_>, selection: &Selection, limit: usize) 
 
 /// Adds the rules of the Routes in `links`, their backends, and the policies on those backends.
 fn with_rules(resolver: &StateResolver<'_>, selection: &Selection, mut links: Links) -> Links {
-    let routes: Vec<GraphPart> = links.parts().filter(|part| part.tier() == Tier::Route).cloned().collect();
+    let routes: Vec<GraphPart> = links
+        .parts()
+        .filter(|part| part.tier() == Tier::Route)
+        .cloned()
+        .collect();
     for route in routes {
         for (rule, backends) in resolver.rules(&route) {
             links.link(&route, &rule);
             for backend in backends {
                 links.link(&rule, &backend);
-                selection.policies_on(&backend).for_each(|policy| links.link(&backend, policy));
+                selection
+                    .policies_on(&backend)
+                    .for_each(|policy| links.link(&backend, policy));
             }
         }
     }
@@ -47,7 +53,13 @@ fn with_rules(resolver: &StateResolver<'_>, selection: &Selection, mut links: Li
 
 fn to_graph(links: &Links, resolver: &StateResolver<'_>) -> Graph {
     let mut nodes: Vec<Node> = links.parts().map(|part| node(part, resolver)).collect();
-    let edges = links.pairs().map(|(from, to)| Edge { from: from.to_string(), to: to.to_string() }).collect();
+    let edges = links
+        .pairs()
+        .map(|(from, to)| Edge {
+            from: from.to_string(),
+            to: to.to_string(),
+        })
+        .collect();
     nodes.sort_by(|a, b| {
         (a.tier, a.stands_for, a.state, &a.name, &a.id).cmp(&(b.tier, b.stands_for, b.state, &b.name, &b.id))
     });
@@ -62,9 +74,27 @@ fn to_graph(links: &Links, resolver: &StateResolver<'_>) -> Graph {
 }
 
 fn node(part: &GraphPart, resolver: &StateResolver<'_>) -> Node {
-    let StatusRow { object, parent: _, state, layer, why, code } = resolver.row(part);
+    let StatusRow {
+        object,
+        parent: _,
+        state,
+        layer,
+        why,
+        code,
+    } = resolver.row(part);
     let (name, detail) = resolver.display_name(part);
     let stands_for = part.collapsed_count();
     let object = (stands_for.is_none() && !object.name.is_empty()).then_some(object);
-    Node { id: part.to_string(), tier: part.tier(), object, name, detail, stands_for, state, layer, why, code }
+    Node {
+        id: part.to_string(),
+        tier: part.tier(),
+        object,
+        name,
+        detail,
+        stands_for,
+        state,
+        layer,
+        why,
+        code,
+    }
 }

@@ -89,9 +89,17 @@ impl fmt::Display for GraphPart {
             Self::Object(kind, key) => write!(f, "{}/{key}", kind.kind()),
             Self::Listener(parent, name) => write!(f, "{}/{}/listener/{name}", parent.kind.kind(), parent.key),
             Self::Rule(route, rule) => write!(f, "{}/{}/rule/{rule}", route.kind.kind(), route.key),
-            Self::Backend(BackendTarget { kind, key, port: Some(port) }) => write!(f, "{kind}/{key}:{port}"),
+            Self::Backend(BackendTarget {
+                kind,
+                key,
+                port: Some(port),
+            }) => write!(f, "{kind}/{key}:{port}"),
             Self::Backend(BackendTarget { kind, key, port: None }) => write!(f, "{kind}/{key}"),
-            Self::More { tier, below: Some(below), .. } => write!(f, "{below}/more/{}", tier.label()),
+            Self::More {
+                tier,
+                below: Some(below),
+                ..
+            } => write!(f, "{below}/more/{}", tier.label()),
             Self::More { tier, below: None, .. } => write!(f, "more/{}", tier.label()),
         }
     }

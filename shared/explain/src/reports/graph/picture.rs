@@ -63,9 +63,19 @@ fn draw(
          height=\"{height}\" role=\"{role}\" aria-label=\"Dependency graph\">{style}"
     )?;
     for (tier, x) in &layout.columns {
-        writeln!(out, "<text class=\"faint\" x=\"{x}\" y=\"{}\">{}</text>", HEADING_HEIGHT - 10, tier.label())?;
+        writeln!(
+            out,
+            "<text class=\"faint\" x=\"{x}\" y=\"{}\">{}</text>",
+            HEADING_HEIGHT - 10,
+            tier.label()
+        )?;
     }
-    let ends = |edge: &Edge| Some((layout.placed.get(edge.from.as_str())?, layout.placed.get(edge.to.as_str())?));
+    let ends = |edge: &Edge| {
+        Some((
+            layout.placed.get(edge.from.as_str())?,
+            layout.placed.get(edge.to.as_str())?,
+        ))
+    };
     let mut lines: Vec<(&PlacedNode<'_>, &PlacedNode<'_>)> = graph.edges.iter().filter_map(ends).collect();
     // Edges to broken nodes are drawn on top.
     lines.sort_by_key(|(_, to)| Reverse(to.node.state));
@@ -73,7 +83,11 @@ fn draw(
         line(out, from, to)?;
     }
     // In keyboard tab order.
-    for placed in graph.nodes.iter().filter_map(|node| layout.placed.get(node.id.as_str())) {
+    for placed in graph
+        .nodes
+        .iter()
+        .filter_map(|node| layout.placed.get(node.id.as_str()))
+    {
         node(out, placed, links)?;
     }
     writeln!(out, "</svg>")
@@ -84,8 +98,17 @@ fn line(out: &mut String, from: &PlacedNode<'_>, to: &PlacedNode<'_>) -> fmt::Re
     const LANES: usize = 4;
     let (x, y) = (from.x + WIDTH, from.y + HEIGHT / 2);
     let lane = x + 9 + from.y / HEIGHT % LANES * 4;
-    let class = if to.node.state == ObjectState::Broken { "edge broken" } else { "edge" };
-    writeln!(out, "<path class=\"{class}\" d=\"M{x} {y}H{lane}V{}H{}\"/>", to.y + HEIGHT / 2, to.x)
+    let class = if to.node.state == ObjectState::Broken {
+        "edge broken"
+    } else {
+        "edge"
+    };
+    writeln!(
+        out,
+        "<path class=\"{class}\" d=\"M{x} {y}H{lane}V{}H{}\"/>",
+        to.y + HEIGHT / 2,
+        to.x
+    )
 }
 
 fn node(out: &mut String, placed: &PlacedNode<'_>, links: &impl NodeLinks) -> fmt::Result {
@@ -97,7 +120,11 @@ fn node(out: &mut String, placed: &PlacedNode<'_>, links: &impl NodeLinks) -> fm
         ("faint why", &node.why)
     };
     // The nested SVG clips its content.
-    writeln!(out, "<svg x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{HEIGHT}\" overflow=\"hidden\">", WIDTH + 1)?;
+    writeln!(
+        out,
+        "<svg x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{HEIGHT}\" overflow=\"hidden\">",
+        WIDTH + 1
+    )?;
     open_node(out, node, links)?;
     writeln!(
         out,
@@ -112,10 +139,16 @@ fn node(out: &mut String, placed: &PlacedNode<'_>, links: &impl NodeLinks) -> fm
     close_node(out, node, links)?;
     for (index, policy) in policies.iter().enumerate() {
         let y = y + HEIGHT + index * POLICY_HEIGHT;
-        writeln!(out, "<svg x=\"{x}\" y=\"{y}\" width=\"{WIDTH}\" height=\"{POLICY_HEIGHT}\" overflow=\"hidden\">")?;
+        writeln!(
+            out,
+            "<svg x=\"{x}\" y=\"{y}\" width=\"{WIDTH}\" height=\"{POLICY_HEIGHT}\" overflow=\"hidden\">"
+        )?;
         open_node(out, policy, links)?;
-        let name =
-            if policy.stands_for.is_some() { &policy.name } else { &format!("{} {}", policy.detail, policy.name) };
+        let name = if policy.stands_for.is_some() {
+            &policy.name
+        } else {
+            &format!("{} {}", policy.detail, policy.name)
+        };
         writeln!(
             out,
             "<rect class=\"bar\" x=\"8\" width=\"2\" height=\"{POLICY_HEIGHT}\"/><text class=\"sign\" x=\"15\" y=\"14\">{}</text><text \
@@ -134,7 +167,12 @@ fn open_node(out: &mut String, node: &Node, links: &impl NodeLinks) -> fmt::Resu
     if let Some(to) = links.to(node) {
         write!(out, "<a href=\"{}\">", escaped(&to))?;
     }
-    write!(out, "<g class=\"{}{more}\"><title>{}</title>", node.state.name(), escaped(&node.in_words()))
+    write!(
+        out,
+        "<g class=\"{}{more}\"><title>{}</title>",
+        node.state.name(),
+        escaped(&node.in_words())
+    )
 }
 
 fn close_node(out: &mut String, node: &Node, links: &impl NodeLinks) -> fmt::Result {
@@ -145,9 +183,26 @@ fn close_node(out: &mut String, node: &Node, links: &impl NodeLinks) -> fmt::Res
 impl Node {
     /// A one-line description: `Route shop/checkout (HTTPRoute): delivery: 1 of 3 proxies rejected it (EGX-4102)`.
     pub fn in_words(&self) -> String {
-        let Self { tier, name, detail, state, layer, why, code, .. } = self;
-        let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
-        let why = if why.is_empty() { String::new() } else { format!(": {why}") };
+        let Self {
+            tier,
+            name,
+            detail,
+            state,
+            layer,
+            why,
+            code,
+            ..
+        } = self;
+        let detail = if detail.is_empty() {
+            String::new()
+        } else {
+            format!(" ({detail})")
+        };
+        let why = if why.is_empty() {
+            String::new()
+        } else {
+            format!(": {why}")
+        };
         let code = code.as_ref().map(|code| format!(" ({code})")).unwrap_or_default();
         format!("{} {name}{detail}: {}{why}{code}", tier.label(), state.word(*layer))
     }

@@ -50,7 +50,10 @@ pub struct Selection {
 impl Selection {
     /// The objects that match `filter`, with all their ancestors and descendants.
     pub fn new(context: &ExplainContext<'_>, filter: &Filter, readable: ReadableObjects) -> Self {
-        let mut selection = Self { readable, ..Self::default() };
+        let mut selection = Self {
+            readable,
+            ..Self::default()
+        };
         let all = concern::objects(context, &Filter::default());
         let known: Vec<(ExplainKind, ObjectKey)> = all
             .into_iter()
@@ -64,7 +67,9 @@ impl Selection {
             let is_meant = |kind: ExplainKind| {
                 !filter.objects.is_empty() || kind.is_namespaced() && !matches!(kind, ExplainKind::Used(_))
             };
-            let queried = concern::objects(context, filter).into_iter().filter(|(kind, _)| is_meant(*kind));
+            let queried = concern::objects(context, filter)
+                .into_iter()
+                .filter(|(kind, _)| is_meant(*kind));
             let start: Vec<GraphPart> = queried
                 .filter(|(kind, key)| selection.readable.has(*kind, key))
                 .flat_map(|(kind, key)| selection.start_parts(context, kind, &key))
@@ -99,7 +104,10 @@ impl Selection {
         };
         let routes = routes_to_target_backends(context, &RawId { kind, key: key.clone() });
         let targets = self.links.parents(&part).cloned().chain(routes).collect::<Vec<_>>();
-        targets.into_iter().chain(Some(part).filter(|part| self.links.has(part))).collect()
+        targets
+            .into_iter()
+            .chain(Some(part).filter(|part| self.links.has(part)))
+            .collect()
     }
 
     pub(super) const fn links(&self) -> &Links {
@@ -113,7 +121,10 @@ impl Selection {
     /// The policies on a backend.
     pub(super) fn policies_on(&self, backend: &GraphPart) -> impl Iterator<Item = &GraphPart> {
         let on = |(kind, key): &(&str, ObjectKey)| matches!(backend, GraphPart::Backend(BackendTarget { kind: of, key: it, .. }) if of == kind && it == key);
-        self.on_backends.iter().filter(move |(target, _)| on(target)).flat_map(|(_, policies)| policies)
+        self.on_backends
+            .iter()
+            .filter(move |(target, _)| on(target))
+            .flat_map(|(_, policies)| policies)
     }
 
     /// Adds an object and links it to the parents it declares.
@@ -127,19 +138,31 @@ impl Selection {
         match kind {
             ExplainKind::GatewayClass | ExplainKind::Used(_) => {}
             ExplainKind::Gateway => {
-                let Some(gateway) = resources.gateways().get(key) else { return };
+                let Some(gateway) = resources.gateways().get(key) else {
+                    return;
+                };
                 let class = ObjectKey::cluster(&gateway.spec.gateway_class_name);
-                self.links.link(&GraphPart::Object(ExplainKind::GatewayClass, class), &part);
+                self.links
+                    .link(&GraphPart::Object(ExplainKind::GatewayClass, class), &part);
                 self.listeners(context, key, &Parent::gateway(key.clone()));
             }
             ExplainKind::ListenerSet => {
-                let Some(gateway) = resources.listener_sets().get(key).and_then(|set| set.gateway()) else { return };
-                self.links.link(&GraphPart::Object(ExplainKind::Gateway, gateway.clone()), &part);
+                let Some(gateway) = resources.listener_sets().get(key).and_then(|set| set.gateway()) else {
+                    return;
+                };
+                self.links
+                    .link(&GraphPart::Object(ExplainKind::Gateway, gateway.clone()), &part);
                 self.listeners(context, &gateway, &Parent::listener_set(key.clone()));
             }
             ExplainKind::Route(kind) => {
-                let fragment = context.outcome.translation.routes.get(&RouteId { kind, key: key.clone() });
-                fragment.into_iter().for_each(|fragment| self.route(context, &part, fragment));
+                let fragment = context
+                    .outcome
+                    .translation
+                    .routes
+                    .get(&RouteId { kind, key: key.clone() });
+                fragment
+                    .into_iter()
+                    .for_each(|fragment| self.route(context, &part, fragment));
             }
             ExplainKind::Raw(kind) => {
                 let policy = resources.raw_objects().get(kind.names().kind, key).cloned();
@@ -149,7 +172,9 @@ impl Selection {
     }
 
     fn listeners(&mut self, context: &ExplainContext<'_>, gateway: &ObjectKey, parent: &Parent) {
-        let Some(gateway_context) = context.outcome.translation.gateway(gateway) else { return };
+        let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
+            return;
+        };
         for listener in gateway_context.listeners_of(parent) {
             let listener = GraphPart::Listener(parent.clone(), listener.listener.name.clone());
             self.links.link(&GraphPart::parent(parent), &listener);
@@ -164,7 +189,11 @@ impl Selection {
             let mut taken = false;
             let is_known =
                 parent.kind != ParentKind::Gateway || !context.is_stand_in(ExplainKind::Gateway.row(), &parent.key);
-            for listener in reference.listeners().iter().filter(|listener| is_known && listener.is_attached()) {
+            for listener in reference
+                .listeners()
+                .iter()
+                .filter(|listener| is_known && listener.is_attached())
+            {
                 let listener = GraphPart::Listener(parent.clone(), listener.listener.clone());
                 self.links.link(&upper, &listener);
                 self.links.link(&listener, part);
@@ -180,16 +209,24 @@ impl Selection {
     fn policy(&mut self, context: &ExplainContext<'_>, part: &GraphPart, policy: &RawObject) {
         if policy.id.kind == RawKind::Extension {
             let references = context.extension_uses(policy).references;
-            let routes = references.iter().filter_map(|it| provenance::source_object(context, &it.route));
+            let routes = references
+                .iter()
+                .filter_map(|it| provenance::source_object(context, &it.route));
             for (route, _) in routes {
-                let Some(kind) = ExplainKind::parse(&route.kind) else { continue };
+                let Some(kind) = ExplainKind::parse(&route.kind) else {
+                    continue;
+                };
                 self.links.link(&GraphPart::Object(kind, route.object_key()), part);
             }
         }
         for target in &policy.targets {
             let (kind, keys, section) = match target {
                 PolicyTarget::Named { kind, name, section } => {
-                    let namespace = if kind.row().names().namespaced { &*policy.id.key.namespace } else { "" };
+                    let namespace = if kind.row().names().namespaced {
+                        &*policy.id.key.namespace
+                    } else {
+                        ""
+                    };
                     (*kind, vec![ObjectKey::new(namespace, name)], section.as_deref())
                 }
                 PolicyTarget::Selected { kind, .. } => {
@@ -203,7 +240,11 @@ impl Selection {
             for key in keys {
                 match attached_to(kind, &key, section) {
                     Some(target) => self.links.link(&target, part),
-                    None => self.on_backends.entry((kind.names().1, key)).or_default().push(part.clone()),
+                    None => self
+                        .on_backends
+                        .entry((kind.names().1, key))
+                        .or_default()
+                        .push(part.clone()),
                 }
             }
         }
@@ -214,8 +255,11 @@ impl Selection {
 fn routes_to_target_backends(context: &ExplainContext<'_>, policy: &RawId) -> Vec<GraphPart> {
     let translation = &context.outcome.translation;
     let is_on_backend = |id: &RouteId| {
-        let mut decisions =
-            translation.routes.get(id).into_iter().flat_map(|route| decisions_for(&route.policies, policy));
+        let mut decisions = translation
+            .routes
+            .get(id)
+            .into_iter()
+            .flat_map(|route| decisions_for(&route.policies, policy));
         policy.kind == RawKind::BackendTlsPolicy || decisions.any(|it| it.is_about_backend && !it.is_partial)
     };
     let deciders = translation.policies.of(policy);

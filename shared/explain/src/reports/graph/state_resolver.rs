@@ -34,7 +34,12 @@ pub(super) struct StateResolver<'f> {
 
 impl<'f> StateResolver<'f> {
     pub(super) const fn new(context: &'f ExplainContext<'f>, readable: &'f ReadableObjects) -> Self {
-        Self { context, readable, reports: RefCell::new(BTreeMap::new()), backends: RefCell::new(BTreeMap::new()) }
+        Self {
+            context,
+            readable,
+            reports: RefCell::new(BTreeMap::new()),
+            backends: RefCell::new(BTreeMap::new()),
+        }
     }
 
     /// The state of a part, as `status` would report it.
@@ -54,13 +59,22 @@ impl<'f> StateResolver<'f> {
                 let layers = self
                     .fragment(id)
                     .map(|route| rule::layers(self.context, route, &route.parents, &report.layers, *place));
-                row(subject, String::new(), &layers.unwrap_or_default(), self.context.live.is_some())
+                row(
+                    subject,
+                    String::new(),
+                    &layers.unwrap_or_default(),
+                    self.context.live.is_some(),
+                )
             }
             GraphPart::Backend(BackendTarget { kind, key, port: _ }) => {
                 let known = self.backends.borrow().get(part).cloned();
                 known.unwrap_or_else(|| unreadable_row(&self.context.subject(kind, key)))
             }
-            GraphPart::More { tier: _, below: _, states } => collapsed_row(states),
+            GraphPart::More {
+                tier: _,
+                below: _,
+                states,
+            } => collapsed_row(states),
         }
     }
 
@@ -72,39 +86,65 @@ impl<'f> StateResolver<'f> {
                 (object.key(), object.kind)
             }
             GraphPart::Listener(parent, name) => {
-                let found =
-                    self.listener_context(parent, name).map(|(_, listener)| describe_listener(&listener.listener));
+                let found = self
+                    .listener_context(parent, name)
+                    .map(|(_, listener)| describe_listener(&listener.listener));
                 (name.clone(), found.unwrap_or_default())
             }
             GraphPart::Rule(id, place) => {
                 let manifest = self.context.route_manifest(id.kind, &id.key);
                 let rule = value_at(&manifest, &format!("spec.rules[{place}]")).unwrap_or(&Value::Null);
                 let name = rule.get("name").and_then(Value::as_str);
-                (name.map_or_else(|| format!("rule {place}"), str::to_owned), describe_matches(rule))
+                (
+                    name.map_or_else(|| format!("rule {place}"), str::to_owned),
+                    describe_matches(rule),
+                )
             }
             GraphPart::Backend(BackendTarget { kind, key, port }) => {
                 let port = port.map(|port| format!(":{port}")).unwrap_or_default();
                 (format!("{key}{port}"), kind.clone())
             }
-            GraphPart::More { tier: _, below: _, states } => (format!("{} more", states.len()), String::new()),
+            GraphPart::More {
+                tier: _,
+                below: _,
+                states,
+            } => (format!("{} more", states.len()), String::new()),
         }
     }
 
     /// The rules of an attached Route, each with its backends.
     pub(super) fn rules(&self, route: &GraphPart) -> Vec<(GraphPart, Vec<GraphPart>)> {
-        let GraphPart::Object(ExplainKind::Route(kind), key) = route else { return Vec::new() };
-        let id = RouteId { kind: *kind, key: key.clone() };
+        let GraphPart::Object(ExplainKind::Route(kind), key) = route else {
+            return Vec::new();
+        };
+        let id = RouteId {
+            kind: *kind,
+            key: key.clone(),
+        };
         let fragment = self.fragment(&id);
         let attached = fragment.filter(|it| it.parents.iter().any(|parent| parent.attachments().next().is_some()));
         let Some(fragment) = attached else { return Vec::new() };
         let manifest = self.context.route_manifest(*kind, key);
-        let rules = value_at(&manifest, "spec.rules").and_then(Value::as_array).into_iter().flatten().enumerate();
+        let rules = value_at(&manifest, "spec.rules")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+            .enumerate();
         let report = self.report(ExplainKind::Route(*kind), key);
         let backend = |reference: &RuleBackendRef| {
             let RuleBackendRef { kind, key, port, .. } = reference;
-            let backend = GraphPart::Backend(BackendTarget { kind: kind.clone(), key: key.clone(), port: *port });
+            let backend = GraphPart::Backend(BackendTarget {
+                kind: kind.clone(),
+                key: key.clone(),
+                port: *port,
+            });
             let layers = rule::of_backend(self.context, fragment, &report.layers, reference);
-            let backend_row = row(self.context.subject(kind, key), String::new(), &layers, self.context.live.is_some());
+            let backend_row = row(
+                self.context.subject(kind, key),
+                String::new(),
+                &layers,
+                self.context.live.is_some(),
+            );
             let mut known = self.backends.borrow_mut();
             let worst = known.entry(backend.clone()).or_insert_with(|| backend_row.clone());
             if backend_row.state < worst.state {
@@ -115,7 +155,10 @@ impl<'f> StateResolver<'f> {
         rules
             .map(|(place, rule)| {
                 let backends = RuleBackendRef::all(rule, place, &key.namespace);
-                (GraphPart::Rule(id.clone(), place), backends.iter().map(backend).collect())
+                (
+                    GraphPart::Rule(id.clone(), place),
+                    backends.iter().map(backend).collect(),
+                )
             })
             .collect()
     }
@@ -129,7 +172,11 @@ impl<'f> StateResolver<'f> {
         if let Some(known) = self.reports.borrow().get(&id) {
             return Rc::clone(known);
         }
-        let report = Rc::new(Report::new(self.context.subject_of(kind, key), layers(self.context, kind, key), true));
+        let report = Rc::new(Report::new(
+            self.context.subject_of(kind, key),
+            layers(self.context, kind, key),
+            true,
+        ));
         self.reports.borrow_mut().insert(id, Rc::clone(&report));
         report
     }
@@ -154,7 +201,12 @@ impl<'f> StateResolver<'f> {
             ),
             None => {
                 let words = format!("there is no listener {name}");
-                row(subject, String::new(), &[Layer::no(LayerName::Attachment, words, Vec::new())], true)
+                row(
+                    subject,
+                    String::new(),
+                    &[Layer::no(LayerName::Attachment, words, Vec::new())],
+                    true,
+                )
             }
         }
     }
@@ -166,7 +218,10 @@ impl<'f> StateResolver<'f> {
             ParentKind::ListenerSet => outcome.resources.listener_sets().get(&parent.key)?.gateway()?,
         };
         let gateway_context = outcome.translation.gateway(&gateway)?;
-        let found = gateway_context.listeners_of(parent).iter().find(|listener| listener.listener.name == name)?;
+        let found = gateway_context
+            .listeners_of(parent)
+            .iter()
+            .find(|listener| listener.listener.name == name)?;
         Some((gateway_context, found))
     }
 }
@@ -187,9 +242,13 @@ fn collapsed_row(states: &[ObjectState]) -> StatusRow {
         (ObjectState::Serving, "serving"),
         (ObjectState::Foreign, "of other controllers"),
     ];
-    let counts = words.into_iter().map(|(state, word)| (states.iter().filter(|it| **it == state).count(), word));
-    let parts: Vec<String> =
-        counts.filter(|(number, _)| *number > 0).map(|(number, word)| format!("{number} {word}")).collect();
+    let counts = words
+        .into_iter()
+        .map(|(state, word)| (states.iter().filter(|it| **it == state).count(), word));
+    let parts: Vec<String> = counts
+        .filter(|(number, _)| *number > 0)
+        .map(|(number, word)| format!("{number} {word}"))
+        .collect();
     let object = ReportedObject {
         kind: String::new(),
         namespace: String::new(),
@@ -198,31 +257,62 @@ fn collapsed_row(states: &[ObjectState]) -> StatusRow {
         origin: None,
     };
     let state = states.iter().min().copied().unwrap_or(ObjectState::Unknown);
-    StatusRow { object, parent: String::new(), state, layer: None, why: parts.join(", "), code: None }
+    StatusRow {
+        object,
+        parent: String::new(),
+        state,
+        layer: None,
+        why: parts.join(", "),
+        code: None,
+    }
 }
 
 /// `HTTPS 443 shop.example.com`.
 fn describe_listener(listener: &Listener) -> String {
-    let hostname = listener.hostname.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
+    let hostname = listener
+        .hostname
+        .as_ref()
+        .map(|name| format!(" {name}"))
+        .unwrap_or_default();
     format!("{} {}{hostname}", listener.protocol, listener.port)
 }
 
 /// A one-line summary of a rule's matches: `PathPrefix /cart, GET or 2 others`.
 fn describe_matches(rule: &Value) -> String {
-    let matches = rule.get("matches").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
-    let Some((first, others)) = matches.split_first() else { return "everything".to_owned() };
+    let matches = rule
+        .get("matches")
+        .and_then(Value::as_array)
+        .map(Vec::as_slice)
+        .unwrap_or_default();
+    let Some((first, others)) = matches.split_first() else {
+        return "everything".to_owned();
+    };
     let text = |pointer: &str| first.pointer(pointer).and_then(Value::as_str);
     let path = text("/path/value").map(|value| format!("{} {value}", text("/path/type").unwrap_or("PathPrefix")));
     // A GRPCRoute matches a method of a service.
     let method = text("/method").map(str::to_owned);
-    let call = [text("/method/service"), text("/method/method")].into_iter().flatten().collect::<Vec<_>>().join("/");
+    let call = [text("/method/service"), text("/method/method")]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join("/");
     let count = |field: &str, one: &str| {
         let number = first.get(field).and_then(Value::as_array).map_or(0, Vec::len);
         (number > 0).then(|| crate::reports::words::count(number, one))
     };
-    let parts = [path, method, Some(call), count("headers", "header"), count("queryParams", "parameter")];
+    let parts = [
+        path,
+        method,
+        Some(call),
+        count("headers", "header"),
+        count("queryParams", "parameter"),
+    ];
     let parts: Vec<String> = parts.into_iter().flatten().filter(|part| !part.is_empty()).collect();
-    let parts = if parts.is_empty() { "everything".to_owned() } else { parts.join(", ") };
+    let parts = if parts.is_empty() {
+        "everything".to_owned()
+    } else {
+        parts.join(", ")
+    };
     match others.len() {
         0 => parts,
         others => format!("{parts} or {}", crate::reports::words::count(others, "other")),

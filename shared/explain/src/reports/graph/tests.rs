@@ -65,13 +65,19 @@ fn full_graph(routes: &[String]) -> Graph {
 }
 
 fn states(graph: &Graph) -> Vec<String> {
-    graph.nodes.iter().map(|node| format!("{} {}", node.id, node.state.name())).collect()
+    graph
+        .nodes
+        .iter()
+        .map(|node| format!("{} {}", node.id, node.state.name()))
+        .collect()
 }
 
 #[test]
 fn each_rule_and_backend_has_its_own_state() {
-    let graph =
-        full_graph(&[route("checkout", &format!("{}, {}", rule_to("/cart", "cart"), rule_to("/pay", "payment")))]);
+    let graph = full_graph(&[route(
+        "checkout",
+        &format!("{}, {}", rule_to("/cart", "cart"), rule_to("/pay", "payment")),
+    )]);
     let want = [
         "GatewayClass/eg valid",
         "Gateway/infra/edge valid",
@@ -84,20 +90,44 @@ fn each_rule_and_backend_has_its_own_state() {
         "SecurityPolicy/shop/browsers valid",
     ];
     assert_eq!(states(&graph), want);
-    let edges: Vec<String> = graph.edges.iter().map(|edge| format!("{} > {}", edge.from, edge.to)).collect();
-    assert!(edges.contains(&"HTTPRoute/shop/checkout > SecurityPolicy/shop/browsers".to_owned()), "{edges:?}");
-    assert!(edges.contains(&"HTTPRoute/shop/checkout/rule/0 > Service/shop/cart:80".to_owned()), "{edges:?}");
+    let edges: Vec<String> = graph
+        .edges
+        .iter()
+        .map(|edge| format!("{} > {}", edge.from, edge.to))
+        .collect();
+    assert!(
+        edges.contains(&"HTTPRoute/shop/checkout > SecurityPolicy/shop/browsers".to_owned()),
+        "{edges:?}"
+    );
+    assert!(
+        edges.contains(&"HTTPRoute/shop/checkout/rule/0 > Service/shop/cart:80".to_owned()),
+        "{edges:?}"
+    );
     let rule = graph.nodes.iter().find(|node| node.id.ends_with("/rule/1")).unwrap();
-    assert_eq!((rule.name.as_str(), rule.detail.as_str()), ("rule 1", "PathPrefix /pay"));
+    assert_eq!(
+        (rule.name.as_str(), rule.detail.as_str()),
+        ("rule 1", "PathPrefix /pay")
+    );
 }
 
 #[test]
 fn unattached_route_is_linked_to_its_gateway_and_has_no_rule_nodes() {
     let lost = route("lost", &rule_to("/", "cart")).replace("name: edge,", "name: edge, sectionName: https,");
     let graph = full_graph(&[lost]);
-    let edge = |from: &str, to: &str| Edge { from: from.to_owned(), to: to.to_owned() };
-    assert!(graph.edges.contains(&edge("Gateway/infra/edge", "HTTPRoute/shop/lost")), "{:?}", graph.edges);
-    assert!(!graph.nodes.iter().any(|node| node.tier == Tier::Rule), "{:?}", states(&graph));
+    let edge = |from: &str, to: &str| Edge {
+        from: from.to_owned(),
+        to: to.to_owned(),
+    };
+    assert!(
+        graph.edges.contains(&edge("Gateway/infra/edge", "HTTPRoute/shop/lost")),
+        "{:?}",
+        graph.edges
+    );
+    assert!(
+        !graph.nodes.iter().any(|node| node.tier == Tier::Rule),
+        "{:?}",
+        states(&graph)
+    );
 }
 
 #[test]
@@ -107,16 +137,23 @@ fn graph_of_one_route_has_its_ancestors_and_descendants_but_no_siblings() {
         objects: vec![(ExplainKind::Route(RouteKind::Http), Some("home".to_owned()))],
         ..Filter::default()
     };
-    let routes = [route("home", &rule_to("/", "cart")), route("checkout", &rule_to("/cart", "cart"))];
+    let routes = [
+        route("home", &rule_to("/", "cart")),
+        route("checkout", &rule_to("/cart", "cart")),
+    ];
     let graph = graph_of(&routes, &filter, ReadableObjects::Everything, usize::MAX);
     let names: Vec<&str> = graph.nodes.iter().map(|node| node.name.as_str()).collect();
-    assert_eq!(names, ["eg", "infra/edge", "http", "shop/home", "rule 0", "shop/cart:80"]);
+    assert_eq!(
+        names,
+        ["eg", "infra/edge", "http", "shop/home", "rule 0", "shop/cart:80"]
+    );
 }
 
 #[test]
 fn tier_over_the_limit_shows_the_worst_nodes_and_collapses_the_rest() {
-    let mut routes: Vec<String> =
-        (0..60).map(|number| route(&format!("r{number:02}"), &rule_to(&format!("/{number}"), "cart"))).collect();
+    let mut routes: Vec<String> = (0..60)
+        .map(|number| route(&format!("r{number:02}"), &rule_to(&format!("/{number}"), "cart")))
+        .collect();
     routes.push(route("zzz", &rule_to("/", "gone")));
     let graph = graph_of(&routes, &Filter::default(), ReadableObjects::Everything, 10);
     let of_tier = |tier| graph.nodes.iter().filter(|node| node.tier == tier).collect::<Vec<_>>();
@@ -124,31 +161,67 @@ fn tier_over_the_limit_shows_the_worst_nodes_and_collapses_the_rest() {
     assert_eq!(routes.len(), 11);
     // The policy is for a Route that isn't there.
     let first: Vec<&str> = routes.iter().take(2).map(|route| route.name.as_str()).collect();
-    assert_eq!(first, ["shop/checkout", "shop/zzz"], "what is missing or broken comes first");
+    assert_eq!(
+        first,
+        ["shop/checkout", "shop/zzz"],
+        "what is missing or broken comes first"
+    );
     let more = routes[10];
-    assert_eq!((more.name.as_str(), more.why.as_str(), more.stands_for), ("52 more", "52 valid", Some(52)));
-    assert_eq!(of_tier(Tier::Rule).len(), 9, "only those of the Routes that are shown, of which one isn't there");
+    assert_eq!(
+        (more.name.as_str(), more.why.as_str(), more.stands_for),
+        ("52 more", "52 valid", Some(52))
+    );
+    assert_eq!(
+        of_tier(Tier::Rule).len(),
+        9,
+        "only those of the Routes that are shown, of which one isn't there"
+    );
     let picture = file(&graph);
-    let height: usize = picture.split("height=\"").nth(1).unwrap().split('"').next().unwrap().parse().unwrap();
+    let height: usize = picture
+        .split("height=\"")
+        .nth(1)
+        .unwrap()
+        .split('"')
+        .next()
+        .unwrap()
+        .parse()
+        .unwrap();
     assert!(height < 700, "{height}");
 }
 
 #[test]
 fn caller_who_may_read_only_a_route_sees_its_gateway_by_name_only() {
     let own = (ExplainKind::Route(RouteKind::Http), ObjectKey::new("shop", "home"));
-    let routes = [route("home", &rule_to("/", "cart")), route("checkout", &rule_to("/cart", "cart"))];
-    let graph = graph_of(&routes, &Filter::default(), ReadableObjects::Only([own].into()), usize::MAX);
+    let routes = [
+        route("home", &rule_to("/", "cart")),
+        route("checkout", &rule_to("/cart", "cart")),
+    ];
+    let graph = graph_of(
+        &routes,
+        &Filter::default(),
+        ReadableObjects::Only([own].into()),
+        usize::MAX,
+    );
     let gateway = graph.nodes.iter().find(|node| node.tier == Tier::Gateway).unwrap();
-    assert_eq!((gateway.state, gateway.why.as_str()), (ObjectState::Unknown, "you may not read Gateway infra/edge"));
+    assert_eq!(
+        (gateway.state, gateway.why.as_str()),
+        (ObjectState::Unknown, "you may not read Gateway infra/edge")
+    );
     let all = serde_json::to_string(&graph).unwrap();
-    assert!(!all.contains("checkout") && !all.contains("browsers") && !all.contains("GatewayClass"), "{all}");
+    assert!(
+        !all.contains("checkout") && !all.contains("browsers") && !all.contains("GatewayClass"),
+        "{all}"
+    );
 }
 
 #[test]
 fn svg_escapes_user_supplied_text() {
     let graph = full_graph(&[route("home", &rule_to("/<b>\"&", "cart"))]);
     for picture in [file(&graph), inline(&graph, &())] {
-        assert!(picture.contains("PathPrefix /&lt;b&gt;&quot;&amp;") && !picture.contains("<b>"), "{picture}");
+        assert!(
+            picture.contains("PathPrefix /&lt;b&gt;&quot;&amp;") && !picture.contains("<b>"),
+            "{picture}"
+        );
     }
 }
 
@@ -160,5 +233,8 @@ fn route_with_a_second_parent_of_another_controller_is_valid() {
                  spec: {gatewayClassName: other, listeners: [{name: http, port: 80, protocol: HTTP}]}\n";
     let on_both = route("checkout", &rule_to("/", "cart")).replace("parentRefs: [", "parentRefs: [{name: old}, ");
     let states = states(&full_graph(&[other.to_owned(), on_both]));
-    assert!(states.contains(&"HTTPRoute/shop/checkout valid".to_owned()), "{states:?}");
+    assert!(
+        states.contains(&"HTTPRoute/shop/checkout valid".to_owned()),
+        "{states:?}"
+    );
 }

@@ -22,7 +22,10 @@ pub(in crate::reports) fn layer(
     let subject = context.subject(route.kind.kind(), &route.key);
     if route.parents.is_empty() {
         let finding = catalogue::NO_PARENTS
-            .found(subject.clone(), "spec.parentRefs is empty, so the Route isn't attached to any Gateway")
+            .found(
+                subject.clone(),
+                "spec.parentRefs is empty, so the Route isn't attached to any Gateway",
+            )
             .at("spec.parentRefs")
             .fixes(attach_to_gateway_fixes(context, &subject, None));
         return Layer::no(LayerName::Attachment, "the Route has no parentRefs", vec![finding]);
@@ -47,28 +50,48 @@ pub(in crate::reports) fn layer(
     findings.dedup();
     findings.sort_by_key(|finding| finding.severity);
     if findings.iter().all(|finding| finding.severity != Severity::Error) {
-        return Layer { findings, evidence: skipped, ..Layer::yes(LayerName::Attachment, attached.join("; ")) };
+        return Layer {
+            findings,
+            evidence: skipped,
+            ..Layer::yes(LayerName::Attachment, attached.join("; "))
+        };
     }
     let summary = match summary {
         Some(summary) if attached.is_empty() => summary,
         Some(summary) => {
-            format!("{} of {}: {summary}", parents.len() - attached.len(), count(parents.len(), "parentRef"))
+            format!(
+                "{} of {}: {summary}",
+                parents.len() - attached.len(),
+                count(parents.len(), "parentRef")
+            )
         }
         // The only errors left are references that no ReferenceGrant permits.
         None => {
-            let target = parents.iter().find_map(|parent| first_not_permitted(context, route, parent));
-            format!("attached, but not permitted to use {}", target.as_deref().unwrap_or("a referenced object"))
+            let target = parents
+                .iter()
+                .find_map(|parent| first_not_permitted(context, route, parent));
+            format!(
+                "attached, but not permitted to use {}",
+                target.as_deref().unwrap_or("a referenced object")
+            )
         }
     };
     let mut layer = Layer::no(LayerName::Attachment, summary, findings);
     layer.code = (!attached.is_empty()).then_some(LayerCode::PartlyAttached);
-    layer.evidence.extend(attached.into_iter().map(|place| Fact::new("attached", place)).chain(skipped));
+    layer.evidence.extend(
+        attached
+            .into_iter()
+            .map(|place| Fact::new("attached", place))
+            .chain(skipped),
+    );
     layer
 }
 
 /// `infra/edge, listener https (443): shop.example.com`.
 fn where_attached(parent: &ParentDecision) -> String {
-    let ParentOutcome::Ours { parent: named, .. } = &parent.outcome else { return String::new() };
+    let ParentOutcome::Ours { parent: named, .. } = &parent.outcome else {
+        return String::new();
+    };
     let places: Vec<String> = parent
         .attachments()
         .map(|(listener, hostnames, _)| {
@@ -90,7 +113,12 @@ fn attachment_refusal(
     subject: &ReportedObject,
 ) -> Option<AttachmentRefusal> {
     let path = format!("spec.parentRefs[{}]", parent.index);
-    let one = |summary: String, finding: Finding| Some(AttachmentRefusal { summary, findings: vec![finding] });
+    let one = |summary: String, finding: Finding| {
+        Some(AttachmentRefusal {
+            summary,
+            findings: vec![finding],
+        })
+    };
     match &parent.outcome {
         ParentOutcome::ForeignKind => {
             let kind = parent.parent.kind.as_deref().unwrap_or("Gateway");
@@ -104,8 +132,9 @@ fn attachment_refusal(
         ParentOutcome::UnattachedSet { set } => {
             let (summary, finding) = unattached_set(context, set).unwrap_or_else(|| {
                 let words = format!("there is no ListenerSet {set}");
-                let finding =
-                    catalogue::NO_SUCH_GATEWAY.found(subject.clone(), words.clone()).at(format!("{path}.name"));
+                let finding = catalogue::NO_SUCH_GATEWAY
+                    .found(subject.clone(), words.clone())
+                    .at(format!("{path}.name"));
                 let sets = context.outcome.resources.listener_sets();
                 let known = sets.in_namespace(&set.namespace).map(|it| it.metadata.name.as_str());
                 let near = candidates::for_misspelled(&set.name, known, |name| {
@@ -123,15 +152,29 @@ fn attachment_refusal(
             let (summary, finding) = foreign_class(context, gateway, class);
             one(summary, finding)
         }
-        ParentOutcome::FailedGateway { gateway } => {
-            one(format!("Gateway {gateway} can't be used"), failed_gateway(context, gateway))
-        }
-        ParentOutcome::Ours { parent: named, gateway, ir_key: _, listeners } => {
+        ParentOutcome::FailedGateway { gateway } => one(
+            format!("Gateway {gateway} can't be used"),
+            failed_gateway(context, gateway),
+        ),
+        ParentOutcome::Ours {
+            parent: named,
+            gateway,
+            ir_key: _,
+            listeners,
+        } => {
             let conflicts = listener_conflicts(context, gateway, listeners);
-            let mut fit =
-                listeners.iter().filter(|listener| matches!(listener.outcome, ListenerOutcome::Attached { .. }));
+            let mut fit = listeners
+                .iter()
+                .filter(|listener| matches!(listener.outcome, ListenerOutcome::Attached { .. }));
             if fit.clone().next().is_none() {
-                return Some(no_listener(context, route, parent, (named, gateway), listeners, subject));
+                return Some(no_listener(
+                    context,
+                    route,
+                    parent,
+                    (named, gateway),
+                    listeners,
+                    subject,
+                ));
             }
             let in_conflict = |name: &str| conflicts.iter().any(|(listener, _)| listener == name);
             if fit.all(|listener| in_conflict(&listener.listener)) {
@@ -156,15 +199,28 @@ fn listener_conflicts(
     gateway: &ObjectKey,
     listeners: &[ListenerDecision],
 ) -> Vec<(String, Finding)> {
-    let Some(gateway_context) = context.outcome.translation.gateway(gateway) else { return Vec::new() };
+    let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
+        return Vec::new();
+    };
     let attached = |ir_name: &str| {
         listeners.iter().any(|other| {
             &*other.ir_name == ir_name
-                && matches!(other.outcome, ListenerOutcome::Attached { listener_ready: false, .. })
+                && matches!(
+                    other.outcome,
+                    ListenerOutcome::Attached {
+                        listener_ready: false,
+                        ..
+                    }
+                )
         })
     };
-    let conflicted = gateway_context.listeners.iter().filter(|listener| attached(&listener.ir_name));
-    conflicted.flat_map(|listener| conflict_finding(context, gateway, listener)).collect()
+    let conflicted = gateway_context
+        .listeners
+        .iter()
+        .filter(|listener| attached(&listener.ir_name));
+    conflicted
+        .flat_map(|listener| conflict_finding(context, gateway, listener))
+        .collect()
 }
 
 /// The finding on a listener that is in conflict with another one.

@@ -17,8 +17,13 @@ use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity
 use crate::reports::words::{self, age};
 
 /// The types whose acknowledgement matters here.
-const TYPES: [ResourceType; 5] =
-    [ResourceType::Cluster, ResourceType::Endpoints, ResourceType::Listener, ResourceType::Route, ResourceType::Secret];
+const TYPES: [ResourceType; 5] = [
+    ResourceType::Cluster,
+    ResourceType::Endpoints,
+    ResourceType::Listener,
+    ResourceType::Route,
+    ResourceType::Secret,
+];
 
 /// A NACK that affects the object.
 struct Nack<'p> {
@@ -61,7 +66,10 @@ pub(in crate::reports) fn layer(
         };
         let late: Vec<&&ProxyFacts> = connected.iter().filter(is_late).collect();
         if !late.is_empty() {
-            let held = late.iter().flat_map(|proxy| &proxy.deliveries).find_map(|row| why_pending(row, generated));
+            let held = late
+                .iter()
+                .flat_map(|proxy| &proxy.deliveries)
+                .find_map(|row| why_pending(row, generated));
             waiting.push(held.unwrap_or_else(|| {
                 let (latest, all) = (connected.len() - late.len(), words::proxies(connected.len()));
                 match latest {
@@ -86,7 +94,10 @@ pub(in crate::reports) fn layer(
         (_, Some(reason)) => Layer::unknown(LayerName::Delivery, reason),
         (Some(worst), None) => {
             let summary = summary_of(worst, &nacks, all);
-            Layer::yes(LayerName::Delivery, format!("{summary}; the previous configuration is still served"))
+            Layer::yes(
+                LayerName::Delivery,
+                format!("{summary}; the previous configuration is still served"),
+            )
         }
         (None, None) if summaries.is_empty() => {
             Layer::unknown(LayerName::Delivery, "there is no configuration to deliver")
@@ -107,25 +118,36 @@ fn not_connected(
     let cause = format!("only {connected} of {all} proxies {is} connected to an agent replica that responds");
     let mut finding = catalogue::PROXY_NOT_CONNECTED.found(subject.clone(), cause);
     for proxy in absent.iter().filter(|proxy| !proxy.node.is_empty()) {
-        finding =
-            finding.fact("proxy", format!("{} is ready, and serves the configuration that it had last", proxy.node));
+        finding = finding.fact(
+            "proxy",
+            format!("{} is ready, and serves the configuration that it had last", proxy.node),
+        );
     }
     let gaps = context.live.into_iter().flat_map(|live| &live.request_gaps);
-    gaps.fold(finding, |finding, gap| finding.fact("agent", gap)).fix(catalogue::PROXY_NOT_CONNECTED.fix)
+    gaps.fold(finding, |finding, gap| finding.fact("agent", gap))
+        .fix(catalogue::PROXY_NOT_CONNECTED.fix)
 }
 
 /// Why the proxies of a fleet aren't sent the last translation yet.
 fn why_unpublished(context: &ExplainContext<'_>, ir_key: &str) -> Option<String> {
     let question = context.outcome.snapshots.get(ir_key)?.open.first()?;
-    Some(format!("extension server {} hasn't responded yet for {}", question.server, question.about))
+    Some(format!(
+        "extension server {} hasn't responded yet for {}",
+        question.server, question.about
+    ))
 }
 
 /// Why a proxy still uses the previous version of one of `generated`, although it ACKed the new one.
 fn still_replacing(proxy: &ProxyFacts, generated: &GeneratedResources) -> Option<String> {
-    let Some(MaybeKnown::Is(admin)) = &proxy.admin else { return None };
+    let Some(MaybeKnown::Is(admin)) = &proxy.admin else {
+        return None;
+    };
     let mut listeners = generated.listeners.intersection(&admin.warming_listeners);
     let name = listeners.find(|name| admin.active_listeners.contains(name))?;
-    Some(format!("{} still uses the previous version of listener {name}, while the new one is warming", proxy.node))
+    Some(format!(
+        "{} still uses the previous version of listener {name}, while the new one is warming",
+        proxy.node
+    ))
 }
 
 /// The finding that no proxy of the fleet is connected, with the infrastructure's error if there is one.
@@ -146,16 +168,29 @@ fn no_proxy(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject
 /// Why one of `generated` isn't sent yet.
 fn why_pending(row: &Delivery, generated: &GeneratedResources) -> Option<String> {
     let PendingUpdate { name, because } = row.held.iter().find(|held| generated.contains(row.kind, &held.name))?;
-    Some(format!("the {} {} is pending: {because}", row.kind.label(), plain_name(name)))
+    Some(format!(
+        "the {} {} is pending: {because}",
+        row.kind.label(),
+        plain_name(name)
+    ))
 }
 
 /// One line for a layer whose worst finding is `worst`, with `all` proxies connected.
 fn summary_of(worst: &Finding, nacks: &[Nack<'_>], all: usize) -> String {
-    let first = nacks.iter().find(|nack| nack.finding == *worst && worst.code == catalogue::REJECTED.code());
-    let Some(Nack { kind, .. }) = first else { return worst.cause.clone() };
+    let first = nacks
+        .iter()
+        .find(|nack| nack.finding == *worst && worst.code == catalogue::REJECTED.code());
+    let Some(Nack { kind, .. }) = first else {
+        return worst.cause.clone();
+    };
     let alike = nacks.iter().filter(|nack| nack.finding.severity == worst.severity);
     let refusing: BTreeSet<&str> = alike.map(|nack| nack.node).collect();
-    format!("{} of {} rejected the {}", refusing.len(), words::proxies(all), kind.label())
+    format!(
+        "{} of {} rejected the {}",
+        refusing.len(),
+        words::proxies(all),
+        kind.label()
+    )
 }
 
 /// The proxies of one fleet, or why they aren't known.
@@ -170,18 +205,21 @@ pub(in crate::reports) fn proxies<'a>(context: &ExplainContext<'a>, ir_key: &str
 fn has_acked_all(proxy: &ProxyFacts, table: &XdsResources, generated: &GeneratedResources) -> bool {
     // A NACK keeps updates incomplete until its cause is corrected, which may be another object.
     let is_rejecting = proxy.deliveries.iter().any(|row| row.rejected.is_some());
-    TYPES.into_iter().filter(|kind| !table.of(*kind).is_empty()).all(|kind| {
-        match proxy.deliveries.iter().find(|row| row.kind == kind) {
-            // A proxy requests only the secrets that it uses, and each is applied by itself.
-            None => kind == ResourceType::Secret,
-            Some(row) if kind == ResourceType::Secret && row.rejected.is_some() => true,
-            Some(row) => {
-                row.acked == Some(table.of(kind).version_info())
-                    && why_pending(row, generated).is_none()
-                    && (is_rejecting || !proxy.unsettled.contains(&kind))
+    TYPES
+        .into_iter()
+        .filter(|kind| !table.of(*kind).is_empty())
+        .all(|kind| {
+            match proxy.deliveries.iter().find(|row| row.kind == kind) {
+                // A proxy requests only the secrets that it uses, and each is applied by itself.
+                None => kind == ResourceType::Secret,
+                Some(row) if kind == ResourceType::Secret && row.rejected.is_some() => true,
+                Some(row) => {
+                    row.acked == Some(table.of(kind).version_info())
+                        && why_pending(row, generated).is_none()
+                        && (is_rejecting || !proxy.unsettled.contains(&kind))
+                }
             }
-        }
-    })
+        })
 }
 
 /// Whether the secret `name` is made from `subject`, or is used by a listener or cluster among `generated`.
@@ -201,23 +239,37 @@ fn rejections<'p>(
     subject: &ReportedObject,
 ) -> Vec<Nack<'p>> {
     let is_ours = |kind: ResourceType, name: &str| match kind {
-        ResourceType::Secret => context.table(ir_key).is_ok_and(|table| uses_secret(table, generated, subject, name)),
+        ResourceType::Secret => context
+            .table(ir_key)
+            .is_ok_and(|table| uses_secret(table, generated, subject, name)),
         _ => generated.contains(kind, name),
     };
     let mut findings = Vec::new();
     for proxy in proxies {
         for row in &proxy.deliveries {
-            let Delivery { kind, acked, rejected, .. } = row;
+            let Delivery {
+                kind, acked, rejected, ..
+            } = row;
             let Some(rejection) = rejected else { continue };
             let keeps = acked.is_some();
             let to_nack = |error: &str| {
-                let rest =
-                    if keeps { "it keeps its previous configuration" } else { "it has no previous configuration" };
+                let rest = if keeps {
+                    "it keeps its previous configuration"
+                } else {
+                    "it has no previous configuration"
+                };
                 let words = format!("{}, {} ago; {rest}", proxy.node, age(rejection.seconds_ago));
                 let finding = rejected_finding(context, ir_key, *kind, (&words, keeps), error, subject);
-                Nack { node: &proxy.node, kind: *kind, finding }
+                Nack {
+                    node: &proxy.node,
+                    kind: *kind,
+                    finding,
+                }
             };
-            let ours = rejection.resources.iter().filter(|resource| is_ours(*kind, &resource.name));
+            let ours = rejection
+                .resources
+                .iter()
+                .filter(|resource| is_ours(*kind, &resource.name));
             findings.extend(ours.map(|resource| to_nack(&error_for_resource(&resource.name, &resource.error))));
             if rejection.resources.is_empty() {
                 let named = resources_in_error(context, ir_key, *kind, &rejection.error);
@@ -233,25 +285,41 @@ fn rejections<'p>(
 /// Extracts the part about `name` from an Envoy error that may list several listeners.
 fn error_for_resource(name: &str, error: &str) -> String {
     let heading = format!("{name}: ");
-    let begins_another =
-        |line: &&str| line.split_once(": ").is_some_and(|(head, _)| head.contains('/') && !head.contains(' '));
+    let begins_another = |line: &&str| {
+        line.split_once(": ")
+            .is_some_and(|(head, _)| head.contains('/') && !head.contains(' '))
+    };
     let mut lines = error.lines().skip_while(|line| !line.contains(&heading));
-    let Some(first) = lines.next() else { return without_debug_markers(error) };
+    let Some(first) = lines.next() else {
+        return without_debug_markers(error);
+    };
     without_debug_markers(
-        &std::iter::once(first).chain(lines.take_while(|line| !begins_another(line))).collect::<Vec<_>>().join(" "),
+        &std::iter::once(first)
+            .chain(lines.take_while(|line| !begins_another(line)))
+            .collect::<Vec<_>>()
+            .join(" "),
     )
 }
 
 /// Strips the markers that protobuf inserts into an Envoy error to discourage parsing.
 fn without_debug_markers(error: &str) -> String {
-    let words = error.split_whitespace().filter(|word| !word.starts_with("goo.gle/debug"));
+    let words = error
+        .split_whitespace()
+        .filter(|word| !word.starts_with("goo.gle/debug"));
     words.collect::<Vec<_>>().join(" ")
 }
 
 /// The resources of `kind` that an Envoy error names.
 fn resources_in_error(context: &ExplainContext<'_>, ir_key: &str, kind: ResourceType, error: &str) -> Vec<String> {
-    let Ok(table) = context.table(ir_key) else { return Vec::new() };
-    table.of(kind).iter().filter(|resource| error.contains(&*resource.name)).map(|r| r.name.to_string()).collect()
+    let Ok(table) = context.table(ir_key) else {
+        return Vec::new();
+    };
+    table
+        .of(kind)
+        .iter()
+        .filter(|resource| error.contains(&*resource.name))
+        .map(|r| r.name.to_string())
+        .collect()
 }
 
 /// The finding for one NACK; `keeps` is whether the proxy still has an earlier version.
@@ -264,7 +332,10 @@ fn rejected_finding(
     subject: &ReportedObject,
 ) -> Finding {
     let with_facts = |finding: Finding| {
-        finding.fact("rejected", format!("the {}", kind.label())).fact("proxy", proxy).fact("Envoy", error)
+        finding
+            .fact("rejected", format!("the {}", kind.label()))
+            .fact("proxy", proxy)
+            .fact("Envoy", error)
     };
     if let Some(address) = nack::taken_address(error) {
         let cause =
@@ -288,7 +359,11 @@ fn rejected_finding(
                 return finding;
             }
             finding.cause = format!("{}, which shares the {} with {subject}", finding.cause, kind.label());
-            if keeps { downgrade_to_warning(finding, kind) } else { finding }
+            if keeps {
+                downgrade_to_warning(finding, kind)
+            } else {
+                finding
+            }
         }
         None => {
             let cause = "the object that caused the rejection couldn't be identified".to_owned();
@@ -296,15 +371,26 @@ fn rejected_finding(
                 "compare the NACK message with the resources that `{}` lists",
                 subject.explain_command().words("--all -o wide")
             ));
-            if keeps { downgrade_to_warning(finding, kind) } else { finding }
+            if keeps {
+                downgrade_to_warning(finding, kind)
+            } else {
+                finding
+            }
         }
     }
 }
 
 /// Downgrades the finding to a warning: the object is still served, and only updates are blocked.
 fn downgrade_to_warning(finding: Finding, kind: ResourceType) -> Finding {
-    let risk = format!("a new or restarted proxy won't get this {}, and can't serve its traffic", kind.label());
-    Finding { severity: Severity::Warning, ..finding }.fact("risk", risk)
+    let risk = format!(
+        "a new or restarted proxy won't get this {}, and can't serve its traffic",
+        kind.label()
+    );
+    Finding {
+        severity: Severity::Warning,
+        ..finding
+    }
+    .fact("risk", risk)
 }
 
 #[cfg(test)]
@@ -334,11 +420,21 @@ mod tests {
 
     fn table() -> XdsResources {
         let mut table = XdsResources::default();
-        table.of_mut(ResourceType::Route).insert(Arc::new(Resource::new("infra/edge/http", &b"r"[..])));
-        table.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new("cart", &b"c"[..])));
-        table.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new("other", &b"o"[..])));
-        table.of_mut(ResourceType::Listener).insert(Arc::new(Resource::new("tcp-80", &b"uses infra/tls"[..])));
-        table.of_mut(ResourceType::Secret).insert(Arc::new(Resource::new("infra/tls", &b"s"[..])));
+        table
+            .of_mut(ResourceType::Route)
+            .insert(Arc::new(Resource::new("infra/edge/http", &b"r"[..])));
+        table
+            .of_mut(ResourceType::Cluster)
+            .insert(Arc::new(Resource::new("cart", &b"c"[..])));
+        table
+            .of_mut(ResourceType::Cluster)
+            .insert(Arc::new(Resource::new("other", &b"o"[..])));
+        table
+            .of_mut(ResourceType::Listener)
+            .insert(Arc::new(Resource::new("tcp-80", &b"uses infra/tls"[..])));
+        table
+            .of_mut(ResourceType::Secret)
+            .insert(Arc::new(Resource::new("infra/tls", &b"s"[..])));
         table
     }
 
@@ -349,68 +445,119 @@ mod tests {
             sent: None,
             acked: Some(table.of(kind).version_info()),
             acked_seconds: Some(1),
-            rejected: rejected.filter(|(of, ..)| *of == kind).map(|(_, name, error)| ProxyRejection {
-                version: "1".to_owned(),
-                error: error.to_owned(),
-                seconds_ago: 14,
-                resources: vec![RejectedResource { name: name.to_owned(), error: error.to_owned() }],
-            }),
+            rejected: rejected
+                .filter(|(of, ..)| *of == kind)
+                .map(|(_, name, error)| ProxyRejection {
+                    version: "1".to_owned(),
+                    error: error.to_owned(),
+                    seconds_ago: 14,
+                    resources: vec![RejectedResource {
+                        name: name.to_owned(),
+                        error: error.to_owned(),
+                    }],
+                }),
             held: Vec::new(),
             passages: Vec::new(),
         };
-        let deliveries =
-            [ResourceType::Cluster, ResourceType::Route, ResourceType::Secret, ResourceType::Listener].map(row).into();
-        ProxyFacts { node: node.to_owned(), connected: true, deliveries, ..ProxyFacts::default() }
+        let deliveries = [
+            ResourceType::Cluster,
+            ResourceType::Route,
+            ResourceType::Secret,
+            ResourceType::Listener,
+        ]
+        .map(row)
+        .into();
+        ProxyFacts {
+            node: node.to_owned(),
+            connected: true,
+            deliveries,
+            ..ProxyFacts::default()
+        }
     }
 
     fn delivery_layer(proxies: MaybeKnown<Vec<ProxyFacts>>) -> Layer {
         let fleet = FleetEvidence {
-            snapshot: MaybeKnown::Is(SnapshotFacts { table: table(), held_back: None }),
+            snapshot: MaybeKnown::Is(SnapshotFacts {
+                table: table(),
+                held_back: None,
+            }),
             proxies,
             infra: MaybeKnown::unknown("nobody asked"),
         };
         let fleets = BTreeMap::from([(Arc::from("infra/edge"), fleet)]);
-        let live = LiveEvidence { fleets, ..LiveEvidence::default() };
+        let live = LiveEvidence {
+            fleets,
+            ..LiveEvidence::default()
+        };
         let (outcome, sources) = (PipelineOutput::default(), Sources::default());
         let context = ExplainContext::new(&outcome, &sources, Some(&live));
-        layer(&context, &subject(), &Provenance::from([(Arc::from("infra/edge"), pieces())]))
+        layer(
+            &context,
+            &subject(),
+            &Provenance::from([(Arc::from("infra/edge"), pieces())]),
+        )
     }
 
     #[test]
     fn delivery_passes_if_every_proxy_acked() {
         let layer = delivery_layer(MaybeKnown::Is(vec![proxy("a", None), proxy("b", None)]));
-        assert_eq!((layer.verdict, layer.summary.as_str()), (Verdict::Yes, "2 proxies acknowledged it"));
+        assert_eq!(
+            (layer.verdict, layer.summary.as_str()),
+            (Verdict::Yes, "2 proxies acknowledged it")
+        );
     }
 
     #[test]
     fn nack_with_a_previous_config_is_a_warning_with_the_message_and_the_risk() {
         let nack = Some((ResourceType::Route, "infra/edge/http", "missing closing ): a("));
-        let layer = delivery_layer(MaybeKnown::Is(vec![proxy("a", nack), proxy("b", None), proxy("c", None)]));
+        let layer = delivery_layer(MaybeKnown::Is(vec![
+            proxy("a", nack),
+            proxy("b", None),
+            proxy("c", None),
+        ]));
         assert!(layer.has_warning());
         let summary = "1 of 3 proxies rejected the route configuration; the previous configuration is still served";
         assert_eq!(layer.summary, summary);
-        let evidence: Vec<&str> =
-            layer.findings.iter().flat_map(|f| &f.evidence).map(|fact| fact.text.as_str()).collect();
+        let evidence: Vec<&str> = layer
+            .findings
+            .iter()
+            .flat_map(|f| &f.evidence)
+            .map(|fact| fact.text.as_str())
+            .collect();
         assert!(evidence.contains(&"missing closing ): a("), "{evidence:?}");
-        assert!(evidence.contains(&"a, 14 s ago; it keeps its previous configuration"), "{evidence:?}");
+        assert!(
+            evidence.contains(&"a, 14 s ago; it keeps its previous configuration"),
+            "{evidence:?}"
+        );
         let risk = "a new or restarted proxy won't get this route configuration, and can't serve its traffic";
         assert!(evidence.contains(&risk), "{evidence:?}");
     }
 
     #[test]
     fn nack_without_a_previous_config_fails_delivery() {
-        let mut new = proxy("a", Some((ResourceType::Route, "infra/edge/http", "missing closing ): a(")));
+        let mut new = proxy(
+            "a",
+            Some((ResourceType::Route, "infra/edge/http", "missing closing ): a(")),
+        );
         new.deliveries.iter_mut().for_each(|row| row.acked = None);
         let layer = delivery_layer(MaybeKnown::Is(vec![new, proxy("b", None)]));
         assert_eq!(layer.verdict, Verdict::No);
         assert_eq!(layer.summary, "1 of 2 proxies rejected the route configuration");
-        assert!(layer.findings.iter().flat_map(|it| &it.evidence).all(|fact| fact.label != "risk"));
+        assert!(
+            layer
+                .findings
+                .iter()
+                .flat_map(|it| &it.evidence)
+                .all(|fact| fact.label != "risk")
+        );
     }
 
     #[test]
     fn nack_of_an_unrelated_cluster_does_not_fail_delivery() {
-        let layer =
-            delivery_layer(MaybeKnown::Is(vec![proxy("a", Some((ResourceType::Cluster, "other", "bad cluster")))]));
+        let layer = delivery_layer(MaybeKnown::Is(vec![proxy(
+            "a",
+            Some((ResourceType::Cluster, "other", "bad cluster")),
+        )]));
         assert_eq!(layer.verdict, Verdict::Yes);
     }
 
@@ -420,7 +567,10 @@ mod tests {
         late.deliveries.clear();
         let layer = delivery_layer(MaybeKnown::Is(vec![late, proxy("b", None), proxy("c", None)]));
         assert_eq!(layer.verdict, Verdict::Unknown);
-        assert_eq!(layer.summary, "unknown, because only 2 of 3 proxies have the latest version so far");
+        assert_eq!(
+            layer.summary,
+            "unknown, because only 2 of 3 proxies have the latest version so far"
+        );
         let layer = delivery_layer(MaybeKnown::unknown("the ledger is empty after a restart"));
         assert_eq!(layer.verdict, Verdict::Unknown);
         assert_eq!(layer.summary, "unknown, because the ledger is empty after a restart");
@@ -428,32 +578,55 @@ mod tests {
 
     #[test]
     fn a_ready_proxy_that_is_not_connected_makes_delivery_unknown() {
-        let absent = ProxyFacts { node: "b".to_owned(), ..ProxyFacts::default() };
+        let absent = ProxyFacts {
+            node: "b".to_owned(),
+            ..ProxyFacts::default()
+        };
         let nack = Some((ResourceType::Route, "infra/edge/http", "missing closing ): a("));
         for connected in [proxy("a", None), proxy("a", nack)] {
             let layer = delivery_layer(MaybeKnown::Is(vec![connected, absent.clone()]));
-            assert!(layer.verdict == Verdict::Unknown && layer.summary.contains("1 of 2"), "{layer:?}");
+            assert!(
+                layer.verdict == Verdict::Unknown && layer.summary.contains("1 of 2"),
+                "{layer:?}"
+            );
             assert_eq!(layer.findings[0].code, "EGX-4106");
-            assert!(layer.findings[0].evidence[0].text.starts_with("b is ready"), "{layer:?}");
+            assert!(
+                layer.findings[0].evidence[0].text.starts_with("b is ready"),
+                "{layer:?}"
+            );
         }
     }
 
     #[test]
     fn an_ack_of_the_current_version_is_not_enough_while_an_update_is_incomplete() {
-        let in_flight = ProxyFacts { unsettled: vec![ResourceType::Route], ..proxy("a", None) };
+        let in_flight = ProxyFacts {
+            unsettled: vec![ResourceType::Route],
+            ..proxy("a", None)
+        };
         let mut held = proxy("a", None);
-        held.deliveries[1]
-            .held
-            .push(PendingUpdate { name: "infra/edge/http".to_owned(), because: "it waits".to_owned() });
+        held.deliveries[1].held.push(PendingUpdate {
+            name: "infra/edge/http".to_owned(),
+            because: "it waits".to_owned(),
+        });
         let admin = AdminFacts {
             active_listeners: vec!["tcp-80".to_owned()],
             warming_listeners: ["tcp-80".to_owned()].into(),
             ..AdminFacts::default()
         };
-        let warming = ProxyFacts { admin: Some(MaybeKnown::Is(admin)), ..proxy("a", None) };
-        for (late, why) in [(in_flight, "only 1 of 2"), (held, "it waits"), (warming, "previous version of listener")] {
+        let warming = ProxyFacts {
+            admin: Some(MaybeKnown::Is(admin)),
+            ..proxy("a", None)
+        };
+        for (late, why) in [
+            (in_flight, "only 1 of 2"),
+            (held, "it waits"),
+            (warming, "previous version of listener"),
+        ] {
             let layer = delivery_layer(MaybeKnown::Is(vec![late, proxy("b", None)]));
-            assert!(layer.verdict == Verdict::Unknown && layer.summary.contains(why), "{layer:?}");
+            assert!(
+                layer.verdict == Verdict::Unknown && layer.summary.contains(why),
+                "{layer:?}"
+            );
         }
     }
 
@@ -462,17 +635,27 @@ mod tests {
         let mut late = proxy("a", None);
         late.deliveries[2].acked = Some("older".to_owned());
         assert_eq!(delivery_layer(MaybeKnown::Is(vec![late])).verdict, Verdict::Unknown);
-        let rejecting =
-            |name| delivery_layer(MaybeKnown::Is(vec![proxy("a", Some((ResourceType::Secret, name, "bad key")))]));
+        let rejecting = |name| {
+            delivery_layer(MaybeKnown::Is(vec![proxy(
+                "a",
+                Some((ResourceType::Secret, name, "bad key")),
+            )]))
+        };
         assert!(rejecting("infra/tls").has_warning());
         let of_another = rejecting("infra/other");
-        assert!(of_another.verdict == Verdict::Yes && !of_another.has_warning(), "{of_another:?}");
+        assert!(
+            of_another.verdict == Verdict::Yes && !of_another.has_warning(),
+            "{of_another:?}"
+        );
     }
 
     #[test]
     fn delivery_fails_if_no_proxy_is_connected() {
         let layer = delivery_layer(MaybeKnown::Is(Vec::new()));
         assert_eq!(layer.verdict, Verdict::No);
-        assert_eq!(layer.findings.first().map(|finding| finding.code.as_str()), Some("EGX-4101"));
+        assert_eq!(
+            layer.findings.first().map(|finding| finding.code.as_str()),
+            Some("EGX-4101")
+        );
     }
 }

@@ -50,10 +50,24 @@ pub(in crate::reports) fn layer(
     let mut fleets: BTreeMap<&Arc<str>, IrCounts<'_>> = BTreeMap::new();
     let mut findings = Vec::new();
     for parent in parents {
-        let ParentOutcome::Ours { parent: _, gateway, ir_key, listeners } = &parent.outcome else { continue };
+        let ParentOutcome::Ours {
+            parent: _,
+            gateway,
+            ir_key,
+            listeners,
+        } = &parent.outcome
+        else {
+            continue;
+        };
         findings.extend(policy::fail_closed_findings(context, parent));
         for listener in listeners {
-            let ListenerOutcome::Attached { listener_ready, routes, layer4, hostnames: _ } = &listener.outcome else {
+            let ListenerOutcome::Attached {
+                listener_ready,
+                routes,
+                layer4,
+                hostnames: _,
+            } = &listener.outcome
+            else {
                 continue;
             };
             if !listener_ready {
@@ -68,7 +82,9 @@ pub(in crate::reports) fn layer(
                 if tally.destinations.insert(&destination.name) {
                     let all = settings(listener, destination).flat_map(|setting| &setting.endpoints);
                     let ready = all.filter(|endpoint| !endpoint.draining);
-                    tally.endpoints.extend(ready.map(|it| (it.host.as_str(), it.port, it.path.as_deref())));
+                    tally
+                        .endpoints
+                        .extend(ready.map(|it| (it.host.as_str(), it.port, it.path.as_deref())));
                 }
             }
         }
@@ -78,17 +94,30 @@ pub(in crate::reports) fn layer(
         findings.extend(unencrypted_datagrams(context, route, parent));
         findings.extend(reference_fault::others(context, route, parent));
     }
-    if parents.iter().any(|parent| matches!(parent.outcome, ParentOutcome::Ours { .. })) {
+    if parents
+        .iter()
+        .any(|parent| matches!(parent.outcome, ParentOutcome::Ours { .. }))
+    {
         findings.extend(weights::rules_without_traffic(context, route));
         findings.extend(shadow::findings(context, route, parents));
     }
     findings.dedup();
     findings.sort_by_key(|finding| finding.severity);
-    let became: Vec<String> = fleets.iter().map(|(ir_key, tally)| describe_counts(ir_key, tally)).collect();
+    let became: Vec<String> = fleets
+        .iter()
+        .map(|(ir_key, tally)| describe_counts(ir_key, tally))
+        .collect();
     let broken = findings.iter().any(|finding| finding.severity == Severity::Error);
-    if !broken && let Some(open) = findings.iter().find(|finding| finding.code == catalogue::NOT_ASKED.code()) {
+    if !broken
+        && let Some(open) = findings
+            .iter()
+            .find(|finding| finding.code == catalogue::NOT_ASKED.code())
+    {
         let reason = open.cause.clone();
-        return Layer { findings, ..Layer::unknown(LayerName::Ir, &reason) };
+        return Layer {
+            findings,
+            ..Layer::unknown(LayerName::Ir, &reason)
+        };
     }
     if !broken && fleets.values().any(|tally| tally.routes > 0) {
         let mut layer = Layer::yes(LayerName::Ir, became.join("; "));
@@ -97,14 +126,19 @@ pub(in crate::reports) fn layer(
     }
     if !broken {
         let finding = catalogue::NO_ROUTES
-            .found(context.subject(route.kind.kind(), &route.key), "no rule of the Route is programmed on any listener")
+            .found(
+                context.subject(route.kind.kind(), &route.key),
+                "no rule of the Route is programmed on any listener",
+            )
             .at("spec.rules")
             .fix(catalogue::NO_ROUTES.fix);
         findings.insert(0, finding);
     }
     let summary = summary(&findings);
     let mut layer = Layer::no(LayerName::Ir, summary, findings);
-    layer.evidence.extend(became.into_iter().map(|text| Fact::new("became", text)));
+    layer
+        .evidence
+        .extend(became.into_iter().map(|text| Fact::new("became", text)));
     layer
 }
 
@@ -113,9 +147,17 @@ fn settings<'d>(
     listener: &'d ListenerDecision,
     destination: &'d RouteDestination,
 ) -> impl Iterator<Item = &'d DestinationSetting> {
-    let is_used = |cluster: &BackendCluster| destination.backend_cluster_refs.iter().any(|it| it.name == cluster.name);
+    let is_used = |cluster: &BackendCluster| {
+        destination
+            .backend_cluster_refs
+            .iter()
+            .any(|it| it.name == cluster.name)
+    };
     let shared = listener.clusters.iter().filter(move |cluster| is_used(cluster));
-    destination.settings.iter().chain(shared.filter_map(|cluster| cluster.setting.as_ref()))
+    destination
+        .settings
+        .iter()
+        .chain(shared.filter_map(|cluster| cluster.setting.as_ref()))
 }
 
 /// A finding for each backend that has endpoints, none of them ready: Envoy gets them as draining.
@@ -127,10 +169,16 @@ fn without_ready_endpoints(
     let subject = || context.subject(route.kind.kind(), &route.key);
     let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
     let mut findings = Vec::new();
-    let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { return findings };
+    let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
+        return findings;
+    };
     let threshold_of = |cluster: &str| panic_threshold_in(context.table(ir_key).ok()?, cluster);
-    let routes = parent.attachments().flat_map(|(listener, _, routes)| routes.iter().map(move |it| (listener, it)));
-    let below_http = parent.layer4_routes().filter_map(|(listener, route)| Some((listener, route.destination()?)));
+    let routes = parent
+        .attachments()
+        .flat_map(|(listener, _, routes)| routes.iter().map(move |it| (listener, it)));
+    let below_http = parent
+        .layer4_routes()
+        .filter_map(|(listener, route)| Some((listener, route.destination()?)));
     let of_routes = routes.flat_map(|(listener, route)| destinations(route).map(move |it| (listener, it)));
     for (listener, destination) in of_routes.chain(below_http) {
         let idle = |setting: &&DestinationSetting| {
@@ -162,11 +210,20 @@ fn without_ready_endpoints(
                 _ => format!("none of the {total} endpoints of {name} is ready{effect}"),
             };
             let finding = catalogue::NO_READY_ENDPOINTS.found(subject(), cause);
-            let finding =
-                Finding { path: setting.metadata.as_ref().and_then(|it| reference_to(&manifest, it)), ..finding }
-                    .fact(REFERS_TO, name.clone())
-                    .fix(format!("check why no pod of {name} is ready"));
-            let finding = if is_partly_served { Finding { severity: Severity::Warning, ..finding } } else { finding };
+            let finding = Finding {
+                path: setting.metadata.as_ref().and_then(|it| reference_to(&manifest, it)),
+                ..finding
+            }
+            .fact(REFERS_TO, name.clone())
+            .fix(format!("check why no pod of {name} is ready"));
+            let finding = if is_partly_served {
+                Finding {
+                    severity: Severity::Warning,
+                    ..finding
+                }
+            } else {
+                finding
+            };
             if !findings.contains(&finding) {
                 findings.push(finding);
             }
@@ -179,25 +236,42 @@ fn without_ready_endpoints(
 fn without_effect(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<Finding> {
     let routes = parent.attachments().flat_map(|(_, _, routes)| routes);
     let below_http = parent.layer4_routes().filter_map(|(_, route)| route.destination());
-    let settings = routes.flat_map(|route| destinations(route)).chain(below_http).flat_map(|it| &it.settings);
-    let of_backends = settings.filter_map(|it| it.metadata.as_ref()).filter(|it| &*it.kind == Backend::KIND);
+    let settings = routes
+        .flat_map(|route| destinations(route))
+        .chain(below_http)
+        .flat_map(|it| &it.settings);
+    let of_backends = settings
+        .filter_map(|it| it.metadata.as_ref())
+        .filter(|it| &*it.kind == Backend::KIND);
     let keys: BTreeSet<ObjectKey> = of_backends.map(|it| ObjectKey::new(&it.namespace, &it.name)).collect();
-    let backends = keys.iter().filter_map(|key| context.outcome.resources.backends().get(key));
+    let backends = keys
+        .iter()
+        .filter_map(|key| context.outcome.resources.backends().get(key));
     let found = |backend: &Arc<Backend>| {
         let subject = context.subject(Backend::KIND, &backend.key());
         let path = format!("spec.{}", backend::without_effect(&backend.spec)?);
         let finding = catalogue::NO_EFFECT_YET.found(subject, format!("{path} has no effect"));
-        Some(finding.at(path).fix("no action is needed unless you rely on this setting"))
+        Some(
+            finding
+                .at(path)
+                .fix("no action is needed unless you rely on this setting"),
+        )
     };
     backends.filter_map(found).collect()
 }
 
 /// Findings for backends of a UDPRoute that have TLS configured, which only applies to TCP connections (GEP-1897).
 fn unencrypted_datagrams(context: &ExplainContext<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
-    let of_udp = parent.layer4_routes().filter(|(_, it)| matches!(it, Layer4Route::Udp(_)));
-    let backends = of_udp.filter_map(|(listener, it)| Some(settings(listener, it.destination()?))).flatten();
+    let of_udp = parent
+        .layer4_routes()
+        .filter(|(_, it)| matches!(it, Layer4Route::Udp(_)));
+    let backends = of_udp
+        .filter_map(|(listener, it)| Some(settings(listener, it.destination()?)))
+        .flatten();
     let found = |backend: &ResourceMetadata| {
-        let ResourceMetadata { kind, namespace, name, .. } = backend;
+        let ResourceMetadata {
+            kind, namespace, name, ..
+        } = backend;
         let cause =
             format!("UDP traffic to {kind} {namespace}/{name} is unencrypted: its TLS settings apply only to TCP");
         let finding = catalogue::NO_EFFECT_YET.found(context.subject(route.kind.kind(), &route.key), cause);
@@ -205,12 +279,18 @@ fn unencrypted_datagrams(context: &ExplainContext<'_>, route: &RouteFragment, pa
         Finding { path, ..finding }
             .fix("encrypt the traffic in the client and backend, and configure TLS on TCP ports only")
     };
-    backends.filter(|it| it.tls.is_some()).filter_map(|it| it.metadata.as_deref()).map(found).collect()
+    backends
+        .filter(|it| it.tls.is_some())
+        .filter_map(|it| it.metadata.as_deref())
+        .map(found)
+        .collect()
 }
 
 /// The field path of the backendRef in a Route's manifest that matches `metadata`.
 fn reference_to(manifest: &Value, metadata: &ResourceMetadata) -> Option<String> {
-    let own = value_at(manifest, "metadata.namespace").and_then(Value::as_str).unwrap_or("default");
+    let own = value_at(manifest, "metadata.namespace")
+        .and_then(Value::as_str)
+        .unwrap_or("default");
     let is_it = |reference: &Value| {
         let text = |field: &str| reference.get(field).and_then(Value::as_str);
         text("name") == Some(&*metadata.name)
@@ -221,14 +301,22 @@ fn reference_to(manifest: &Value, metadata: &ResourceMetadata) -> Option<String>
     };
     let rules = value_at(manifest, "spec.rules").and_then(Value::as_array)?;
     rules.iter().enumerate().find_map(|(rule, it)| {
-        let backend = it.get("backendRefs").and_then(Value::as_array)?.iter().position(is_it)?;
+        let backend = it
+            .get("backendRefs")
+            .and_then(Value::as_array)?
+            .iter()
+            .position(is_it)?;
         Some(format!("spec.rules[{rule}].backendRefs[{backend}].name"))
     })
 }
 
 /// `infra/edge: 2 routes to 1 destination with 3 endpoints`.
 fn describe_counts(ir_key: &str, tally: &IrCounts<'_>) -> String {
-    let IrCounts { routes, destinations, endpoints } = tally;
+    let IrCounts {
+        routes,
+        destinations,
+        endpoints,
+    } = tally;
     if *routes == 0 {
         return format!("{ir_key}: no route");
     }
@@ -247,16 +335,25 @@ fn describe_counts(ir_key: &str, tally: &IrCounts<'_>) -> String {
 
 /// The first finding in a few words.
 fn summary(findings: &[Finding]) -> String {
-    let Some(first) = findings.first() else { return String::new() };
+    let Some(first) = findings.first() else {
+        return String::new();
+    };
     let refers = first.evidence.iter().find(|fact| fact.label == REFERS_TO);
-    let what = catalogue::CATALOGUE.iter().find(|definition| definition.code() == first.code);
+    let what = catalogue::CATALOGUE
+        .iter()
+        .find(|definition| definition.code() == first.code);
     let title = what.map_or("unknown error", |definition| definition.title);
     let more = match findings.len() {
         1 => String::new(),
         number => format!(", and {} more", number - 1),
     };
     let mut title_words = title.chars();
-    let title: String = title_words.next().into_iter().flat_map(char::to_lowercase).chain(title_words).collect();
+    let title: String = title_words
+        .next()
+        .into_iter()
+        .flat_map(char::to_lowercase)
+        .chain(title_words)
+        .collect();
     match refers {
         Some(fact) => format!("{title}: {}{more}", fact.text),
         None => format!("{title}{more}"),
@@ -276,18 +373,30 @@ pub(in crate::reports) fn listener_findings(
         return Vec::new();
     };
     let name = &listener.listener.name;
-    let faults: Vec<&Diagnostic> = listener.faults.iter().filter(|fault| !is_conflict(fault.reason)).collect();
+    let faults: Vec<&Diagnostic> = listener
+        .faults
+        .iter()
+        .filter(|fault| !is_conflict(fault.reason))
+        .collect();
     if faults.is_empty() && !listener.ready {
-        return vec![super::attachment::conflict_finding(context, gateway, listener).map_or_else(
-            || {
-                catalogue::LISTENER_NOT_READY
-                    .found(listener_owner(context, listener), format!("listener {name} isn't ready"))
-                    .fix(ShellCommand::explain("Gateway", &gateway.namespace, &gateway.name).to_string())
-            },
-            |(_, finding)| finding,
-        )];
+        return vec![
+            super::attachment::conflict_finding(context, gateway, listener).map_or_else(
+                || {
+                    catalogue::LISTENER_NOT_READY
+                        .found(
+                            listener_owner(context, listener),
+                            format!("listener {name} isn't ready"),
+                        )
+                        .fix(ShellCommand::explain("Gateway", &gateway.namespace, &gateway.name).to_string())
+                },
+                |(_, finding)| finding,
+            ),
+        ];
     }
-    faults.into_iter().map(|fault| listener_fault(context, gateway, listener, fault)).collect()
+    faults
+        .into_iter()
+        .map(|fault| listener_fault(context, gateway, listener, fault))
+        .collect()
 }
 
 /// The finding on one fault of a listener.
@@ -301,7 +410,10 @@ fn listener_fault(
     let path = fault.path.to_string();
     let found = |definition: catalogue::FindingType| {
         definition
-            .found(listener_owner(context, listener), format!("listener {name}: {}", fault.message))
+            .found(
+                listener_owner(context, listener),
+                format!("listener {name}: {}", fault.message),
+            )
             .at(path.clone())
     };
     let on_parent = listener_owner(context, listener);
@@ -310,7 +422,9 @@ fn listener_fault(
             Some(kind) if kind.contains(".allowedRoutes.kinds[") => Fix::remove(&on_parent, kind),
             _ => format!("correct `{path}`").into(),
         };
-        return found(catalogue::LISTENER_NOT_READY).fact("reason", fault.reason).fix(fix);
+        return found(catalogue::LISTENER_NOT_READY)
+            .fact("reason", fault.reason)
+            .fix(fix);
     };
     let finding = match fault.origin.as_deref() {
         Some(Origin { kind, key, path }) => {
@@ -335,7 +449,9 @@ fn listener_fault(
         )),
         None => {
             let ObjectKey { namespace, name } = &secret;
-            let create = ShellCommand::new("kubectl create secret tls").argument(name).namespace(namespace);
+            let create = ShellCommand::new("kubectl create secret tls")
+                .argument(name)
+                .namespace(namespace);
             let create = Fix::from(create.words("--cert=FILE --key=FILE").to_string());
             found(catalogue::NO_SUCH_CERTIFICATE).fixes(certificate_fixes(context, listener, &path, &secret, create))
         }
@@ -354,9 +470,17 @@ fn certificate_fixes(
 ) -> Vec<Fix> {
     let hostnames = hostnames_of(context, listener);
     let is_valid = |name: &str| {
-        let secret = context.outcome.resources.secrets().get(&ObjectKey::new(&missing.namespace, name))?;
+        let secret = context
+            .outcome
+            .resources
+            .secrets()
+            .get(&ObjectKey::new(&missing.namespace, name))?;
         let leaf = in_pem(secret.value("tls.crt")?).into_iter().next()?;
-        Some(hostnames.iter().all(|hostname| leaf.names.iter().any(|name| covers(name, hostname))))
+        Some(
+            hostnames
+                .iter()
+                .all(|hostname| leaf.names.iter().any(|name| covers(name, hostname))),
+        )
     };
     let all = context.names_in("Secret", &missing.namespace);
     let mut names = candidates::similar_names(&missing.name, all.iter().map(String::as_str));
@@ -376,8 +500,17 @@ fn certificate_fixes(
 /// The hostnames that the Routes of `listener` serve there, and its own.
 fn hostnames_of<'a>(context: &'a ExplainContext<'_>, listener: &'a ListenerContext) -> BTreeSet<&'a str> {
     let mut hostnames: BTreeSet<&str> = listener.listener.hostname.as_deref().into_iter().collect();
-    for parent in context.outcome.translation.routes.values().flat_map(|route| &route.parents) {
-        for (_, names, _) in parent.attachments().filter(|(decision, ..)| decision.ir_name == listener.ir_name) {
+    for parent in context
+        .outcome
+        .translation
+        .routes
+        .values()
+        .flat_map(|route| &route.parents)
+    {
+        for (_, names, _) in parent
+            .attachments()
+            .filter(|(decision, ..)| decision.ir_name == listener.ir_name)
+        {
             hostnames.extend(names.iter().map(String::as_str));
         }
     }
@@ -393,20 +526,29 @@ fn certificate_secret(context: &ExplainContext<'_>, parent: &ReportedObject, pat
     let manifest = context.outcome.resources.get(&parent.kind, &key)?.manifest().ok()?;
     let (_, reference) = crate::reports::facts::reference_at(&manifest, path)?;
     let text = |field: &str| reference.get(field).and_then(Value::as_str);
-    Some(ObjectKey::new(text("namespace").unwrap_or(&parent.namespace), text("name")?))
+    Some(ObjectKey::new(
+        text("namespace").unwrap_or(&parent.namespace),
+        text("name")?,
+    ))
 }
 
 /// Summarizes the IR of whole fleets: the number of listeners and routes.
 pub(in crate::reports) fn describe_fleets(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> String {
-    let words = ir_keys.iter().map(|key| match context.outcome.translation.xds.get(key) {
-        Some(ir) => {
-            let listeners = ir.http.len() + ir.tcp.len() + ir.udp.len();
-            let routes: usize = ir.http.iter().map(|listener| listener.routes.len()).sum();
-            let below_http = ir.tcp.iter().map(|listener| listener.routes.len()).sum::<usize>();
-            let routes = routes + below_http + ir.udp.iter().filter(|listener| listener.route.is_some()).count();
-            format!("{key}: {} with {}", count(listeners, "listener"), count(routes, "route"))
-        }
-        None => format!("{key}: nothing"),
-    });
+    let words = ir_keys
+        .iter()
+        .map(|key| match context.outcome.translation.xds.get(key) {
+            Some(ir) => {
+                let listeners = ir.http.len() + ir.tcp.len() + ir.udp.len();
+                let routes: usize = ir.http.iter().map(|listener| listener.routes.len()).sum();
+                let below_http = ir.tcp.iter().map(|listener| listener.routes.len()).sum::<usize>();
+                let routes = routes + below_http + ir.udp.iter().filter(|listener| listener.route.is_some()).count();
+                format!(
+                    "{key}: {} with {}",
+                    count(listeners, "listener"),
+                    count(routes, "route")
+                )
+            }
+            None => format!("{key}: nothing"),
+        });
     list(words, "and")
 }

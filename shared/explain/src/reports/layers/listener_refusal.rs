@@ -82,16 +82,26 @@ pub(super) fn no_listener(
                     .at("spec.rules")
                     .fix("create one Route for each rule, and attach each to its own listener");
                 // The fault is in the Route, so it is the same for every listener.
-                return AttachmentRefusal { summary, findings: vec![finding] };
+                return AttachmentRefusal {
+                    summary,
+                    findings: vec![finding],
+                };
             }
             ListenerOutcome::NoUsableRule => {
                 let summary = "none of its rules can be used".to_owned();
-                return AttachmentRefusal { summary, findings: reference_fault::others(context, route, parent) };
+                return AttachmentRefusal {
+                    summary,
+                    findings: reference_fault::others(context, route, parent),
+                };
             }
-            ListenerOutcome::NoHostname { listener: _, left_to: Some(closer) } => attachment.hostname_taken_by(closer),
-            ListenerOutcome::NoHostname { listener, left_to: None } => {
-                attachment.no_hostname(index, decision, listener.as_deref())
-            }
+            ListenerOutcome::NoHostname {
+                listener: _,
+                left_to: Some(closer),
+            } => attachment.hostname_taken_by(closer),
+            ListenerOutcome::NoHostname {
+                listener,
+                left_to: None,
+            } => attachment.no_hostname(index, decision, listener.as_deref()),
             ListenerOutcome::NamespaceNotAllowed { allowed } => {
                 attachment.namespace_not_allowed(index, decision, allowed)
             }
@@ -101,17 +111,27 @@ pub(super) fn no_listener(
     }
     found.sort_by_key(|(obstacle, _, _)| *obstacle);
     let mut found = found.into_iter();
-    let Some((smallest, summary, mut finding)) = found.next() else { return attachment.no_such_listener(decisions) };
+    let Some((smallest, summary, mut finding)) = found.next() else {
+        return attachment.no_such_listener(decisions);
+    };
     // Listeners that are equally close are candidates, unless one change serves them all.
-    let rivals =
-        found.filter(|(obstacle, _, _)| *obstacle == smallest).filter_map(|(_, _, it)| it.fix.into_iter().next());
+    let rivals = found
+        .filter(|(obstacle, _, _)| *obstacle == smallest)
+        .filter_map(|(_, _, it)| it.fix.into_iter().next());
     let rivals: Vec<Fix> = rivals.filter(|fix| finding.fix.first() != Some(fix)).collect();
     if !rivals.is_empty() || smallest == Obstacle::AllowedRoutesAndHostname {
         let mut own = std::mem::take(&mut finding.fix).into_iter().map(Fix::by_hand);
-        let first: Vec<Fix> = own.next().into_iter().chain(rivals.into_iter().map(Fix::by_hand)).collect();
+        let first: Vec<Fix> = own
+            .next()
+            .into_iter()
+            .chain(rivals.into_iter().map(Fix::by_hand))
+            .collect();
         finding.fix = candidates::one_of(first.into_iter().chain(own));
     }
-    AttachmentRefusal { summary, findings: vec![finding] }
+    AttachmentRefusal {
+        summary,
+        findings: vec![finding],
+    }
 }
 
 /// For a Route that some of the parentRef's listeners accept: the others that reject it only for its namespace. These
@@ -122,7 +142,13 @@ pub(super) fn refused_elsewhere(
     parent: &ParentDecision,
     subject: &ReportedObject,
 ) -> Vec<Fact> {
-    let ParentOutcome::Ours { parent: named, gateway, ir_key: _, listeners } = &parent.outcome else {
+    let ParentOutcome::Ours {
+        parent: named,
+        gateway,
+        ir_key: _,
+        listeners,
+    } = &parent.outcome
+    else {
         return Vec::new();
     };
     let attachment = AttachmentContext::new(context, route, parent, (named, gateway), subject);
@@ -134,7 +160,10 @@ pub(super) fn refused_elsewhere(
         let namespace = &route.key.namespace;
         Fact::new(
             "skipped",
-            format!("listener {listener} ({port}) of {} is closed to namespace {namespace}", named.key),
+            format!(
+                "listener {listener} ({port}) of {} is closed to namespace {namespace}",
+                named.key
+            ),
         )
     };
     refusing.map(fact).collect()
@@ -149,26 +178,47 @@ impl<'a> AttachmentContext<'a> {
         subject: &'a ReportedObject,
     ) -> Self {
         let gateway_context = context.outcome.translation.gateway(gateway);
-        let listeners = gateway_context.map(|gateway_context| gateway_context.listeners_of(target)).unwrap_or_default();
-        let gateway_listeners =
-            gateway_context.map(|gateway_context| gateway_context.listeners.as_slice()).unwrap_or_default();
-        let neighbours =
-            gateway_context.map(|gateway_context| gateway_context.neighbours.as_slice()).unwrap_or_default();
+        let listeners = gateway_context
+            .map(|gateway_context| gateway_context.listeners_of(target))
+            .unwrap_or_default();
+        let gateway_listeners = gateway_context
+            .map(|gateway_context| gateway_context.listeners.as_slice())
+            .unwrap_or_default();
+        let neighbours = gateway_context
+            .map(|gateway_context| gateway_context.neighbours.as_slice())
+            .unwrap_or_default();
         let path = format!("spec.parentRefs[{}]", parent.index);
-        Self { context, route, parent, target, listeners, gateway_listeners, neighbours, subject, path }
+        Self {
+            context,
+            route,
+            parent,
+            target,
+            listeners,
+            gateway_listeners,
+            neighbours,
+            subject,
+            path,
+        }
     }
 
     /// Whether the Route's hostnames intersect those of the listener at `index`.
     fn has_common_hostnames(&self, index: usize) -> bool {
         let own = self.listeners.get(index).map(|listener| &listener.ir_name);
-        let index = self.gateway_listeners.iter().position(|listener| Some(&listener.ir_name) == own);
+        let index = self
+            .gateway_listeners
+            .iter()
+            .position(|listener| Some(&listener.ir_name) == own);
         index.is_some_and(|index| {
-            !hostnames::intersect(self.hostnames(), self.gateway_listeners, index, self.neighbours).names.is_empty()
+            !hostnames::intersect(self.hostnames(), self.gateway_listeners, index, self.neighbours)
+                .names
+                .is_empty()
         })
     }
 
     fn obstacle(&self, index: usize, decision: &ListenerDecision) -> Obstacle {
-        let Some(listener) = self.listeners.get(index) else { return Obstacle::Protocol };
+        let Some(listener) = self.listeners.get(index) else {
+            return Obstacle::Protocol;
+        };
         let has_protocol = match &listener.listener.protocol {
             ProtocolType::Other(word) => !candidates::similar_names(word, PROTOCOLS).is_empty(),
             _ => {
@@ -195,21 +245,36 @@ impl<'a> AttachmentContext<'a> {
 
     /// Whether the listener at `index` would accept the Route if the parentRef named it.
     fn would_accept(&self, index: usize) -> bool {
-        let Some(listener) = self.listeners.get(index) else { return false };
+        let Some(listener) = self.listeners.get(index) else {
+            return false;
+        };
         let namespace = &self.route.key.namespace;
-        let labels = self.context.outcome.resources.namespaces().get(&ObjectKey::new("", namespace));
+        let labels = self
+            .context
+            .outcome
+            .resources
+            .namespaces()
+            .get(&ObjectKey::new("", namespace));
         let labels = labels.map(|namespace| namespace.labels());
         listener.ready
             && kinds::allows_kind(listener, self.route.kind)
-            && listener.namespaces.allow(&self.target.key.namespace, namespace, labels.as_deref())
+            && listener
+                .namespaces
+                .allow(&self.target.key.namespace, namespace, labels.as_deref())
             && self.has_common_hostnames(index)
     }
 
     /// The listeners that accept the Route and can replace the one that the parentRef names, the nearest name first.
     fn replacements(&self) -> Vec<&'a ListenerContext> {
         // Without a `sectionName`, every listener was already tried.
-        let Some(name) = &self.parent.parent.section_name else { return Vec::new() };
-        let named = self.listeners.iter().chain(self.gateway_listeners).find(|it| it.listener.name == *name);
+        let Some(name) = &self.parent.parent.section_name else {
+            return Vec::new();
+        };
+        let named = self
+            .listeners
+            .iter()
+            .chain(self.gateway_listeners)
+            .find(|it| it.listener.name == *name);
         let mut others = Vec::new();
         for (index, other) in self.listeners.iter().enumerate() {
             if self.would_accept(index) && named.is_none_or(|named| is_as_protected(self.context, other, named)) {
@@ -233,12 +298,17 @@ impl<'a> AttachmentContext<'a> {
     /// The fixes for a `sectionName` that no listener has.
     fn section_fixes(&self, section: &str) -> Vec<Fix> {
         let names = self.listeners.iter().map(|it| it.listener.name.as_str());
-        let asks_for_tls = ["https", "tls", "ssl", "secure", "443"].iter().any(|word| section.contains(word));
+        let asks_for_tls = ["https", "tls", "ssl", "secure", "443"]
+            .iter()
+            .any(|word| section.contains(word));
         let is_downgrade = |it: &ListenerContext| asks_for_tls && tls_mode(it).is_none();
         let near = candidates::similar_names(section, names);
         if let [name] = near.as_slice()
             && candidates::is_typo(section, name)
-            && !self.listeners.iter().any(|it| it.listener.name == *name && is_downgrade(it))
+            && !self
+                .listeners
+                .iter()
+                .any(|it| it.listener.name == *name && is_downgrade(it))
         {
             return vec![Fix::set(self.subject, &format!("{}.sectionName", self.path), *name).did_you_mean(name)];
         }
@@ -246,7 +316,11 @@ impl<'a> AttachmentContext<'a> {
         // The listener that was meant may have a similar name, and be closed to the Route.
         let is_open = |name: &&str| others.iter().any(|it| it.listener.name == *name);
         let closed: Vec<&str> = near.iter().copied().filter(|name| !is_open(name)).collect();
-        others.extend(self.listeners.iter().filter(|it| closed.contains(&it.listener.name.as_str())));
+        others.extend(
+            self.listeners
+                .iter()
+                .filter(|it| closed.contains(&it.listener.name.as_str())),
+        );
         others.sort_by_key(|it| (is_downgrade(it), candidates::distance(section, &it.listener.name)));
         // Another listener may be reachable for other clients, so even the only one is a guess.
         candidates::one_of(others.into_iter().map(|listener| self.attach_to(listener).by_hand()))
@@ -267,9 +341,18 @@ impl<'a> AttachmentContext<'a> {
         let resources = &self.context.outcome.resources;
         let key = &self.route.key;
         let hostnames = match self.route.kind {
-            RouteKind::Http => resources.http_routes().get(key).map(|object| object.spec.hostnames.as_slice()),
-            RouteKind::Grpc => resources.grpc_routes().get(key).map(|object| object.spec.hostnames.as_slice()),
-            RouteKind::Tls => resources.tls_routes().get(key).map(|object| object.spec.hostnames.as_slice()),
+            RouteKind::Http => resources
+                .http_routes()
+                .get(key)
+                .map(|object| object.spec.hostnames.as_slice()),
+            RouteKind::Grpc => resources
+                .grpc_routes()
+                .get(key)
+                .map(|object| object.spec.hostnames.as_slice()),
+            RouteKind::Tls => resources
+                .tls_routes()
+                .get(key)
+                .map(|object| object.spec.hostnames.as_slice()),
             RouteKind::Tcp | RouteKind::Udp => None,
         };
         hostnames.unwrap_or_default()
@@ -356,9 +439,16 @@ impl<'a> AttachmentContext<'a> {
             }
             others => {
                 let keeps_own = matches!(others, Some(AllowedNamespaces::Same));
-                let names = if keeps_own { vec![&*gateway.namespace, namespace] } else { vec![&**namespace] };
+                let names = if keeps_own {
+                    vec![&*gateway.namespace, namespace]
+                } else {
+                    vec![&**namespace]
+                };
                 let every = Fix::set(&owner, &path, json!({"from": "All"})).with("to allow every namespace");
-                vec![allow_only(context, &names, |value| Fix::set(&owner, &path, value)), every.by_hand()]
+                vec![
+                    allow_only(context, &names, |value| Fix::set(&owner, &path, value)),
+                    every.by_hand(),
+                ]
             }
         };
         (summary, with_alternatives(finding, fixes))
@@ -381,7 +471,10 @@ impl<'a> AttachmentContext<'a> {
             // A listener with certificates is meant for TLS, and one without can't terminate it.
             let has_tls = listener.is_some_and(|listener| listener.tls.is_some());
             if !has_tls && let Some(protocol) = encrypted_protocol_like(word) {
-                return (summary, finding.fix(set(protocol).with("and add `tls` to the listener").by_hand()));
+                return (
+                    summary,
+                    finding.fix(set(protocol).with("and add `tls` to the listener").by_hand()),
+                );
             }
             near.retain(|protocol| matches!(*protocol, "HTTPS" | "TLS") == has_tls);
             if near.iter().any(|protocol| candidates::is_typo(word, protocol)) {
@@ -390,14 +483,22 @@ impl<'a> AttachmentContext<'a> {
             let mut fixes = candidates::for_misspelled(word, near, |protocol| set(protocol).did_you_mean(protocol));
             if fixes.is_empty() {
                 fixes.push(
-                    set(if has_tls && self.route.kind.is_http() { "HTTPS" } else { protocol_for(self.route.kind) })
-                        .by_hand(),
+                    set(if has_tls && self.route.kind.is_http() {
+                        "HTTPS"
+                    } else {
+                        protocol_for(self.route.kind)
+                    })
+                    .by_hand(),
                 );
             }
             let finding = finding.fixes(fixes);
             return (summary, finding);
         }
-        let allows = if allowed.is_empty() { "no kind".to_owned() } else { list(allowed, "and") };
+        let allows = if allowed.is_empty() {
+            "no kind".to_owned()
+        } else {
+            list(allowed, "and")
+        };
         let summary = format!("listener {name} of {} doesn't allow the kind {kind}", self.target.key);
         let (allows, asked) = (Fact::new("allowed", allows), Fact::new("asked", kind));
         let others = self.other_listeners();
@@ -407,12 +508,25 @@ impl<'a> AttachmentContext<'a> {
                 .found(self.subject.clone(), summary.clone())
                 .at(format!("{}.sectionName", self.path))
                 .fixes(others.into_iter().map(Fix::by_hand));
-            return (summary, Finding { evidence: vec![allows, asked], ..finding });
+            return (
+                summary,
+                Finding {
+                    evidence: vec![allows, asked],
+                    ..finding
+                },
+            );
         }
         let finding = catalogue::KIND_NOT_ALLOWED.found(on_gateway.clone(), summary.clone());
-        let finding = Finding { evidence: vec![allows, asked], ..finding };
-        let lists =
-            |listener: &Listener| listener.allowed_routes.as_ref().is_some_and(|routes| !routes.kinds.is_empty());
+        let finding = Finding {
+            evidence: vec![allows, asked],
+            ..finding
+        };
+        let lists = |listener: &Listener| {
+            listener
+                .allowed_routes
+                .as_ref()
+                .is_some_and(|routes| !routes.kinds.is_empty())
+        };
         let serves =
             |listener: &Listener| kinds::supported_route_kinds(listener).is_some_and(|served| served.contains(&kind));
         let finding = if listener.is_some_and(|listener| lists(listener) && serves(listener)) {
@@ -439,11 +553,16 @@ impl<'a> AttachmentContext<'a> {
             kind if kind.is_http() => 80,
             kind => {
                 let manifest = self.context.route_manifest(kind, &self.route.key);
-                let port = manifest.pointer("/spec/rules/0/backendRefs/0/port").and_then(Value::as_i64);
+                let port = manifest
+                    .pointer("/spec/rules/0/backendRefs/0/port")
+                    .and_then(Value::as_i64);
                 port.and_then(|port| i32::try_from(port).ok())?
             }
         };
-        let free = self.gateway_listeners.iter().all(|listener| listener.listener.port != port);
+        let free = self
+            .gateway_listeners
+            .iter()
+            .all(|listener| listener.listener.port != port);
         let port = if free { port } else { free_port(self.context, port)? };
         let name = (0..).map(|number| match number {
             0 => protocol.to_lowercase(),
@@ -480,12 +599,29 @@ impl<'a> AttachmentContext<'a> {
 
     /// No listener has the name and port that the parentRef gives.
     fn no_such_listener(&self, decisions: &[ListenerDecision]) -> AttachmentRefusal {
-        let Self { target, parent, subject, path, .. } = self;
+        let Self {
+            target,
+            parent,
+            subject,
+            path,
+            ..
+        } = self;
         let gateway = &target.key;
-        let all = list(decisions.iter().map(|listener| format!("{} ({})", listener.listener, listener.port)), "and");
-        let seen = if decisions.is_empty() { "no listener at all".to_owned() } else { format!("listener {all}") };
-        let of_section: Vec<&ListenerDecision> =
-            decisions.iter().filter(|listener| listener.outcome != ListenerOutcome::OtherSection).collect();
+        let all = list(
+            decisions
+                .iter()
+                .map(|listener| format!("{} ({})", listener.listener, listener.port)),
+            "and",
+        );
+        let seen = if decisions.is_empty() {
+            "no listener at all".to_owned()
+        } else {
+            format!("listener {all}")
+        };
+        let of_section: Vec<&ListenerDecision> = decisions
+            .iter()
+            .filter(|listener| listener.outcome != ListenerOutcome::OtherSection)
+            .collect();
         let (summary, finding) = match (&parent.parent.section_name, parent.parent.port, of_section.as_slice()) {
             (Some(section), _, []) => {
                 let summary = format!("{target} has no listener {section}");
@@ -493,7 +629,9 @@ impl<'a> AttachmentContext<'a> {
                 let finding = catalogue::NO_SUCH_SECTION
                     .found((*subject).clone(), format!("{summary}, which the parentRef names"))
                     .at(path.clone());
-                let every = Fix::remove(subject, &path).with("to attach to every listener").by_hand();
+                let every = Fix::remove(subject, &path)
+                    .with("to attach to every listener")
+                    .by_hand();
                 (summary, finding.fixes(self.section_fixes(section)).fix(every))
             }
             (section, Some(port), _) => {
@@ -518,7 +656,10 @@ impl<'a> AttachmentContext<'a> {
                 (summary, finding)
             }
         };
-        AttachmentRefusal { summary, findings: vec![finding.fact("seen", seen)] }
+        AttachmentRefusal {
+            summary,
+            findings: vec![finding.fact("seen", seen)],
+        }
     }
 }
 
@@ -541,7 +682,9 @@ fn is_as_protected(context: &ExplainContext<'_>, other: &ListenerContext, named:
     let requires_certificate = |listener: &ListenerContext| {
         let mut served = context.outcome.translation.xds.values().flat_map(|xds| &xds.http);
         let served = served.find(|it| *it.core.name == *listener.ir_name);
-        served.and_then(|it| it.tls.as_ref()).is_some_and(|tls| tls.require_client_certificate)
+        served
+            .and_then(|it| it.tls.as_ref())
+            .is_some_and(|tls| tls.require_client_certificate)
     };
     let of_other = policies(other);
     tls_mode(named).is_none_or(|wanted| Some(wanted) == tls_mode(other))
@@ -554,10 +697,15 @@ const PROTOCOLS: [&str; 5] = ["HTTP", "HTTPS", "TLS", "TCP", "UDP"];
 
 /// HTTPS or TLS, if the unknown protocol `word` is a typo for it and no other protocol is nearer.
 fn encrypted_protocol_like(word: &str) -> Option<&'static str> {
-    if PROTOCOLS.iter().any(|it| it.eq_ignore_ascii_case(word) && !matches!(*it, "HTTPS" | "TLS")) {
+    if PROTOCOLS
+        .iter()
+        .any(|it| it.eq_ignore_ascii_case(word) && !matches!(*it, "HTTPS" | "TLS"))
+    {
         return None;
     }
-    ["HTTPS", "TLS"].into_iter().find(|protocol| candidates::is_typo(word, protocol))
+    ["HTTPS", "TLS"]
+        .into_iter()
+        .find(|protocol| candidates::is_typo(word, protocol))
 }
 
 /// Whether the hostname `written` is a typo for `meant`, or confuses `.com` and `.org`. Any other may be private.
@@ -592,8 +740,16 @@ fn closest_hostname_within(name: &str, wide: &str) -> String {
 /// one host. Prefers the familiar 8080 for 80 and 8443 for 443.
 pub(super) fn free_port(context: &ExplainContext<'_>, port: i32) -> Option<i32> {
     let resources = &context.outcome.resources;
-    let of_gateways = resources.gateways().iter().flat_map(|gateway| &gateway.spec.listeners).map(|it| it.port);
-    let of_sets = resources.listener_sets().iter().flat_map(|set| &set.spec.listeners).map(|it| it.port);
+    let of_gateways = resources
+        .gateways()
+        .iter()
+        .flat_map(|gateway| &gateway.spec.listeners)
+        .map(|it| it.port);
+    let of_sets = resources
+        .listener_sets()
+        .iter()
+        .flat_map(|set| &set.spec.listeners)
+        .map(|it| it.port);
     let taken: BTreeSet<i32> = of_gateways.chain(of_sets).collect();
     let near = if port < 1024 { port + 8000 } else { port + 1 };
     (near..=65_535).find(|free| !taken.contains(free) && !PORTS_OF_THE_PROXY.contains(free))
@@ -603,5 +759,9 @@ pub(super) fn free_port(context: &ExplainContext<'_>, port: i32) -> Option<i32> 
 fn tls_mode(listener: &ListenerContext) -> Option<TlsModeType> {
     let Listener { protocol, tls, .. } = &listener.listener;
     let is_encrypted = matches!(protocol, ProtocolType::Https | ProtocolType::Tls);
-    is_encrypted.then(|| tls.as_ref().and_then(|tls| tls.mode.clone()).unwrap_or(TlsModeType::Terminate))
+    is_encrypted.then(|| {
+        tls.as_ref()
+            .and_then(|tls| tls.mode.clone())
+            .unwrap_or(TlsModeType::Terminate)
+    })
 }

@@ -44,9 +44,14 @@ pub fn culprit(context: &ExplainContext<'_>, ir_key: &str, error: &str) -> Optio
         if error.contains(&in_names) {
             named.push((object, rule_in(error, &in_names)));
         }
-        let quoted =
-            settings(context, object).into_iter().filter_map(|(path, value)| longest_quoted(&value, path, error));
-        holding.extend(quoted.max_by_key(|(length, _)| *length).map(|(length, path)| (length, object, path)));
+        let quoted = settings(context, object)
+            .into_iter()
+            .filter_map(|(path, value)| longest_quoted(&value, path, error));
+        holding.extend(
+            quoted
+                .max_by_key(|(length, _)| *length)
+                .map(|(length, path)| (length, object, path)),
+        );
     }
     if let [(object, rule)] = named.as_slice() {
         let path = rule.map(|rule| format!("spec.rules[{rule}]"));
@@ -55,7 +60,11 @@ pub fn culprit(context: &ExplainContext<'_>, ir_key: &str, error: &str) -> Optio
             .filter(|(_, holder, path_)| holder == object && path.as_ref().is_none_or(|rule| path_.starts_with(rule)))
             .max_by_key(|(length, _, _)| *length)
             .map(|(_, _, path)| path.clone());
-        return Some(Culprit { object: context.subject(&object.0, &object.1), path: finer.or(path), proven: true });
+        return Some(Culprit {
+            object: context.subject(&object.0, &object.1),
+            path: finer.or(path),
+            proven: true,
+        });
     }
     let Some(longest) = holding.iter().map(|(length, _, _)| *length).max() else {
         let by_a_word = culprit_by_word(context, &candidates, error);
@@ -69,21 +78,36 @@ pub fn culprit(context: &ExplainContext<'_>, ir_key: &str, error: &str) -> Optio
     };
     let mut best = holding.iter().filter(|(length, _, _)| *length == longest);
     let (_, (kind, key), path) = best.next()?;
-    Some(Culprit { object: context.subject(kind, key), path: Some(path.clone()), proven: best.next().is_none() })
+    Some(Culprit {
+        object: context.subject(kind, key),
+        path: Some(path.clone()),
+        proven: best.next().is_none(),
+    })
 }
 
 /// The Routes and policies whose values can end up in the fleet's configuration.
 pub fn objects_in_fleet(context: &ExplainContext<'_>, ir_key: &str) -> BTreeSet<KindAndKey> {
-    let routes = context.outcome.translation.routes.values().filter(|route| is_in(route, ir_key));
+    let routes = context
+        .outcome
+        .translation
+        .routes
+        .values()
+        .filter(|route| is_in(route, ir_key));
     let routes = routes.map(|route| (route.kind.kind().to_owned(), route.key.clone()));
     let policies = context.outcome.resources.raw_objects().iter();
     let policies = policies.filter(|policy| fleets_of(context, policy).iter().any(|key| **key == *ir_key));
-    routes.chain(policies.map(|policy| (policy.id.kind.names().kind.to_owned(), policy.id.key.clone()))).collect()
+    routes
+        .chain(policies.map(|policy| (policy.id.kind.names().kind.to_owned(), policy.id.key.clone())))
+        .collect()
 }
 
 /// An object's values with their paths: its whole `spec`, or the values that its JSON patches insert.
 fn settings(context: &ExplainContext<'_>, (kind, key): &KindAndKey) -> Vec<(String, Value)> {
-    let manifest = context.outcome.resources.get(kind, key).and_then(|object| object.manifest().ok());
+    let manifest = context
+        .outcome
+        .resources
+        .get(kind, key)
+        .and_then(|object| object.manifest().ok());
     let Some(spec) = manifest.and_then(|mut manifest| manifest.get_mut("spec").map(Value::take)) else {
         return Vec::new();
     };
@@ -91,7 +115,10 @@ fn settings(context: &ExplainContext<'_>, (kind, key): &KindAndKey) -> Vec<(Stri
         None => vec![("spec".to_owned(), spec)],
         Some(patches) => {
             let value = |(index, patch): (usize, &Value)| {
-                Some((format!("spec.jsonPatches[{index}].operation.value"), patch.pointer("/operation/value")?.clone()))
+                Some((
+                    format!("spec.jsonPatches[{index}].operation.value"),
+                    patch.pointer("/operation/value")?.clone(),
+                ))
             };
             patches.iter().enumerate().filter_map(value).collect()
         }
@@ -103,10 +130,18 @@ fn culprit_patch(context: &ExplainContext<'_>, candidates: &BTreeSet<KindAndKey>
     candidates.iter().find_map(|(kind, key)| {
         let policy = context.outcome.resources.raw_objects().get(kind, key)?;
         let patches = policy.spec.get("jsonPatches")?.as_array()?;
-        let is_of_it =
-            |patch: &Value| patch.get("name").and_then(Value::as_str).is_some_and(|name| contains_word(error, name));
+        let is_of_it = |patch: &Value| {
+            patch
+                .get("name")
+                .and_then(Value::as_str)
+                .is_some_and(|name| contains_word(error, name))
+        };
         let path = format!("spec.jsonPatches[{}]", patches.iter().position(is_of_it)?);
-        Some(Culprit { object: context.subject(kind, key), path: Some(path), proven: false })
+        Some(Culprit {
+            object: context.subject(kind, key),
+            path: Some(path),
+            proven: false,
+        })
     })
 }
 
@@ -122,24 +157,34 @@ fn culprit_by_word(context: &ExplainContext<'_>, candidates: &BTreeSet<KindAndKe
         settings(context, object)
             .into_iter()
             .for_each(|(path, value)| words_in(&value, path, &error_words, &mut found));
-        found.into_iter().for_each(|(word, path)| holders.entry(word).or_default().push((object, path)));
+        found
+            .into_iter()
+            .for_each(|(word, path)| holders.entry(word).or_default().push((object, path)));
     }
-    let (word, holders) =
-        holders.iter().min_by_key(|(word, holders)| (!looks_user_defined(word), holders.len(), Reverse(word.len())))?;
+    let (word, holders) = holders
+        .iter()
+        .min_by_key(|(word, holders)| (!looks_user_defined(word), holders.len(), Reverse(word.len())))?;
     let ((kind, key), path) = holders.first()?;
     let proven = holders.len() == 1 && looks_user_defined(word);
-    Some(Culprit { object: context.subject(kind, key), path: Some(path.clone()), proven })
+    Some(Culprit {
+        object: context.subject(kind, key),
+        path: Some(path.clone()),
+        proven,
+    })
 }
 
 /// The words of a text that are long enough to be significant.
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '-').filter(|word| word.len() > MIN_EVIDENCE_LENGTH)
+    text.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '-')
+        .filter(|word| word.len() > MIN_EVIDENCE_LENGTH)
 }
 
 /// Whether a word looks user-defined rather than like Envoy's own wording: it has a digit, underscore or capital after
 /// its first character.
 fn looks_user_defined(word: &str) -> bool {
-    word.chars().skip(1).any(|c| c.is_uppercase() || c.is_ascii_digit() || c == '_')
+    word.chars()
+        .skip(1)
+        .any(|c| c.is_uppercase() || c.is_ascii_digit() || c == '_')
 }
 
 /// Collects the words of `error_words` that occur in `value`, each with the first field that contains it.
@@ -174,7 +219,11 @@ fn is_in(route: &RouteFragment, ir_key: &str) -> bool {
 /// The rule index in a generated name in `error`.
 fn rule_in(error: &str, in_names: &str) -> Option<usize> {
     let (_, rest) = error.split_once(in_names)?;
-    let digits: String = rest.strip_prefix("rule/")?.chars().take_while(char::is_ascii_digit).collect();
+    let digits: String = rest
+        .strip_prefix("rule/")?
+        .chars()
+        .take_while(char::is_ascii_digit)
+        .collect();
     digits.parse().ok()
 }
 
@@ -277,8 +326,15 @@ spec:
         let policy = "SecurityPolicy shop/guard".to_owned();
         let path = "spec.authorization.rules[0].principal.headers[0].name".to_owned();
         assert_eq!(blamed("invalid header name: x-office"), Some((policy, path, true)));
-        let patch = ("EnvoyPatchPolicy shop/by-hand".to_owned(), "spec.jsonPatches[0]".to_owned(), false);
-        assert_eq!(blamed("Error adding/updating listener(s) shop/edge/http: limit too small"), Some(patch));
+        let patch = (
+            "EnvoyPatchPolicy shop/by-hand".to_owned(),
+            "spec.jsonPatches[0]".to_owned(),
+            false,
+        );
+        assert_eq!(
+            blamed("Error adding/updating listener(s) shop/edge/http: limit too small"),
+            Some(patch)
+        );
         assert_eq!(blamed("something else"), None);
     }
 
@@ -293,7 +349,10 @@ spec:
         });
         let found = longest_quoted(&spec, "spec".to_owned(), "missing closing ): a(");
         assert_eq!(found, Some((2, "spec.rules[1].matches[0].path.value".to_owned())));
-        assert_eq!(longest_quoted(&spec, "spec".to_owned(), "Only unique names are supported"), None);
+        assert_eq!(
+            longest_quoted(&spec, "spec".to_owned(), "Only unique names are supported"),
+            None
+        );
     }
 
     #[test]
@@ -303,9 +362,17 @@ spec:
             serde_json::json!({"type": "NOSUCH", "accessLog": [{"format": "a field"}, {"format": "%NOSUCH(x)%"}]});
         let mut found = BTreeMap::new();
         words_in(&spec, "spec".to_owned(), &words(error).collect(), &mut found);
-        let found: Vec<_> =
-            found.iter().map(|(word, path)| (word.as_str(), path.as_str(), looks_user_defined(word))).collect();
-        assert_eq!(found, [("NOSUCH", "spec.accessLog[1].format", true), ("field", "spec.accessLog[0].format", false)]);
+        let found: Vec<_> = found
+            .iter()
+            .map(|(word, path)| (word.as_str(), path.as_str(), looks_user_defined(word)))
+            .collect();
+        assert_eq!(
+            found,
+            [
+                ("NOSUCH", "spec.accessLog[1].format", true),
+                ("field", "spec.accessLog[0].format", false)
+            ]
+        );
     }
 
     #[test]
@@ -324,7 +391,10 @@ spec:
 
     #[test]
     fn rule_index_is_parsed_from_a_route_name_in_a_nack() {
-        assert_eq!(rule_in("bad route httproute/shop/r/rule/12/match/0/*", "httproute/shop/r/"), Some(12));
+        assert_eq!(
+            rule_in("bad route httproute/shop/r/rule/12/match/0/*", "httproute/shop/r/"),
+            Some(12)
+        );
         assert_eq!(rule_in("nothing", "httproute/shop/r/"), None);
     }
 }

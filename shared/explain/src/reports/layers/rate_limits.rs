@@ -25,16 +25,36 @@ pub(super) fn findings(
     is_of_one_route: bool,
 ) -> Result<Vec<Finding>, String> {
     let needs_it = provenance.values().any(|generated| generated.counted);
-    let Some(service) = context.live.and_then(|live| live.rate_limits.as_ref()).filter(|_| needs_it) else {
+    let Some(service) = context
+        .live
+        .and_then(|live| live.rate_limits.as_ref())
+        .filter(|_| needs_it)
+    else {
         return Ok(Vec::new());
     };
-    let RateLimitFacts { connected, refused, fail_closed } = service;
-    let severity = if *fail_closed && is_of_one_route { Severity::Error } else { Severity::Warning };
-    let consequence = if *fail_closed { "get status 500" } else { "aren't rate limited" };
+    let RateLimitFacts {
+        connected,
+        refused,
+        fail_closed,
+    } = service;
+    let severity = if *fail_closed && is_of_one_route {
+        Severity::Error
+    } else {
+        Severity::Warning
+    };
+    let consequence = if *fail_closed {
+        "get status 500"
+    } else {
+        "aren't rate limited"
+    };
     let unavailable = |why: &str| {
         let cause = format!("{why}: requests with a global limit {consequence}");
         let definition = catalogue::NOBODY_COUNTS;
-        Finding { severity, ..definition.found(subject.clone(), cause) }.fix(definition.fix)
+        Finding {
+            severity,
+            ..definition.found(subject.clone(), cause)
+        }
+        .fix(definition.fix)
     };
     let outdated = |cause: String| {
         let definition = catalogue::LIMITS_NOT_TOLD;
@@ -54,15 +74,18 @@ pub(super) fn findings(
                 "the rate limit service can't be reached"
             };
             let finding = unavailable(why).fact("proxy", node.as_str());
-            findings.push(dead.iter().fold(finding, |finding, it| finding.fact("endpoint", describe_failure(it))));
+            findings.push(
+                dead.iter()
+                    .fold(finding, |finding, it| finding.fact("endpoint", describe_failure(it))),
+            );
         }
     }
     match connected {
         _ if !findings.is_empty() => {}
         MaybeKnown::Is(0) if is_untried => findings.push(unavailable("no rate limit service is connected")),
-        MaybeKnown::Is(0) => {
-            findings.push(outdated("no rate limit service is connected to receive updates".to_owned()))
-        }
+        MaybeKnown::Is(0) => findings.push(outdated(
+            "no rate limit service is connected to receive updates".to_owned(),
+        )),
         MaybeKnown::Is(_) => {
             let refusal = |text| outdated(format!("the rate limit service rejected its configuration: {text}"));
             findings.extend(refused.as_ref().map(refusal));
@@ -99,7 +122,11 @@ mod tests {
         fail_closed: bool,
         admin: AdminFacts,
     ) -> Result<Vec<(Severity, String)>, String> {
-        let proxy = ProxyFacts { connected: true, admin: Some(MaybeKnown::Is(admin)), ..ProxyFacts::default() };
+        let proxy = ProxyFacts {
+            connected: true,
+            admin: Some(MaybeKnown::Is(admin)),
+            ..ProxyFacts::default()
+        };
         let fleet = FleetEvidence {
             snapshot: MaybeKnown::unknown("nobody asked"),
             proxies: MaybeKnown::Is(vec![proxy]),
@@ -107,20 +134,36 @@ mod tests {
         };
         let live = LiveEvidence {
             fleets: BTreeMap::from([(Arc::from("infra/edge"), fleet)]),
-            rate_limits: Some(RateLimitFacts { connected, refused: None, fail_closed }),
+            rate_limits: Some(RateLimitFacts {
+                connected,
+                refused: None,
+                fail_closed,
+            }),
             ..LiveEvidence::default()
         };
         let (outcome, sources) = (PipelineOutput::default(), Sources::default());
         let context = ExplainContext::new(&outcome, &sources, Some(&live));
-        let generated = GeneratedResources { counted: true, ..GeneratedResources::default() };
-        let found =
-            findings(&context, &Provenance::from([(Arc::from("infra/edge"), generated)]), &checkout_route(), true)?;
+        let generated = GeneratedResources {
+            counted: true,
+            ..GeneratedResources::default()
+        };
+        let found = findings(
+            &context,
+            &Provenance::from([(Arc::from("infra/edge"), generated)]),
+            &checkout_route(),
+            true,
+        )?;
         Ok(found.into_iter().map(|it| (it.severity, it.cause)).collect())
     }
 
     fn admin(sent: u64, failure: Option<EndpointFailure>) -> AdminFacts {
         let address = "10.0.0.1:8081".to_owned();
-        let ailing = failure.map(|what| FailingEndpoint { cluster: CLUSTER.to_owned(), address, used: true, what });
+        let ailing = failure.map(|what| FailingEndpoint {
+            cluster: CLUSTER.to_owned(),
+            address,
+            used: true,
+            what,
+        });
         AdminFacts {
             endpoints: BTreeMap::from([(CLUSTER.to_owned(), EndpointCount { healthy: 1, total: 1 })]),
             requests: BTreeMap::from([(CLUSTER.to_owned(), ClusterRequestCount { since: 0, sent })]),
@@ -132,20 +175,38 @@ mod tests {
     #[test]
     fn connected_or_responding_rate_limit_service_has_no_finding() {
         assert_eq!(causes_for(MaybeKnown::Is(1), true, admin(0, None)), Ok(Vec::new()));
-        assert_eq!(causes_for(MaybeKnown::unknown("it comes back"), true, admin(5, None)), Ok(Vec::new()));
+        assert_eq!(
+            causes_for(MaybeKnown::unknown("it comes back"), true, admin(5, None)),
+            Ok(Vec::new())
+        );
     }
 
     #[test]
     fn unreachable_service_is_an_error_if_it_fails_closed_and_else_a_warning() {
-        let dead = || admin(0, Some(EndpointFailure::Refuses { attempts: 3, seconds: None }));
-        for (fail_closed, severity, consequence) in
-            [(true, Severity::Error, "get status 500"), (false, Severity::Warning, "aren't rate limited")]
-        {
+        let dead = || {
+            admin(
+                0,
+                Some(EndpointFailure::Refuses {
+                    attempts: 3,
+                    seconds: None,
+                }),
+            )
+        };
+        for (fail_closed, severity, consequence) in [
+            (true, Severity::Error, "get status 500"),
+            (false, Severity::Warning, "aren't rate limited"),
+        ] {
             let reached =
                 format!("the rate limit service can't be reached: requests with a global limit {consequence}");
-            assert_eq!(causes_for(MaybeKnown::Is(0), fail_closed, dead()), Ok(vec![(severity, reached)]));
+            assert_eq!(
+                causes_for(MaybeKnown::Is(0), fail_closed, dead()),
+                Ok(vec![(severity, reached)])
+            );
             let connected = format!("no rate limit service is connected: requests with a global limit {consequence}");
-            assert_eq!(causes_for(MaybeKnown::Is(0), fail_closed, admin(0, None)), Ok(vec![(severity, connected)]));
+            assert_eq!(
+                causes_for(MaybeKnown::Is(0), fail_closed, admin(0, None)),
+                Ok(vec![(severity, connected)])
+            );
         }
     }
 

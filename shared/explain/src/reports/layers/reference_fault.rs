@@ -33,18 +33,34 @@ pub(super) fn not_permitted(
     route: &RouteFragment,
     parent: &ParentDecision,
 ) -> Vec<Finding> {
-    let faults = parent.faults.iter().filter(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
+    let faults = parent
+        .faults
+        .iter()
+        .filter(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
     findings(context, route, faults, |fault, reference| {
-        let (finding, reference) =
-            (fault_finding(context, route, fault, catalogue::REFERENCE_NOT_PERMITTED), reference?);
-        let FaultyReference { group, kind, key, port: _, path: _ } = reference;
-        Some(finding.fact(REFERS_TO, format!("{kind} {key}, from namespace {}", route.key.namespace)).fix(
-            create_grant(
-                &key.namespace,
-                ("gateway.networking.k8s.io", route.kind.kind(), &route.key.namespace),
-                (&group, &kind, &key.name),
-            ),
-        ))
+        let (finding, reference) = (
+            fault_finding(context, route, fault, catalogue::REFERENCE_NOT_PERMITTED),
+            reference?,
+        );
+        let FaultyReference {
+            group,
+            kind,
+            key,
+            port: _,
+            path: _,
+        } = reference;
+        Some(
+            finding
+                .fact(
+                    REFERS_TO,
+                    format!("{kind} {key}, from namespace {}", route.key.namespace),
+                )
+                .fix(create_grant(
+                    &key.namespace,
+                    ("gateway.networking.k8s.io", route.kind.kind(), &route.key.namespace),
+                    (&group, &kind, &key.name),
+                )),
+        )
     })
 }
 
@@ -55,7 +71,10 @@ pub(super) fn first_not_permitted(
     parent: &ParentDecision,
 ) -> Option<String> {
     let manifest = context.route_manifest(route.kind, &route.key);
-    let mut faults = parent.faults.iter().filter(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
+    let mut faults = parent
+        .faults
+        .iter()
+        .filter(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
     let target =
         faults.find_map(|fault| reference(&manifest, &fault.diagnostic.path.to_string(), &route.key.namespace))?;
     Some(format!("{} {}", target.kind, target.key))
@@ -67,15 +86,23 @@ pub(in crate::reports) fn others(
     route: &RouteFragment,
     parent: &ParentDecision,
 ) -> Vec<Finding> {
-    let faults = parent.faults.iter().filter(|fault| fault.diagnostic.reason != REF_NOT_PERMITTED);
+    let faults = parent
+        .faults
+        .iter()
+        .filter(|fault| fault.diagnostic.reason != REF_NOT_PERMITTED);
     findings(context, route, faults, |fault, reference| {
         let definition = finding_type(fault);
         let finding = fault_finding(context, route, fault, definition);
         let finding = match &reference {
-            Some(FaultyReference { kind, key, port: Some(port), .. }) => {
-                finding.fact(REFERS_TO, format!("{kind} {key}, port {port}"))
-            }
-            Some(FaultyReference { kind, key, port: None, .. }) => finding.fact(REFERS_TO, format!("{kind} {key}")),
+            Some(FaultyReference {
+                kind,
+                key,
+                port: Some(port),
+                ..
+            }) => finding.fact(REFERS_TO, format!("{kind} {key}, port {port}")),
+            Some(FaultyReference {
+                kind, key, port: None, ..
+            }) => finding.fact(REFERS_TO, format!("{kind} {key}")),
             None => finding,
         };
         let advice = match (&fault.diagnostic.origin, &reference) {
@@ -84,7 +111,11 @@ pub(in crate::reports) fn others(
             (None, None) => Vec::new(),
         };
         let subject = context.subject(route.kind.kind(), &route.key);
-        let advice = if advice.is_empty() { remedy::fixes(context, &subject, &fault.diagnostic) } else { advice };
+        let advice = if advice.is_empty() {
+            remedy::fixes(context, &subject, &fault.diagnostic)
+        } else {
+            advice
+        };
         Some(finding.fixes(advice))
     })
 }
@@ -115,13 +146,23 @@ fn fault_finding(
     fault: &RouteFault,
     definition: FindingType,
 ) -> Finding {
-    let Diagnostic { path, reason: _, message, origin, remedy: _ } = &fault.diagnostic;
+    let Diagnostic {
+        path,
+        reason: _,
+        message,
+        origin,
+        remedy: _,
+    } = &fault.diagnostic;
     let (subject, path) = match origin.as_deref() {
         Some(Origin { kind, key, path }) => (context.subject(kind, key), path),
         None => (context.subject(route.kind.kind(), &route.key), path),
     };
     let finding = definition.found(subject, message.clone());
-    if path.is_root() { finding } else { finding.at(path.to_string()) }
+    if path.is_root() {
+        finding
+    } else {
+        finding.at(path.to_string())
+    }
 }
 
 /// The catalogue entry for a fault.
@@ -148,15 +189,27 @@ fn origin_fixes(context: &ExplainContext<'_>, origin: &Origin) -> Vec<Fix> {
     let Some(endpoint) = path.strip_suffix(".fqdn.hostname").filter(|_| *kind == Backend::KIND) else {
         return Vec::new();
     };
-    let backend = context.outcome.resources.backends().get(key).map(|backend| manifest_of(&**backend));
-    let named = backend.as_ref().and_then(|backend| value_at(backend, &format!("{endpoint}.fqdn")));
-    let text = named.and_then(|named| named.get("hostname")?.as_str()).unwrap_or_default();
+    let backend = context
+        .outcome
+        .resources
+        .backends()
+        .get(key)
+        .map(|backend| manifest_of(&**backend));
+    let named = backend
+        .as_ref()
+        .and_then(|backend| value_at(backend, &format!("{endpoint}.fqdn")));
+    let text = named
+        .and_then(|named| named.get("hostname")?.as_str())
+        .unwrap_or_default();
     if text.parse::<IpAddr>().is_err() {
         return Vec::new();
     }
     let port = named.and_then(|named| named.get("port"));
     let address = fix::set(&format!("{endpoint}.ip"), json!({"address": text, "port": port}));
-    vec![Fix::patch(&context.subject(kind, key), vec![fix::remove(&format!("{endpoint}.fqdn")), address])]
+    vec![Fix::patch(
+        &context.subject(kind, key),
+        vec![fix::remove(&format!("{endpoint}.fqdn")), address],
+    )]
 }
 
 /// Fixes that change the reference or create its target.
@@ -167,7 +220,13 @@ fn reference_fixes(
     definition: FindingType,
     reference: &FaultyReference,
 ) -> Vec<Fix> {
-    let FaultyReference { group: _, kind, key, port: _, path } = reference;
+    let FaultyReference {
+        group: _,
+        kind,
+        key,
+        port: _,
+        path,
+    } = reference;
     let subject = context.subject(route.kind.kind(), &route.key);
     match fault.diagnostic.reason {
         "PortNotFound" => {
@@ -184,7 +243,10 @@ fn reference_fixes(
             let is_written = |field: &&String| value_at(&manifest, field).is_some_and(|value| value != "");
             let written = fields.iter().filter(is_written);
             let changes = written.map(|field| fix::remove(field)).collect();
-            service.then(|| Fix::patch(&subject, changes).did_you_mean(&format!("Service {key}"))).into_iter().collect()
+            service
+                .then(|| Fix::patch(&subject, changes).did_you_mean(&format!("Service {key}")))
+                .into_iter()
+                .collect()
         }
         // This is the only thing that can make the kind itself unsupported.
         "UnsupportedValue" if kind == Backend::KIND && fault.diagnostic.path.to_string().ends_with(".kind") => vec![
@@ -208,7 +270,9 @@ fn reference_fixes(
                 ],
                 None => similar_targets(context, route, reference),
             };
-            near.into_iter().chain([format!("create {kind} {key}, or refer to one that exists").into()]).collect()
+            near.into_iter()
+                .chain([format!("create {kind} {key}, or refer to one that exists").into()])
+                .collect()
         }
         _ => Vec::new(),
     }
@@ -216,7 +280,13 @@ fn reference_fixes(
 
 /// Fixes that correct the name in `missing`, and in every backendRef of the Route that names the same object.
 fn similar_targets(context: &ExplainContext<'_>, route: &RouteFragment, missing: &FaultyReference) -> Vec<Fix> {
-    let FaultyReference { group, kind, key, port: _, path } = missing;
+    let FaultyReference {
+        group,
+        kind,
+        key,
+        port: _,
+        path,
+    } = missing;
     let manifest = context.route_manifest(route.kind, &route.key);
     let length = |list: &str| value_at(&manifest, list).and_then(Value::as_array).map_or(0, Vec::len);
     let mut paths = Vec::new();
@@ -236,14 +306,20 @@ fn similar_targets(context: &ExplainContext<'_>, route: &RouteFragment, missing:
     let subject = context.subject(route.kind.kind(), &route.key);
     let names = context.names_in(kind, &key.namespace);
     candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
-        let changes = paths.iter().map(|path| fix::set(&format!("{path}.name"), name)).collect();
+        let changes = paths
+            .iter()
+            .map(|path| fix::set(&format!("{path}.name"), name))
+            .collect();
         Fix::patch(&subject, changes).did_you_mean(&format!("{kind} {name}"))
     })
 }
 
 /// For a mirror to a missing object: the only similar name, if that is a backend of the rule, which has the requests anyway.
 fn mirrored_backend(context: &ExplainContext<'_>, route: &RouteFragment, mirror: &FaultyReference) -> Option<String> {
-    let (rule, _) = mirror.path.split_once(".filters[").filter(|_| mirror.path.contains(".requestMirror."))?;
+    let (rule, _) = mirror
+        .path
+        .split_once(".filters[")
+        .filter(|_| mirror.path.contains(".requestMirror."))?;
     let names = context.names_in(&mirror.kind, &mirror.key.namespace);
     let near = candidates::similar_names(&mirror.key.name, names.iter().map(String::as_str));
     let [only] = near.as_slice() else { return None };
@@ -260,12 +336,27 @@ fn names_an_object(path: &FieldPath) -> bool {
 
 /// Fixes that switch to a Service port with the Route's protocol, or change the port to that protocol.
 fn port_fixes(context: &ExplainContext<'_>, route: &RouteFragment, reference: &FaultyReference) -> Vec<Fix> {
-    let FaultyReference { group: _, kind, key, port, path } = reference;
-    let Some(service) = context.outcome.resources.services().get(key).filter(|_| kind == "Service") else {
+    let FaultyReference {
+        group: _,
+        kind,
+        key,
+        port,
+        path,
+    } = reference;
+    let Some(service) = context
+        .outcome
+        .resources
+        .services()
+        .get(key)
+        .filter(|_| kind == "Service")
+    else {
         return Vec::new();
     };
     let transport = route.kind.upstream_protocol().transport();
-    let (subject, service_subject) = (context.subject(route.kind.kind(), &route.key), context.subject(kind, key));
+    let (subject, service_subject) = (
+        context.subject(route.kind.kind(), &route.key),
+        context.subject(kind, key),
+    );
     let mut fixes = Vec::new();
     let mut ports: Vec<_> = service.spec.ports.iter().flatten().enumerate().collect();
     ports.sort_by_key(|(_, other)| port.map(|port| port.abs_diff(i64::from(other.port))));

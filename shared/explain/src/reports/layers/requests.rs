@@ -22,7 +22,10 @@ use crate::reports::words::count;
 
 /// The Route that `subject` is.
 fn route(subject: &ReportedObject) -> Option<RouteId> {
-    Some(RouteId { kind: ExplainKind::parse(&subject.kind)?.route()?, key: subject.object_key() })
+    Some(RouteId {
+        kind: ExplainKind::parse(&subject.kind)?.route()?,
+        key: subject.object_key(),
+    })
 }
 
 fn is_same(one: &ReportedObject, other: &ReportedObject) -> bool {
@@ -31,8 +34,16 @@ fn is_same(one: &ReportedObject, other: &ReportedObject) -> bool {
 
 /// Whether `generated`, which may be those of one rule or one backend of a Route, include what `symptom` is about.
 fn includes(generated: &GeneratedResources, symptom: &RuleFinding) -> bool {
-    let names = if generated.routes.is_empty() { &generated.clusters } else { &generated.routes };
-    let mut rules = names.iter().filter_map(|name| RuleId::parse(name)).map(|(_, rule)| rule).peekable();
+    let names = if generated.routes.is_empty() {
+        &generated.clusters
+    } else {
+        &generated.routes
+    };
+    let mut rules = names
+        .iter()
+        .filter_map(|name| RuleId::parse(name))
+        .map(|(_, rule)| rule)
+        .peekable();
     rules.peek().is_none() || rules.any(|rule| rule == symptom.rule)
 }
 
@@ -51,10 +62,21 @@ fn listener_traffic<'f>(
     let Some(id) = route(subject) else {
         // Merged Gateways share their proxies.
         let is_parent = ["Gateway", "ListenerSet"].contains(&subject.kind.as_str());
-        return all.filter(|it| !is_parent || it.parents.iter().any(|parent| is_same(parent, subject))).collect();
+        return all
+            .filter(|it| !is_parent || it.parents.iter().any(|parent| is_same(parent, subject)))
+            .collect();
     };
-    let parents = context.outcome.translation.routes.get(&id).into_iter().flat_map(|route| &route.parents);
-    let attached: Vec<&Arc<str>> = parents.flat_map(|it| it.attachments()).map(|(it, ..)| &it.ir_name).collect();
+    let parents = context
+        .outcome
+        .translation
+        .routes
+        .get(&id)
+        .into_iter()
+        .flat_map(|route| &route.parents);
+    let attached: Vec<&Arc<str>> = parents
+        .flat_map(|it| it.attachments())
+        .map(|(it, ..)| &it.ir_name)
+        .collect();
     let is_idle = |ir_key| requests_of(context, ir_key, &id).all(|(_, it)| it.total() == 0);
     all.filter(|it| !it.reaches_routes && is_idle(&it.ir_key) && it.listeners.iter().any(|it| attached.contains(&it)))
         .collect()
@@ -68,14 +90,26 @@ pub(super) fn findings(
     is_parent: bool,
 ) -> Vec<Finding> {
     let all = rule_findings(context);
-    let of_listeners =
-        listener_traffic(context, subject, provenance).into_iter().flat_map(|it| it.findings.iter().cloned());
+    let of_listeners = listener_traffic(context, subject, provenance)
+        .into_iter()
+        .flat_map(|it| it.findings.iter().cloned());
     if let Some(route) = route(subject) {
-        let is_meant = |it: &&RuleFinding| provenance.get(&it.ir_key).is_some_and(|generated| includes(generated, it));
-        let own = all.get(&route).into_iter().flatten().filter(is_meant).map(|it| it.finding.clone());
+        let is_meant = |it: &&RuleFinding| {
+            provenance
+                .get(&it.ir_key)
+                .is_some_and(|generated| includes(generated, it))
+        };
+        let own = all
+            .get(&route)
+            .into_iter()
+            .flatten()
+            .filter(is_meant)
+            .map(|it| it.finding.clone());
         return own.chain(of_listeners).collect();
     }
-    let here = all.iter().flat_map(|(route, all)| all.iter().map(move |it| (route, it)));
+    let here = all
+        .iter()
+        .flat_map(|(route, all)| all.iter().map(move |it| (route, it)));
     let here = here.filter(|(_, it)| provenance.contains_key(&it.ir_key));
     if is_parent {
         let is_own = |route: &RouteId| {
@@ -107,18 +141,31 @@ pub(super) fn distributions(
     subject: &ReportedObject,
     provenance: &Provenance,
 ) -> Vec<Distribution> {
-    let of_listeners =
-        || listener_traffic(context, subject, provenance).into_iter().flat_map(|it| it.distributions.clone());
+    let of_listeners = || {
+        listener_traffic(context, subject, provenance)
+            .into_iter()
+            .flat_map(|it| it.distributions.clone())
+    };
     let Some(id) = route(subject) else {
         let is_parent = ["Gateway", "ListenerSet"].contains(&subject.kind.as_str());
-        return if is_parent { of_listeners().collect() } else { Vec::new() };
+        return if is_parent {
+            of_listeners().collect()
+        } else {
+            Vec::new()
+        };
     };
     if id.kind == RouteKind::Udp {
         let route = context.outcome.translation.routes.get(&id);
-        return provenance.keys().filter_map(|ir_key| udp::distribution(context, route?, ir_key)).collect();
+        return provenance
+            .keys()
+            .filter_map(|ir_key| udp::distribution(context, route?, ir_key))
+            .collect();
     }
     let mut all = RuleRequests::default();
-    provenance.keys().flat_map(|ir_key| requests_of(context, ir_key, &id)).for_each(|(_, it)| all.merge(it.clone()));
+    provenance
+        .keys()
+        .flat_map(|ir_key| requests_of(context, ir_key, &id))
+        .for_each(|(_, it)| all.merge(it.clone()));
     let own = stages::distribution(
         "",
         if id.kind.is_http() { "request" } else { "connection" },
@@ -129,7 +176,10 @@ pub(super) fn distributions(
 
 /// Why the counts of the fleets in `provenance` may be incomplete, one sentence each.
 pub(super) fn log_gaps(context: &ExplainContext<'_>, provenance: &Provenance) -> Vec<String> {
-    let Some(live) = context.live.filter(|live| live.requests.is_some() && !provenance.is_empty()) else {
+    let Some(live) = context
+        .live
+        .filter(|live| live.requests.is_some() && !provenance.is_empty())
+    else {
         return Vec::new();
     };
     // A small loss since Envoy started is most likely from a restart of the agent long ago.
@@ -140,7 +190,11 @@ pub(super) fn log_gaps(context: &ExplainContext<'_>, provenance: &Provenance) ->
         .keys()
         .filter(|ir_key| context.has_request_log(ir_key))
         .flat_map(|ir_key| context.admin_facts(ir_key));
-    let dropped: u64 = admins.map(|admin| admin.counters.log_entries).filter(is_loss).map(|it| it.errors).sum();
+    let dropped: u64 = admins
+        .map(|admin| admin.counters.log_entries)
+        .filter(is_loss)
+        .map(|it| it.errors)
+        .sum();
     let loss = (dropped > 0).then(|| {
         format!(
             "the proxies couldn't send {dropped} entries of the request log to the agent, so failures may be missing"
@@ -162,8 +216,18 @@ pub(super) fn idle_note(
         RouteKind::Udp => "datagrams",
     };
     let fleet = |ir_key: &Arc<str>| {
-        context.live?.requests.as_ref()?.get(&RuleId { ir_key: Arc::clone(ir_key), rule: Arc::default() })
+        context.live?.requests.as_ref()?.get(&RuleId {
+            ir_key: Arc::clone(ir_key),
+            rule: Arc::default(),
+        })
     };
     let is_sampled = id.kind != RouteKind::Udp && provenance.keys().filter_map(fleet).any(|it| it.sampling > 1);
-    Some(format!("no recent {unit}{}", if is_sampled { ", in a sample of the busy proxies' traffic" } else { "" }))
+    Some(format!(
+        "no recent {unit}{}",
+        if is_sampled {
+            ", in a sample of the busy proxies' traffic"
+        } else {
+            ""
+        }
+    ))
 }

@@ -55,7 +55,9 @@ pub(in crate::reports) fn findings(
         for (decision, _, routes) in parent.attachments() {
             of_http(context, route, &decision.ir_name, routes, &mut matches);
         }
-        let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { continue };
+        let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
+            continue;
+        };
         for (decision, piece) in parent.layer4_routes() {
             below_http(context, ir_key, &decision.ir_name, piece, &mut matches);
         }
@@ -64,7 +66,11 @@ pub(in crate::reports) fn findings(
         return Vec::new();
     }
     let subject = context.subject(route.kind.kind(), &route.key);
-    let severity = if matches.shadowed == matches.total { Severity::Error } else { Severity::Warning };
+    let severity = if matches.shadowed == matches.total {
+        Severity::Error
+    } else {
+        Severity::Warning
+    };
     let finding = |(winner, what): (&Winner, &BTreeSet<String>)| {
         let (first, matched) = (what.first().cloned().unwrap_or_default(), list(what, "and"));
         let finding = match winner {
@@ -76,7 +82,10 @@ pub(in crate::reports) fn findings(
             Winner::Route(other) if route.kind.is_http() => {
                 let cause =
                     format!("{other} has the same match and takes precedence: it gets every request for {matched}");
-                catalogue::SHADOWED.found(subject.clone(), cause).at(first).fix(catalogue::SHADOWED.fix)
+                catalogue::SHADOWED
+                    .found(subject.clone(), cause)
+                    .at(first)
+                    .fix(catalogue::SHADOWED.fix)
             }
             Winner::Route(other) => {
                 let cause = format!("{other} already uses {matched}, which can serve only one Route");
@@ -98,14 +107,24 @@ fn of_http(
     matches: &mut ShadowedMatches,
 ) {
     let translation = &context.outcome.translation;
-    let own = RouteId { kind: route.kind, key: route.key.clone() };
-    let Some(summary) = translation.listeners.get(listener) else { return };
+    let own = RouteId {
+        kind: route.kind,
+        key: route.key.clone(),
+    };
+    let Some(summary) = translation.listeners.get(listener) else {
+        return;
+    };
     let mut seen = BTreeMap::new();
     for piece in generated {
         // The same order as in assembly.
         let rank = |id: &RouteId| {
             let route = translation.routes.get(id)?;
-            Some((closeness(&route.ranked_hostnames, &piece.hostname), route.kind, route.created, route.key.clone()))
+            Some((
+                closeness(&route.ranked_hostnames, &piece.hostname),
+                route.kind,
+                route.created,
+                route.key.clone(),
+            ))
         };
         matches.total += 1;
         let Some(rule) = rule_of(&piece.name) else { continue };
@@ -128,15 +147,24 @@ fn below_http(
     piece: &Layer4Route,
     matches: &mut ShadowedMatches,
 ) {
-    let Some(ir) = context.outcome.translation.xds.get(ir_key) else { return };
+    let Some(ir) = context.outcome.translation.xds.get(ir_key) else {
+        return;
+    };
     let owner = |destination: Option<&Arc<RouteDestination>>| {
         let metadata = destination?.metadata.as_ref()?;
-        Some(Winner::Route(format!("{} {}/{}", metadata.kind, metadata.namespace, metadata.name)))
+        Some(Winner::Route(format!(
+            "{} {}/{}",
+            metadata.kind, metadata.namespace, metadata.name
+        )))
     };
     match piece {
         Layer4Route::Udp(own) => {
             matches.total += 1;
-            let served = ir.udp.iter().find(|it| it.core.name == listener).and_then(|it| it.route.as_ref());
+            let served = ir
+                .udp
+                .iter()
+                .find(|it| it.core.name == listener)
+                .and_then(|it| it.route.as_ref());
             if let Some(other) = served.filter(|served| served.name != own.name) {
                 owner(other.destination.as_ref())
                     .into_iter()
@@ -144,7 +172,11 @@ fn below_http(
             }
         }
         Layer4Route::Tcp(own) => {
-            let served = ir.tcp.iter().find(|it| it.core.name == listener).map(|it| it.routes.as_slice());
+            let served = ir
+                .tcp
+                .iter()
+                .find(|it| it.core.name == listener)
+                .map(|it| it.routes.as_slice());
             let served = served.unwrap_or_default();
             let names = |route: &TcpRoute| {
                 let inspector = route.tls.as_ref().and_then(|tls| tls.inspector.as_ref());
@@ -154,11 +186,14 @@ fn below_http(
             for name in names(own).map_or_else(|| vec![None], |names| names.into_iter().map(Some).collect()) {
                 matches.total += 1;
                 let has = |route: &&TcpRoute| {
-                    name.as_ref().is_none_or(|name| names(route).unwrap_or_default().contains(name))
+                    name.as_ref()
+                        .is_none_or(|name| names(route).unwrap_or_default().contains(name))
                 };
                 if let Some(other) = served.iter().find(has).filter(|served| served.name != own.name) {
                     let what = name.clone().unwrap_or_else(|| "the listener".to_owned());
-                    owner(other.destination.as_ref()).into_iter().for_each(|it| matches.record(it, what.clone()));
+                    owner(other.destination.as_ref())
+                        .into_iter()
+                        .for_each(|it| matches.record(it, what.clone()));
                 }
             }
         }

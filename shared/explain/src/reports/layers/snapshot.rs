@@ -31,19 +31,36 @@ pub(in crate::reports) fn layer(
             .map(|(kind, name)| format!("{} {}", kind.label(), plain_name(name)))
             .collect();
         if !missing.is_empty() && findings.is_empty() {
-            let waits = context.outcome.snapshots.get(ir_key).and_then(|snapshot| snapshot.open.first());
+            let waits = context
+                .outcome
+                .snapshots
+                .get(ir_key)
+                .and_then(|snapshot| snapshot.open.first());
             let waits = waits.map_or_else(String::new, |question| {
-                format!(": extension server {} hasn't responded yet for {}", question.server, question.about)
+                format!(
+                    ": extension server {} hasn't responded yet for {}",
+                    question.server, question.about
+                )
             });
-            let cause =
-                format!("the snapshot {} of {ir_key} is missing {}{waits}", table.version(), list(&missing, "and"));
-            findings.push(catalogue::NOT_IN_SNAPSHOT.found(subject.clone(), cause).fix(catalogue::NOT_IN_SNAPSHOT.fix));
+            let cause = format!(
+                "the snapshot {} of {ir_key} is missing {}{waits}",
+                table.version(),
+                list(&missing, "and")
+            );
+            findings.push(
+                catalogue::NOT_IN_SNAPSHOT
+                    .found(subject.clone(), cause)
+                    .fix(catalogue::NOT_IN_SNAPSHOT.fix),
+            );
         }
         summaries.push(format!("{}: {}", table.version(), describe_resources(generated)));
     }
     match findings.iter().find(|finding| finding.severity == Severity::Error) {
         None if summaries.is_empty() => Layer::unknown(LayerName::Snapshot, "no xDS resources were generated"),
-        None => Layer { findings, ..Layer::yes(LayerName::Snapshot, summaries.join("; ")) },
+        None => Layer {
+            findings,
+            ..Layer::yes(LayerName::Snapshot, summaries.join("; "))
+        },
         Some(worst) => Layer::no(LayerName::Snapshot, worst.cause.clone(), findings),
     }
 }
@@ -59,8 +76,14 @@ fn describe_resources(generated: &GeneratedResources) -> String {
     if named.len() <= NAMED {
         return named.join(", ");
     }
-    let GeneratedResources { listeners, route_configurations, clusters, virtual_hosts: _, routes: _, counted: _ } =
-        generated;
+    let GeneratedResources {
+        listeners,
+        route_configurations,
+        clusters,
+        virtual_hosts: _,
+        routes: _,
+        counted: _,
+    } = generated;
     format!(
         "{}, {}, {}",
         count(listeners.len(), "listener"),
@@ -79,7 +102,10 @@ fn unpublished_snapshot(context: &ExplainContext<'_>, ir_key: &str, subject: &Re
     let reason = from_agent.or_else(from_translation)?;
     Some(
         catalogue::SNAPSHOT_HELD_BACK
-            .found(subject.clone(), format!("the snapshot of {ir_key} is out of date: {reason}"))
+            .found(
+                subject.clone(),
+                format!("the snapshot of {ir_key} is out of date: {reason}"),
+            )
             .fact("held back", reason)
             .fix(catalogue::SNAPSHOT_HELD_BACK.fix),
     )
@@ -92,14 +118,26 @@ fn problems(
     generated: &GeneratedResources,
     subject: &ReportedObject,
 ) -> Vec<Finding> {
-    let problems = context.outcome.snapshots.get(ir_key).map(|snapshot| &*snapshot.problems).unwrap_or_default();
+    let problems = context
+        .outcome
+        .snapshots
+        .get(ir_key)
+        .map(|snapshot| &*snapshot.problems)
+        .unwrap_or_default();
     problems
         .iter()
         .filter(|problem| {
             // A listener that can't be built has the name of its route configuration, which starts with its Gateway's.
             let is_called = |name: &String| *plain_name(name) == *problem.object;
-            generated.route_configurations.iter().chain(&generated.listeners).any(is_called)
-                || problem.object.strip_prefix(&subject.key()).is_some_and(|rest| rest.starts_with('/'))
+            generated
+                .route_configurations
+                .iter()
+                .chain(&generated.listeners)
+                .any(is_called)
+                || problem
+                    .object
+                    .strip_prefix(&subject.key())
+                    .is_some_and(|rest| rest.starts_with('/'))
                 || message_names(&problem.to_string(), generated, subject)
         })
         .map(|problem| not_built(subject, problem))
@@ -118,7 +156,9 @@ pub(in crate::reports) fn not_built(subject: &ReportedObject, problem: &XdsProbl
     match problem.feature {
         FAILED_CLOSED => unanswered(Severity::Error),
         FAILED_OPEN => unanswered(Severity::Warning),
-        _ => definition.found(subject.clone(), problem.to_string()).fix(definition.fix),
+        _ => definition
+            .found(subject.clone(), problem.to_string())
+            .fix(definition.fix),
     }
 }
 

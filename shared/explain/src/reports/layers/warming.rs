@@ -52,13 +52,20 @@ pub(in crate::reports) fn layer(
                 _ => HealthSource::Counters,
             }
         };
-        for ProxyFacts { node, connected, admin, .. } in proxies {
+        for ProxyFacts {
+            node, connected, admin, ..
+        } in proxies
+        {
             match admin {
                 _ if !connected => {}
                 None => alike += 1,
                 Some(MaybeKnown::Is(admin)) => {
                     answered += 1;
-                    for name in generated.clusters.iter().filter(|name| Some(name.as_str()) != own_cluster) {
+                    for name in generated
+                        .clusters
+                        .iter()
+                        .filter(|name| Some(name.as_str()) != own_cluster)
+                    {
                         let dead: BTreeSet<&String> = endpoints::refusing_endpoints(admin, name)
                             .filter(|_| health_source(name) == HealthSource::Counters)
                             .map(|it| &it.address)
@@ -100,20 +107,30 @@ pub(in crate::reports) fn layer(
     silent.extend(requests::log_gaps(context, provenance));
     let worst = findings.first().filter(|finding| finding.severity == Severity::Error);
     if let Some(worst) = worst {
-        return Layer { stages, ..Layer::no(LayerName::Warming, worst.cause.clone(), findings) };
+        return Layer {
+            stages,
+            ..Layer::no(LayerName::Warming, worst.cause.clone(), findings)
+        };
     }
     let layer = if !silent.is_empty() {
         Layer::unknown(LayerName::Warming, &list(&silent, "and"))
     } else if answered == 0 {
         Layer::unknown(LayerName::Warming, "no connected proxy can be queried")
     } else {
-        let at = if addresses.is_empty() { String::new() } else { format!(", at {}", list(&addresses, "and")) };
+        let at = if addresses.is_empty() {
+            String::new()
+        } else {
+            format!(", at {}", list(&addresses, "and"))
+        };
         let proxies = match (answered, alike) {
             (1, 0) => "1 proxy serves".to_owned(),
             (_, 0) => format!("{answered} proxies serve"),
             (_, more) => format!("{answered} of {} proxies were queried and serve", answered + more),
         };
-        let endpoints_note = match (healthy.len(), provenance.values().all(|generated| generated.clusters.is_empty())) {
+        let endpoints_note = match (
+            healthy.len(),
+            provenance.values().all(|generated| generated.clusters.is_empty()),
+        ) {
             (_, true) => String::new(),
             (1, _) => ", 1 healthy endpoint".to_owned(),
             (number, _) => format!(", {number} healthy endpoints"),
@@ -123,11 +140,18 @@ pub(in crate::reports) fn layer(
         let traffic = idle.map(|it| format!("; {it}")).unwrap_or_default();
         Layer::yes(LayerName::Warming, format!("{proxies}{at}{endpoints_note}{traffic}"))
     };
-    Layer { findings, stages, ..layer }
+    Layer {
+        findings,
+        stages,
+        ..layer
+    }
 }
 
 fn is_dynamic_resolver(context: &ExplainContext<'_>, ir_key: &str, cluster: &str) -> bool {
-    let resource = context.table(ir_key).ok().and_then(|table| table.of(ResourceType::Cluster).get(cluster));
+    let resource = context
+        .table(ir_key)
+        .ok()
+        .and_then(|table| table.of(ResourceType::Cluster).get(cluster));
     let kind = resource.and_then(|it| Cluster::decode(it.body.as_ref()).ok()?.cluster_discovery_type);
     matches!(kind, Some(ClusterDiscoveryType::ClusterType(custom)) if custom.name.ends_with("dynamic_forward_proxy"))
 }
@@ -167,7 +191,12 @@ fn of_proxy(
     } = admin;
     let mut findings = Vec::new();
     let mut found = |definition: catalogue::FindingType, cause: String| {
-        findings.push(definition.found(subject.clone(), cause).fact("proxy", node).fix(definition.fix));
+        findings.push(
+            definition
+                .found(subject.clone(), cause)
+                .fact("proxy", node)
+                .fix(definition.fix),
+        );
     };
     for name in &generated.listeners {
         if warming_listeners.contains(name) && !active_listeners.contains(name) {
@@ -176,11 +205,18 @@ fn of_proxy(
             found(catalogue::NOT_LOADED, format!("listener {name} isn't loaded"));
         }
     }
-    for name in generated.route_configurations.iter().filter(|name| !routes.contains(name)) {
+    for name in generated
+        .route_configurations
+        .iter()
+        .filter(|name| !routes.contains(name))
+    {
         // The older routes keep serving, and the delivery layer reports what delays the new ones.
         let has_older = routes.iter().any(|older| plain_name(older) == plain_name(name));
         if !has_older || !generated.routes.is_subset(older_routes) {
-            found(catalogue::NOT_LOADED, format!("route configuration {} isn't loaded", plain_name(name)));
+            found(
+                catalogue::NOT_LOADED,
+                format!("route configuration {} isn't loaded", plain_name(name)),
+            );
         }
     }
     for name in &generated.clusters {
@@ -201,13 +237,27 @@ fn of_proxy(
             found(catalogue::NO_HEALTHY_ENDPOINT, cause);
         }
     }
-    for name in generated.clusters.iter().filter(|name| health_source(name) == HealthSource::Counters) {
-        findings.extend(endpoints::findings(admin, name, subject).into_iter().map(|it| it.fact("proxy", node)));
+    for name in generated
+        .clusters
+        .iter()
+        .filter(|name| health_source(name) == HealthSource::Counters)
+    {
+        findings.extend(
+            endpoints::findings(admin, name, subject)
+                .into_iter()
+                .map(|it| it.fact("proxy", node)),
+        );
     }
     if !is_of_one_route(subject) {
         // One backend being down doesn't affect the others.
-        let of_backends = [catalogue::CLUSTER_WARMING, catalogue::NO_HEALTHY_ENDPOINT, catalogue::NO_CONNECTION];
-        let of_backends = findings.iter_mut().filter(|it| of_backends.iter().any(|of| of.code() == it.code));
+        let of_backends = [
+            catalogue::CLUSTER_WARMING,
+            catalogue::NO_HEALTHY_ENDPOINT,
+            catalogue::NO_CONNECTION,
+        ];
+        let of_backends = findings
+            .iter_mut()
+            .filter(|it| of_backends.iter().any(|of| of.code() == it.code));
         of_backends.for_each(|finding| finding.severity = Severity::Warning);
     }
     findings
@@ -216,7 +266,10 @@ fn of_proxy(
 /// The name of the cluster whose endpoints are the fleet's own proxies.
 fn proxy_service_cluster<'f>(context: &ExplainContext<'f>, ir_key: &str) -> Option<&'f str> {
     let global = context.outcome.translation.xds.get(ir_key)?.global_resources.as_ref()?;
-    global.proxy_service_cluster.as_ref().map(|destination| &*destination.name)
+    global
+        .proxy_service_cluster
+        .as_ref()
+        .map(|destination| &*destination.name)
 }
 
 /// Whether the object is a Route or a policy rather than a Gateway, GatewayClass or ListenerSet.
@@ -226,14 +279,26 @@ fn is_of_one_route(subject: &ReportedObject) -> bool {
 
 /// Findings for the proxies' infrastructure.
 fn of_infra(context: &ExplainContext<'_>, ir_key: &str, infra: &InfraFacts, subject: &ReportedObject) -> Vec<Finding> {
-    let InfraFacts { wanted, ready, behind_service, addresses, trouble, remedy: _, rollout } = infra;
+    let InfraFacts {
+        wanted,
+        ready,
+        behind_service,
+        addresses,
+        trouble,
+        remedy: _,
+        rollout,
+    } = infra;
     let mut findings = Vec::new();
     if ready < wanted {
         let (severity, cause) = match ready {
-            0 if *behind_service => {
-                (Severity::Error, format!("no proxy of {ir_key} is ready, so clients can't connect"))
-            }
-            _ => (Severity::Warning, format!("{} of {wanted} proxies of {ir_key} aren't ready", wanted - ready)),
+            0 if *behind_service => (
+                Severity::Error,
+                format!("no proxy of {ir_key} is ready, so clients can't connect"),
+            ),
+            _ => (
+                Severity::Warning,
+                format!("{} of {wanted} proxies of {ir_key} aren't ready", wanted - ready),
+            ),
         };
         let finding = catalogue::NOT_ENOUGH_PROXIES.found(subject.clone(), cause);
         let finding = Finding { severity, ..finding };
@@ -242,13 +307,19 @@ fn of_infra(context: &ExplainContext<'_>, ir_key: &str, infra: &InfraFacts, subj
                 let cause = format!("{}: {}", finding.cause, failure.cause);
                 rollout::with_failure(context, ir_key, Finding { cause, ..finding }, failure)
             }
-            (None, Some(trouble)) => finding.fix(catalogue::NOT_ENOUGH_PROXIES.fix).fact("trouble", trouble.clone()),
+            (None, Some(trouble)) => finding
+                .fix(catalogue::NOT_ENOUGH_PROXIES.fix)
+                .fact("trouble", trouble.clone()),
             (None, None) => finding.fix(catalogue::NOT_ENOUGH_PROXIES.fix),
         });
     }
     if addresses.is_empty() {
         let cause = format!("{ir_key} has no address");
-        findings.push(catalogue::NO_ADDRESS.found(subject.clone(), cause).fix(catalogue::NO_ADDRESS.fix));
+        findings.push(
+            catalogue::NO_ADDRESS
+                .found(subject.clone(), cause)
+                .fix(catalogue::NO_ADDRESS.fix),
+        );
     }
     findings
 }
@@ -291,27 +362,47 @@ mod tests {
     }
 
     fn layer_of_proxies(admin: MaybeKnown<AdminFacts>, proxies: usize, generated: GeneratedResources) -> Layer {
-        let proxy =
-            ProxyFacts { node: "envoy-a".to_owned(), connected: true, admin: Some(admin), ..ProxyFacts::default() };
+        let proxy = ProxyFacts {
+            node: "envoy-a".to_owned(),
+            connected: true,
+            admin: Some(admin),
+            ..ProxyFacts::default()
+        };
         let addresses = vec!["10.0.0.1".to_owned()];
-        let infra = InfraFacts { wanted: 1, ready: 1, addresses, ..InfraFacts::default() };
+        let infra = InfraFacts {
+            wanted: 1,
+            ready: 1,
+            addresses,
+            ..InfraFacts::default()
+        };
         let fleet = FleetEvidence {
             snapshot: MaybeKnown::unknown("nobody asked"),
             proxies: MaybeKnown::Is(vec![proxy; proxies]),
             infra: MaybeKnown::Is(infra),
         };
         let fleets = BTreeMap::from([(Arc::from("infra/edge"), fleet)]);
-        let live = LiveEvidence { fleets, ..LiveEvidence::default() };
+        let live = LiveEvidence {
+            fleets,
+            ..LiveEvidence::default()
+        };
         let (outcome, sources) = (PipelineOutput::default(), Sources::default());
         let context = ExplainContext::new(&outcome, &sources, Some(&live));
-        layer(&context, &subject(), &Provenance::from([(Arc::from("infra/edge"), generated)]))
+        layer(
+            &context,
+            &subject(),
+            &Provenance::from([(Arc::from("infra/edge"), generated)]),
+        )
     }
 
     #[test]
     fn endpoint_of_several_clusters_and_proxies_is_counted_once() {
         let (mut admin, mut generated) = (loaded(), pieces());
-        admin.endpoints.insert("pay".to_owned(), EndpointCount { healthy: 2, total: 2 });
-        admin.healthy_addresses.insert("pay".to_owned(), vec!["10.1.0.5:8080".into(), "10.1.0.6:8080".into()]);
+        admin
+            .endpoints
+            .insert("pay".to_owned(), EndpointCount { healthy: 2, total: 2 });
+        admin
+            .healthy_addresses
+            .insert("pay".to_owned(), vec!["10.1.0.5:8080".into(), "10.1.0.6:8080".into()]);
         generated.clusters.insert("pay".to_owned());
         let layer = layer_of_proxies(MaybeKnown::Is(admin), 2, generated);
         assert_eq!(layer.summary, "2 proxies serve, at 10.0.0.1, 3 healthy endpoints");
@@ -328,15 +419,41 @@ mod tests {
 
     #[test]
     fn warming_unhealthy_and_unloaded_resources_each_get_their_finding() {
-        let code = |admin| traffic_layer(MaybeKnown::Is(admin)).findings.first().map(|finding| finding.code.clone());
-        let warming =
-            AdminFacts { active_listeners: Vec::new(), warming_listeners: ["tcp-80".to_owned()].into(), ..loaded() };
+        let code = |admin| {
+            traffic_layer(MaybeKnown::Is(admin))
+                .findings
+                .first()
+                .map(|finding| finding.code.clone())
+        };
+        let warming = AdminFacts {
+            active_listeners: Vec::new(),
+            warming_listeners: ["tcp-80".to_owned()].into(),
+            ..loaded()
+        };
         assert_eq!(code(warming).as_deref(), Some("EGX-5101"));
-        let cold = AdminFacts { endpoints: [].into(), warming_clusters: ["cart".to_owned()].into(), ..loaded() };
+        let cold = AdminFacts {
+            endpoints: [].into(),
+            warming_clusters: ["cart".to_owned()].into(),
+            ..loaded()
+        };
         assert_eq!(code(cold).as_deref(), Some("EGX-5102"));
         let sick = BTreeMap::from([("cart".to_owned(), EndpointCount { healthy: 0, total: 3 })]);
-        assert_eq!(code(AdminFacts { endpoints: sick, ..loaded() }).as_deref(), Some("EGX-5103"));
-        assert_eq!(code(AdminFacts { routes: Vec::new(), ..loaded() }).as_deref(), Some("EGX-5104"));
+        assert_eq!(
+            code(AdminFacts {
+                endpoints: sick,
+                ..loaded()
+            })
+            .as_deref(),
+            Some("EGX-5103")
+        );
+        assert_eq!(
+            code(AdminFacts {
+                routes: Vec::new(),
+                ..loaded()
+            })
+            .as_deref(),
+            Some("EGX-5104")
+        );
     }
 
     #[test]
@@ -347,19 +464,39 @@ mod tests {
             used: true,
             what,
         };
-        let say = |what| traffic_layer(MaybeKnown::Is(AdminFacts { ailing: vec![ailing(what)], ..loaded() }));
-        let dead = say(EndpointFailure::Refuses { attempts: 12, seconds: Some(40) });
+        let say = |what| {
+            traffic_layer(MaybeKnown::Is(AdminFacts {
+                ailing: vec![ailing(what)],
+                ..loaded()
+            }))
+        };
+        let dead = say(EndpointFailure::Refuses {
+            attempts: 12,
+            seconds: Some(40),
+        });
         assert_eq!(
             (dead.verdict, dead.summary.as_str()),
-            (Verdict::No, "1 of 3 endpoints of cluster cart doesn't accept connections")
+            (
+                Verdict::No,
+                "1 of 3 endpoints of cluster cart doesn't accept connections"
+            )
         );
         let finding = dead.findings.first().unwrap();
         let evidence: Vec<&str> = finding.evidence.iter().map(|fact| fact.text.as_str()).collect();
         assert_eq!(
             (finding.code.as_str(), evidence),
-            ("EGX-5105", vec!["10.1.0.4:8080, for at least 40 s: 12 attempts failed, none succeeded", "envoy-a"])
+            (
+                "EGX-5105",
+                vec![
+                    "10.1.0.4:8080, for at least 40 s: 12 attempts failed, none succeeded",
+                    "envoy-a"
+                ]
+            )
         );
-        for warning in [EndpointFailure::MayRefuse { attempts: 2 }, EndpointFailure::Fails { requests: 7 }] {
+        for warning in [
+            EndpointFailure::MayRefuse { attempts: 2 },
+            EndpointFailure::Fails { requests: 7 },
+        ] {
             let layer = say(warning);
             assert!(layer.verdict == Verdict::Yes && layer.has_warning(), "{layer:?}");
         }
@@ -369,7 +506,13 @@ mod tests {
     fn no_ready_proxy_is_an_error_only_behind_a_service() {
         let found = |behind_service, ready| {
             let addresses = vec!["a".to_owned()];
-            let infra = InfraFacts { wanted: 2, ready, behind_service, addresses, ..InfraFacts::default() };
+            let infra = InfraFacts {
+                wanted: 2,
+                ready,
+                behind_service,
+                addresses,
+                ..InfraFacts::default()
+            };
             let (outcome, sources) = (PipelineOutput::default(), Sources::default());
             let context = ExplainContext::new(&outcome, &sources, None);
             let finding = of_infra(&context, "infra/edge", &infra, &subject()).into_iter().next();
@@ -377,13 +520,20 @@ mod tests {
         };
         let (error, warning) = (Some(Severity::Error), Some(Severity::Warning));
         assert_eq!([found(true, 0), found(true, 1), found(true, 2)], [error, warning, None]);
-        assert_eq!(found(false, 0), warning, "in standalone mode no Service selects ready proxies");
+        assert_eq!(
+            found(false, 0),
+            warning,
+            "in standalone mode no Service selects ready proxies"
+        );
     }
 
     #[test]
     fn traffic_layer_is_unknown_if_the_admin_interface_times_out() {
         let layer = traffic_layer(MaybeKnown::unknown("its admin interface gave no answer within 2 s"));
         assert_eq!(layer.verdict, Verdict::Unknown);
-        assert_eq!(layer.summary, "unknown, because envoy-a: its admin interface gave no answer within 2 s");
+        assert_eq!(
+            layer.summary,
+            "unknown, because envoy-a: its admin interface gave no answer within 2 s"
+        );
     }
 }

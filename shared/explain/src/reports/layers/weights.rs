@@ -13,10 +13,17 @@ use crate::reports::report::Finding;
 
 /// A finding for each HTTPRoute rule whose backends get no traffic, unless a filter responds instead.
 pub(super) fn rules_without_traffic(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<Finding> {
-    let object = context.outcome.resources.http_routes().get(&route.key).filter(|_| route.kind == RouteKind::Http);
+    let object = context
+        .outcome
+        .resources
+        .http_routes()
+        .get(&route.key)
+        .filter(|_| route.kind == RouteKind::Http);
     let rules = object.map_or(&[][..], |object| &object.spec.rules);
-    let idle =
-        rules.iter().enumerate().filter(|(_, rule)| is_idle(rule) && !has_responding_filter(context, &route.key, rule));
+    let idle = rules
+        .iter()
+        .enumerate()
+        .filter(|(_, rule)| is_idle(rule) && !has_responding_filter(context, &route.key, rule));
     let finding = |(index, rule): (usize, &HttpRouteRule)| {
         let subject = context.subject(route.kind.kind(), &route.key);
         if rule.backend_refs.is_empty() {
@@ -38,7 +45,10 @@ pub(super) fn rules_without_traffic(context: &ExplainContext<'_>, route: &RouteF
         // Weight 0 is also how a backend is taken out of service.
         let fix = Fix::set(&subject, &path, 1).by_hand();
         catalogue::RULE_NOT_USED
-            .found(subject, "every backend of the rule has weight 0, so its requests get status 500")
+            .found(
+                subject,
+                "every backend of the rule has weight 0, so its requests get status 500",
+            )
             .at(path)
             .fix(fix)
     };
@@ -52,10 +62,18 @@ fn is_idle(rule: &HttpRouteRule) -> bool {
 
 /// Whether a filter of the rule responds without a backend. Filter faults are reported elsewhere.
 fn has_responding_filter(context: &ExplainContext<'_>, route: &ObjectKey, rule: &HttpRouteRule) -> bool {
-    rule.filters.iter().any(|HttpRouteRuleFilter { request_redirect, extension_ref, .. }| {
-        let extension = extension_ref.as_ref().map(|it| ObjectKey::new(&route.namespace, &it.name));
-        let of_extension = extension.map(|key| context.outcome.resources.http_route_filters().get(&key));
-        request_redirect.is_some()
-            || of_extension.is_some_and(|filter| filter.is_none_or(|filter| filter.spec.direct_response.is_some()))
-    })
+    rule.filters.iter().any(
+        |HttpRouteRuleFilter {
+             request_redirect,
+             extension_ref,
+             ..
+         }| {
+            let extension = extension_ref
+                .as_ref()
+                .map(|it| ObjectKey::new(&route.namespace, &it.name));
+            let of_extension = extension.map(|key| context.outcome.resources.http_route_filters().get(&key));
+            request_redirect.is_some()
+                || of_extension.is_some_and(|filter| filter.is_none_or(|filter| filter.spec.direct_response.is_some()))
+        },
+    )
 }

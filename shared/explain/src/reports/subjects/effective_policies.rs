@@ -41,14 +41,19 @@ pub(in crate::reports) fn of(context: &ExplainContext<'_>, kind: ExplainKind, ke
     match kind {
         ExplainKind::Route(kind) => {
             let route = translation.routes.get(&RouteId { kind, key: key.clone() });
-            route.into_iter().flat_map(|route| of_route(context, route)).for_each(|(it, place)| note(it, place));
+            route
+                .into_iter()
+                .flat_map(|route| of_route(context, route))
+                .for_each(|(it, place)| note(it, place));
         }
         ExplainKind::Gateway | ExplainKind::ListenerSet => {
             for (gateway, listener) in
                 listeners.filter(|(_, it)| it.parent.key == *key && it.parent.kind.kind() == kind.kind())
             {
                 let place = format!("listener {}", listener.listener.name);
-                of_listener(context, gateway, listener).into_iter().for_each(|it| note(it, place.clone()));
+                of_listener(context, gateway, listener)
+                    .into_iter()
+                    .for_each(|it| note(it, place.clone()));
             }
         }
         ExplainKind::Raw(kind) => {
@@ -80,7 +85,10 @@ pub(in crate::reports) fn of(context: &ExplainContext<'_>, kind: ExplainKind, ke
     }
     let may_read =
         |id: &RawId| (ExplainKind::Raw(id.kind), &id.key) == (kind, key) || context.may_name(id.kind.row(), &id.key);
-    found.into_iter().map(|(entry, places)| effective_policy(context, entry, places, may_read)).collect()
+    found
+        .into_iter()
+        .map(|(entry, places)| effective_policy(context, entry, places, may_read))
+        .collect()
 }
 
 /// The policies of one kind that apply to a Route anywhere.
@@ -89,7 +97,12 @@ pub(in crate::reports) fn ids_of_route(
     route: &RouteFragment,
     kind: RawKind,
 ) -> Vec<RawId> {
-    of_route(context, route).into_iter().map(|(it, _)| it.policy).filter(|it| it.kind == kind).cloned().collect()
+    of_route(context, route)
+        .into_iter()
+        .map(|(it, _)| it.policy)
+        .filter(|it| it.kind == kind)
+        .cloned()
+        .collect()
 }
 
 /// The policy of one kind that applies to a listener.
@@ -99,7 +112,11 @@ pub(in crate::reports) fn id_of_listener(
     listener: &ListenerContext,
     kind: RawKind,
 ) -> Option<RawId> {
-    of_listener(context, gateway, listener).into_iter().map(|it| it.policy).find(|it| it.kind == kind).cloned()
+    of_listener(context, gateway, listener)
+        .into_iter()
+        .map(|it| it.policy)
+        .find(|it| it.kind == kind)
+        .cloned()
 }
 
 /// The policies that apply to a listener: the most specific of each kind, and all that patch its fleet.
@@ -117,43 +134,90 @@ fn of_listener<'t>(
             None => (parent == whole).then_some(2),
         }
     };
-    let decisions = context.outcome.translation.fleets.get(&gateway.ir_key).into_iter().flat_map(|it| &it.policies);
+    let decisions = context
+        .outcome
+        .translation
+        .fleets
+        .get(&gateway.ir_key)
+        .into_iter()
+        .flat_map(|it| &it.policies);
     let placed = decisions.filter(|it| holds_target(it) && !it.is_partial);
     let near: BTreeSet<(u8, &RawId)> = placed.filter_map(|it| Some((distance(it)?, &it.policy))).collect();
-    let of_kind = |kind| near.iter().map(|(_, policy)| *policy).filter(move |policy| policy.kind == kind);
-    let closest = KINDS.into_iter().chain([RawKind::ClientTrafficPolicy]).filter_map(|kind| {
-        let policy = of_kind(kind).next()?;
-        Some(AppliedPolicy { overrides: of_kind(kind).filter(|other| *other != policy).collect(), ..unmerged(policy) })
-    });
-    closest.chain(of_kind(RawKind::EnvoyPatchPolicy).map(unmerged)).collect()
+    let of_kind = |kind| {
+        near.iter()
+            .map(|(_, policy)| *policy)
+            .filter(move |policy| policy.kind == kind)
+    };
+    let closest = KINDS
+        .into_iter()
+        .chain([RawKind::ClientTrafficPolicy])
+        .filter_map(|kind| {
+            let policy = of_kind(kind).next()?;
+            Some(AppliedPolicy {
+                overrides: of_kind(kind).filter(|other| *other != policy).collect(),
+                ..unmerged(policy)
+            })
+        });
+    closest
+        .chain(of_kind(RawKind::EnvoyPatchPolicy).map(unmerged))
+        .collect()
 }
 
 /// The policies that apply to a Route, each with where it applies.
 fn of_route<'t>(context: &ExplainContext<'t>, route: &'t RouteFragment) -> Vec<(AppliedPolicy<'t>, String)> {
     let mut found = Vec::new();
     for parent in &route.parents {
-        let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else { continue };
-        let Some(gateway) = context.outcome.translation.gateway(gateway) else { continue };
+        let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else {
+            continue;
+        };
+        let Some(gateway) = context.outcome.translation.gateway(gateway) else {
+            continue;
+        };
         for met in listeners.iter().filter(|met| met.is_attached()) {
-            let Some(listener) = gateway.listener(&met.ir_name) else { continue };
+            let Some(listener) = gateway.listener(&met.ir_name) else {
+                continue;
+            };
             let place = format!("{}:{}", listener.parent.key, met.listener);
             let above = of_listener(context, gateway, listener);
             for (rule, of_rule) in met.policies.iter().enumerate() {
-                let counts =
-                    |id: &RawId| of_rule.iter().any(|it| it.policy == *id || it.merged_with.as_ref() == Some(id));
+                let counts = |id: &RawId| {
+                    of_rule
+                        .iter()
+                        .any(|it| it.policy == *id || it.merged_with.as_ref() == Some(id))
+                };
                 for applied in of_rule {
-                    let of_route = route.policies.iter().filter(|it| it.overridden.is_some()).map(|it| &it.policy);
-                    let others =
-                        above.iter().flat_map(|it| it.overrides.iter().copied().chain([it.policy])).chain(of_route);
-                    let overrides = others.filter(|id| id.kind == applied.policy.kind && !counts(id)).collect();
-                    let is_everywhere = met.policies.iter().all(|all| all.iter().any(|it| it.policy == applied.policy));
-                    let rules = if is_everywhere { "every rule".to_owned() } else { format!("spec.rules[{rule}]") };
-                    let entry =
-                        AppliedPolicy { policy: &applied.policy, merged_with: applied.merged_with.as_ref(), overrides };
+                    let of_route = route
+                        .policies
+                        .iter()
+                        .filter(|it| it.overridden.is_some())
+                        .map(|it| &it.policy);
+                    let others = above
+                        .iter()
+                        .flat_map(|it| it.overrides.iter().copied().chain([it.policy]))
+                        .chain(of_route);
+                    let overrides = others
+                        .filter(|id| id.kind == applied.policy.kind && !counts(id))
+                        .collect();
+                    let is_everywhere = met
+                        .policies
+                        .iter()
+                        .all(|all| all.iter().any(|it| it.policy == applied.policy));
+                    let rules = if is_everywhere {
+                        "every rule".to_owned()
+                    } else {
+                        format!("spec.rules[{rule}]")
+                    };
+                    let entry = AppliedPolicy {
+                        policy: &applied.policy,
+                        merged_with: applied.merged_with.as_ref(),
+                        overrides,
+                    };
                     found.push((entry, format!("{rules} at {place}")));
                 }
             }
-            let of_clients = above.into_iter().filter(|it| it.policy.kind == RawKind::ClientTrafficPolicy);
+            let of_clients = above
+                .into_iter()
+                .filter(|it| it.policy.kind == RawKind::ClientTrafficPolicy);
             found.extend(of_clients.map(|it| (it, format!("clients of {place}"))));
         }
     }
@@ -166,7 +230,11 @@ fn of_route<'t>(context: &ExplainContext<'t>, route: &'t RouteFragment) -> Vec<(
 }
 
 const fn unmerged(policy: &RawId) -> AppliedPolicy<'_> {
-    AppliedPolicy { policy, merged_with: None, overrides: BTreeSet::new() }
+    AppliedPolicy {
+        policy,
+        merged_with: None,
+        overrides: BTreeSet::new(),
+    }
 }
 
 /// Whether the policy holds its target. An invalid policy still does, and so blocks others.
@@ -176,18 +244,34 @@ fn holds_target(decision: &PolicyDecision) -> bool {
 
 fn effective_policy(
     context: &ExplainContext<'_>,
-    AppliedPolicy { policy, merged_with, overrides }: AppliedPolicy<'_>,
+    AppliedPolicy {
+        policy,
+        merged_with,
+        overrides,
+    }: AppliedPolicy<'_>,
     places: BTreeSet<String>,
     may_read: impl Fn(&RawId) -> bool,
 ) -> EffectivePolicy {
     let subject = |id: &RawId| -> ReportedObject {
         let nameless = ObjectKey::new("", "");
-        context.subject_of(ExplainKind::Raw(id.kind), if may_read(id) { &id.key } else { &nameless })
+        context.subject_of(
+            ExplainKind::Raw(id.kind),
+            if may_read(id) { &id.key } else { &nameless },
+        )
     };
-    let spec =
-        |id: &RawId| context.outcome.resources.raw_objects().with_id(id).filter(|_| may_read(id)).map(|it| &it.spec);
+    let spec = |id: &RawId| {
+        context
+            .outcome
+            .resources
+            .raw_objects()
+            .with_id(id)
+            .filter(|_| may_read(id))
+            .map(|it| &it.spec)
+    };
     let mut settings = match merged_with {
-        Some(above) => spec(above).zip(spec(policy)).and_then(|(above, own)| merge(above, own).ok()),
+        Some(above) => spec(above)
+            .zip(spec(policy))
+            .and_then(|(above, own)| merge(above, own).ok()),
         None => spec(policy).cloned(),
     };
     if let Some(Value::Object(fields)) = &mut settings {

@@ -16,15 +16,23 @@ const UNNAMED: &str = "a Route that you may not list";
 /// The subject of an extension server request, such as `route httproute/shop/checkout/rule/0`; `None` if the caller may
 /// not see it.
 fn visible_subject<'q>(context: &ExplainContext<'_>, question: &'q HookRequest) -> Option<&'q str> {
-    let route = question.about.rsplit(' ').next().and_then(|name| provenance::source_object(context, name));
-    route.is_none_or(|(route, _)| context.may_name_object(&route)).then_some(&*question.about)
+    let route = question
+        .about
+        .rsplit(' ')
+        .next()
+        .and_then(|name| provenance::source_object(context, name));
+    route
+        .is_none_or(|(route, _)| context.may_name_object(&route))
+        .then_some(&*question.about)
 }
 
 /// The rules and Gateways that refer to it: `rule 0 of HTTPRoute shop/checkout`.
 pub(super) fn referring_rules(context: &ExplainContext<'_>, object: &RawObject) -> Vec<String> {
     let mut places: Vec<String> = Vec::new();
     for reference in context.extension_uses(object).references {
-        let Some((route, rule)) = provenance::source_object(context, &reference.route) else { continue };
+        let Some((route, rule)) = provenance::source_object(context, &reference.route) else {
+            continue;
+        };
         let place = match rule {
             _ if !context.may_name_object(&route) => UNNAMED.to_owned(),
             Some(rule) => format!("rule {rule} of {route}"),
@@ -37,7 +45,11 @@ pub(super) fn referring_rules(context: &ExplainContext<'_>, object: &RawObject) 
     for reference in context.extension_uses(object).listeners {
         let gateway = context.subject("Gateway", &reference.gateway);
         let is_visible = context.may_name_object(&gateway);
-        let place = if is_visible { gateway.to_string() } else { "a Gateway that you may not list".to_owned() };
+        let place = if is_visible {
+            gateway.to_string()
+        } else {
+            "a Gateway that you may not list".to_owned()
+        };
         if !places.contains(&place) {
             places.push(place);
         }
@@ -48,7 +60,10 @@ pub(super) fn referring_rules(context: &ExplainContext<'_>, object: &RawObject) 
 /// The finding for an object that is meant to be referenced, but that no route refers to.
 pub(super) fn unused(subject: &ReportedObject) -> Finding {
     catalogue::ATTACHED_TO_NOTHING
-        .found(subject.clone(), "no served route refers to it, so it isn't sent to proxies or extension servers")
+        .found(
+            subject.clone(),
+            "no served route refers to it, so it isn't sent to proxies or extension servers",
+        )
         .fix(
             "refer to it from a Route in the same namespace: in a filter's `extensionRef`, or in `backendRefs`; \
               or refer to a certificate in a listener's `certificateRefs`",
@@ -75,8 +90,11 @@ pub(super) fn ir_layer(context: &ExplainContext<'_>, object: &RawObject, subject
         return Layer::no(LayerName::Ir, worst.cause.clone(), findings);
     }
     // Some requests are only sent once others have been answered.
-    let of_fleets =
-        || provenance::fleets_of(context, object).into_iter().filter_map(|it| context.outcome.snapshots.get(&it));
+    let of_fleets = || {
+        provenance::fleets_of(context, object)
+            .into_iter()
+            .filter_map(|it| context.outcome.snapshots.get(&it))
+    };
     let waits = waits.or_else(|| {
         of_fleets()
             .find_map(|it| it.open.first())
@@ -84,11 +102,17 @@ pub(super) fn ir_layer(context: &ExplainContext<'_>, object: &RawObject, subject
             .map(|it| pending_message(context, it))
     });
     if let Some(waits) = waits {
-        return Layer { findings, ..context.undecided_layer(LayerName::Ir, &waits) };
+        return Layer {
+            findings,
+            ..context.undecided_layer(LayerName::Ir, &waits)
+        };
     }
     if hook_calls.is_empty() {
         findings.push(never_sent_finding(subject));
-        return Layer { findings, ..Layer::yes(LayerName::Ir, "not sent to any extension server") };
+        return Layer {
+            findings,
+            ..Layer::yes(LayerName::Ir, "not sent to any extension server")
+        };
     }
     let summary = match taken.as_slice() {
         [] => "served without it".to_owned(),
@@ -109,7 +133,10 @@ pub(super) fn ir_layer(context: &ExplainContext<'_>, object: &RawObject, subject
             )
         }
     };
-    Layer { findings, ..Layer::yes(LayerName::Ir, summary) }
+    Layer {
+        findings,
+        ..Layer::yes(LayerName::Ir, summary)
+    }
 }
 
 fn pending_message(context: &ExplainContext<'_>, question: &HookRequest) -> String {
@@ -136,16 +163,24 @@ fn hook_failure_finding(
     });
     match visible_subject(context, question) {
         Some(_) => finding,
-        None => Finding { cause: format!("extension server {server} failed at {UNNAMED}: {error}"), ..finding },
+        None => Finding {
+            cause: format!("extension server {server} failed at {UNNAMED}: {error}"),
+            ..finding
+        },
     }
 }
 
 /// The finding for an object that has no effect because no hook sends it to a server.
 fn never_sent_finding(subject: &ReportedObject) -> Finding {
-    catalogue::NO_EFFECT_YET.found(subject.clone(), "it isn't sent to any extension server, so it has no effect").fix(
-        "add a hook to `hooks.xdsTranslator.post` of its extension server: Route for objects on routes, \
+    catalogue::NO_EFFECT_YET
+        .found(
+            subject.clone(),
+            "it isn't sent to any extension server, so it has no effect",
+        )
+        .fix(
+            "add a hook to `hooks.xdsTranslator.post` of its extension server: Route for objects on routes, \
              VirtualHost, HTTPListener or Translation for policies on Gateways",
-    )
+        )
 }
 
 #[cfg(test)]
@@ -200,8 +235,9 @@ spec:
         let layers_json = |visible| {
             let (kind, name) = parse_type_and_name("functions", Some("sum"));
             let key = ObjectKey::new("shop", &name.unwrap());
-            let question =
-                ExplainQuery { kind, key, all: true }.resolve_extension_kind(&config.extension_kinds()).unwrap();
+            let question = ExplainQuery { kind, key, all: true }
+                .resolve_extension_kind(&config.extension_kinds())
+                .unwrap();
             let context = ExplainContext::new(&outcome, &sources, Some(&live)).with_visibility(visible);
             serde_json::to_string(&explain(&question, &context).layers[..2]).unwrap()
         };
@@ -211,6 +247,9 @@ spec:
             "{all}"
         );
         let some = layers_json(VisibleObjects::Only([("httproutes", Some("shop".to_owned()))].into()));
-        assert!(some.contains("a Route that you may not list") && !some.contains("vault"), "{some}");
+        assert!(
+            some.contains("a Route that you may not list") && !some.contains("vault"),
+            "{some}"
+        );
     }
 }

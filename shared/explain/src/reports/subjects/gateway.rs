@@ -25,11 +25,17 @@ pub(in crate::reports) fn layers(context: &ExplainContext<'_>, gateway: &Gateway
     let key = gateway.key();
     let subject = context.subject("Gateway", &key);
     let gateway_context = context.outcome.translation.gateway(&key);
-    let keys: Vec<Arc<str>> =
-        gateway_context.map(|gateway_context| Arc::clone(&gateway_context.ir_key)).into_iter().collect();
+    let keys: Vec<Arc<str>> = gateway_context
+        .map(|gateway_context| Arc::clone(&gateway_context.ir_key))
+        .into_iter()
+        .collect();
     let provenance = provenance::of_fleets(context, &keys);
     vec![
-        attachment(context, gateway, gateway_context.map(|gateway_context| &**gateway_context)),
+        attachment(
+            context,
+            gateway,
+            gateway_context.map(|gateway_context| &**gateway_context),
+        ),
         match gateway_context {
             Some(gateway_context) => ir_layer(context, gateway_context, &gateway_context.parent(), &keys),
             None => Layer::unknown(LayerName::Ir, "this controller doesn't manage it"),
@@ -49,18 +55,27 @@ fn attachment(context: &ExplainContext<'_>, gateway: &Gateway, gateway_context: 
     };
     if gateway_context.failed.is_some() {
         let finding = failed_gateway(context, &key);
-        return Layer::no(LayerName::Attachment, format!("Gateway {key} can't be used"), vec![finding]);
+        return Layer::no(
+            LayerName::Attachment,
+            format!("Gateway {key} can't be used"),
+            vec![finding],
+        );
     }
     let own = gateway_context.listeners_of(&gateway_context.parent());
     if let Some(layer) = conflict_layer(context, &key, own) {
         return layer;
     }
     let listeners = count(own.len(), "listener");
-    let mut layer =
-        Layer::yes(LayerName::Attachment, format!("class {}, {listeners}", gateway.spec.gateway_class_name));
+    let mut layer = Layer::yes(
+        LayerName::Attachment,
+        format!("class {}, {listeners}", gateway.spec.gateway_class_name),
+    );
     if gateway_context.rejected.is_some() {
         // It is served nevertheless, without the part that is at fault.
-        layer.findings.push(Finding { severity: Severity::Warning, ..failed_gateway(context, &key) });
+        layer.findings.push(Finding {
+            severity: Severity::Warning,
+            ..failed_gateway(context, &key)
+        });
     }
     layer
 }
@@ -71,8 +86,10 @@ pub(super) fn conflict_layer(
     gateway: &ObjectKey,
     listeners: &[ListenerContext],
 ) -> Option<Layer> {
-    let conflicts: Vec<(String, Finding)> =
-        listeners.iter().filter_map(|listener| conflict_finding(context, gateway, listener)).collect();
+    let conflicts: Vec<(String, Finding)> = listeners
+        .iter()
+        .filter_map(|listener| conflict_finding(context, gateway, listener))
+        .collect();
     let names = list(conflicts.iter().map(|(name, _)| name), "and");
     let findings: Vec<Finding> = conflicts.into_iter().map(|(_, finding)| finding).collect();
     let words = format!("listener {names} is in conflict with another listener");
@@ -85,7 +102,10 @@ fn without_effect(context: &ExplainContext<'_>, gateway_context: &GatewayContext
         Some(key) => context.subject("EnvoyProxy", key),
         None => context.subject("Gateway", &gateway_context.gateway.key()),
     };
-    let fields = gateway_context.envoy_proxy.iter().flat_map(|proxy| envoy_proxy::without_effect(&proxy.spec));
+    let fields = gateway_context
+        .envoy_proxy
+        .iter()
+        .flat_map(|proxy| envoy_proxy::without_effect(&proxy.spec));
     let found = |field| {
         let path = format!("spec.{field}");
         let cause = format!("{path} of its EnvoyProxy has no effect");
@@ -93,7 +113,11 @@ fn without_effect(context: &ExplainContext<'_>, gateway_context: &GatewayContext
             .found(object.clone(), cause)
             .fix("no action is needed unless you rely on this setting");
         // When several EnvoyProxies are merged, the finding is on the Gateway, which has no such path.
-        if gateway_context.own_envoy_proxy.is_some() { finding.at(path) } else { finding }
+        if gateway_context.own_envoy_proxy.is_some() {
+            finding.at(path)
+        } else {
+            finding
+        }
     };
     fields.map(found).collect()
 }
@@ -101,9 +125,10 @@ fn without_effect(context: &ExplainContext<'_>, gateway_context: &GatewayContext
 /// Findings for EnvoyProxy settings that keep the proxies from being created as configured.
 fn infra_faults(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
     let outcome = context.outcome;
-    let (Some(fleet), Some(proxy)) =
-        (outcome.translation.fleets.get(&gateway_context.ir_key), &gateway_context.envoy_proxy)
-    else {
+    let (Some(fleet), Some(proxy)) = (
+        outcome.translation.fleets.get(&gateway_context.ir_key),
+        &gateway_context.envoy_proxy,
+    ) else {
         return Vec::new();
     };
     let meanwhile = if outcome.config.running_on_host {
@@ -112,7 +137,12 @@ fn infra_faults(context: &ExplainContext<'_>, gateway_context: &GatewayContext) 
         "no proxy is created or updated"
     };
     // The defaults for all proxies in the configuration file aren't an object.
-    let written = outcome.resources.envoy_proxies().get(&proxy.key()).map(|it| manifest_of(&**it)).unwrap_or_default();
+    let written = outcome
+        .resources
+        .envoy_proxies()
+        .get(&proxy.key())
+        .map(|it| manifest_of(&**it))
+        .unwrap_or_default();
     let found = |fault: Diagnostic| {
         let path = fault.path.to_string();
         let path = path.trim_start_matches("proxy.config.");
@@ -120,21 +150,32 @@ fn infra_faults(context: &ExplainContext<'_>, gateway_context: &GatewayContext) 
         if value_at(&written, path).is_none() {
             let finding = catalogue::PROXIES_NOT_AS_ASKED
                 .found(context.subject("Gateway", &gateway_context.gateway.key()), cause);
-            return finding.fix(format!("correct `{path}` of the EnvoyProxy of the Gateway or its class"));
+            return finding.fix(format!(
+                "correct `{path}` of the EnvoyProxy of the Gateway or its class"
+            ));
         }
         let subject = context.subject("EnvoyProxy", &proxy.key());
         let finding = catalogue::PROXIES_NOT_AS_ASKED.found(subject.clone(), cause).at(path);
         finding.fix(format!("correct `{path}` of {subject}"))
     };
-    infra::faults::render_errors(&fleet.infra, &outcome.config).into_iter().map(found).collect()
+    infra::faults::render_errors(&fleet.infra, &outcome.config)
+        .into_iter()
+        .map(found)
+        .collect()
 }
 
 /// The finding for a bootstrap that leaves the cookies of the fleet's OIDC routes on AES-CBC.
 fn weak_oidc_cookies(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Option<Finding> {
     let proxy = gateway_context.envoy_proxy.as_ref()?;
     let fleet = context.outcome.translation.fleets.get(&gateway_context.ir_key)?;
-    let mut routes =
-        context.outcome.translation.xds.get(&gateway_context.ir_key)?.http.iter().flat_map(|it| it.routes.iter());
+    let mut routes = context
+        .outcome
+        .translation
+        .xds
+        .get(&gateway_context.ir_key)?
+        .http
+        .iter()
+        .flat_map(|it| it.routes.iter());
     routes.find(|route| route.security.as_ref().is_some_and(|security| security.oidc.is_some()))?;
     let missing = infra::faults::unsafe_oidc_keys(&fleet.infra, &context.outcome.config);
     if missing.is_empty() {
@@ -147,11 +188,15 @@ fn weak_oidc_cookies(context: &ExplainContext<'_>, gateway_context: &GatewayCont
     // The defaults for all proxies in the configuration file aren't an object.
     let written = context.outcome.resources.envoy_proxies().get(&proxy.key());
     let finding = if written.is_some_and(|it| it.spec.bootstrap.is_some()) {
-        catalogue::WEAK_OIDC_COOKIES.found(context.subject("EnvoyProxy", &proxy.key()), cause).at("spec.bootstrap")
+        catalogue::WEAK_OIDC_COOKIES
+            .found(context.subject("EnvoyProxy", &proxy.key()), cause)
+            .at("spec.bootstrap")
     } else {
         catalogue::WEAK_OIDC_COOKIES.found(context.subject("Gateway", &gateway_context.gateway.key()), cause)
     };
-    Some(finding.fix(format!("add {keys} to a `static_layer` of `layered_runtime` in the bootstrap")))
+    Some(finding.fix(format!(
+        "add {keys} to a `static_layer` of `layered_runtime` in the bootstrap"
+    )))
 }
 
 /// The errors and warnings of a listener of `gateway`, except conflicts.
@@ -160,12 +205,19 @@ pub(super) fn listener_problems(
     gateway: &ObjectKey,
     listener: &ListenerContext,
 ) -> Vec<Finding> {
-    let unknown_fields = listener.closing_routes.iter().filter(|closing| closing.by.policy().is_none());
+    let unknown_fields = listener
+        .closing_routes
+        .iter()
+        .filter(|closing| closing.by.policy().is_none());
     unknown_fields
         .map(|closing| super::policy::fail_closed_finding(context, closing))
         .chain(faults(context, gateway, listener))
         .chain(
-            context.outcome.translation.gateway(gateway).and_then(|it| certificate::of_listener(context, it, listener)),
+            context
+                .outcome
+                .translation
+                .gateway(gateway)
+                .and_then(|it| certificate::of_listener(context, it, listener)),
         )
         .collect()
 }
@@ -177,7 +229,9 @@ fn faults(context: &ExplainContext<'_>, gateway: &ObjectKey, listener: &Listener
     }
     let mut findings = listener_findings(context, gateway, &listener.ir_name);
     if listener.ready {
-        findings.iter_mut().for_each(|finding| finding.severity = Severity::Warning);
+        findings
+            .iter_mut()
+            .for_each(|finding| finding.severity = Severity::Warning);
     }
     findings
 }
@@ -191,8 +245,10 @@ pub(super) fn ir_layer(
 ) -> Layer {
     let key = gateway_context.gateway.key();
     let listeners = gateway_context.listeners_of(parent);
-    let mut findings: Vec<Finding> =
-        listeners.iter().flat_map(|listener| listener_problems(context, &key, listener)).collect();
+    let mut findings: Vec<Finding> = listeners
+        .iter()
+        .flat_map(|listener| listener_problems(context, &key, listener))
+        .collect();
     if parent.kind == ParentKind::Gateway {
         findings.extend(without_effect(context, gateway_context));
         findings.extend(infra_faults(context, gateway_context));
@@ -210,7 +266,10 @@ pub(super) fn ir_layer(
         }
         None if gateway_context.listeners.is_empty() => {
             let finding = catalogue::LISTENER_NOT_READY
-                .found(context.subject(parent.kind.kind(), &parent.key), "it has no listener, so it serves no traffic")
+                .found(
+                    context.subject(parent.kind.kind(), &parent.key),
+                    "it has no listener, so it serves no traffic",
+                )
                 .at("spec.listeners")
                 .fix("add a listener to `spec.listeners`");
             Layer::no(LayerName::Ir, "no listener", vec![finding])

@@ -20,31 +20,50 @@ pub(in crate::reports) fn layers(context: &ExplainContext<'_>, class: &GatewayCl
     let translation = &context.outcome.translation;
     let fleets = translation.fleets.values().filter(|fleet| *fleet.class == *key.name);
     let keys: Vec<Arc<str>> = fleets.map(|fleet| Arc::clone(&fleet.ir_key)).collect();
-    let used =
-        context.outcome.resources.gateways().iter().filter(|gateway| *gateway.spec.gateway_class_name == *key.name);
+    let used = context
+        .outcome
+        .resources
+        .gateways()
+        .iter()
+        .filter(|gateway| *gateway.spec.gateway_class_name == *key.name);
     let attachment = match translation.classes.get(&key.name) {
         None => {
             let controller = &class.spec.controller_name;
             let finding = catalogue::FOREIGN_CLASS
-                .found(subject.clone(), format!("its controllerName {controller} doesn't match this controller"))
+                .found(
+                    subject.clone(),
+                    format!("its controllerName {controller} doesn't match this controller"),
+                )
                 .at("spec.controllerName")
                 .fix(
                     "no action is needed if it is for another controller; otherwise recreate the GatewayClass (the \
                      field is immutable)",
                 );
-            Layer::no(LayerName::Attachment, format!("it belongs to another controller: {controller}"), vec![finding])
+            Layer::no(
+                LayerName::Attachment,
+                format!("it belongs to another controller: {controller}"),
+                vec![finding],
+            )
         }
-        Some(decision) if decision.refusal().is_some() => {
-            Layer::no(LayerName::Attachment, "it isn't accepted", vec![refused_class(context, &key.name)])
-        }
-        Some(_) => Layer::yes(LayerName::Attachment, format!("accepted, used by {}", count(used.count(), "Gateway"))),
+        Some(decision) if decision.refusal().is_some() => Layer::no(
+            LayerName::Attachment,
+            "it isn't accepted",
+            vec![refused_class(context, &key.name)],
+        ),
+        Some(_) => Layer::yes(
+            LayerName::Attachment,
+            format!("accepted, used by {}", count(used.count(), "Gateway")),
+        ),
     };
     if keys.is_empty() {
         let idle = |name| match name {
             LayerName::Delivery | LayerName::Warming if context.live.is_none() => files_only_layer(name),
             _ => Layer::yes(name, "no Gateway uses the class"),
         };
-        let rest = LayerName::ALL.into_iter().filter(|name| *name != LayerName::Attachment).map(idle);
+        let rest = LayerName::ALL
+            .into_iter()
+            .filter(|name| *name != LayerName::Attachment)
+            .map(idle);
         return std::iter::once(attachment).chain(rest).collect();
     }
     let provenance = provenance::of_fleets(context, &keys);

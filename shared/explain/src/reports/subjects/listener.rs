@@ -25,7 +25,10 @@ pub(in crate::reports) fn layers(
     let findings = listener_problems(context, &key, listener);
     let fitness = match findings.iter().find(|finding| finding.severity == Severity::Error) {
         Some(worst) => Layer::no(LayerName::Ir, worst.cause.clone(), findings),
-        None => Layer { findings, ..Layer::yes(LayerName::Ir, "ready to serve") },
+        None => Layer {
+            findings,
+            ..Layer::yes(LayerName::Ir, "ready to serve")
+        },
     };
     let provenance = provenance::of_listener(context, gateway, listener);
     let layers = vec![

@@ -17,7 +17,9 @@ use crate::reports::words::count;
 /// The five layers of `set`.
 pub(in crate::reports) fn layers(context: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Layer> {
     let key = set.key();
-    let gateway_context = set.gateway().and_then(|gateway| context.outcome.translation.gateway(&gateway));
+    let gateway_context = set
+        .gateway()
+        .and_then(|gateway| context.outcome.translation.gateway(&gateway));
     let fault = unattached_set(context, &key);
     let (Some(gateway_context), None) = (gateway_context, &fault) else {
         let (summary, finding) = fault.unzip();
@@ -30,7 +32,10 @@ pub(in crate::reports) fn layers(context: &ExplainContext<'_>, set: &ListenerSet
     let (subject, parent) = (context.subject(ListenerSet::KIND, &key), Parent::listener_set(key));
     let (gateway, listeners) = (gateway_context.gateway.key(), gateway_context.listeners_of(&parent));
     let attachment = conflict_layer(context, &gateway, listeners).unwrap_or_else(|| {
-        Layer::yes(LayerName::Attachment, format!("{gateway}, {}", count(listeners.len(), "listener")))
+        Layer::yes(
+            LayerName::Attachment,
+            format!("{gateway}, {}", count(listeners.len(), "listener")),
+        )
     });
     let keys = [Arc::clone(&gateway_context.ir_key)];
     let provenance = provenance::of_fleets(context, &keys);

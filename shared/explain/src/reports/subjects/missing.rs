@@ -22,7 +22,10 @@ pub(in crate::reports) fn layers(
 ) -> Vec<Layer> {
     let broken = context.sources.faults_of(&subject.kind, &subject.object_key());
     let (summary, findings) = if broken.is_empty() {
-        (format!("there is no {subject}"), vec![not_found(context, kind, subject)])
+        (
+            format!("there is no {subject}"),
+            vec![not_found(context, kind, subject)],
+        )
     } else {
         let findings = broken.iter().map(|fault| broken_file(fault, subject)).collect();
         (format!("{subject} is in an invalid file"), findings)
@@ -37,16 +40,33 @@ pub(in crate::reports) fn layers(
 fn not_found(context: &ExplainContext<'_>, kind: ExplainKind, subject: &ReportedObject) -> Finding {
     let finding = catalogue::NO_SUCH_OBJECT.found(subject.clone(), format!("{subject} was not found"));
     let keys = context.visible(kind.plural(), context.outcome.resources.keys(kind.kind()).into_iter());
-    let keys: Vec<ObjectKey> = keys.into_iter().filter_map(|key| as_named(kind, subject, key)).collect();
+    let keys: Vec<ObjectKey> = keys
+        .into_iter()
+        .filter_map(|key| as_named(kind, subject, key))
+        .collect();
     let wanted = subject.object_key();
     let elsewhere: Vec<&ObjectKey> = keys.iter().filter(|key| key.name == wanted.name).collect();
     if let Some(key) = elsewhere.first() {
         let suggestions = elsewhere.iter().map(|key| explain_instead(&subject.kind, key));
-        return finding.fact("seen", format!("{} {key}", subject.kind)).fixes(suggestions);
+        return finding
+            .fact("seen", format!("{} {key}", subject.kind))
+            .fixes(suggestions);
     }
-    let near = similar(&wanted.name, keys.iter().filter(|key| key.namespace == wanted.namespace).map(|key| &*key.name));
-    let near = if near.is_empty() { similar(&wanted.name, keys.iter().map(|key| &*key.name)) } else { near };
-    if let Some(key) = near.first().and_then(|name| keys.iter().find(|key| &*key.name == *name)) {
+    let near = similar(
+        &wanted.name,
+        keys.iter()
+            .filter(|key| key.namespace == wanted.namespace)
+            .map(|key| &*key.name),
+    );
+    let near = if near.is_empty() {
+        similar(&wanted.name, keys.iter().map(|key| &*key.name))
+    } else {
+        near
+    };
+    if let Some(key) = near
+        .first()
+        .and_then(|name| keys.iter().find(|key| &*key.name == *name))
+    {
         return finding.fix(explain_instead(&subject.kind, key));
     }
     let seen = if keys.is_empty() {
@@ -71,5 +91,8 @@ fn as_named(kind: ExplainKind, subject: &ReportedObject, key: ObjectKey) -> Opti
 fn explain_instead(kind: &str, key: &ObjectKey) -> Fix {
     let command = ShellCommand::explain(kind, &key.namespace, &key.name);
     let text = format!("did you mean {kind} {key}? `{command}`");
-    Fix { text, ..Fix::command(command) }
+    Fix {
+        text,
+        ..Fix::command(command)
+    }
 }

@@ -28,16 +28,28 @@ use super::report::{Finding, Layer, ReportedObject};
 pub(super) fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Option<Vec<Layer>> {
     let resources = &context.outcome.resources;
     match kind {
-        ExplainKind::GatewayClass => {
-            resources.gateway_classes().get(key).map(|class| gateway_class::layers(context, class))
-        }
-        ExplainKind::Gateway => resources.gateways().get(key).map(|gateway| gateway::layers(context, gateway)),
-        ExplainKind::ListenerSet => resources.listener_sets().get(key).map(|set| listener_set::layers(context, set)),
-        ExplainKind::Raw(kind) => {
-            resources.raw_objects().get(kind.names().kind, key).map(|object| policy::layers(context, object).1)
-        }
+        ExplainKind::GatewayClass => resources
+            .gateway_classes()
+            .get(key)
+            .map(|class| gateway_class::layers(context, class)),
+        ExplainKind::Gateway => resources
+            .gateways()
+            .get(key)
+            .map(|gateway| gateway::layers(context, gateway)),
+        ExplainKind::ListenerSet => resources
+            .listener_sets()
+            .get(key)
+            .map(|set| listener_set::layers(context, set)),
+        ExplainKind::Raw(kind) => resources
+            .raw_objects()
+            .get(kind.names().kind, key)
+            .map(|object| policy::layers(context, object).1),
         ExplainKind::Route(kind) => {
-            let fragment = context.outcome.translation.routes.get(&RouteId { kind, key: key.clone() })?;
+            let fragment = context
+                .outcome
+                .translation
+                .routes
+                .get(&RouteId { kind, key: key.clone() })?;
             Some(route::at_all_parents(context, fragment))
         }
         // These need their users to be resolved first.
@@ -51,7 +63,10 @@ pub(super) fn with_source_findings(
     subject: &ReportedObject,
     layers: Vec<Layer>,
 ) -> Vec<Layer> {
-    let layers = unknowns::apply(&context.sources.unknowns, reconcile::of_object(context, subject, layers));
+    let layers = unknowns::apply(
+        &context.sources.unknowns,
+        reconcile::of_object(context, subject, layers),
+    );
     let mut layers =
         sources::with_dependency_file_findings(context, subject, sources::with_file_findings(context, subject, layers));
     if let Some(attachment) = layers.first_mut() {
@@ -59,7 +74,9 @@ pub(super) fn with_source_findings(
         let ignored = ignored_fields(context, subject, &attachment.findings);
         attachment.findings.extend(ignored);
     }
-    layers.iter_mut().for_each(|layer| layer.findings = merge_duplicates(std::mem::take(&mut layer.findings)));
+    layers
+        .iter_mut()
+        .for_each(|layer| layer.findings = merge_duplicates(std::mem::take(&mut layer.findings)));
     layers
 }
 
@@ -68,11 +85,20 @@ fn merge_duplicates(findings: Vec<Finding>) -> Vec<Finding> {
     let mut merged: Vec<Finding> = Vec::new();
     let mut places = std::collections::BTreeMap::new();
     for finding in findings {
-        let identity = (finding.code.clone(), finding.object.clone(), finding.path.clone(), finding.cause.clone());
+        let identity = (
+            finding.code.clone(),
+            finding.object.clone(),
+            finding.path.clone(),
+            finding.cause.clone(),
+        );
         let place = *places.entry(identity).or_insert(merged.len());
         match merged.get_mut(place) {
             Some(known) => {
-                let more: Vec<_> = finding.evidence.into_iter().filter(|fact| !known.evidence.contains(fact)).collect();
+                let more: Vec<_> = finding
+                    .evidence
+                    .into_iter()
+                    .filter(|fact| !known.evidence.contains(fact))
+                    .collect();
                 known.evidence.extend(more);
             }
             None => merged.push(finding),
@@ -84,13 +110,28 @@ fn merge_duplicates(findings: Vec<Finding>) -> Vec<Finding> {
 /// A warning for each field that has no effect, or is unknown and harmless, unless it is among the `reported` findings.
 fn ignored_fields(context: &ExplainContext<'_>, subject: &ReportedObject, reported: &[Finding]) -> Vec<Finding> {
     let object = context.outcome.resources.get(&subject.kind, &subject.object_key());
-    let paths = object.iter().flat_map(|object| object.metadata().unknown_fields.harmless());
+    let paths = object
+        .iter()
+        .flat_map(|object| object.metadata().unknown_fields.harmless());
     let finding = |path: &str| {
         let cause = format!("{path} has no effect: this version doesn't support the field");
-        NO_EFFECT_YET.found(subject.clone(), cause).at(path).fix("upgrade the agent, or remove the field")
+        NO_EFFECT_YET
+            .found(subject.clone(), cause)
+            .at(path)
+            .fix("upgrade the agent, or remove the field")
     };
-    let known = object.iter().flat_map(ignored_fields::ignored_fields).map(|IgnoredField { path, reason, fix }| {
-        NO_EFFECT_YET.found(subject.clone(), format!("{path} has no effect: {reason}")).at(path).fix(fix)
-    });
-    paths.filter(|path| reported.iter().all(|it| it.path.as_deref() != Some(path))).map(finding).chain(known).collect()
+    let known = object
+        .iter()
+        .flat_map(ignored_fields::ignored_fields)
+        .map(|IgnoredField { path, reason, fix }| {
+            NO_EFFECT_YET
+                .found(subject.clone(), format!("{path} has no effect: {reason}"))
+                .at(path)
+                .fix(fix)
+        });
+    paths
+        .filter(|path| reported.iter().all(|it| it.path.as_deref() != Some(path)))
+        .map(finding)
+        .chain(known)
+        .collect()
 }

@@ -25,7 +25,10 @@ use crate::reports::words::list;
 /// The first place that `object` is attached to, and its layers.
 pub(in crate::reports) fn layers(context: &ExplainContext<'_>, object: &RawObject) -> (String, Vec<Layer>) {
     let subject = context.subject_of(ExplainKind::Raw(object.id.kind), &object.id.key);
-    let places = PolicyAncestors { resources: &context.outcome.resources, translation: &context.outcome.translation };
+    let places = PolicyAncestors {
+        resources: &context.outcome.resources,
+        translation: &context.outcome.translation,
+    };
     let mut places: Vec<String> = places.of(object).iter().map(describe_ancestor).collect();
     let is_extension = object.id.kind == RawKind::Extension;
     if is_extension {
@@ -83,8 +86,11 @@ fn ir_layer(context: &ExplainContext<'_>, object: &RawObject) -> Layer {
         let words = format!("this version doesn't support {field}, so the policy fails closed");
         definition.found(subject(), words).at(field).fix(definition.fix)
     };
-    let mut findings: Vec<Finding> =
-        unknown_fields(object).into_iter().map(closing).chain(ignored_fields(object).map(without_effect)).collect();
+    let mut findings: Vec<Finding> = unknown_fields(object)
+        .into_iter()
+        .map(closing)
+        .chain(ignored_fields(object).map(without_effect))
+        .collect();
     findings.extend(checks::of_policy(context, &subject(), object));
     add_warnings(context, &subject(), object, &mut findings);
     findings.sort_by_key(|finding| finding.severity);
@@ -94,7 +100,10 @@ fn ir_layer(context: &ExplainContext<'_>, object: &RawObject) -> Layer {
             let decisions = decisions(&context.outcome.translation, object);
             let overridden = decisions.filter_map(|decision| decision.overridden.as_deref()).next();
             let words = overridden.map_or_else(|| "it is in effect".to_owned(), |by| format!("overridden: {by}"));
-            Layer { findings, ..Layer::yes(LayerName::Ir, words) }
+            Layer {
+                findings,
+                ..Layer::yes(LayerName::Ir, words)
+            }
         }
     }
 }
@@ -111,23 +120,37 @@ fn add_warnings(
     for warning in warnings.filter(|warning| warning.reason != reason::DEPRECATED_FIELD) {
         if findings.iter().all(|known| known.cause != warning.message) {
             let definition = catalogue::POLICY_WARNING;
-            let finding = definition.found(subject.clone(), warning.message.clone()).fix(definition.fix);
-            findings.push(if warning.path.is_root() { finding } else { finding.at(warning.path.to_string()) });
+            let finding = definition
+                .found(subject.clone(), warning.message.clone())
+                .fix(definition.fix);
+            findings.push(if warning.path.is_root() {
+                finding
+            } else {
+                finding.at(warning.path.to_string())
+            });
         }
     }
 }
 
 /// Whether a policy's patches are applied to its fleet's configuration.
 fn patch_layer(context: &ExplainContext<'_>, policy: &RawObject) -> Option<Layer> {
-    let PatchResult { name: _, namespace: _, fault } =
-        context.outcome.patch_results().find(|it| it.is_of(&policy.id))?;
-    let Some(fault) = fault else { return Some(Layer::yes(LayerName::Snapshot, "all its patches are applied")) };
+    let PatchResult {
+        name: _,
+        namespace: _,
+        fault,
+    } = context.outcome.patch_results().find(|it| it.is_of(&policy.id))?;
+    let Some(fault) = fault else {
+        return Some(Layer::yes(LayerName::Snapshot, "all its patches are applied"));
+    };
     let words = format!("none of its patches is applied: {}", fault.message);
     let definition = catalogue::POLICY_UNFIT;
     let subject = context.subject_of(ExplainKind::Raw(policy.id.kind), &policy.id.key);
     let meant = similar_resource_fixes(context, &subject, policy, fault);
     let fixes = meant.unwrap_or_else(|| remedy::fixes(context, &subject, fault));
-    let finding = definition.found(subject, words.clone()).at(fault.path.to_string()).fixes(fixes);
+    let finding = definition
+        .found(subject, words.clone())
+        .at(fault.path.to_string())
+        .fixes(fixes);
     Some(Layer::no(LayerName::Snapshot, words, vec![finding]))
 }
 
@@ -139,12 +162,16 @@ fn similar_resource_fixes(
     fault: &Diagnostic,
 ) -> Option<Vec<Fix>> {
     let (manifest, path) = (policy.manifest(), fault.path.to_string());
-    let patch = path.strip_suffix(".name").filter(|_| fault.reason == "ResourceNotFound")?;
+    let patch = path
+        .strip_suffix(".name")
+        .filter(|_| fault.reason == "ResourceNotFound")?;
     let text = |field: &str| value_at(&manifest, &format!("{patch}.{field}"))?.as_str();
     let (kind, wrong) = (ResourceType::from_type_url(text("type")?)?, text("name")?);
     let fleets = provenance::fleets_of(context, policy);
     let tables = fleets.iter().filter_map(|ir_key| context.table(ir_key).ok());
-    let names = tables.flat_map(|table| table.of(kind).iter()).map(|resource| &*resource.name);
+    let names = tables
+        .flat_map(|table| table.of(kind).iter())
+        .map(|resource| &*resource.name);
     let fixes = candidates::for_misspelled(wrong, names, |name| Fix::set(subject, &path, name).did_you_mean(name));
     Some(fixes).filter(|fixes| !fixes.is_empty())
 }
@@ -158,7 +185,11 @@ fn rejected_layer(context: &ExplainContext<'_>, policy: &RawObject) -> Option<La
             let subject = context.subject_of(ExplainKind::Raw(policy.id.kind), &policy.id.key);
             let fixes = fixes(context, &subject, policy, fault);
             let finding = definition.found(subject, fault.message.clone()).fixes(fixes);
-            let finding = if fault.path.is_root() { finding } else { finding.at(fault.path.to_string()) };
+            let finding = if fault.path.is_root() {
+                finding
+            } else {
+                finding.at(fault.path.to_string())
+            };
             if !findings.iter().any(|there| there.cause == finding.cause) {
                 findings.push(finding);
             }
@@ -167,13 +198,20 @@ fn rejected_layer(context: &ExplainContext<'_>, policy: &RawObject) -> Option<La
     let wrong = findings.iter().find(|finding| finding.severity == Severity::Error);
     Some(match (wrong.map(|wrong| wrong.cause.clone()), findings.first()) {
         (Some(cause), _) => Layer::no(LayerName::Ir, cause, findings),
-        (None, first) => Layer { findings: findings.clone(), ..Layer::unknown(LayerName::Ir, &first?.cause) },
+        (None, first) => Layer {
+            findings: findings.clone(),
+            ..Layer::unknown(LayerName::Ir, &first?.cause)
+        },
     })
 }
 
 /// The catalogue entry for a policy's fault.
 fn finding_type(fault: &Diagnostic) -> catalogue::FindingType {
-    if fault.is_awaiting_fetch() { catalogue::NOT_ASKED } else { catalogue::POLICY_UNFIT }
+    if fault.is_awaiting_fetch() {
+        catalogue::NOT_ASKED
+    } else {
+        catalogue::POLICY_UNFIT
+    }
 }
 
 /// The fixes for a fault of `policy`.
@@ -184,7 +222,10 @@ fn fixes(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObj
         }
         reason::TARGET_NOT_FOUND => {
             let meant = target::similar_section_fixes(context, subject, policy).unwrap_or_default();
-            meant.into_iter().chain(["correct or remove the `sectionName` of its target".into()]).collect()
+            meant
+                .into_iter()
+                .chain(["correct or remove the `sectionName` of its target".into()])
+                .collect()
         }
         _ => sources::suggested_fixes(context, subject, &fault.path.to_string())
             .unwrap_or_else(|| remedy::fixes(context, subject, fault)),
@@ -193,14 +234,24 @@ fn fixes(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObj
 
 /// `infra/edge:https`.
 fn describe_ancestor(place: &ParentReference) -> String {
-    let namespace = place.namespace.as_ref().map(|namespace| format!("{namespace}/")).unwrap_or_default();
-    let section = place.section_name.as_ref().map(|section| format!(":{section}")).unwrap_or_default();
+    let namespace = place
+        .namespace
+        .as_ref()
+        .map(|namespace| format!("{namespace}/"))
+        .unwrap_or_default();
+    let section = place
+        .section_name
+        .as_ref()
+        .map(|section| format!(":{section}"))
+        .unwrap_or_default();
     format!("{namespace}{}{section}", place.name)
 }
 
 /// A finding for each policy that closes rules of a route under `parent`.
 pub(in crate::reports) fn fail_closed_findings(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<Finding> {
-    let ParentOutcome::Ours { listeners, .. } = &parent.outcome else { return Vec::new() };
+    let ParentOutcome::Ours { listeners, .. } = &parent.outcome else {
+        return Vec::new();
+    };
     let mut found: Vec<(&ClosedRule, Vec<usize>)> = Vec::new();
     for closed in listeners.iter().flat_map(|listener| &listener.closed) {
         match found.iter_mut().find(|(first, _)| first.because == closed.because) {
@@ -225,9 +276,18 @@ pub(super) fn fail_closed_finding(context: &ExplainContext<'_>, closing: &FailCl
     let (definition, fixes) = match &closing.fault {
         Some(fault) => {
             let meant = sources::suggested_fixes(context, &subject, &closing.field);
-            (finding_type(fault), meant.unwrap_or_else(|| remedy::fixes(context, &subject, fault)))
+            (
+                finding_type(fault),
+                meant.unwrap_or_else(|| remedy::fixes(context, &subject, fault)),
+            )
         }
-        None => (catalogue::CLOSED_BY_POLICY, vec![catalogue::CLOSED_BY_POLICY.fix.into()]),
+        None => (
+            catalogue::CLOSED_BY_POLICY,
+            vec![catalogue::CLOSED_BY_POLICY.fix.into()],
+        ),
     };
-    definition.found(subject, closing.to_string()).at(closing.field.clone()).fixes(fixes)
+    definition
+        .found(subject, closing.to_string())
+        .at(closing.field.clone())
+        .fixes(fixes)
 }

@@ -31,7 +31,13 @@ pub(in crate::reports) fn layers(
     let object = context.outcome.resources.get(kind.names().kind, key);
     let usages = context.usages(kind);
     let used = usages.get(key).filter(|usage| !usage.users.is_empty());
-    let Some(Usage { users, clusters, is_shared, endpoints }) = used else {
+    let Some(Usage {
+        users,
+        clusters,
+        is_shared,
+        endpoints,
+    }) = used
+    else {
         let may_be_there = context.live.is_some() && kind.has(Capability::ReadByReference);
         return (object.is_some() || may_be_there)
             .then(|| unused_layers(object.and_then(|object| own_fault(context, &object))));
@@ -39,20 +45,32 @@ pub(in crate::reports) fn layers(
     let object = object?;
     let subject = context.subject(kind.names().kind, key);
     // If the caller may not see a user's name, it may not see its faults either.
-    let visible: Users = users.iter().filter(|(kind, key)| context.may_name(*kind, key)).cloned().collect();
-    let attachment = Layer::yes(LayerName::Attachment, describe_users(context, &visible, users.len() - visible.len()));
+    let visible: Users = users
+        .iter()
+        .filter(|(kind, key)| context.may_name(*kind, key))
+        .cloned()
+        .collect();
+    let attachment = Layer::yes(
+        LayerName::Attachment,
+        describe_users(context, &visible, users.len() - visible.len()),
+    );
     let findings = reference_findings(context, &visible, kind, &subject);
     let fit = |summary: String| match findings.iter().find(|finding| finding.severity == Severity::Error) {
         Some(worst) => Layer::no(LayerName::Ir, worst.cause.clone(), findings.clone()),
-        None => Layer { findings: findings.clone(), ..Layer::yes(LayerName::Ir, summary) },
+        None => Layer {
+            findings: findings.clone(),
+            ..Layer::yes(LayerName::Ir, summary)
+        },
     };
     if kind.has(Capability::Backend) {
         let generated = |clusters: &BTreeSet<String>| GeneratedResources {
             clusters: clusters.clone(),
             ..GeneratedResources::default()
         };
-        let clusters: Provenance =
-            clusters.iter().map(|(ir_key, names)| (Arc::clone(ir_key), generated(names))).collect();
+        let clusters: Provenance = clusters
+            .iter()
+            .map(|(ir_key, names)| (Arc::clone(ir_key), generated(names)))
+            .collect();
         return Some(vec![
             attachment,
             fit(format!("requests are sent to {}", count(*endpoints, "endpoint"))),
@@ -61,7 +79,9 @@ pub(in crate::reports) fn layers(
             warming_of(context, &subject, &clusters, !is_shared),
         ]);
     }
-    let queried = users.iter().filter_map(|(kind, key)| Some((ExplainKind::of(*kind)?, key.clone())));
+    let queried = users
+        .iter()
+        .filter_map(|(kind, key)| Some((ExplainKind::of(*kind)?, key.clone())));
     let fleets = concern::of_objects(context, queried);
     let entries = provenance::listeners_and_routes_of(context, fleets.keys());
     let certificate = describe_certificate(&object, context.outcome.resources.now());
@@ -84,16 +104,27 @@ fn unused_layers(fault: Option<Finding>) -> Vec<Layer> {
 
 /// The fault in an object's own status, whether or not it is used.
 fn own_fault(context: &ExplainContext<'_>, object: &AnyObject) -> Option<Finding> {
-    let AnyObject::Backend(backend) = object else { return None };
+    let AnyObject::Backend(backend) = object else {
+        return None;
+    };
     let status = backend_status(&context.outcome.resources, &context.outcome.config, backend);
-    let Some(refusal) = status.conditions.into_iter().find(|condition| condition.r#type != "Accepted") else {
+    let Some(refusal) = status
+        .conditions
+        .into_iter()
+        .find(|condition| condition.r#type != "Accepted")
+    else {
         return without_endpoints(context, backend);
     };
-    Some(BACKEND_INVALID.found(context.subject(object.row().names().kind, &object.key()), refusal.message))
+    Some(BACKEND_INVALID.found(
+        context.subject(object.row().names().kind, &object.key()),
+        refusal.message,
+    ))
 }
 
 fn describe_users(context: &ExplainContext<'_>, visible: &Users, hidden: usize) -> String {
-    let named = visible.iter().map(|(kind, key)| context.subject(kind.names().kind, key).to_string());
+    let named = visible
+        .iter()
+        .map(|(kind, key)| context.subject(kind.names().kind, key).to_string());
     let others = (hidden > 0).then(|| format!("{hidden} that you may not list"));
     format!("used by {}", list(named.chain(others), "and"))
 }
@@ -108,7 +139,9 @@ fn reference_findings(
     let key = subject.object_key();
     let mut found: Vec<Finding> = Vec::new();
     for (kind, user) in users {
-        let Some(user_kind) = ExplainKind::of(*kind) else { continue };
+        let Some(user_kind) = ExplainKind::of(*kind) else {
+            continue;
+        };
         let manifest = context.outcome.resources.get(kind.names().kind, user);
         let manifest = manifest.and_then(|object| object.manifest().ok()).unwrap_or_default();
         let is_about_subject = |finding: &Finding| {
@@ -118,7 +151,9 @@ fn reference_findings(
                     .is_some_and(|(_, found)| referenced_by_value(found, &user.namespace, wanted).contains(&key))
         };
         let layers = super::layers(context, user_kind, user).unwrap_or_default();
-        let about = layers.into_iter().filter(|layer| matches!(layer.name, LayerName::Attachment | LayerName::Ir));
+        let about = layers
+            .into_iter()
+            .filter(|layer| matches!(layer.name, LayerName::Attachment | LayerName::Ir));
         found.extend(about.flat_map(|layer| layer.findings).filter(is_about_subject));
     }
     found.sort_by_key(|finding| finding.severity);
@@ -142,8 +177,15 @@ fn describe_certificate(object: &AnyObject, now: Option<Timestamp>) -> Option<St
         Some(Err(_)) => ", expired".to_owned(),
         None => String::new(),
     };
-    let names = if certificate.names.is_empty() { "no hostname".to_owned() } else { list(&certificate.names, "and") };
-    Some(format!("a certificate for {names}, valid until {}{left}", certificate.not_after))
+    let names = if certificate.names.is_empty() {
+        "no hostname".to_owned()
+    } else {
+        list(&certificate.names, "and")
+    };
+    Some(format!(
+        "a certificate for {names}, valid until {}{left}",
+        certificate.not_after
+    ))
 }
 
 #[cfg(test)]
@@ -209,9 +251,17 @@ stringData: {tls.crt: x, tls.key: y}
         let outcome = translate(decode::applied("f", &with_class(MANIFESTS)));
         let sources = Sources::default();
         let context = ExplainContext::new(&outcome, &sources, None).with_visibility(visible);
-        let question = ExplainQuery { kind: ExplainKind::Used(kind), key: ObjectKey::new("shop", name), all: true };
+        let question = ExplainQuery {
+            kind: ExplainKind::Used(kind),
+            key: ObjectKey::new("shop", name),
+            all: true,
+        };
         let report = explain(&question, &context);
-        (report.layers[1].verdict, report.layers[0].summary.clone(), report.layers[1].summary.clone())
+        (
+            report.layers[1].verdict,
+            report.layers[0].summary.clone(),
+            report.layers[1].summary.clone(),
+        )
     }
 
     #[test]
@@ -220,20 +270,30 @@ stringData: {tls.crt: x, tls.key: y}
         let used = |who: &str| format!("used by {who}");
         let checkout = used("HTTPRoute shop/checkout");
         let (verdict, by, what) = of(ObjectKind::Service, "cart");
-        assert_eq!((verdict, &by, what.as_str()), (Verdict::Yes, &checkout, "requests are sent to 2 endpoints"));
+        assert_eq!(
+            (verdict, &by, what.as_str()),
+            (Verdict::Yes, &checkout, "requests are sent to 2 endpoints")
+        );
         let (verdict, by, what) = of(ObjectKind::Service, "pay");
         assert_eq!((verdict, &by), (Verdict::No, &checkout), "{what}");
         assert!(what.contains("81"), "{what}");
         let (verdict, by, what) = of(ObjectKind::Secret, "broken");
         assert_eq!((verdict, by), (Verdict::No, used("Gateway shop/edge")), "{what}");
         let (verdict, by, _) = of(ObjectKind::Service, "alone");
-        assert_eq!((verdict, by.as_str()), (Verdict::Unknown, "no served object refers to it"));
+        assert_eq!(
+            (verdict, by.as_str()),
+            (Verdict::Unknown, "no served object refers to it")
+        );
         assert_eq!(of(ObjectKind::Service, "gone").1, "there is no Service shop/gone");
     }
 
     #[test]
     fn caller_who_may_not_list_routes_sees_neither_their_names_nor_faults() {
         let (verdict, by, what) = explain_object(ObjectKind::Service, "pay", VisibleObjects::Only(BTreeSet::new()));
-        assert_eq!((verdict, by.as_str()), (Verdict::Yes, "used by 1 that you may not list"), "{what}");
+        assert_eq!(
+            (verdict, by.as_str()),
+            (Verdict::Yes, "used by 1 that you may not list"),
+            "{what}"
+        );
     }
 }

@@ -55,11 +55,20 @@ pub(in crate::reports) struct RuleBackendRef {
 impl RuleBackendRef {
     /// The backends, mirrors and authorization services of a rule as it is written in a Route of `namespace`.
     pub(in crate::reports) fn all(rule: &Value, place: usize, namespace: &str) -> Vec<Self> {
-        let list = |field: &str| rule.get(field).and_then(Value::as_array).into_iter().flatten().enumerate();
+        let list = |field: &str| {
+            rule.get(field)
+                .and_then(Value::as_array)
+                .into_iter()
+                .flatten()
+                .enumerate()
+        };
         let backends = list("backendRefs").map(|(index, it)| (format!("backendRefs[{index}]"), it));
         let of_filters = list("filters").filter_map(|(index, it)| {
             ["requestMirror", "externalAuth"].into_iter().find_map(|field| {
-                Some((format!("filters[{index}].{field}.backendRef"), it.get(field)?.get("backendRef")?))
+                Some((
+                    format!("filters[{index}].{field}.backendRef"),
+                    it.get(field)?.get("backendRef")?,
+                ))
             })
         });
         let read = |(path, it): (String, &Value)| {
@@ -94,9 +103,12 @@ pub(in crate::reports) fn of_backend(
 ) -> Vec<Layer> {
     let subject = context.subject(route.kind.kind(), &route.key);
     let own = FindingScope::new(&route.parents, backend.rule, &backend.path);
-    let references = whole.iter().filter(|layer| matches!(layer.name, LayerName::Attachment | LayerName::Ir));
-    let mut layers: Vec<Layer> =
-        references.map(|layer| narrowed(layer, |it| own.matches_path_or_cause(it, &subject))).collect();
+    let references = whole
+        .iter()
+        .filter(|layer| matches!(layer.name, LayerName::Attachment | LayerName::Ir));
+    let mut layers: Vec<Layer> = references
+        .map(|layer| narrowed(layer, |it| own.matches_path_or_cause(it, &subject)))
+        .collect();
     let (clusters, is_alone) = clusters_of(route, backend);
     layers.push(warming_of(context, &subject, &clusters, is_alone));
     layers
@@ -141,11 +153,23 @@ struct FindingScope<'r> {
 
 impl<'r> FindingScope<'r> {
     fn new(parents: &'r [ParentDecision], place: usize, path: &str) -> Self {
-        let faults = parents.iter().flat_map(|parent| &parent.faults).map(|fault| &fault.diagnostic);
-        let closed = parents.iter().flat_map(ParentDecision::listeners).flat_map(|listener| &listener.closed);
+        let faults = parents
+            .iter()
+            .flat_map(|parent| &parent.faults)
+            .map(|fault| &fault.diagnostic);
+        let closed = parents
+            .iter()
+            .flat_map(ParentDecision::listeners)
+            .flat_map(|listener| &listener.closed);
         Self {
-            causes: faults.filter(|it| it.path.to_string().starts_with(path)).map(|it| it.message.as_str()).collect(),
-            fail_closed_causes: closed.filter(|it| it.rule == place).map(|it| it.because.to_string()).collect(),
+            causes: faults
+                .filter(|it| it.path.to_string().starts_with(path))
+                .map(|it| it.message.as_str())
+                .collect(),
+            fail_closed_causes: closed
+                .filter(|it| it.rule == place)
+                .map(|it| it.because.to_string())
+                .collect(),
             path: path.to_owned(),
         }
     }
@@ -168,14 +192,23 @@ fn rules(parents: &[ParentDecision]) -> impl Iterator<Item = usize> {
 
 /// A Route's layer, narrowed to the findings that match `is_ours`.
 fn narrowed(layer: &Layer, is_ours: impl Fn(&Finding) -> bool) -> Layer {
-    let findings: Vec<Finding> = layer.findings.iter().filter(|finding| is_ours(finding)).cloned().collect();
+    let findings: Vec<Finding> = layer
+        .findings
+        .iter()
+        .filter(|finding| is_ours(finding))
+        .cloned()
+        .collect();
     match findings.iter().find(|finding| finding.severity == Severity::Error) {
         Some(worst) => Layer::no(layer.name, worst.cause.clone(), findings),
         // The errors belong to others, so this part passes. A layer that is broken without any finding stays broken.
-        None if layer.verdict == Verdict::No && !layer.findings.is_empty() => {
-            Layer { findings, ..Layer::yes(layer.name, "") }
-        }
-        None => Layer { findings, ..layer.clone() },
+        None if layer.verdict == Verdict::No && !layer.findings.is_empty() => Layer {
+            findings,
+            ..Layer::yes(layer.name, "")
+        },
+        None => Layer {
+            findings,
+            ..layer.clone()
+        },
     }
 }
 
@@ -184,18 +217,28 @@ fn clusters_of(route: &RouteFragment, backend: &RuleBackendRef) -> (Provenance, 
     let mut found = Provenance::new();
     let mut is_alone = true;
     for parent in &route.parents {
-        let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else { continue };
+        let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else {
+            continue;
+        };
         let generated = found.entry(Arc::clone(ir_key)).or_default();
         let shared = listeners.iter().flat_map(|listener| &listener.clusters);
         let shared = shared.filter(|it| backend.is(it.setting.as_ref().and_then(|setting| setting.metadata.as_ref())));
-        generated.clusters.extend(shared.map(|cluster| cluster.name.to_string()));
-        let below_http = parent.layer4_routes().filter_map(|(_, route)| Some((route.destination()?, Vec::new())));
+        generated
+            .clusters
+            .extend(shared.map(|cluster| cluster.name.to_string()));
+        let below_http = parent
+            .layer4_routes()
+            .filter_map(|(_, route)| Some((route.destination()?, Vec::new())));
         let of_http = provenance::routes_of(parent, backend.rule).flat_map(|route| {
             let clusters: Vec<String> = provenance::clusters(route).collect();
             provenance::destinations(route).map(move |destination| (destination, clusters.clone()))
         });
         for (destination, clusters) in of_http.chain(below_http) {
-            for setting in destination.settings.iter().filter(|setting| backend.is(setting.metadata.as_ref())) {
+            for setting in destination
+                .settings
+                .iter()
+                .filter(|setting| backend.is(setting.metadata.as_ref()))
+            {
                 if clusters.iter().any(|name| **name == *setting.name) {
                     generated.clusters.insert(setting.name.to_string());
                 } else {
@@ -211,7 +254,9 @@ fn clusters_of(route: &RouteFragment, backend: &RuleBackendRef) -> (Provenance, 
 /// Whether every endpoint of these clusters is healthy at every proxy that responded.
 fn all_healthy(context: &ExplainContext<'_>, clusters: &Provenance) -> bool {
     clusters.iter().all(|(ir_key, generated)| {
-        let Ok(MaybeKnown::Is(proxies)) = context.fleet(ir_key).map(|fleet| &fleet.proxies) else { return false };
+        let Ok(MaybeKnown::Is(proxies)) = context.fleet(ir_key).map(|fleet| &fleet.proxies) else {
+            return false;
+        };
         let admins = proxies.iter().filter_map(|proxy| match &proxy.admin {
             Some(MaybeKnown::Is(admin)) => Some(admin),
             _ => None,

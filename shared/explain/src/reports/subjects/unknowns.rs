@@ -23,8 +23,11 @@ const OF_HOSTNAMES: [FindingType; 4] = [
 ];
 
 /// The findings that another Route can make untrue.
-const OF_ALL_ROUTES: [FindingType; 3] =
-    [catalogue::USELESS_REDIRECT, catalogue::CALLBACK_NOT_ROUTED, catalogue::PREFLIGHT_NOT_ROUTED];
+const OF_ALL_ROUTES: [FindingType; 3] = [
+    catalogue::USELESS_REDIRECT,
+    catalogue::CALLBACK_NOT_ROUTED,
+    catalogue::PREFLIGHT_NOT_ROUTED,
+];
 
 fn is(finding: &Finding, types: &[FindingType]) -> bool {
     types.iter().any(|it| it.code() == finding.code)
@@ -32,18 +35,29 @@ fn is(finding: &Finding, types: &[FindingType]) -> bool {
 
 /// Whether the field `inner` is `outer`, or in it.
 fn is_within(inner: &str, outer: &str) -> bool {
-    inner.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+    inner
+        .strip_prefix(outer)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 /// Why `finding` may be untrue.
 fn doubt(unknowns: &Unknowns, finding: &Finding) -> Option<String> {
-    let Unknowns { fields, placeholders, routes } = unknowns;
-    let Finding { object, path, cause, .. } = finding;
+    let Unknowns {
+        fields,
+        placeholders,
+        routes,
+    } = unknowns;
+    let Finding {
+        object, path, cause, ..
+    } = finding;
     if is(finding, &CERTAIN) {
         return None;
     }
     let is_unattached = is(finding, &[catalogue::ATTACHED_TO_NOTHING]);
-    let own = fields.get(&(object.kind.clone(), ObjectKey::new(&object.namespace, &object.name))).into_iter().flatten();
+    let own = fields
+        .get(&(object.kind.clone(), ObjectKey::new(&object.namespace, &object.name)))
+        .into_iter()
+        .flatten();
     let of_field = { own }.find(|(field, _)| match path.as_deref() {
         // A reference's name or port is wrong whatever its weight or its filters are.
         Some(path) if path != "spec" => {
@@ -70,14 +84,21 @@ pub(super) fn apply(unknowns: &Unknowns, mut layers: Vec<Layer>) -> Vec<Layer> {
         layer.findings.retain(|finding| {
             let follows = earlier.clone().filter(|_| is(finding, &[catalogue::NO_ROUTES]));
             let why = doubt(unknowns, finding).or(follows);
-            reason = reason.take().or_else(|| why.clone().filter(|_| finding.severity == Severity::Error));
+            reason = reason
+                .take()
+                .or_else(|| why.clone().filter(|_| finding.severity == Severity::Error));
             why.is_none()
         });
-        let Some(why) = reason.filter(|_| layer.verdict == Verdict::No) else { continue };
+        let Some(why) = reason.filter(|_| layer.verdict == Verdict::No) else {
+            continue;
+        };
         match layer.findings.iter().find(|it| it.severity == Severity::Error) {
             Some(error) => layer.summary.clone_from(&error.cause),
             None => {
-                *layer = Layer { findings: std::mem::take(&mut layer.findings), ..Layer::unknown(layer.name, &why) }
+                *layer = Layer {
+                    findings: std::mem::take(&mut layer.findings),
+                    ..Layer::unknown(layer.name, &why)
+                }
             }
         }
         earlier = Some(why);

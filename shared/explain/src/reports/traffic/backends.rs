@@ -26,7 +26,9 @@ fn backend_finding(
 ) -> Finding {
     match backend {
         Some(backend) => definition.found(backend.object.clone(), format!("{} {does}", backend.object)),
-        None => definition.found(rule.subject(), format!("a backend {does}")).at(rule.path("backendRefs")),
+        None => definition
+            .found(rule.subject(), format!("a backend {does}"))
+            .at(rule.path("backendRefs")),
     }
 }
 
@@ -35,15 +37,19 @@ pub(super) fn probe<'f>(
     context: &ExplainContext<'f>,
     endpoints: impl IntoIterator<Item = impl AsRef<str>>,
 ) -> Option<&'f EndpointProbe> {
-    endpoints.into_iter().find_map(|address| context.live?.probes.get(address.as_ref()))
+    endpoints
+        .into_iter()
+        .find_map(|address| context.live?.probes.get(address.as_ref()))
 }
 
 /// The pods of the Service `backend` that have one of these addresses.
 pub(super) fn pods(context: &ExplainContext<'_>, backend: &ReportedObject, endpoints: &[String]) -> Vec<String> {
     let key = backend.object_key();
     let slices = context.outcome.resources.slices_of(ServiceOwner::Service, &key);
-    let hosts: Vec<&str> =
-        endpoints.iter().filter_map(|it| Some(it.rsplit_once(':')?.0.trim_matches(['[', ']']))).collect();
+    let hosts: Vec<&str> = endpoints
+        .iter()
+        .filter_map(|it| Some(it.rsplit_once(':')?.0.trim_matches(['[', ']'])))
+        .collect();
     let meant = slices.into_iter().flat_map(|slice| &slice.endpoints);
     let meant =
         meant.filter(|it| backend.kind == "Service" && it.addresses.iter().any(|it| hosts.contains(&it.as_str())));
@@ -53,8 +59,12 @@ pub(super) fn pods(context: &ExplainContext<'_>, backend: &ReportedObject, endpo
 /// Adds the pods behind `responses`, and how to read their log.
 fn with_log(finding: Finding, context: &ExplainContext<'_>, responses: &OutcomeGroup) -> Finding {
     let pods = pods(context, &finding.object, &responses.endpoints);
-    let Some(pod) = pods.first() else { return finding.fix("read the application's log") };
-    let logs = ShellCommand::new("kubectl logs").argument(pod).namespace(&finding.object.namespace);
+    let Some(pod) = pods.first() else {
+        return finding.fix("read the application's log");
+    };
+    let logs = ShellCommand::new("kubectl logs")
+        .argument(pod)
+        .namespace(&finding.object.namespace);
     let fix = format!("read the application's log: {logs}");
     finding.fact("pods", list(&pods, "and")).fix(fix)
 }
@@ -64,10 +74,20 @@ pub(super) fn application_error(
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
 ) -> Finding {
-    let does = format!("itself responds with {}; the gateway works", stages::status(&responses.outcome));
-    let definition =
-        if responses.cause() == Cause::GrpcError { catalogue::GRPC_ERROR } else { catalogue::BACKEND_ERROR };
-    with_log(backend_finding(definition, rule, backend, &does), rule.context, responses)
+    let does = format!(
+        "itself responds with {}; the gateway works",
+        stages::status(&responses.outcome)
+    );
+    let definition = if responses.cause() == Cause::GrpcError {
+        catalogue::GRPC_ERROR
+    } else {
+        catalogue::BACKEND_ERROR
+    };
+    with_log(
+        backend_finding(definition, rule, backend, &does),
+        rule.context,
+        responses,
+    )
 }
 
 /// The finding for a backend whose errors `responseOverride` turns into another status.
@@ -77,7 +97,11 @@ pub(super) fn hidden_errors(
     responses: &OutcomeGroup,
 ) -> Finding {
     let does = "itself responds with 5xx, which `responseOverride` hides";
-    with_log(backend_finding(catalogue::BACKEND_ERROR, rule, backend, does), rule.context, responses)
+    with_log(
+        backend_finding(catalogue::BACKEND_ERROR, rule, backend, does),
+        rule.context,
+        responses,
+    )
 }
 
 pub(super) fn connect_failure(
@@ -85,13 +109,20 @@ pub(super) fn connect_failure(
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
 ) -> Finding {
-    let finding = unreachable(rule.context, (rule.subject(), &rule.path("backendRefs")), backend, responses);
+    let finding = unreachable(
+        rule.context,
+        (rule.subject(), &rule.path("backendRefs")),
+        backend,
+        responses,
+    );
     if !responses.outcome.details.contains("connection_timeout") {
         return finding;
     }
     let timeout = rule.setting(RawKind::BackendTrafficPolicy, "spec.timeout.tcp.connectTimeout");
-    let timeout = timeout
-        .map_or_else(|| "10s, the default".to_owned(), |it| format!("{} in {} of {}", it.text(), it.path, it.object));
+    let timeout = timeout.map_or_else(
+        || "10s, the default".to_owned(),
+        |it| format!("{} in {} of {}", it.text(), it.path, it.object),
+    );
     finding.fact("connect timeout", timeout)
 }
 
@@ -104,7 +135,12 @@ pub(super) fn unreachable(
 ) -> Finding {
     let at = list(&responses.endpoints, "and");
     let is_silent = responses.outcome.details.contains("connection_timeout");
-    let is_refused = responses.outcome.reason.to_lowercase().replace(' ', "_").contains("connection_refused");
+    let is_refused = responses
+        .outcome
+        .reason
+        .to_lowercase()
+        .replace(' ', "_")
+        .contains("connection_refused");
     let does = match (is_silent, is_refused) {
         (true, _) => "doesn't respond to connections",
         (_, true) => "refuses connections",
@@ -113,24 +149,32 @@ pub(super) fn unreachable(
     let (definition, start) = (catalogue::NO_CONNECTION, format!("start the application at {at}"));
     let allow = format!("allow traffic from the Envoy proxies to {at} in NetworkPolicies and firewalls");
     let Some(backend) = backend else {
-        let finding = definition.found(route, format!("a backend {does} at {at}")).at(references);
+        let finding = definition
+            .found(route, format!("a backend {does} at {at}"))
+            .at(references);
         return finding.fix(if is_silent { allow } else { start });
     };
     let object = &backend.object;
     let finding = definition.found(object.clone(), format!("{object} {does} at {at}"));
     if let Some((path, name)) = dns_name(backend) {
-        let finding = Finding { cause: format!("{}, which {name} resolves to in DNS", finding.cause), ..finding };
-        return finding.at(path).fix(format!("check the DNS record of {name}")).fix(if is_silent {
-            allow
-        } else {
-            start
-        });
+        let finding = Finding {
+            cause: format!("{}, which {name} resolves to in DNS", finding.cause),
+            ..finding
+        };
+        return finding
+            .at(path)
+            .fix(format!("check the DNS record of {name}"))
+            .fix(if is_silent { allow } else { start });
     }
     match backend.address_path() {
         _ if is_silent => finding.fix(allow),
-        Some(path) => {
-            with_log(finding.fix(format!("{start}, or correct `{path}` of {object}")).at(path), context, responses)
-        }
+        Some(path) => with_log(
+            finding
+                .fix(format!("{start}, or correct `{path}` of {object}"))
+                .at(path),
+            context,
+            responses,
+        ),
         None => finding.fix(start),
     }
 }
@@ -141,12 +185,24 @@ pub(super) fn expects_tls(
     backend: &RuleBackend<'_>,
     responses: &OutcomeGroup,
 ) -> Option<Finding> {
-    let certificate =
-        probe(rule.context, &responses.endpoints)?.certificate.as_ref().filter(|_| backend.setting.tls.is_none())?;
-    let finding =
-        backend_finding(catalogue::WRONG_PROTOCOL, rule, Some(backend), "speaks TLS, and Envoy sends it plain HTTP");
-    let finding = finding
-        .fact("certificate", format!("for {}, issued by {}", list(&certificate.names, "and"), certificate.issuer));
+    let certificate = probe(rule.context, &responses.endpoints)?
+        .certificate
+        .as_ref()
+        .filter(|_| backend.setting.tls.is_none())?;
+    let finding = backend_finding(
+        catalogue::WRONG_PROTOCOL,
+        rule,
+        Some(backend),
+        "speaks TLS, and Envoy sends it plain HTTP",
+    );
+    let finding = finding.fact(
+        "certificate",
+        format!(
+            "for {}, issued by {}",
+            list(&certificate.names, "and"),
+            certificate.issuer
+        ),
+    );
     Some(finding.fix(backend_tls::create_policy_fix(rule.context, backend, certificate)))
 }
 
@@ -158,15 +214,24 @@ pub(super) fn rejects_proxy_header(
 ) -> Option<Finding> {
     probe(rule.context, &responses.endpoints).filter(|it| it.http1)?;
     let setting = rule.setting(RawKind::BackendTrafficPolicy, "spec.proxyProtocol")?;
-    let cause = format!("Envoy sends a PROXY protocol header, and {} doesn't expect one", backend.object);
-    let finding =
-        catalogue::WRONG_PROTOCOL.found(setting.object.clone(), cause).fix(Fix::remove(&setting.object, &setting.path));
+    let cause = format!(
+        "Envoy sends a PROXY protocol header, and {} doesn't expect one",
+        backend.object
+    );
+    let finding = catalogue::WRONG_PROTOCOL
+        .found(setting.object.clone(), cause)
+        .fix(Fix::remove(&setting.object, &setting.path));
     Some(finding.fix("enable the PROXY protocol in the backend").at(setting.path))
 }
 
 /// The finding for a backend whose endpoint is the listener that the rule is attached to.
 pub(super) fn routing_loop(rule: &ServedRule<'_>) -> Option<Finding> {
-    let fleets = rule.context.live?.fleets.keys().filter_map(|ir_key| rule.context.infra(ir_key));
+    let fleets = rule
+        .context
+        .live?
+        .fleets
+        .keys()
+        .filter_map(|ir_key| rule.context.infra(ir_key));
     let own: Vec<&String> = fleets.flat_map(|infra| &infra.addresses).collect();
     let is_own = |setting: &DestinationSetting| {
         setting
@@ -175,8 +240,11 @@ pub(super) fn routing_loop(rule: &ServedRule<'_>) -> Option<Finding> {
             .any(|it| i32::try_from(it.port) == Ok(rule.listener.port) && own.iter().any(|own| ***own == *it.host))
     };
     // A rewritten request may be meant for another Route.
-    let (_, setting) =
-        rule.settings().into_iter().find(|(_, it)| is_own(it)).filter(|_| rule.ir.url_rewrite.is_none())?;
+    let (_, setting) = rule
+        .settings()
+        .into_iter()
+        .find(|(_, it)| is_own(it))
+        .filter(|_| rule.ir.url_rewrite.is_none())?;
     let backend = RuleBackend::of(rule.context, setting)?;
     let finding = backend_finding(
         catalogue::ENVOY_ERROR,
@@ -191,7 +259,10 @@ pub(super) fn routing_loop(rule: &ServedRule<'_>) -> Option<Finding> {
 fn h2c(backend: &RuleBackend<'_>) -> Option<(String, Value)> {
     match backend.object.kind.as_str() {
         "Backend" => Some(("spec.appProtocols".to_owned(), json!(["gateway.envoyproxy.io/h2c"]))),
-        _ => Some((format!("{}.appProtocol", backend.port_path()?), json!("kubernetes.io/h2c"))),
+        _ => Some((
+            format!("{}.appProtocol", backend.port_path()?),
+            json!("kubernetes.io/h2c"),
+        )),
     }
 }
 
@@ -199,7 +270,10 @@ fn h2c(backend: &RuleBackend<'_>) -> Option<(String, Value)> {
 fn retry_on_reset(rule: &ServedRule<'_>) -> Option<Fix> {
     let is_retried = rule.ir.retry.is_some() || rule.setting(RawKind::BackendTrafficPolicy, "spec.retry").is_some();
     let retry = json!({"numRetries": 2, "retryOn": {"triggers": ["reset"]}});
-    (!is_retried).then(|| rule.set_in_policy("spec.retry", retry).with("if its requests are safe to repeat"))
+    (!is_retried).then(|| {
+        rule.set_in_policy("spec.retry", retry)
+            .with("if its requests are safe to repeat")
+    })
 }
 
 /// The finding for a backend that resets requests. `is_partial` means that others succeed.
@@ -224,14 +298,20 @@ pub(super) fn reset(
         (true, false) => "doesn't respond with valid HTTP",
         (false, _) => "closes the connection without a response",
     };
-    let resets = with_log(backend_finding(catalogue::BACKEND_RESETS, rule, backend, does), rule.context, responses);
+    let resets = with_log(
+        backend_finding(catalogue::BACKEND_RESETS, rule, backend, does),
+        rule.context,
+        responses,
+    );
     if is_partial && !is_garbled && !responses.outcome.is_cut() && !responses.outcome.is_upgrade {
         return resets.fixes(retry_on_reset(rule)).fix(
             "if it closes idle or long-used connections, set `timeout.http.connectionIdleTimeout` or \
              `circuitBreaker.maxRequestsPerConnection` of a BackendTrafficPolicy below its limits",
         );
     }
-    let Some((backend, (path, value))) = backend.and_then(|it| Some((it, h2c(it)?))) else { return resets };
+    let Some((backend, (path, value))) = backend.and_then(|it| Some((it, h2c(it)?))) else {
+        return resets;
+    };
     if let Some(finding) = expects_tls(rule, backend, responses) {
         return finding;
     }
@@ -251,14 +331,23 @@ pub(super) fn reset(
                 .fix("use the backend's gRPC port, or an HTTPRoute")
         }
         (Some((true, false)), true) if value_at(&backend.manifest, &path).is_some() => {
-            wrong("speaks only HTTP/1.1, and Envoy sends it HTTP/2").at(&path).fix(Fix::remove(&backend.object, &path))
+            wrong("speaks only HTTP/1.1, and Envoy sends it HTTP/2")
+                .at(&path)
+                .fix(Fix::remove(&backend.object, &path))
         }
         (Some((true, _)), false) | (_, true) => resets,
         // The agent can't reach the endpoint, or doesn't recognize its protocol.
         (_, false) => resets
-            .fix(format!("if it speaks TLS, add a BackendTLSPolicy for {}", backend.object))
+            .fix(format!(
+                "if it speaks TLS, add a BackendTLSPolicy for {}",
+                backend.object
+            ))
             .fix("if it expects the PROXY protocol, set `spec.proxyProtocol` in a BackendTrafficPolicy")
-            .fix(Fix::set(&backend.object, &path, value).with("if it speaks HTTP/2 or gRPC").text),
+            .fix(
+                Fix::set(&backend.object, &path, value)
+                    .with("if it speaks HTTP/2 or gRPC")
+                    .text,
+            ),
     }
 }
 
@@ -268,8 +357,14 @@ pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting],
     let health_check = |field: &str| rule.setting(RawKind::BackendTrafficPolicy, &format!("spec.healthCheck.{field}"));
     let (active, passive) = (health_check("active"), health_check("passive"));
     let is_checked = active.is_some() || passive.is_some();
-    let backends: Vec<RuleBackend<'_>> = settings.iter().filter_map(|it| RuleBackend::of(rule.context, it)).collect();
-    if let Some(finding) = backends.iter().find_map(unresolved).filter(|_| endpoints.map_or(!is_checked, |it| it == 0))
+    let backends: Vec<RuleBackend<'_>> = settings
+        .iter()
+        .filter_map(|it| RuleBackend::of(rule.context, it))
+        .collect();
+    if let Some(finding) = backends
+        .iter()
+        .find_map(unresolved)
+        .filter(|_| endpoints.map_or(!is_checked, |it| it == 0))
     {
         return finding;
     }
@@ -290,37 +385,64 @@ pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting],
         let host = health_check("active.http.hostname")
             .map(|it| format!(" or `hostname` ({})", it.text()))
             .unwrap_or_default();
-        let fix = format!("correct `{path}`{host} of {}, or make the application pass the check", active.object);
+        let fix = format!(
+            "correct `{path}`{host} of {}, or make the application pass the check",
+            active.object
+        );
         return definition
-            .found(active.object, format!("{check} fails at every endpoint of {names}{result}"))
+            .found(
+                active.object,
+                format!("{check} fails at every endpoint of {names}{result}"),
+            )
             .at(path)
             .fix(fix);
     }
     match passive {
         Some(passive) => definition
-            .found(passive.object, format!("outlier detection has ejected every endpoint of {names} after errors"))
+            .found(
+                passive.object,
+                format!("outlier detection has ejected every endpoint of {names} after errors"),
+            )
             .fix("read the application's log; endpoints return after `baseEjectionTime`")
-            .fix(format!("lower `{}.maxEjectionPercent` to keep some endpoints in use", passive.path))
+            .fix(format!(
+                "lower `{}.maxEjectionPercent` to keep some endpoints in use",
+                passive.path
+            ))
             .at(passive.path),
         None if rule.ir.is_dynamic_resolver() => definition
-            .found(rule.subject(), "the hosts of the requests don't resolve in DNS, or resolve to blocked addresses")
+            .found(
+                rule.subject(),
+                "the hosts of the requests don't resolve in DNS, or resolve to blocked addresses",
+            )
             .fix("check the Host header of the requests"),
-        None => definition.found(rule.subject(), format!("Envoy has no endpoint for {names}")).fix(definition.fix),
+        None => definition
+            .found(rule.subject(), format!("Envoy has no endpoint for {names}"))
+            .fix(definition.fix),
     }
 }
 
 /// The first DNS name of a Backend, with its path.
 fn dns_name<'b>(backend: &'b RuleBackend<'_>) -> Option<(String, &'b str)> {
     let endpoints = value_at(&backend.manifest, "spec.endpoints")?.as_array()?;
-    let (index, name) =
-        endpoints.iter().enumerate().find_map(|(index, it)| Some((index, it.pointer("/fqdn/hostname")?.as_str()?)))?;
+    let (index, name) = endpoints
+        .iter()
+        .enumerate()
+        .find_map(|(index, it)| Some((index, it.pointer("/fqdn/hostname")?.as_str()?)))?;
     Some((format!("spec.endpoints[{index}].fqdn.hostname"), name))
 }
 
 /// The finding for a Backend whose DNS name doesn't resolve, if it has one.
 pub(super) fn unresolved(backend: &RuleBackend<'_>) -> Option<Finding> {
     let (object, (path, name)) = (&backend.object, dns_name(backend)?);
-    let finding = catalogue::NO_HEALTHY_ENDPOINT
-        .found(object.clone(), format!("the DNS name {name} of {object} doesn't resolve"));
-    Some(finding.fix(format!("correct `{path}`, or create the DNS record; use the full name of a Service")).at(path))
+    let finding = catalogue::NO_HEALTHY_ENDPOINT.found(
+        object.clone(),
+        format!("the DNS name {name} of {object} doesn't resolve"),
+    );
+    Some(
+        finding
+            .fix(format!(
+                "correct `{path}`, or create the DNS record; use the full name of a Service"
+            ))
+            .at(path),
+    )
 }

@@ -215,7 +215,10 @@ const ABANDONED_MILLISECONDS: u64 = 60_000;
 const SHORT_REPLY_BYTES: u64 = 1024;
 
 fn cause_by_substring(table: &[(&str, Cause)], text: &str) -> Option<Cause> {
-    table.iter().find(|(part, _)| text.contains(part)).map(|(_, cause)| *cause)
+    table
+        .iter()
+        .find(|(part, _)| text.contains(part))
+        .map(|(_, cause)| *cause)
 }
 
 fn cause_by_flag(has_flag: impl Fn(&str) -> bool) -> Option<Cause> {
@@ -435,11 +438,20 @@ mod tests {
         for (text, cause) in [
             ("200 - 1 r c e via_upstream -", None),
             ("304 - 1 r c e via_upstream -", None),
-            ("101 UC 9 r c e upstream_reset_after_response_started{connection_termination} -", None),
+            (
+                "101 UC 9 r c e upstream_reset_after_response_started{connection_termination} -",
+                None,
+            ),
             ("200 DR 9 r c e http2.remote_reset -", None),
-            ("200 UC 9 r c e upstream_reset_after_response_started{connection_termination} -", Some(Cause::Reset)),
+            (
+                "200 UC 9 r c e upstream_reset_after_response_started{connection_termination} -",
+                Some(Cause::Reset),
+            ),
             ("0 DR 5 r c e http2.remote_reset -", Some(Cause::Cancelled)),
-            ("0 DR 5 - - - http2.header_list_size_too_large -", Some(Cause::RequestHeaders)),
+            (
+                "0 DR 5 - - - http2.header_list_size_too_large -",
+                Some(Cause::RequestHeaders),
+            ),
             ("0 DR 5 - - - http2.invalid.header.field -", Some(Cause::Malformed)),
             ("0 DR 2000 r c e http2.remote_reset -", Some(Cause::ClientGaveUp)),
             ("200 XYZ 1 r c e a_future_filter -", Some(Cause::Envoy)),

@@ -27,14 +27,22 @@ fn failing(rule: &ServedRule<'_>, requests: &RuleRequests, admins: &[&AdminFacts
             && is_at_least_percent(it.failed, it.failed + it.succeeded, NEARLY_ALL_PERCENT)
             && requests.last_success.is_some_and(|success| success < it.first)
     };
-    let mut found: Vec<_> = requests.endpoints.iter().filter(fails).map(|it| (it.address.clone(), it.failed)).collect();
+    let mut found: Vec<_> = requests
+        .endpoints
+        .iter()
+        .filter(fails)
+        .map(|it| (it.address.clone(), it.failed))
+        .collect();
     // Envoy doesn't log the endpoint of an attempt that was retried, but counts it.
     if found.is_empty()
         && requests.retried >= MIN_STREAK as u64
         && admins.iter().any(|admin| endpoint_count(rule, admin) > 1)
     {
         for cluster in clusters(rule.ir) {
-            let refusing = admins.iter().flat_map(|admin| failing_endpoints(admin, &cluster)).filter(|it| it.used);
+            let refusing = admins
+                .iter()
+                .flat_map(|admin| failing_endpoints(admin, &cluster))
+                .filter(|it| it.used);
             found.extend(refusing.filter_map(|it| match it.what {
                 EndpointFailure::Refuses { attempts, seconds: _ } | EndpointFailure::MayRefuse { attempts } => {
                     Some((it.address.clone(), attempts))
@@ -52,7 +60,9 @@ fn failing(rule: &ServedRule<'_>, requests: &RuleRequests, admins: &[&AdminFacts
 
 /// How many endpoints Envoy has for the rule.
 fn endpoint_count(rule: &ServedRule<'_>, admin: &AdminFacts) -> usize {
-    clusters(rule.ir).filter_map(|it| Some(admin.endpoints.get(&it)?.total)).sum()
+    clusters(rule.ir)
+        .filter_map(|it| Some(admin.endpoints.get(&it)?.total))
+        .sum()
 }
 
 /// The finding, with the backend that it is about.
@@ -63,7 +73,10 @@ pub(super) fn finding<'f>(
 ) -> Option<(Finding, Option<RuleBackend<'f>>)> {
     let (failing, answered) = (failing(rule, requests, admins), requests.answered());
     let addresses: Vec<String> = failing.iter().map(|(address, _)| address.clone()).collect();
-    let backend = rule.backend(&OutcomeGroup { endpoints: addresses.clone(), ..OutcomeGroup::default() });
+    let backend = rule.backend(&OutcomeGroup {
+        endpoints: addresses.clone(),
+        ..OutcomeGroup::default()
+    });
     let object = backend.as_ref().map_or_else(|| rule.subject(), |it| it.object.clone());
     let total = match &backend {
         Some(backend) if rule.settings().len() > 1 => backend.setting.endpoints.len(),
@@ -78,21 +91,39 @@ pub(super) fn finding<'f>(
         let finding = ENDPOINT_FAILS.found(object, format!("retries hide failed attempts: {retries}"));
         return is_notable.then(|| (finding.fix("read the application's log"), backend));
     }
-    let (names, attempts) = (list(&addresses, "and"), failing.iter().map(|(_, failed)| failed).sum::<u64>());
-    let fail = if failing.len() == 1 { "fails nearly all its" } else { "fail nearly all their" };
+    let (names, attempts) = (
+        list(&addresses, "and"),
+        failing.iter().map(|(_, failed)| failed).sum::<u64>(),
+    );
+    let fail = if failing.len() == 1 {
+        "fails nearly all its"
+    } else {
+        "fail nearly all their"
+    };
     let cause = format!(
         "{} of {total} endpoints of {object}, {names}, {fail} attempts ({attempts} lately), while others work{}",
         failing.len(),
-        if is_hidden { format!("; retries hide that: {retries}") } else { String::new() }
+        if is_hidden {
+            format!("; retries hide that: {retries}")
+        } else {
+            String::new()
+        }
     );
-    let mut finding =
-        ENDPOINT_FAILS.found(object.clone(), cause).fix(format!("fix {names}, or remove it from {object}"));
+    let mut finding = ENDPOINT_FAILS
+        .found(object.clone(), cause)
+        .fix(format!("fix {names}, or remove it from {object}"));
     let pods = pods(rule.context, &object, &addresses);
     if !pods.is_empty() {
         finding = finding.fact("pods", list(&pods, "and"));
     }
     const PASSIVE: &str = "spec.healthCheck.passive";
     let ejection = json!({"consecutive5XxErrors": 3, "baseEjectionTime": "30s", "maxEjectionPercent": 50});
-    let eject = rule.setting(BackendTrafficPolicy, PASSIVE).is_none().then(|| rule.set_in_policy(PASSIVE, ejection));
-    Some((finding.fixes(eject.map(|fix| fix.with("so that outlier detection ejects it"))), backend))
+    let eject = rule
+        .setting(BackendTrafficPolicy, PASSIVE)
+        .is_none()
+        .then(|| rule.set_in_policy(PASSIVE, ejection));
+    Some((
+        finding.fixes(eject.map(|fix| fix.with("so that outlier detection ejects it"))),
+        backend,
+    ))
 }

@@ -45,8 +45,14 @@ pub(crate) fn requests_of<'f>(
     ir_key: &Arc<str>,
     route: &RouteId,
 ) -> impl Iterator<Item = (&'f RuleId, &'f RuleRequests)> + use<'f> {
-    let first = RuleId { ir_key: Arc::clone(ir_key), rule: RuleId::of_route(route.kind.kind(), &route.key).into() };
-    let after = context.live.and_then(|live| live.requests.as_ref()).map(|all| all.range(first.clone()..));
+    let first = RuleId {
+        ir_key: Arc::clone(ir_key),
+        rule: RuleId::of_route(route.kind.kind(), &route.key).into(),
+    };
+    let after = context
+        .live
+        .and_then(|live| live.requests.as_ref())
+        .map(|all| all.range(first.clone()..));
     after
         .into_iter()
         .flatten()
@@ -54,24 +60,42 @@ pub(crate) fn requests_of<'f>(
 }
 
 fn from_requests(context: &ExplainContext<'_>, all: &mut RuleFindings) {
-    for (id, requests) in context.live.and_then(|live| live.requests.as_ref()).into_iter().flatten() {
+    for (id, requests) in context
+        .live
+        .and_then(|live| live.requests.as_ref())
+        .into_iter()
+        .flatten()
+    {
         let Some(route) = RuleId::route(&id.rule) else { continue };
         let found = match context.outcome.translation.routes.get(&route) {
             Some(fragment) if !route.kind.is_http() => tcp::rule_findings(context, fragment, &id.ir_key, requests),
             _ => of_rule(context, id, &route, requests).unwrap_or_default(),
         };
-        found.into_iter().for_each(|rule_finding| add(all, route.clone(), rule_finding));
+        found
+            .into_iter()
+            .for_each(|rule_finding| add(all, route.clone(), rule_finding));
     }
 }
 
 fn from_datagrams(context: &ExplainContext<'_>, all: &mut RuleFindings) {
     for ir_key in context.live.into_iter().flat_map(|live| live.fleets.keys()) {
-        let listeners = context.outcome.translation.xds.get(ir_key).into_iter().flat_map(|xds| &xds.udp);
-        for id in
-            listeners.filter_map(|it| RuleId::route(&it.route.as_ref()?.name)).filter(|it| it.kind == RouteKind::Udp)
+        let listeners = context
+            .outcome
+            .translation
+            .xds
+            .get(ir_key)
+            .into_iter()
+            .flat_map(|xds| &xds.udp);
+        for id in listeners
+            .filter_map(|it| RuleId::route(&it.route.as_ref()?.name))
+            .filter(|it| it.kind == RouteKind::Udp)
         {
-            let symptom =
-                context.outcome.translation.routes.get(&id).and_then(|route| udp::rule_finding(context, route, ir_key));
+            let symptom = context
+                .outcome
+                .translation
+                .routes
+                .get(&id)
+                .and_then(|route| udp::rule_finding(context, route, ir_key));
             symptom.into_iter().for_each(|symptom| add(all, id.clone(), symptom));
         }
     }
@@ -96,8 +120,12 @@ fn of_rule(
         finding,
     };
     let mut found = Vec::new();
-    found
-        .extend(requests.outage.iter().map(|it| warning(history::not_recovered(whole.subject(), "request", it), None)));
+    found.extend(
+        requests
+            .outage
+            .iter()
+            .map(|it| warning(history::not_recovered(whole.subject(), "request", it), None)),
+    );
     if requests.total() == 0 {
         return Some(found);
     }
@@ -108,17 +136,33 @@ fn of_rule(
 
     let health = requests.health();
     let judged = |it: &RuleRequests| it.answered() + it.failed();
-    let others = || requests_of(context, ir_key, route).filter(|(other, _)| *other != id).map(|(_, it)| it);
-    let failing =
-        judged(requests) + others().filter(|it| it.health() == TrafficHealth::Failing).map(judged).sum::<u64>();
+    let others = || {
+        requests_of(context, ir_key, route)
+            .filter(|(other, _)| *other != id)
+            .map(|(_, it)| it)
+    };
+    let failing = judged(requests)
+        + others()
+            .filter(|it| it.health() == TrafficHealth::Failing)
+            .map(judged)
+            .sum::<u64>();
     let is_broken = health == TrafficHealth::Failing
-        && is_at_least_percent(failing, judged(requests) + others().map(judged).sum::<u64>(), NEARLY_ALL_PERCENT);
+        && is_at_least_percent(
+            failing,
+            judged(requests) + others().map(judged).sum::<u64>(),
+            NEARLY_ALL_PERCENT,
+        );
     let is_alone = others().all(|it| it.succeeded == 0);
-    let outcomes = requests.by_count().into_iter().filter(|it| it.cause().effect() != CauseEffect::Neutral);
+    let outcomes = requests
+        .by_count()
+        .into_iter()
+        .filter(|it| it.cause().effect() != CauseEffect::Neutral);
     for (rank, responses) in outcomes.enumerate() {
         let rule = ServedRule::named(context, ir_key, &responses.route, None).unwrap_or(whole);
         let cause = responses.cause();
-        let backend = rule.backend(responses).filter(|_| cause.is_of_backend() || cause == Cause::PreflightRefused);
+        let backend = rule
+            .backend(responses)
+            .filter(|_| cause.is_of_backend() || cause == Cause::PreflightRefused);
         let proof = proven_backend_failure(&rule, backend.as_ref(), responses, &admins);
         let is_last = requests.streak.length > 0 && !requests.streak.succeeded;
         let stops_rule = (health == TrafficHealth::Failing && responses.failed)
@@ -136,17 +180,34 @@ fn of_rule(
             _ => Severity::Warning,
         };
         let finding = with_requests(finding, &rule, requests, responses);
-        let finding = backend.iter().fold(finding, |finding, backend| with_weight(finding, &rule, backend));
-        let service = services::of(rule.ir).into_iter().find(|service| service.cause == Some(cause));
-        let backend = backend.map(|it| it.object).or_else(|| Some(service.as_ref()?.backend(&rule)?.object));
-        found.push(RuleFinding { status: Some(responses.outcome.status), stops_rule, ..warning(finding, backend) });
+        let finding = backend
+            .iter()
+            .fold(finding, |finding, backend| with_weight(finding, &rule, backend));
+        let service = services::of(rule.ir)
+            .into_iter()
+            .find(|service| service.cause == Some(cause));
+        let backend = backend
+            .map(|it| it.object)
+            .or_else(|| Some(service.as_ref()?.backend(&rule)?.object));
+        found.push(RuleFinding {
+            status: Some(responses.outcome.status),
+            stops_rule,
+            ..warning(finding, backend)
+        });
     }
     Some(found)
 }
 
 /// Whether the counts call for a finding about `responses`, which are the outcome with this `rank` by frequency.
 fn is_reported(requests: &RuleRequests, responses: &OutcomeGroup, rank: usize) -> bool {
-    let of = |cause| requests.others.iter().filter(|it| it.cause() == cause).map(|it| it.count).sum::<u64>();
+    let of = |cause| {
+        requests
+            .others
+            .iter()
+            .filter(|it| it.cause() == cause)
+            .map(|it| it.count)
+            .sum::<u64>()
+    };
     let is_main = requests.serves_none() && (rank == 0 || responses.count >= requests.scaled(MIN_STREAK as u64));
     match responses.cause() {
         cause if cause.is_failure() => requests.health() != TrafficHealth::Fine || (is_main && rank == 0),
@@ -174,7 +235,10 @@ fn is_reported(requests: &RuleRequests, responses: &OutcomeGroup, rank: usize) -
 
 /// Whether a policy turns away a few clients, and at least as many others are served.
 fn is_of_few_clients(requests: &RuleRequests, responses: &OutcomeGroup) -> bool {
-    let denied = requests.others.iter().fold(ClientSet::default(), |all, it| ClientSet(all.0 | it.clients.0));
+    let denied = requests
+        .others
+        .iter()
+        .fold(ClientSet::default(), |all, it| ClientSet(all.0 | it.clients.0));
     matches!(responses.cause(), Cause::Denied | Cause::RateLimited)
         && (1..=requests.clients.without(denied).count()).contains(&denied.count())
 }
@@ -200,15 +264,24 @@ fn proven_backend_failure(
 /// The finding for one request that didn't succeed.
 pub(crate) fn of_request(rule: &ServedRule<'_>, line: &RequestLogLine<'_>) -> Option<Finding> {
     let cause = Cause::of(line)?;
-    let endpoints = (!line.endpoint.is_empty()).then(|| line.endpoint.to_owned()).into_iter().collect();
+    let endpoints = (!line.endpoint.is_empty())
+        .then(|| line.endpoint.to_owned())
+        .into_iter()
+        .collect();
     let (outcome, failed) = (RequestOutcome::of(line, cause), cause.is_failure());
-    let responses = OutcomeGroup { outcome, failed, count: 1, endpoints, ..OutcomeGroup::default() };
+    let responses = OutcomeGroup {
+        outcome,
+        failed,
+        count: 1,
+        endpoints,
+        ..OutcomeGroup::default()
+    };
     let backend = rule.backend(&responses).filter(|_| cause.is_of_backend());
     match cause {
         Cause::Denied | Cause::RateLimited => refusals::denied(rule, cause, &responses.outcome),
-        _ if failed || matches!(cause, Cause::RequestBody | Cause::RequestHeaders | Cause::ClientGaveUp) => {
-            Some(finding_for_outcome(rule, backend.as_ref(), &responses, &RuleRequests::default()))
-        }
+        _ if failed || matches!(cause, Cause::RequestBody | Cause::RequestHeaders | Cause::ClientGaveUp) => Some(
+            finding_for_outcome(rule, backend.as_ref(), &responses, &RuleRequests::default()),
+        ),
         // One such response may be what the client asked for.
         _ => proven_backend_failure(rule, backend.as_ref(), &responses, &[]),
     }
@@ -217,8 +290,14 @@ pub(crate) fn of_request(rule: &ServedRule<'_>, line: &RequestLogLine<'_>) -> Op
 /// Adds `rule_finding`, unless its rule has one with the same code at the same object.
 fn add(all: &mut RuleFindings, route: RouteId, rule_finding: RuleFinding) {
     let known = all.entry(route).or_default();
-    let identity =
-        |it: &RuleFinding| (Arc::clone(&it.ir_key), it.rule, it.finding.code.clone(), it.finding.object.clone());
+    let identity = |it: &RuleFinding| {
+        (
+            Arc::clone(&it.ir_key),
+            it.rule,
+            it.finding.code.clone(),
+            it.finding.object.clone(),
+        )
+    };
     if known.iter().all(|other| identity(other) != identity(&rule_finding)) {
         known.push(rule_finding);
     }
@@ -246,8 +325,11 @@ fn by_cause(
 ) -> Option<Finding> {
     let cause = responses.cause();
     let outcome = &responses.outcome;
-    let endpoints =
-        |cluster: &str| admins(rule.context).find_map(|(_, admin)| admin.endpoints.get(cluster)).map(|it| it.total);
+    let endpoints = |cluster: &str| {
+        admins(rule.context)
+            .find_map(|(_, admin)| admin.endpoints.get(cluster))
+            .map(|it| it.total)
+    };
     if let Some(finding) = backends::routing_loop(rule).filter(|_| cause.is_failure()) {
         return Some(finding);
     }
@@ -274,7 +356,13 @@ fn by_cause(
         Cause::Overflow => limits::overflow(rule),
         Cause::RequestBody | Cause::Response => limits::too_large(rule, cause, outcome),
         Cause::RequestHeaders if outcome.details.contains("header") => {
-            let gateways = rule.context.outcome.translation.fleets.values().flat_map(|fleet| &fleet.gateways);
+            let gateways = rule
+                .context
+                .outcome
+                .translation
+                .fleets
+                .values()
+                .flat_map(|fleet| &fleet.gateways);
             let listeners =
                 gateways.filter_map(|gateway| Some((&**gateway, gateway.listener(&rule.listener.ir_name)?)));
             request_headers::too_large(rule.context, listeners, outcome)?
@@ -283,8 +371,10 @@ fn by_cause(
         Cause::RequestHeaders => return None,
         Cause::ExtProc if outcome.details.contains("timeout") => services::slow_processor(rule)?,
         Cause::Jwks | Cause::ExtAuth | Cause::ExtProc | Cause::Oidc => {
-            let mut candidates: Vec<_> =
-                services::of(rule.ir).into_iter().filter(|it| it.cause == Some(cause)).collect();
+            let mut candidates: Vec<_> = services::of(rule.ir)
+                .into_iter()
+                .filter(|it| it.cause == Some(cause))
+                .collect();
             // Of several providers or processors, the one whose endpoints fail is the likeliest.
             candidates.sort_by_key(|it| !admins(rule.context).any(|(_, admin)| is_down(admin, &it.cluster)));
             match candidates.first() {
@@ -312,32 +402,77 @@ fn with_requests(
     responses: &OutcomeGroup,
 ) -> Finding {
     let rules = rule.route.parents.first().map_or(1, |parent| parent.rules);
-    let of_rule = if rules > 1 { format!(" to spec.rules[{}]", rule.index) } else { String::new() };
-    let (share, got) = (stages::describe_share("request", requests, responses), stages::describe_response(responses));
-    let mut finding = Finding { cause: format!("{}; {share}{of_rule} got {got}", finding.cause), ..finding };
+    let of_rule = if rules > 1 {
+        format!(" to spec.rules[{}]", rule.index)
+    } else {
+        String::new()
+    };
+    let (share, got) = (
+        stages::describe_share("request", requests, responses),
+        stages::describe_response(responses),
+    );
+    let mut finding = Finding {
+        cause: format!("{}; {share}{of_rule} got {got}", finding.cause),
+        ..finding
+    };
     if matches!(responses.cause(), Cause::Denied | Cause::RateLimited) && responses.clients.count() > 0 {
-        let (denied, served) = (responses.clients.count(), requests.clients.without(responses.clients).count());
-        let addresses = if denied == 1 { "1 address".to_owned() } else { format!("at least {denied} addresses") };
-        let others = if served == 0 { "no other is served" } else { "others are served" };
+        let (denied, served) = (
+            responses.clients.count(),
+            requests.clients.without(responses.clients).count(),
+        );
+        let addresses = if denied == 1 {
+            "1 address".to_owned()
+        } else {
+            format!("at least {denied} addresses")
+        };
+        let others = if served == 0 {
+            "no other is served"
+        } else {
+            "others are served"
+        };
         finding = finding.fact("clients", format!("{addresses}, and {others}"));
     }
-    history::with_last_change(stages::with_evidence(finding, responses), rule.context, responses, || rule.objects())
+    history::with_last_change(
+        stages::with_evidence(finding, responses),
+        rule.context,
+        responses,
+        || rule.objects(),
+    )
 }
 
 /// If `backend` is one of several, names its backendRef and weight, and offers to take it out of the rotation.
 fn with_weight(finding: Finding, rule: &ServedRule<'_>, backend: &RuleBackend<'_>) -> Finding {
-    let references = rule.field("backendRefs").and_then(|it| it.value.as_array().cloned()).unwrap_or_default();
+    let references = rule
+        .field("backendRefs")
+        .and_then(|it| it.value.as_array().cloned())
+        .unwrap_or_default();
     let weight = |it: &serde_json::Value| it.get("weight").and_then(serde_json::Value::as_u64).unwrap_or(1);
-    let port = backend.setting.metadata.as_ref().map(|it| it.section_name.as_str()).unwrap_or_default();
+    let port = backend
+        .setting
+        .metadata
+        .as_ref()
+        .map(|it| it.section_name.as_str())
+        .unwrap_or_default();
     let is_it = |it: &serde_json::Value| {
         it.get("name").is_some_and(|name| *name == *backend.object.name)
-            && it.get("port").is_none_or(|it| port.is_empty() || it.as_u64() == port.parse().ok())
+            && it
+                .get("port")
+                .is_none_or(|it| port.is_empty() || it.as_u64() == port.parse().ok())
     };
     let total: u64 = references.iter().map(weight).sum();
-    let found = references.iter().enumerate().find(|(_, it)| is_it(it) && weight(it) < total);
-    let Some((index, reference)) = found else { return finding };
+    let found = references
+        .iter()
+        .enumerate()
+        .find(|(_, it)| is_it(it) && weight(it) < total);
+    let Some((index, reference)) = found else {
+        return finding;
+    };
     let path = rule.path(&format!("backendRefs[{index}]"));
-    let cause = format!("{}; it is {path}, with weight {} of {total}", finding.cause, weight(reference));
+    let cause = format!(
+        "{}; it is {path}, with weight {} of {total}",
+        finding.cause,
+        weight(reference)
+    );
     let drain = Fix::set(&rule.subject(), &format!("{path}.weight"), 0).with("until the backend works");
     Finding { cause, ..finding }.fix(drain)
 }
@@ -345,23 +480,34 @@ fn with_weight(finding: Finding, rule: &ServedRule<'_>, backend: &RuleBackend<'_
 /// The admin data of the proxies that responded, by fleet.
 fn admins<'f>(context: &ExplainContext<'f>) -> impl Iterator<Item = (&'f Arc<str>, &'f AdminFacts)> + use<'f> {
     let keys = context.live.into_iter().flat_map(|live| live.fleets.keys());
-    keys.flat_map(|ir_key| context.admin_facts(ir_key).into_iter().map(move |admin| (ir_key, admin)))
-        .collect::<Vec<_>>()
-        .into_iter()
+    keys.flat_map(|ir_key| {
+        context
+            .admin_facts(ir_key)
+            .into_iter()
+            .map(move |admin| (ir_key, admin))
+    })
+    .collect::<Vec<_>>()
+    .into_iter()
 }
 
 /// Whether no endpoint of `cluster` works, according to its health and its counters.
 fn is_down(admin: &AdminFacts, cluster: &str) -> bool {
     let dead =
         failing_endpoints(admin, cluster).filter(|it| it.used && !matches!(it.what, EndpointFailure::MayRefuse { .. }));
-    admin.endpoints.get(cluster).is_some_and(|count| count.healthy <= dead.count())
+    admin
+        .endpoints
+        .get(cluster)
+        .is_some_and(|count| count.healthy <= dead.count())
 }
 
 /// The backends of `rule` that are in `cluster`.
 fn in_cluster<'f>(rule: &ServedRule<'f>, cluster: &str) -> Vec<&'f DestinationSetting> {
     let all = rule.settings();
     let has_own = all.iter().any(|(name, _)| ***name == *cluster);
-    all.into_iter().filter(|(name, _)| !has_own || ***name == *cluster).map(|(_, setting)| setting).collect()
+    all.into_iter()
+        .filter(|(name, _)| !has_own || ***name == *cluster)
+        .map(|(_, setting)| setting)
+        .collect()
 }
 
 /// The rules that use a cluster that is down at some proxy, each with its fleet.
@@ -383,7 +529,9 @@ fn rules_with_down_clusters<'f>(
             Some(named) => named.keys().filter_map(|id| routes.get(id)).collect(),
             None => routes.values().collect(),
         };
-        let rules = candidates.into_iter().flat_map(|route| ServedRule::all(context, route, ir_key));
+        let rules = candidates
+            .into_iter()
+            .flat_map(|route| ServedRule::all(context, route, ir_key));
         let uses = |rule: &ServedRule<'_>| {
             clusters(rule.ir)
                 .chain(services::of(rule.ir).into_iter().map(|it| it.cluster))
@@ -410,7 +558,9 @@ pub(super) fn without_healthy_endpoints<'f>(
     context: &'f ExplainContext<'f>,
 ) -> Vec<(ServedRule<'f>, Vec<&'f DestinationSetting>)> {
     let each = |(_, admin, rule)| {
-        unhealthy_clusters(admin, &rule).into_iter().map(move |(name, _)| (rule, in_cluster(&rule, &name)))
+        unhealthy_clusters(admin, &rule)
+            .into_iter()
+            .map(move |(name, _)| (rule, in_cluster(&rule, &name)))
     };
     rules_with_down_clusters(context).into_iter().flat_map(each).collect()
 }
@@ -418,13 +568,26 @@ pub(super) fn without_healthy_endpoints<'f>(
 /// The findings that need no request: backends without a healthy endpoint, and services that are down.
 fn from_endpoints(context: &ExplainContext<'_>, all: &mut RuleFindings) {
     for (ir_key, admin, rule) in rules_with_down_clusters(context) {
-        let route = RouteId { kind: rule.route.kind, key: rule.route.key.clone() };
-        let id = RuleId { ir_key: Arc::clone(ir_key), rule: RuleId::prefix(&rule.ir.name).into() };
-        let requests = context.live.and_then(|live| live.requests.as_ref()?.get(&id)).filter(|it| it.total() > 0);
+        let route = RouteId {
+            kind: rule.route.kind,
+            key: rule.route.key.clone(),
+        };
+        let id = RuleId {
+            ir_key: Arc::clone(ir_key),
+            rule: RuleId::prefix(&rule.ir.name).into(),
+        };
+        let requests = context
+            .live
+            .and_then(|live| live.requests.as_ref()?.get(&id))
+            .filter(|it| it.total() > 0);
         // With few healthy endpoints Envoy uses all of them, and it caches a JWKS, so requests may still succeed.
         let succeeds = requests.is_some_and(|it| it.answered() > 0 && it.health() != TrafficHealth::Failing);
         let mut note = |finding: Finding, backend, may_pass: bool| {
-            let severity = if may_pass || succeeds { Severity::Warning } else { finding.severity };
+            let severity = if may_pass || succeeds {
+                Severity::Warning
+            } else {
+                finding.severity
+            };
             let (finding, stops_rule) = (Finding { severity, ..finding }, severity == Severity::Error);
             add(
                 all,
@@ -441,8 +604,14 @@ fn from_endpoints(context: &ExplainContext<'_>, all: &mut RuleFindings) {
         };
         for (cluster, endpoints) in unhealthy_clusters(admin, &rule) {
             let settings = in_cluster(&rule, &cluster);
-            let backend = settings.first().and_then(|it| RuleBackend::of(context, it)).map(|it| it.object);
-            let threshold = context.table(ir_key).ok().and_then(|table| panic_threshold_in(table, &cluster));
+            let backend = settings
+                .first()
+                .and_then(|it| RuleBackend::of(context, it))
+                .map(|it| it.object);
+            let threshold = context
+                .table(ir_key)
+                .ok()
+                .and_then(|table| panic_threshold_in(table, &cluster));
             let panics = endpoints > 0 && threshold.is_none_or(|it| it > 0.0);
             let finding = backends::unhealthy(&rule, &settings, Some(endpoints));
             let finding = if panics {
@@ -455,7 +624,10 @@ fn from_endpoints(context: &ExplainContext<'_>, all: &mut RuleFindings) {
             };
             note(finding, backend, panics || settings.len() < rule.settings().len());
         }
-        for service in services::of(rule.ir).into_iter().filter(|service| is_down(admin, &service.cluster)) {
+        for service in services::of(rule.ir)
+            .into_iter()
+            .filter(|service| is_down(admin, &service.cluster))
+        {
             let count = admin.endpoints.get(&service.cluster).copied().unwrap_or_default();
             // Counters only change with requests, apart from those of a JWKS, which Envoy fetches in the background.
             let is_current = count.healthy == 0

@@ -92,11 +92,19 @@ mod tests {
     /// The requests of `history`, oldest first: `x` failed, `4` got 404 from the backend, and `.` succeeded.
     fn requests(history: &str) -> RuleRequests {
         let ago = |wanted: &'static str| {
-            history.chars().rev().zip(1..).filter(move |(it, _)| wanted.contains(*it)).map(|(_, ago)| ago)
+            history
+                .chars()
+                .rev()
+                .zip(1..)
+                .filter(move |(it, _)| wanted.contains(*it))
+                .map(|(_, ago)| ago)
         };
         let run = |wanted: &str| history.chars().rev().take_while(|it| wanted.contains(*it)).count() as u64;
         let responses = |mark, cause: Cause| OutcomeGroup {
-            outcome: RequestOutcome { cause: Some(cause), ..RequestOutcome::default() },
+            outcome: RequestOutcome {
+                cause: Some(cause),
+                ..RequestOutcome::default()
+            },
             failed: cause.is_failure(),
             count: ago(mark).count() as u64,
             ..OutcomeGroup::default()
@@ -108,7 +116,11 @@ mod tests {
             last_failures: ago("x").take(2 * MIN_STREAK).collect(),
             successes_in_a_row: run(".4"),
             failures_since_success: run("x"),
-            streak: Streak { succeeded: history.ends_with('.'), length: run(".").max(run("x4")), last: 1 },
+            streak: Streak {
+                succeeded: history.ends_with('.'),
+                length: run(".").max(run("x4")),
+                last: 1,
+            },
             ..RuleRequests::default()
         }
     }
@@ -151,16 +163,35 @@ mod tests {
 
     #[test]
     fn a_few_failures_are_no_outage_while_successes_are_sampled() {
-        let sampled = |history: &str| RuleRequests { sampling: 10, ..requests(history) }.health();
+        let sampled = |history: &str| {
+            RuleRequests {
+                sampling: 10,
+                ..requests(history)
+            }
+            .health()
+        };
         assert_eq!(sampled("x"), TrafficHealth::Fine);
-        assert_eq!([sampled("xxxxxx"), sampled(&"x".repeat(100))], [TrafficHealth::Degraded, TrafficHealth::Failing]);
+        assert_eq!(
+            [sampled("xxxxxx"), sampled(&"x".repeat(100))],
+            [TrafficHealth::Degraded, TrafficHealth::Failing]
+        );
     }
 
     #[test]
     fn a_success_at_another_agent_ends_a_run_of_failures_and_an_outage() {
-        let outage = Some(OutcomeGroup { last: 10, ..OutcomeGroup::default() });
-        let mut merged = RuleRequests { last_failures: vec![10, 11, 12, 13, 14, 15], outage, ..requests("xxxxxx") };
+        let outage = Some(OutcomeGroup {
+            last: 10,
+            ..OutcomeGroup::default()
+        });
+        let mut merged = RuleRequests {
+            last_failures: vec![10, 11, 12, 13, 14, 15],
+            outage,
+            ..requests("xxxxxx")
+        };
         merged.merge(requests("."));
-        assert_eq!((merged.total(), merged.health(), merged.outage), (7, TrafficHealth::Degraded, None));
+        assert_eq!(
+            (merged.total(), merged.health(), merged.outage),
+            (7, TrafficHealth::Degraded, None)
+        );
     }
 }

@@ -19,17 +19,36 @@ pub(super) fn with_last_change(
     responses: &OutcomeGroup,
     objects: impl Fn() -> Vec<(String, ObjectKey)>,
 ) -> Finding {
-    let earlier =
-        context.live.into_iter().flat_map(|live| &live.changes).filter(|change| change.age >= responses.first);
+    let earlier = context
+        .live
+        .into_iter()
+        .flat_map(|live| &live.changes)
+        .filter(|change| change.age >= responses.first);
     let mut earlier = earlier.peekable();
-    let objects = if earlier.peek().is_some() { objects() } else { Vec::new() };
-    let own = earlier.filter(|it| objects.iter().any(|(kind, key)| kind == it.kind.kind() && *key == it.key));
-    let Some(change) = own.min_by_key(|change| change.age) else { return finding };
+    let objects = if earlier.peek().is_some() {
+        objects()
+    } else {
+        Vec::new()
+    };
+    let own = earlier.filter(|it| {
+        objects
+            .iter()
+            .any(|(kind, key)| kind == it.kind.kind() && *key == it.key)
+    });
+    let Some(change) = own.min_by_key(|change| change.age) else {
+        return finding;
+    };
     let object = match context.may_name(change.kind.row(), &change.key) {
         true => context.subject_of(change.kind, &change.key).to_string(),
         false => format!("a {}", change.kind.kind()),
     };
-    finding.fact("changed", format!("{object}, {} before this began", age((change.age - responses.first) / 1000)))
+    finding.fact(
+        "changed",
+        format!(
+            "{object}, {} before this began",
+            age((change.age - responses.first) / 1000)
+        ),
+    )
 }
 
 /// The finding for a Route whose last requests or connections failed, and that has had none since.
@@ -52,10 +71,15 @@ pub(super) fn with_counters<'r>(
     if requests.sampling <= 1 || admins.is_empty() || clusters.is_empty() {
         return requests;
     }
-    let growths = || admins.iter().flat_map(|admin| clusters.iter().filter_map(|it| admin.counters.successes.get(it)));
-    let (Some(&last), Some(&earlier)) =
-        (requests.last_failures.first(), requests.last_failures.iter().take(3).next_back())
-    else {
+    let growths = || {
+        admins
+            .iter()
+            .flat_map(|admin| clusters.iter().filter_map(|it| admin.counters.successes.get(it)))
+    };
+    let (Some(&last), Some(&earlier)) = (
+        requests.last_failures.first(),
+        requests.last_failures.iter().take(3).next_back(),
+    ) else {
         if growths().next().is_none() {
             requests.to_mut().sampling = 1;
         }

@@ -56,16 +56,26 @@ pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutc
     let (name, setting) = match cause {
         Cause::PerTryTimeout => {
             let of_rule = own("backendRequest").filter(|_| rule.ir.retry.is_some());
-            ("per-try timeout", of_rule.or_else(|| rule.setting(BackendTrafficPolicy, "spec.retry.perRetry.timeout")))
+            (
+                "per-try timeout",
+                of_rule.or_else(|| rule.setting(BackendTrafficPolicy, "spec.retry.perRetry.timeout")),
+            )
         }
-        Cause::IdleTimeout => {
-            ("stream idle timeout", first_setting(rule, &[(BackendTrafficPolicy, IDLE), (ClientTrafficPolicy, IDLE)]))
-        }
+        Cause::IdleTimeout => (
+            "stream idle timeout",
+            first_setting(rule, &[(BackendTrafficPolicy, IDLE), (ClientTrafficPolicy, IDLE)]),
+        ),
         Cause::StreamDuration => {
             let of_clients = (ClientTrafficPolicy, "spec.connection.connectionLimit.maxStreamDuration");
             (
                 "maximum stream duration",
-                first_setting(rule, &[(BackendTrafficPolicy, "spec.timeout.http.maxStreamDuration"), of_clients]),
+                first_setting(
+                    rule,
+                    &[
+                        (BackendTrafficPolicy, "spec.timeout.http.maxStreamDuration"),
+                        of_clients,
+                    ],
+                ),
             )
         }
         _ => {
@@ -73,7 +83,10 @@ pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutc
                 .into_iter()
                 .flatten()
                 .find(|it| duration(it) == rule.ir.timeout);
-            ("request timeout", of_rule.or_else(|| rule.setting(BackendTrafficPolicy, REQUEST)))
+            (
+                "request timeout",
+                of_rule.or_else(|| rule.setting(BackendTrafficPolicy, REQUEST)),
+            )
         }
     };
     // No longer timeout is enough for a stream of unknown length.
@@ -90,13 +103,28 @@ pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutc
         };
         catalogue::TIMEOUT.found(object, cause)
     };
-    let raised = |seconds: i64| if is_stream { "0s".to_owned() } else { longer_timeout(seconds) };
+    let raised = |seconds: i64| {
+        if is_stream {
+            "0s".to_owned()
+        } else {
+            longer_timeout(seconds)
+        }
+    };
     if let Some(setting) = setting {
-        let fix = Fix::set(&setting.object, &setting.path, raised(duration(&setting).map_or(0, Duration::as_secs)));
-        return found(setting.object.clone(), &setting.text()).at(setting.path).fix(fix).fix(slow);
+        let fix = Fix::set(
+            &setting.object,
+            &setting.path,
+            raised(duration(&setting).map_or(0, Duration::as_secs)),
+        );
+        return found(setting.object.clone(), &setting.text())
+            .at(setting.path)
+            .fix(fix)
+            .fix(slow);
     }
     if cause == Cause::IdleTimeout {
-        return found(rule.subject(), "5m (the default)").fix(rule.set_in_policy(IDLE, "1h".into())).fix(slow);
+        return found(rule.subject(), "5m (the default)")
+            .fix(rule.set_in_policy(IDLE, "1h".into()))
+            .fix(slow);
     }
     let (seconds, origin) = match rule.ir.request_timeout() {
         Some(derived) => (derived.as_secs(), "the time for all tries"),
@@ -106,7 +134,10 @@ pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutc
     let finding = found(rule.subject(), &format!("{seconds}s ({origin})"));
     let manifest = rule.context.route_manifest(rule.route.kind, &rule.route.key);
     match rule.route.kind {
-        RouteKind::Http => finding.fix(Fix::set_within(&rule.subject(), &manifest, &path, value)).at(path).fix(slow),
+        RouteKind::Http => finding
+            .fix(Fix::set_within(&rule.subject(), &manifest, &path, value))
+            .at(path)
+            .fix(slow),
         _ => finding.fix(rule.set_in_policy(REQUEST, value.into())).fix(slow),
     }
 }
@@ -117,7 +148,12 @@ pub(super) fn client_gave_up(rule: &ServedRule<'_>) -> Finding {
 }
 
 pub(super) fn overflow(rule: &ServedRule<'_>) -> Finding {
-    let fields = ["maxParallelRequests", "maxPendingRequests", "maxConnections", "perEndpoint.maxConnections"];
+    let fields = [
+        "maxParallelRequests",
+        "maxPendingRequests",
+        "maxConnections",
+        "perEndpoint.maxConnections",
+    ];
     let mut limits: Vec<Setting> = fields
         .iter()
         .filter_map(|it| rule.setting(BackendTrafficPolicy, &format!("spec.circuitBreaker.{it}")))
@@ -127,16 +163,42 @@ pub(super) fn overflow(rule: &ServedRule<'_>) -> Finding {
         catalogue::CIRCUIT_BREAKER.found(object, format!("the circuit breaker is open: {limit}"))
     };
     let Some(lowest) = limits.first() else {
-        let raised = fields.iter().take(3).map(|field| ((*field).to_owned(), (4 * CIRCUIT_BREAKER).into()));
+        let raised = fields
+            .iter()
+            .take(3)
+            .map(|field| ((*field).to_owned(), (4 * CIRCUIT_BREAKER).into()));
         let fix = rule.set_in_policy("spec.circuitBreaker", serde_json::Value::Object(raised.collect()));
-        return found(rule.subject(), format!("more than {CIRCUIT_BREAKER} requests (the default) are open at once"))
-            .fix(fix);
+        return found(
+            rule.subject(),
+            format!("more than {CIRCUIT_BREAKER} requests (the default) are open at once"),
+        )
+        .fix(fix);
     };
-    let values =
-        limits.iter().map(|it| format!("{} is {}", it.path.trim_start_matches("spec.circuitBreaker."), it.text()));
-    let raise =
-        |it: &Setting| fix::set(&it.path, it.value.as_u64().unwrap_or_default().saturating_mul(2).max(CIRCUIT_BREAKER));
-    let patch = Fix::patch(&lowest.object, limits.iter().filter(|it| it.object == lowest.object).map(raise).collect());
+    let values = limits.iter().map(|it| {
+        format!(
+            "{} is {}",
+            it.path.trim_start_matches("spec.circuitBreaker."),
+            it.text()
+        )
+    });
+    let raise = |it: &Setting| {
+        fix::set(
+            &it.path,
+            it.value
+                .as_u64()
+                .unwrap_or_default()
+                .saturating_mul(2)
+                .max(CIRCUIT_BREAKER),
+        )
+    };
+    let patch = Fix::patch(
+        &lowest.object,
+        limits
+            .iter()
+            .filter(|it| it.object == lowest.object)
+            .map(raise)
+            .collect(),
+    );
     found(lowest.object.clone(), list(values, "and"))
         .at(&lowest.path)
         .fix(patch)
@@ -144,7 +206,10 @@ pub(super) fn overflow(rule: &ServedRule<'_>) -> Finding {
 }
 
 fn bytes(limit: &Setting) -> Option<u64> {
-    limit.value.as_u64().or_else(|| Quantity(limit.value.as_str()?.to_owned()).value()?.try_into().ok())
+    limit
+        .value
+        .as_u64()
+        .or_else(|| Quantity(limit.value.as_str()?.to_owned()).value()?.try_into().ok())
 }
 
 /// The limit for a body that is sent to the external authorization service.
@@ -152,26 +217,46 @@ fn ext_auth_body(rule: &ServedRule<'_>) -> Option<Setting> {
     const BODY: &str = "spec.extAuth.bodyToExtAuth";
     let path = format!("{BODY}.maxRequestBytes");
     let set = rule.setting(SecurityPolicy, &path);
-    set.or_else(|| Some(Setting { path, value: EXT_AUTH_BODY.into(), ..rule.setting(SecurityPolicy, BODY)? }))
+    set.or_else(|| {
+        Some(Setting {
+            path,
+            value: EXT_AUTH_BODY.into(),
+            ..rule.setting(SecurityPolicy, BODY)?
+        })
+    })
 }
 
 /// How much of a body Envoy buffers if no policy sets a limit.
 fn default_buffer(rule: &ServedRule<'_>) -> String {
     match rule.ir.grpc_json_transcoder {
-        Some(_) => format!("{}Mi (the default with a transcoder)", GrpcJsonTranscoder::BUFFER_LIMIT >> 20),
+        Some(_) => format!(
+            "{}Mi (the default with a transcoder)",
+            GrpcJsonTranscoder::BUFFER_LIMIT >> 20
+        ),
         None => "32Ki (the default)".to_owned(),
     }
 }
 
 fn raise_default_buffer(rule: &ServedRule<'_>) -> Fix {
-    let limit = if rule.ir.grpc_json_transcoder.is_some() { "16Mi" } else { "1Mi" };
-    rule.set_in_policy("spec.requestBuffer", serde_json::json!({"limit": limit, "mode": "LimitOnly"}))
+    let limit = if rule.ir.grpc_json_transcoder.is_some() {
+        "16Mi"
+    } else {
+        "1Mi"
+    };
+    rule.set_in_policy(
+        "spec.requestBuffer",
+        serde_json::json!({"limit": limit, "mode": "LimitOnly"}),
+    )
 }
 
 /// Adds to `finding` that Envoy didn't retry `responses`, because it keeps a body only up to the buffer limit.
 pub(super) fn with_abandoned_retry(finding: Finding, rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Finding {
-    let Some(retry) = rule.ir.effective_retry().filter(|retry| retry.retries() > 0) else { return finding };
-    let RequestOutcome { status, flags, details, .. } = &responses.outcome;
+    let Some(retry) = rule.ir.effective_retry().filter(|retry| retry.retries() > 0) else {
+        return finding;
+    };
+    let RequestOutcome {
+        status, flags, details, ..
+    } = &responses.outcome;
     // Envoy sets a flag when the retries are used up, or a circuit breaker stops them.
     let is_stopped = flags.split(',').any(|flag| matches!(flag, "URX" | "UO"));
     let is_retriable = details == "via_upstream" && retry.is_triggered_by_status(*status);
@@ -180,12 +265,23 @@ pub(super) fn with_abandoned_retry(finding: Finding, rule: &ServedRule<'_>, resp
     if !is_abandoned || rule.ir.traffic.as_ref().is_some_and(|it| it.buffers_requests()) {
         return finding;
     }
-    let (limit, fix) = match first_setting(rule, &[(BackendTrafficPolicy, ROUTE_BUFFER), (ClientTrafficPolicy, BUFFER)])
-    {
-        Some(it) => (it.text(), format!("raise `{}` of {} to retry larger bodies", it.path, it.object).into()),
-        None => (default_buffer(rule), raise_default_buffer(rule).with("to retry larger bodies")),
+    let (limit, fix) = match first_setting(
+        rule,
+        &[(BackendTrafficPolicy, ROUTE_BUFFER), (ClientTrafficPolicy, BUFFER)],
+    ) {
+        Some(it) => (
+            it.text(),
+            format!("raise `{}` of {} to retry larger bodies", it.path, it.object).into(),
+        ),
+        None => (
+            default_buffer(rule),
+            raise_default_buffer(rule).with("to retry larger bodies"),
+        ),
     };
-    let cause = format!("{}; Envoy gave up the retry, as it does for a request body over {limit}", finding.cause);
+    let cause = format!(
+        "{}; Envoy gave up the retry, as it does for a request body over {limit}",
+        finding.cause
+    );
     Finding { cause, ..finding }.fix(fix)
 }
 
@@ -213,48 +309,85 @@ pub(super) fn too_large(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOu
     let Some(limit) = own.or_else(|| rule.setting(ClientTrafficPolicy, BUFFER)) else {
         let finding = definition.found(
             rule.subject(),
-            format!("a filter buffers the {what} body, which is larger than {}", default_buffer(rule)),
+            format!(
+                "a filter buffers the {what} body, which is larger than {}",
+                default_buffer(rule)
+            ),
         );
-        let condition = if intended.is_some() { ONLY_IF_NEEDED } else { "the limit also applies to responses" };
+        let condition = if intended.is_some() {
+            ONLY_IF_NEEDED
+        } else {
+            "the limit also applies to responses"
+        };
         return finding
             .fixes(intended.map(Fix::from))
             .fix(raise_default_buffer(rule).with(condition))
             .fix(format!("raise `{BUFFER}` in a ClientTrafficPolicy for the Gateway"));
     };
     // The log doesn't have the size, and a limit protects memory: suggest one step up.
-    let mebibytes = bytes(&limit).unwrap_or_default().saturating_mul(4).div_ceil(1 << 20).clamp(1, 2047);
-    let raised: serde_json::Value =
-        if limit.value.is_number() { (mebibytes << 20).into() } else { format!("{mebibytes}Mi").into() };
-    let finding =
-        definition.found(limit.object.clone(), format!("the {what} body is larger than the limit of {}", limit.text()));
+    let mebibytes = bytes(&limit)
+        .unwrap_or_default()
+        .saturating_mul(4)
+        .div_ceil(1 << 20)
+        .clamp(1, 2047);
+    let raised: serde_json::Value = if limit.value.is_number() {
+        (mebibytes << 20).into()
+    } else {
+        format!("{mebibytes}Mi").into()
+    };
+    let finding = definition.found(
+        limit.object.clone(),
+        format!("the {what} body is larger than the limit of {}", limit.text()),
+    );
     let raise = Fix::set(&limit.object, &limit.path, raised).with("or more");
     finding
         .fixes(intended.map(Fix::from))
-        .fix(if intended.is_some() { raise.with(ONLY_IF_NEEDED) } else { raise })
+        .fix(if intended.is_some() {
+            raise.with(ONLY_IF_NEEDED)
+        } else {
+            raise
+        })
         .at(limit.path)
 }
 
 pub(super) fn envoy_error(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Finding {
     let sources = [
-        ("fault_filter", "fault injection aborts requests", BackendTrafficPolicy, "spec.faultInjection"),
+        (
+            "fault_filter",
+            "fault injection aborts requests",
+            BackendTrafficPolicy,
+            "spec.faultInjection",
+        ),
         (
             "admission_control",
             "admission control rejects requests after errors",
             BackendTrafficPolicy,
             "spec.admissionControl",
         ),
-        ("lua", "a Lua script responds with an error", EnvoyExtensionPolicy, "spec.lua"),
-        ("wasm", "a Wasm module fails or isn't loaded", EnvoyExtensionPolicy, "spec.wasm"),
+        (
+            "lua",
+            "a Lua script responds with an error",
+            EnvoyExtensionPolicy,
+            "spec.lua",
+        ),
+        (
+            "wasm",
+            "a Wasm module fails or isn't loaded",
+            EnvoyExtensionPolicy,
+            "spec.wasm",
+        ),
     ];
     let mut known = sources.into_iter().filter(|(part, ..)| outcome.details.contains(part));
     let definition = catalogue::ENVOY_ERROR;
     match known.find_map(|(part, cause, kind, path)| Some((part, cause, rule.setting(kind, path)?))) {
-        Some(("fault_filter", cause, it)) => {
-            definition.found(it.object.clone(), cause).fix(Fix::remove(&it.object, &it.path)).at(it.path)
-        }
-        Some((_, cause, it)) => {
-            definition.found(it.object, cause).fix("read the proxy's log: kubectl gateway logs").at(it.path)
-        }
+        Some(("fault_filter", cause, it)) => definition
+            .found(it.object.clone(), cause)
+            .fix(Fix::remove(&it.object, &it.path))
+            .at(it.path),
+        Some((_, cause, it)) => definition
+            .found(it.object, cause)
+            .fix("read the proxy's log: kubectl gateway logs")
+            .at(it.path),
         None => definition
             .found(rule.subject(), format!("Envoy itself responds: {}", outcome.details))
             .fix("read the proxy's log: kubectl gateway logs"),

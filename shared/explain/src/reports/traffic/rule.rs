@@ -53,10 +53,16 @@ pub(super) struct RuleBackend<'f> {
 
 impl<'f> RuleBackend<'f> {
     pub(super) fn of(context: &ExplainContext<'_>, setting: &'f DestinationSetting) -> Option<Self> {
-        let ResourceMetadata { kind, name, namespace, .. } = setting.metadata.as_deref()?;
+        let ResourceMetadata {
+            kind, name, namespace, ..
+        } = setting.metadata.as_deref()?;
         let key = ObjectKey::new(namespace, name);
         let manifest = context.outcome.resources.get(kind, &key)?.manifest().ok()?;
-        Some(Self { setting, object: context.subject(kind, &key), manifest })
+        Some(Self {
+            setting,
+            object: context.subject(kind, &key),
+            manifest,
+        })
     }
 
     /// The object's key.
@@ -70,14 +76,27 @@ impl<'f> RuleBackend<'f> {
             return Some(format!("{}.targetPort", self.port_path()?));
         }
         let is_service = value_at(&self.manifest, "spec.kubernetesService").is_some();
-        Some(if is_service { "spec.kubernetesService" } else { "spec.endpoints" }.to_owned())
+        Some(
+            if is_service {
+                "spec.kubernetesService"
+            } else {
+                "spec.endpoints"
+            }
+            .to_owned(),
+        )
     }
 
     /// The path of the port of a Service or ServiceImport.
     pub(super) fn port_path(&self) -> Option<String> {
         let port = &self.setting.metadata.as_ref()?.section_name;
         let is_it = |it: &Value| it.get("port").is_some_and(|it| it.as_u64() == port.parse().ok());
-        Some(format!("spec.ports[{}]", value_at(&self.manifest, "spec.ports")?.as_array()?.iter().position(is_it)?))
+        Some(format!(
+            "spec.ports[{}]",
+            value_at(&self.manifest, "spec.ports")?
+                .as_array()?
+                .iter()
+                .position(is_it)?
+        ))
     }
 }
 
@@ -109,9 +128,15 @@ impl<'f> ServedRule<'f> {
         parent: &'f ParentDecision,
     ) -> impl Iterator<Item = Self> {
         parent.attachments().flat_map(move |(listener, _, routes)| {
-            routes
-                .iter()
-                .filter_map(move |ir| Some(Self { context, route, index: RuleId::parse(&ir.name)?.1, listener, ir }))
+            routes.iter().filter_map(move |ir| {
+                Some(Self {
+                    context,
+                    route,
+                    index: RuleId::parse(&ir.name)?.1,
+                    listener,
+                    ir,
+                })
+            })
         })
     }
 
@@ -125,7 +150,10 @@ impl<'f> ServedRule<'f> {
         let (id, index) = RuleId::parse(name)?;
         let rules = Self::all(context, context.outcome.translation.routes.get(&id)?, ir_key);
         rules.filter(|rule| rule.index == index).min_by_key(|rule| {
-            (listener.is_some_and(|listener| rule.listener.listener != listener), *rule.ir.name != *name)
+            (
+                listener.is_some_and(|listener| rule.listener.listener != listener),
+                *rule.ir.name != *name,
+            )
         })
     }
 
@@ -141,8 +169,15 @@ impl<'f> ServedRule<'f> {
 
     /// A field of the rule itself.
     pub(crate) fn field(&self, field: &str) -> Option<Setting> {
-        let (manifest, path) = (self.context.route_manifest(self.route.kind, &self.route.key), self.path(field));
-        Some(Setting { object: self.subject(), value: value_at(&manifest, &path)?.clone(), path })
+        let (manifest, path) = (
+            self.context.route_manifest(self.route.kind, &self.route.key),
+            self.path(field),
+        );
+        Some(Setting {
+            object: self.subject(),
+            value: value_at(&manifest, &path)?.clone(),
+            path,
+        })
     }
 
     /// The policies of a kind that apply, the most specific first.
@@ -150,8 +185,18 @@ impl<'f> ServedRule<'f> {
         if matches!(kind, RawKind::ClientTrafficPolicy | RawKind::BackendTlsPolicy) {
             return effective_policies::ids_of_route(self.context, self.route, kind);
         }
-        let applied = self.listener.policies.get(self.index).into_iter().flatten().filter(|it| it.policy.kind == kind);
-        applied.flat_map(|it| [Some(&it.policy), it.merged_with.as_ref()]).flatten().cloned().collect()
+        let applied = self
+            .listener
+            .policies
+            .get(self.index)
+            .into_iter()
+            .flatten()
+            .filter(|it| it.policy.kind == kind);
+        applied
+            .flat_map(|it| [Some(&it.policy), it.merged_with.as_ref()])
+            .flatten()
+            .cloned()
+            .collect()
     }
 
     /// The Route, and the policies and backends of the rule, each with its kind.
@@ -159,41 +204,72 @@ impl<'f> ServedRule<'f> {
         use RawKind::{
             BackendTlsPolicy, BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy,
         };
-        let kinds = [SecurityPolicy, BackendTrafficPolicy, EnvoyExtensionPolicy, ClientTrafficPolicy, BackendTlsPolicy];
-        let policies =
-            kinds.into_iter().flat_map(|kind| self.policies(kind)).map(|id| (id.kind.names().kind.to_owned(), id.key));
-        let backends = self.settings().into_iter().filter_map(|(_, setting)| setting.metadata.as_deref());
+        let kinds = [
+            SecurityPolicy,
+            BackendTrafficPolicy,
+            EnvoyExtensionPolicy,
+            ClientTrafficPolicy,
+            BackendTlsPolicy,
+        ];
+        let policies = kinds
+            .into_iter()
+            .flat_map(|kind| self.policies(kind))
+            .map(|id| (id.kind.names().kind.to_owned(), id.key));
+        let backends = self
+            .settings()
+            .into_iter()
+            .filter_map(|(_, setting)| setting.metadata.as_deref());
         let backends = backends.map(|it| (it.kind.to_string(), ObjectKey::new(&it.namespace, &it.name)));
-        policies.chain(backends).chain([(self.route.kind.kind().to_owned(), self.route.key.clone())]).collect()
+        policies
+            .chain(backends)
+            .chain([(self.route.kind.kind().to_owned(), self.route.key.clone())])
+            .collect()
     }
 
     /// The policies of `kind` on the backends whose shared clusters the rule uses.
     fn policies_of_backends(&self, kind: RawKind) -> Vec<RawId> {
-        let used = self.ir.destination.iter().flat_map(|destination| &destination.backend_cluster_refs);
+        let used = self
+            .ir
+            .destination
+            .iter()
+            .flat_map(|destination| &destination.backend_cluster_refs);
         let clusters = used.filter_map(|to| self.listener.clusters.iter().find(|cluster| cluster.name == to.name));
-        let noted = clusters.flat_map(|cluster| &cluster.metadata).flat_map(|metadata| &metadata.policies);
+        let noted = clusters
+            .flat_map(|cluster| &cluster.metadata)
+            .flat_map(|metadata| &metadata.policies);
         let of_kind = noted.filter(|policy| policy.kind == kind.names().kind);
-        of_kind.map(|policy| RawId { kind, key: ObjectKey::new(&policy.namespace, &policy.name) }).collect()
+        of_kind
+            .map(|policy| RawId {
+                kind,
+                key: ObjectKey::new(&policy.namespace, &policy.name),
+            })
+            .collect()
     }
 
     /// The field at `path` of the most specific policy of `kind` that sets it.
     pub(crate) fn setting(&self, kind: RawKind, path: &str) -> Option<Setting> {
-        self.policies_of_backends(kind).iter().chain(&self.policies(kind)).find_map(|id| {
-            let policy = self.context.outcome.resources.raw_objects().with_id(id)?;
-            let value = value_at(&policy.spec, path.strip_prefix("spec.")?)?.clone();
-            Some(Setting {
-                object: self.context.subject_of(ExplainKind::Raw(kind), &id.key),
-                path: path.to_owned(),
-                value,
+        self.policies_of_backends(kind)
+            .iter()
+            .chain(&self.policies(kind))
+            .find_map(|id| {
+                let policy = self.context.outcome.resources.raw_objects().with_id(id)?;
+                let value = value_at(&policy.spec, path.strip_prefix("spec.")?)?.clone();
+                Some(Setting {
+                    object: self.context.subject_of(ExplainKind::Raw(kind), &id.key),
+                    path: path.to_owned(),
+                    value,
+                })
             })
-        })
     }
 
     /// The fix that sets a field of the rule's BackendTrafficPolicy, and creates the policy if there is none.
     pub(super) fn set_in_policy(&self, path: &str, value: Value) -> Fix {
         let kind = RawKind::BackendTrafficPolicy;
         let policies = self.policies(kind);
-        if let Some(policy) = policies.first().and_then(|id| self.context.outcome.resources.raw_objects().with_id(id)) {
+        if let Some(policy) = policies
+            .first()
+            .and_then(|id| self.context.outcome.resources.raw_objects().with_id(id))
+        {
             let object = self.context.subject_of(ExplainKind::Raw(kind), &policy.id.key);
             return Fix::set_within(&object, &policy.manifest(), path, value);
         }
@@ -215,11 +291,23 @@ impl<'f> ServedRule<'f> {
 
     /// The settings of the rule's backends, each with its cluster if it has its own.
     pub(crate) fn settings(&self) -> Vec<(&'f Arc<str>, &'f DestinationSetting)> {
-        let Some(destination) = self.ir.destination.as_deref() else { return Vec::new() };
+        let Some(destination) = self.ir.destination.as_deref() else {
+            return Vec::new();
+        };
         let shared = self.listener.clusters.iter();
-        let shared = shared.filter(|cluster| destination.backend_cluster_refs.iter().any(|it| it.name == cluster.name));
+        let shared = shared.filter(|cluster| {
+            destination
+                .backend_cluster_refs
+                .iter()
+                .any(|it| it.name == cluster.name)
+        });
         let shared = shared.filter_map(|cluster| Some((&cluster.name, cluster.setting.as_ref()?)));
-        destination.settings.iter().map(|setting| (&setting.name, setting)).chain(shared).collect()
+        destination
+            .settings
+            .iter()
+            .map(|setting| (&setting.name, setting))
+            .chain(shared)
+            .collect()
     }
 
     /// The backend that `responses` came from, if it is a single one.
@@ -227,15 +315,25 @@ impl<'f> ServedRule<'f> {
         let all = self.settings();
         let own = all.iter().find(|(cluster, _)| ***cluster == *responses.outcome.cluster);
         let only = |is_it: &dyn Fn(&DestinationSetting, &String) -> bool| {
-            let mut found = all.iter().filter(|(_, it)| responses.endpoints.iter().any(|address| is_it(it, address)));
+            let mut found = all
+                .iter()
+                .filter(|(_, it)| responses.endpoints.iter().any(|address| is_it(it, address)));
             found.next().filter(|_| found.next().is_none())
         };
         let by_address = || only(&|setting, address| addresses(setting).any(|it| it == *address));
         // Envoy logs the address that a name resolved to.
-        let by_port =
-            || only(&|setting, address| setting.endpoints.iter().any(|it| address.ends_with(&format!(":{}", it.port))));
-        let (_, setting) =
-            own.or_else(|| all.first().filter(|_| all.len() == 1)).or_else(by_address).or_else(by_port)?;
+        let by_port = || {
+            only(&|setting, address| {
+                setting
+                    .endpoints
+                    .iter()
+                    .any(|it| address.ends_with(&format!(":{}", it.port)))
+            })
+        };
+        let (_, setting) = own
+            .or_else(|| all.first().filter(|_| all.len() == 1))
+            .or_else(by_address)
+            .or_else(by_port)?;
         RuleBackend::of(self.context, setting)
     }
 }

@@ -21,7 +21,11 @@ const APPLIED_MILLISECONDS: u64 = 4_000;
 const QUERY_MILLISECONDS: u64 = 1_000;
 
 fn scripts(route: &HttpRoute) -> impl Iterator<Item = &str> {
-    route.envoy_extensions.iter().flat_map(|it| &it.luas).filter_map(|lua| lua.code.as_deref())
+    route
+        .envoy_extensions
+        .iter()
+        .flat_map(|it| &it.luas)
+        .filter_map(|lua| lua.code.as_deref())
 }
 
 /// Whether errors with these `ages` are not recent, or are those of the script before it `changed`. Envoy runs that one
@@ -42,11 +46,23 @@ pub(super) fn finding(
 ) -> Option<Finding> {
     scripts(rule.ir).next()?;
     let listeners = &rule.context.outcome.translation.xds.get(ir_key)?.http;
-    let core = &listeners.iter().find(|it| *it.core.name == *rule.listener.ir_name)?.core;
-    let is_of_port =
-        |prefix: &str| [core.port, core.external_port].iter().any(|it| prefix.ends_with(&format!("-{it}")));
-    let periods = admins.iter().flat_map(|admin| &admin.counters.scripts).filter(|(prefix, _)| is_of_port(prefix));
-    let errors: u64 = periods.filter(|(_, period)| period.is_recent).map(|(_, period)| period.errors).sum();
+    let core = &listeners
+        .iter()
+        .find(|it| *it.core.name == *rule.listener.ir_name)?
+        .core;
+    let is_of_port = |prefix: &str| {
+        [core.port, core.external_port]
+            .iter()
+            .any(|it| prefix.ends_with(&format!("-{it}")))
+    };
+    let periods = admins
+        .iter()
+        .flat_map(|admin| &admin.counters.scripts)
+        .filter(|(prefix, _)| is_of_port(prefix));
+    let errors: u64 = periods
+        .filter(|(_, period)| period.is_recent)
+        .map(|(_, period)| period.errors)
+        .sum();
     let setting = rule.setting(EnvoyExtensionPolicy, "spec.lua").filter(|_| errors > 0)?;
     // The counters have no times, and the log has.
     let latest = admins.iter().find_map(|admin| admin.counters.script_error.as_ref());
@@ -56,17 +72,32 @@ pub(super) fn finding(
     }
 
     // Envoy counts the errors of all scripts on a port together, and its log doesn't name the script.
-    let of_port = listeners.iter().filter(|it| it.core.port == core.port).flat_map(|it| it.routes.iter());
+    let of_port = listeners
+        .iter()
+        .filter(|it| it.core.port == core.port)
+        .flat_map(|it| it.routes.iter());
     let own: BTreeSet<&str> = scripts(rule.ir).collect();
-    let is_only = of_port.flat_map(|route| scripts(route)).all(|script| own.contains(script));
+    let is_only = of_port
+        .flat_map(|route| scripts(route))
+        .all(|script| own.contains(script));
     let which = match is_only {
         true => format!("the Lua script of {}", setting.object),
-        false => format!("a Lua script on port {}, maybe that of {},", core.external_port, setting.object),
+        false => format!(
+            "a Lua script on port {}, maybe that of {},",
+            core.external_port, setting.object
+        ),
     };
-    let times = if errors == 1 { "once".to_owned() } else { format!("{errors} times") };
+    let times = if errors == 1 {
+        "once".to_owned()
+    } else {
+        format!("{errors} times")
+    };
     let cause = format!("{which} has failed {times} lately, and those requests passed unchecked");
     let mut finding = SCRIPT_FAILS.found(setting.object, cause).at(setting.path);
-    let mut all = listeners.iter().flat_map(|it| it.routes.iter()).flat_map(|route| scripts(route));
+    let mut all = listeners
+        .iter()
+        .flat_map(|it| it.routes.iter())
+        .flat_map(|route| scripts(route));
     // The log is that of all ports, and another policy's error is not for this caller.
     if let Some(ScriptError { line, message, ages: _ }) = latest
         && all.all(|script| own.contains(script))

@@ -50,15 +50,34 @@ pub(crate) fn of(route: &HttpRoute) -> Vec<RuleDependency<'_>> {
         }));
     };
     let (security, kind) = (route.security.as_deref(), Some(RawKind::SecurityPolicy));
-    let providers =
-        security.and_then(|it| it.jwt.as_ref()).into_iter().flat_map(|jwt| jwt.providers.iter().enumerate());
+    let providers = security
+        .and_then(|it| it.jwt.as_ref())
+        .into_iter()
+        .flat_map(|jwt| jwt.providers.iter().enumerate());
     for (index, jwks) in providers.filter_map(|(index, it)| Some((index, it.remote_jwks.as_ref()?))) {
         let path = format!("spec.jwt.providers[{index}].remoteJWKS.uri");
-        add(Some(Cause::Jwks), "the JWKS", kind, path, jwks.destination.as_deref(), &jwks.uri);
+        add(
+            Some(Cause::Jwks),
+            "the JWKS",
+            kind,
+            path,
+            jwks.destination.as_deref(),
+            &jwks.uri,
+        );
     }
     if let Some(provider) = security.and_then(|it| it.oidc.as_ref()).map(|oidc| &oidc.provider) {
-        let (role, path) = ("the token endpoint of the OIDC provider", "spec.oidc.provider".to_owned());
-        add(Some(Cause::Oidc), role, kind, path, provider.destination.as_deref(), &provider.token_endpoint);
+        let (role, path) = (
+            "the token endpoint of the OIDC provider",
+            "spec.oidc.provider".to_owned(),
+        );
+        add(
+            Some(Cause::Oidc),
+            role,
+            kind,
+            path,
+            provider.destination.as_deref(),
+            &provider.token_endpoint,
+        );
     }
     if let Some(auth) = security.and_then(|it| it.ext_auth.as_ref()) {
         let http = auth.http.as_ref().map(|it| ("http", &it.destination));
@@ -74,17 +93,42 @@ pub(crate) fn of(route: &HttpRoute) -> Vec<RuleDependency<'_>> {
             );
         }
     }
-    for (index, it) in route.envoy_extensions.iter().flat_map(|it| it.ext_procs.iter().enumerate()) {
+    for (index, it) in route
+        .envoy_extensions
+        .iter()
+        .flat_map(|it| it.ext_procs.iter().enumerate())
+    {
         let cause = (it.fail_open != Some(true) && it.shadow_mode != Some(true)).then_some(Cause::ExtProc);
         let kind = Some(RawKind::EnvoyExtensionPolicy);
-        add(cause, "the external processor", kind, format!("spec.extProc[{index}]"), Some(&it.destination), "");
+        add(
+            cause,
+            "the external processor",
+            kind,
+            format!("spec.extProc[{index}]"),
+            Some(&it.destination),
+            "",
+        );
     }
     for auth in route.all_external_auth() {
         let role = "the external authorization service";
-        add(Some(Cause::ExtAuth), role, None, "filters".to_owned(), Some(&auth.destination), "");
+        add(
+            Some(Cause::ExtAuth),
+            role,
+            None,
+            "filters".to_owned(),
+            Some(&auth.destination),
+            "",
+        );
     }
     for mirror in &route.mirrors {
-        add(None, "the mirror", None, "filters".to_owned(), Some(&*mirror.destination), "");
+        add(
+            None,
+            "the mirror",
+            None,
+            "filters".to_owned(),
+            Some(&*mirror.destination),
+            "",
+        );
     }
     all
 }
@@ -107,16 +151,21 @@ impl RuleDependency<'_> {
     pub(super) fn unavailable(&self, rule: &ServedRule<'_>, is_unresolved: bool) -> Finding {
         let (role, (object, path), backend) = (self.role, self.owner(rule), self.backend(rule));
         // A URL may have credentials before its host, and in its query.
-        let url = self.url.split(['?', '#']).next().filter(|url| !url.is_empty() && !url.contains('@'));
+        let url = self
+            .url
+            .split(['?', '#'])
+            .next()
+            .filter(|url| !url.is_empty() && !url.contains('@'));
         let name = match (url, &backend) {
             (Some(url), _) => format!("{role} at {url}"),
             (None, Some(backend)) => format!("{role} {}", backend.object),
             (None, None) => role.to_owned(),
         };
         let (definition, cause) = match (self.cause, self.policy) {
-            (Some(Cause::Jwks), _) => {
-                (catalogue::JWKS_UNAVAILABLE, format!("{name} (`remoteJWKS.uri`) can't be fetched or parsed"))
-            }
+            (Some(Cause::Jwks), _) => (
+                catalogue::JWKS_UNAVAILABLE,
+                format!("{name} (`remoteJWKS.uri`) can't be fetched or parsed"),
+            ),
             (Some(_), _) => (
                 catalogue::SERVICE_UNAVAILABLE,
                 format!("{name} can't be reached, or responds too late or with an error"),
@@ -125,9 +174,10 @@ impl RuleDependency<'_> {
                 catalogue::SERVICE_BYPASSED,
                 format!("requests pass unchecked: {name} is unavailable, and `failOpen` is set"),
             ),
-            (None, None) => {
-                (catalogue::SERVICE_BYPASSED, format!("{name} is unavailable, so it gets no copies of requests"))
-            }
+            (None, None) => (
+                catalogue::SERVICE_BYPASSED,
+                format!("{name} is unavailable, so it gets no copies of requests"),
+            ),
         };
         let fix = format!("make {name} reachable from the Envoy proxies, or correct `{path}` of {object}");
         let mut finding = definition.found(object, cause).at(path).fix(fix);
@@ -149,7 +199,10 @@ pub(super) fn slow_processor(rule: &ServedRule<'_>) -> Option<Finding> {
     let (object, path) = service.owner(rule);
     let path = format!("{path}.messageTimeout");
     let set = rule.setting(RawKind::EnvoyExtensionPolicy, &path);
-    let seconds = set.as_ref().and_then(|it| it.value.as_str()?.parse().ok()).map_or(0, Duration::as_secs);
+    let seconds = set
+        .as_ref()
+        .and_then(|it| it.value.as_str()?.parse().ok())
+        .map_or(0, Duration::as_secs);
     let limit = set.map_or_else(|| "200ms (the default)".to_owned(), |it| it.text());
     let cause = format!("the external processor doesn't respond within its `messageTimeout` of {limit}");
     let raise = Fix::set(&object, &path, format!("{}s", seconds.saturating_mul(2).clamp(2, 3600)));
@@ -163,7 +216,9 @@ pub(crate) fn of_policies<'f>(context: &'f ExplainContext<'_>) -> &'f PolicyClus
         let (mut all, mut seen) = (BTreeMap::<_, BTreeSet<_>>::new(), BTreeSet::new());
         for route in context.outcome.translation.routes.values() {
             for parent in &route.parents {
-                let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { continue };
+                let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
+                    continue;
+                };
                 let with_filters = ServedRule::all(context, route, ir_key)
                     .filter(|it| it.ir.security.is_some() || it.ir.envoy_extensions.is_some());
                 for rule in with_filters.filter(|rule| {
@@ -174,7 +229,9 @@ pub(crate) fn of_policies<'f>(context: &'f ExplainContext<'_>) -> &'f PolicyClus
                     ))
                 }) {
                     for service in of(rule.ir).into_iter().filter(|service| service.policy.is_some()) {
-                        all.entry(service.owner(&rule).0).or_default().insert((Arc::clone(ir_key), service.cluster));
+                        all.entry(service.owner(&rule).0)
+                            .or_default()
+                            .insert((Arc::clone(ir_key), service.cluster));
                     }
                 }
             }

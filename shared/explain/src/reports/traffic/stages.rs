@@ -8,7 +8,10 @@ use crate::reports::words::{age, list};
 
 /// `503`, or `gRPC status UNAVAILABLE`.
 pub(super) fn status(outcome: &RequestOutcome) -> String {
-    match outcome.grpc_status.filter(|status| *status > 0 && outcome.status == 200) {
+    match outcome
+        .grpc_status
+        .filter(|status| *status > 0 && outcome.status == 200)
+    {
         Some(number) => match crate::grpc_status::name(number.into()) {
             Some(name) => format!("gRPC status {name}"),
             None => format!("gRPC status {number}"),
@@ -96,12 +99,19 @@ pub(super) fn stop(responses: &OutcomeGroup) -> Stop {
         (_, Cause::NoRoute) if responses.outcome.status == 421 => "got 421 (misdirected)".to_owned(),
         (Stage::Handshake, _) => format!("failed the TLS handshake ({words})"),
         (_, Cause::Denied | Cause::RateLimited) if responses.clients.count() == 1 => {
-            format!("got {} ({words}, all from one client address)", describe_response(responses))
+            format!(
+                "got {} ({words}, all from one client address)",
+                describe_response(responses)
+            )
         }
         _ => format!("got {} ({words})", describe_response(responses)),
     };
     let is_cut = responses.failed && responses.outcome.is_cut() && stage == Stage::Upstream;
-    Stop { stage: if is_cut { Stage::Response } else { stage }, count: responses.count, outcome }
+    Stop {
+        stage: if is_cut { Stage::Response } else { stage },
+        count: responses.count,
+        outcome,
+    }
 }
 
 /// The distribution of `requests`, at `listener` or at a Route; `None` if there are none.
@@ -128,7 +138,11 @@ pub(crate) fn distribution(listener: &str, unit: &str, requests: &RuleRequests) 
 /// How many of `requests` are `responses`: `all 40 recent requests`.
 pub(super) fn describe_share(unit: &str, requests: &RuleRequests, responses: &OutcomeGroup) -> String {
     let (number, total) = (responses.count, requests.total());
-    let run = if responses.failed { requests.failures_in_a_row() } else { requests.streak.length };
+    let run = if responses.failed {
+        requests.failures_in_a_row()
+    } else {
+        requests.streak.length
+    };
     let is_run = !requests.streak.succeeded && responses.cause().effect() != CauseEffect::Neutral && run >= number;
     let about = if requests.sampling > 1 { "about " } else { "" };
     match (number, (number * 100 + total / 2) / total.max(1)) {
@@ -142,12 +156,20 @@ pub(super) fn describe_share(unit: &str, requests: &RuleRequests, responses: &Ou
 
 /// Adds when `responses` were seen, and Envoy's own words for them.
 pub(super) fn with_evidence(finding: Finding, responses: &OutcomeGroup) -> Finding {
-    let OutcomeGroup { outcome, first, last, endpoints, .. } = responses;
+    let OutcomeGroup {
+        outcome,
+        first,
+        last,
+        endpoints,
+        ..
+    } = responses;
     let seen = match (age(first.max(last) / 1000), age(last / 1000)) {
         (first, last) if first == last => format!("{last} ago"),
         (first, last) => format!("from {first} ago until {last} ago"),
     };
-    let words = [&outcome.flags, &outcome.details, &outcome.reason].map(String::as_str).into_iter();
+    let words = [&outcome.flags, &outcome.details, &outcome.reason]
+        .map(String::as_str)
+        .into_iter();
     let words = words.filter(|it| !it.is_empty()).collect::<Vec<_>>().join(" ");
     let evidence = [("seen", seen), ("Envoy", words), ("sent to", list(endpoints, "and"))];
     evidence

@@ -44,19 +44,33 @@ pub(in crate::reports) fn with_causes(
         return findings;
     };
     let found = |definition: FindingType, lead: &str, (what, fix): WaitReason| {
-        definition.found(subject.clone(), format!("{lead} waits for {what}")).fact("proxy", node).fix(fix)
+        definition
+            .found(subject.clone(), format!("{lead} waits for {what}"))
+            .fact("proxy", node)
+            .fix(fix)
     };
     let own = || of_clusters(context, table, generated.clusters.intersection(&admin.warming_clusters));
     if is_starting(admin) {
         let wait = of_start(context, table, node, admin);
         let wait = own().filter(|(_, fix)| *fix == wait.1).unwrap_or(wait);
-        let finding = found(catalogue::LISTENER_WARMING, "Envoy doesn't listen yet, because it", wait);
+        let finding = found(
+            catalogue::LISTENER_WARMING,
+            "Envoy doesn't listen yet, because it",
+            wait,
+        );
         // A proxy without listeners isn't ready, so the others get all requests.
-        let severity = if another_listens(context, ir_key) { Severity::Warning } else { finding.severity };
+        let severity = if another_listens(context, ir_key) {
+            Severity::Warning
+        } else {
+            finding.severity
+        };
         return vec![Finding { severity, ..finding }];
     }
     let mut replace = |definition: FindingType, better: &dyn Fn() -> Option<Finding>| {
-        if let Some(severity) = findings.iter().find(|it| it.code == definition.code()).map(|it| it.severity)
+        if let Some(severity) = findings
+            .iter()
+            .find(|it| it.code == definition.code())
+            .map(|it| it.severity)
             && let Some(better) = better()
         {
             findings.retain(|it| it.code != definition.code());
@@ -64,10 +78,17 @@ pub(in crate::reports) fn with_causes(
         }
     };
     replace(catalogue::CLUSTER_WARMING, &|| {
-        Some(found(catalogue::CLUSTER_WARMING, "a cluster is still warming: Envoy", own()?))
+        Some(found(
+            catalogue::CLUSTER_WARMING,
+            "a cluster is still warming: Envoy",
+            own()?,
+        ))
     });
     replace(catalogue::NO_HEALTHY_ENDPOINT, &|| {
-        let down = generated.clusters.iter().filter_map(|name| Some((name, admin.endpoints.get(name)?)));
+        let down = generated
+            .clusters
+            .iter()
+            .filter_map(|name| Some((name, admin.endpoints.get(name)?)));
         let unresolved = down
             .filter(|(_, count)| count.healthy == 0)
             .map(|(name, count)| cluster(table, name).filter(|it| count.total == 0 && dns_names(it).next().is_some()));
@@ -79,7 +100,11 @@ pub(in crate::reports) fn with_causes(
         let mut new = generated.listeners.intersection(&admin.warming_listeners);
         let name = new.find(|name| !admin.active_listeners.contains(name))?;
         let lead = format!("listener {name} is still warming: it");
-        Some(found(catalogue::LISTENER_WARMING, &lead, of_listener(context, table, admin, name)?))
+        Some(found(
+            catalogue::LISTENER_WARMING,
+            &lead,
+            of_listener(context, table, admin, name)?,
+        ))
     });
     findings
 }
@@ -94,7 +119,9 @@ pub(in crate::reports) fn first_warming<'a>(
     let (name, wait) = match kind {
         ResourceType::Cluster => {
             let mut names = admin.warming_clusters.iter();
-            let name = names.find(|name| !has_eds(table, name)).or(admin.warming_clusters.first())?;
+            let name = names
+                .find(|name| !has_eds(table, name))
+                .or(admin.warming_clusters.first())?;
             (name, of_clusters(context, table, std::iter::once(name)))
         }
         ResourceType::Listener => {
@@ -112,15 +139,24 @@ fn is_starting(admin: &AdminFacts) -> bool {
 }
 
 fn another_listens(context: &ExplainContext<'_>, ir_key: &str) -> bool {
-    let Ok(MaybeKnown::Is(proxies)) = context.fleet(ir_key).map(|fleet| &fleet.proxies) else { return false };
-    proxies.iter().any(|it| matches!(&it.admin, Some(MaybeKnown::Is(admin)) if !admin.active_listeners.is_empty()))
+    let Ok(MaybeKnown::Is(proxies)) = context.fleet(ir_key).map(|fleet| &fleet.proxies) else {
+        return false;
+    };
+    proxies
+        .iter()
+        .any(|it| matches!(&it.admin, Some(MaybeKnown::Is(admin)) if !admin.active_listeners.is_empty()))
 }
 
 /// What blocks the start of the proxy `node`. It is the same for every Route, and takes a pass over all clusters.
 fn of_start(context: &ExplainContext<'_>, table: &XdsResources, node: &str, admin: &AdminFacts) -> WaitReason {
     let find =
         || of_clusters(context, table, admin.warming_clusters.iter()).unwrap_or(("its clusters".into(), RETRY_FIX));
-    context.blocked_starts.borrow_mut().entry(node.to_owned()).or_insert_with(find).clone()
+    context
+        .blocked_starts
+        .borrow_mut()
+        .entry(node.to_owned())
+        .or_insert_with(find)
+        .clone()
 }
 
 fn has_eds(table: &XdsResources, cluster: &str) -> bool {
@@ -135,7 +171,10 @@ fn of_clusters<'n>(
 ) -> Option<WaitReason> {
     let clusters: Vec<Cluster> = names.filter_map(|name| cluster(table, name)).collect();
     let sockets = clusters.iter().flat_map(|cluster| {
-        let each = cluster.transport_socket_matches.iter().filter_map(|it| it.transport_socket.as_ref());
+        let each = cluster
+            .transport_socket_matches
+            .iter()
+            .filter_map(|it| it.transport_socket.as_ref());
         cluster.transport_socket.iter().chain(each)
     });
     if let Some(wait) = of_secrets(table, sockets) {
@@ -163,11 +202,13 @@ fn cluster(table: &XdsResources, name: &str) -> Option<Cluster> {
 
 /// The DNS names of `clusters`, each with its backend.
 fn hostnames<'c>(context: &ExplainContext<'_>, clusters: impl Iterator<Item = &'c Cluster>) -> String {
-    let names = clusters.flat_map(dns_names).map(|(name, metadata)| match metadata.and_then(object_in_metadata) {
-        Some((object, _)) if context.may_name_object(&object) => format!("{name} ({object})"),
-        Some(_) => "the name of a backend in another namespace".to_owned(),
-        None => name.to_owned(),
-    });
+    let names = clusters
+        .flat_map(dns_names)
+        .map(|(name, metadata)| match metadata.and_then(object_in_metadata) {
+            Some((object, _)) if context.may_name_object(&object) => format!("{name} ({object})"),
+            Some(_) => "the name of a backend in another namespace".to_owned(),
+            None => name.to_owned(),
+        });
     list(names.collect::<BTreeSet<_>>(), "and")
 }
 
@@ -182,10 +223,16 @@ fn of_listener(
     if let Some(wait) = of_secrets(table, chains().filter_map(|chain| chain.transport_socket.as_ref())) {
         return Some(wait);
     }
-    let Some(routes) = chains().flat_map(route_configurations).find(|name| !admin.routes.contains(name)) else {
+    let Some(routes) = chains()
+        .flat_map(route_configurations)
+        .find(|name| !admin.routes.contains(name))
+    else {
         let fix =
             "check that the proxy can reach the servers that the listener's policies name; its log has the errors";
-        return Some(("a certificate, or the first download of a JWKS or Wasm module".to_owned(), fix));
+        return Some((
+            "a certificate, or the first download of a JWKS or Wasm module".to_owned(),
+            fix,
+        ));
     };
     let routes = format!("route configuration {}", plain_name(&routes));
     // The agent sends routes after the clusters that they use are warm.
@@ -204,20 +251,33 @@ pub(in crate::reports) fn without_secrets(
     subject: &ReportedObject,
 ) -> Vec<Finding> {
     let is_missing = |secret: &SdsSecretConfig| {
-        let source = secret.sds_config.as_ref().and_then(|it| it.config_source_specifier.as_ref());
+        let source = secret
+            .sds_config
+            .as_ref()
+            .and_then(|it| it.config_source_specifier.as_ref());
         matches!(source, Some(ConfigSourceSpecifier::Ads(_)))
             && table.of(ResourceType::Secret).get(&secret.name).is_none()
     };
     let found = |name: &String| {
         let listener = Listener::decode(table.of(ResourceType::Listener).get(name)?.body.as_ref()).ok()?;
         let chains = listener.filter_chains.iter().chain(&listener.default_filter_chain);
-        let secret = secrets_of(chains.filter_map(|chain| chain.transport_socket.as_ref())).find(is_missing)?.name;
+        let secret = secrets_of(chains.filter_map(|chain| chain.transport_socket.as_ref()))
+            .find(is_missing)?
+            .name;
         let cause =
             format!("listener {name} closes the TLS connections that need secret {secret}, which doesn't exist");
         let fix = "correct the EnvoyPatchPolicy or extension server that refers to the secret or removes it";
-        Some(Finding { severity: Severity::Warning, ..catalogue::NOT_LOADED.found(subject.clone(), cause).fix(fix) })
+        Some(Finding {
+            severity: Severity::Warning,
+            ..catalogue::NOT_LOADED.found(subject.clone(), cause).fix(fix)
+        })
     };
-    generated.listeners.iter().filter(|name| admin.active_listeners.contains(name)).filter_map(found).collect()
+    generated
+        .listeners
+        .iter()
+        .filter(|name| admin.active_listeners.contains(name))
+        .filter_map(found)
+        .collect()
 }
 
 /// The certificates and CAs that `sockets` get through SDS.
@@ -225,8 +285,16 @@ fn secrets_of<'s>(sockets: impl Iterator<Item = &'s TransportSocket>) -> impl It
     let tls_context = |socket: &TransportSocket| {
         let transport_socket::ConfigType::TypedConfig(config) = socket.config_type.as_ref()?;
         match config.type_url.rsplit_once('.')?.1 {
-            "DownstreamTlsContext" => DownstreamTlsContext::decode(config.value.as_slice()).ok()?.common_tls_context,
-            "UpstreamTlsContext" => UpstreamTlsContext::decode(config.value.as_slice()).ok()?.common_tls_context,
+            "DownstreamTlsContext" => {
+                DownstreamTlsContext::decode(config.value.as_slice())
+                    .ok()?
+                    .common_tls_context
+            }
+            "UpstreamTlsContext" => {
+                UpstreamTlsContext::decode(config.value.as_slice())
+                    .ok()?
+                    .common_tls_context
+            }
             _ => None,
         }
     };
@@ -268,16 +336,28 @@ mod tests {
         let mut table = XdsResources::default();
         table.of_mut(kind).insert(Arc::new(from_json(kind, resource).unwrap()));
         let names = || ["x".to_owned()].into();
-        let admin = AdminFacts { warming_clusters: names(), warming_listeners: names(), ..AdminFacts::default() };
+        let admin = AdminFacts {
+            warming_clusters: names(),
+            warming_listeners: names(),
+            ..AdminFacts::default()
+        };
         let (outcome, sources) = (PipelineOutput::default(), Sources::default());
-        first_warming(&ExplainContext::new(&outcome, &sources, None), &table, &admin, kind).unwrap().1
+        first_warming(&ExplainContext::new(&outcome, &sources, None), &table, &admin, kind)
+            .unwrap()
+            .1
     }
 
     #[test]
     fn a_warming_cluster_names_its_health_check_or_its_endpoints() {
         let checked = json!({"name": "x", "health_checks": [{"tcp_health_check": {}}]});
-        assert_eq!(wait_reason_of(ResourceType::Cluster, &checked), "the first health check of x");
-        assert_eq!(wait_reason_of(ResourceType::Cluster, &json!({"name": "x", "type": "EDS"})), "the endpoints of x");
+        assert_eq!(
+            wait_reason_of(ResourceType::Cluster, &checked),
+            "the first health check of x"
+        );
+        assert_eq!(
+            wait_reason_of(ResourceType::Cluster, &json!({"name": "x", "type": "EDS"})),
+            "the endpoints of x"
+        );
     }
 
     #[test]
@@ -288,18 +368,36 @@ mod tests {
         });
         let listener =
             json!({"name": "x", "filter_chains": [{"transport_socket": {"name": "tls", "typed_config": tls}}]});
-        let generated = GeneratedResources { listeners: ["x".to_owned()].into(), ..GeneratedResources::default() };
-        let admin = AdminFacts { active_listeners: vec!["x".to_owned()], ..AdminFacts::default() };
+        let generated = GeneratedResources {
+            listeners: ["x".to_owned()].into(),
+            ..GeneratedResources::default()
+        };
+        let admin = AdminFacts {
+            active_listeners: vec!["x".to_owned()],
+            ..AdminFacts::default()
+        };
         let (kind, namespace, name) = ("Gateway".to_owned(), "n".to_owned(), "g".to_owned());
-        let subject = ReportedObject { kind, namespace, name, generation: None, origin: None };
+        let subject = ReportedObject {
+            kind,
+            namespace,
+            name,
+            generation: None,
+            origin: None,
+        };
         let mut table = XdsResources::default();
         let mut causes_with = |kind, resource: &Value| -> Vec<String> {
             table.of_mut(kind).insert(Arc::new(from_json(kind, resource).unwrap()));
-            without_secrets(&table, &generated, &admin, &subject).into_iter().map(|it| it.cause).collect()
+            without_secrets(&table, &generated, &admin, &subject)
+                .into_iter()
+                .map(|it| it.cause)
+                .collect()
         };
         let cause = "listener x closes the TLS connections that need secret a, which doesn't exist";
         assert_eq!(causes_with(ResourceType::Listener, &listener), [cause]);
-        assert_eq!(causes_with(ResourceType::Secret, &json!({"name": "a"})), Vec::<String>::new());
+        assert_eq!(
+            causes_with(ResourceType::Secret, &json!({"name": "a"})),
+            Vec::<String>::new()
+        );
     }
 
     #[test]
@@ -313,6 +411,9 @@ mod tests {
             wait_reason_of(ResourceType::Listener, &json!({"name": "x", "filter_chains": [chain]}))
         };
         assert_eq!(wait(json!({"ads": {}})), "secret a, which doesn't exist");
-        assert_eq!(wait(json!({"api_config_source": {"api_type": "GRPC"}})), "secret a from its SDS server");
+        assert_eq!(
+            wait(json!({"api_config_source": {"api_type": "GRPC"}})),
+            "secret a from its SDS server"
+        );
     }
 }

@@ -53,7 +53,9 @@ pub(super) fn effect(
             let earlier = rules.iter().take(rule.unwrap_or(usize::MAX)).enumerate();
             let allowing = earlier.filter(|(_, rule)| rule.action == AuthorizationAction::Allow);
             let details = allowing.flat_map(|(index, rule)| {
-                differences(rule, input).into_iter().map(move |it| format!("{} needs {it}", by(Some(index))))
+                differences(rule, input)
+                    .into_iter()
+                    .map(move |it| format!("{} needs {it}", by(Some(index))))
             });
             FilterEffect {
                 details: details.take(MAX_DIFFERENCES).collect(),
@@ -70,10 +72,27 @@ pub(super) fn effect(
 
 /// What the rules of a TCP, TLS or UDP route do with the client of `request`, and whether they deny it.
 pub(in crate::trace) fn of_connection(authorization: &Authorization, request: &Request) -> (FilterStep, bool) {
-    let input = AuthorizationInput { request, client: request.from, claims: &HashMap::new(), is_changed: false };
-    let FilterEffect { does, unsure, local_reply, details, .. } = effect(Some(authorization), &input, "rejects");
+    let input = AuthorizationInput {
+        request,
+        client: request.from,
+        claims: &HashMap::new(),
+        is_changed: false,
+    };
+    let FilterEffect {
+        does,
+        unsure,
+        local_reply,
+        details,
+        ..
+    } = effect(Some(authorization), &input, "rejects");
     (
-        FilterStep { filter: "envoy.filters.network.rbac".to_owned(), does, unsure, policy: None, details },
+        FilterStep {
+            filter: "envoy.filters.network.rbac".to_owned(),
+            does,
+            unsure,
+            policy: None,
+            details,
+        },
         local_reply.is_some(),
     )
 }
@@ -81,7 +100,9 @@ pub(in crate::trace) fn of_connection(authorization: &Authorization, request: &R
 /// The fix if rules check the client's address, and that isn't taken from the request's `X-Forwarded-For`.
 fn forwarded_client(rules: &[AuthorizationRule], input: &AuthorizationInput<'_>) -> Option<String> {
     let header = input.request.header("x-forwarded-for")?;
-    let forwarded = header.split(',').filter_map(|address| address.trim().parse::<IpAddr>().ok());
+    let forwarded = header
+        .split(',')
+        .filter_map(|address| address.trim().parse::<IpAddr>().ok());
     let mut others = forwarded.filter(|address| Some(*address) != input.client);
     let allowing = || rules.iter().filter(|rule| rule.action == AuthorizationAction::Allow);
     others.any(|address| allowing().any(|rule| has_address(&rule.principal, address))).then(|| {
@@ -94,15 +115,33 @@ fn forwarded_client(rules: &[AuthorizationRule], input: &AuthorizationInput<'_>)
 
 /// What `rule` needs and the request lacks. The values of headers may be secrets, and are left out.
 fn differences(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Vec<String> {
-    let (AuthorizationInput { request, client, claims, .. }, principal) = (input, &rule.principal);
-    let has = |found: &[&str]| if found.is_empty() { "none".to_owned() } else { list(found, "and") };
+    let (
+        AuthorizationInput {
+            request,
+            client,
+            claims,
+            ..
+        },
+        principal,
+    ) = (input, &rule.principal);
+    let has = |found: &[&str]| {
+        if found.is_empty() {
+            "none".to_owned()
+        } else {
+            list(found, "and")
+        }
+    };
     let mut found = Vec::new();
     if let Some(operation) = &rule.operation {
         let methods = || operation.methods.iter().map(|it| it.as_str());
         if !operation.methods.is_empty() && !methods().any(|it| it.eq_ignore_ascii_case(&request.method)) {
             found.push(format!("the method {}", list(methods(), "or")));
         }
-        if operation.path.as_ref().is_some_and(|path| path_matches(path, request) == Some(false)) {
+        if operation
+            .path
+            .as_ref()
+            .is_some_and(|path| path_matches(path, request) == Some(false))
+        {
             found.push("another path".to_owned());
         }
     }
@@ -110,19 +149,28 @@ fn differences(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Vec<
         let ranges = list(principal.client_cidrs.iter().map(|it| &it.cidr), "or");
         found.push(format!("a client in {ranges}, and the client is {client}"));
     }
-    if let Some((jwt, token)) = principal.jwt.as_ref().and_then(|jwt| Some((jwt, claims.get(&jwt.provider)?))) {
+    if let Some((jwt, token)) = principal
+        .jwt
+        .as_ref()
+        .and_then(|jwt| Some((jwt, claims.get(&jwt.provider)?)))
+    {
         let granted = scopes(token);
         let missing = jwt.scopes.iter().filter(|scope| !granted.contains(&scope.as_str()));
         found.extend(missing.map(|scope| format!("the scope {scope}, and the token has {}", has(&granted))));
         found.extend(jwt.claims.iter().filter(|claim| !has_claim(token, claim)).map(|claim| {
             let (name, values) = (&claim.name, list(&claim.values, "or"));
-            format!("the claim {name} to be {values}, and the token has {}", has(&values_of(token, name)))
+            format!(
+                "the claim {name} to be {values}, and the token has {}",
+                has(&values_of(token, name))
+            )
         }));
     }
     let headers = principal.headers.iter();
     let differing = headers.filter(|it| !request.header(&it.name).is_some_and(|value| it.values.contains(&value)));
     found.extend(
-        differing.filter(|_| !input.is_changed).map(|it| format!("the header {} with one of its values", it.name)),
+        differing
+            .filter(|_| !input.is_changed)
+            .map(|it| format!("the header {} with one of its values", it.name)),
     );
     found
 }
@@ -158,27 +206,52 @@ pub(super) fn decision(
 }
 
 fn matches(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Option<bool> {
-    let AuthorizationRule { name: _, action: _, operation, principal, cel } = rule;
-    let Principal { client_cidrs, jwt, headers, client_ip_geo_locations } = principal;
+    let AuthorizationRule {
+        name: _,
+        action: _,
+        operation,
+        principal,
+        cel,
+    } = rule;
+    let Principal {
+        client_cidrs,
+        jwt,
+        headers,
+        client_ip_geo_locations,
+    } = principal;
     let request = input.request;
     let mut all = Vec::new();
     if let Some(operation) = operation {
         let methods = &operation.methods;
         all.push(Some(
-            methods.is_empty() || methods.iter().any(|it| it.as_str().eq_ignore_ascii_case(&request.method)),
+            methods.is_empty()
+                || methods
+                    .iter()
+                    .any(|it| it.as_str().eq_ignore_ascii_case(&request.method)),
         ));
         all.extend(operation.path.as_ref().map(|path| path_matches(path, request)));
     }
     if !client_cidrs.is_empty() {
         all.push(input.client.map(|client| has_address(principal, client)));
     }
-    all.extend(jwt.as_ref().map(|jwt| input.claims.get(&jwt.provider).map(|claims| token_matches(jwt, claims))));
+    all.extend(
+        jwt.as_ref()
+            .map(|jwt| input.claims.get(&jwt.provider).map(|claims| token_matches(jwt, claims))),
+    );
     all.extend(headers.iter().map(|header| {
         let is_known = !input.is_changed && !request.hidden.contains(&header.name.to_ascii_lowercase());
-        is_known.then(|| request.header(&header.name).is_some_and(|value| header.values.contains(&value)))
+        is_known.then(|| {
+            request
+                .header(&header.name)
+                .is_some_and(|value| header.values.contains(&value))
+        })
     }));
     all.extend((cel.is_some() || !client_ip_geo_locations.is_empty()).then_some(None));
-    if all.contains(&Some(false)) { Some(false) } else { all.into_iter().collect::<Option<Vec<_>>>().map(|_| true) }
+    if all.contains(&Some(false)) {
+        Some(false)
+    } else {
+        all.into_iter().collect::<Option<Vec<_>>>().map(|_| true)
+    }
 }
 
 fn path_matches(PathMatch { r#type, value, invert }: &PathMatch, request: &Request) -> Option<bool> {
@@ -200,14 +273,24 @@ fn token_matches(jwt: &JwtPrincipal, token: &Value) -> bool {
 }
 
 fn scopes(token: &Value) -> Vec<&str> {
-    ["scope", "scp"].iter().flat_map(|name| strings(token.get(name))).flat_map(|it| it.split(' ')).collect()
+    ["scope", "scp"]
+        .iter()
+        .flat_map(|name| strings(token.get(name)))
+        .flat_map(|it| it.split(' '))
+        .collect()
 }
 
 fn has_claim(token: &Value, claim: &JwtClaim) -> bool {
-    values_of(token, &claim.name).iter().any(|value| claim.values.iter().any(|it| it == value))
+    values_of(token, &claim.name)
+        .iter()
+        .any(|value| claim.values.iter().any(|it| it == value))
 }
 
 /// The values of the claim `name`, which may be a path.
 fn values_of<'t>(token: &'t Value, name: &str) -> Vec<&'t str> {
-    strings(name.split('.').try_fold(token, |value, step| value.get(step)).or_else(|| token.get(name)))
+    strings(
+        name.split('.')
+            .try_fold(token, |value, step| value.get(step))
+            .or_else(|| token.get(name)),
+    )
 }

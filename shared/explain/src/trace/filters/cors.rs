@@ -16,7 +16,11 @@ pub(in crate::trace) const PREFLIGHT_FIX: &str = "add `cors` with this origin to
 
 /// The cause for a preflight request that gets `status`.
 pub(in crate::trace) fn rejected_preflight(status: u32) -> String {
-    let why = if status == 401 { ", because it never has credentials" } else { "" };
+    let why = if status == 401 {
+        ", because it never has credentials"
+    } else {
+        ""
+    };
     format!(
         "the browser will refuse the request: its preflight request gets {status}{why} ({})",
         PREFLIGHT_REFUSED.code()
@@ -34,10 +38,14 @@ pub(super) struct CorsResult {
 
 pub(super) fn evaluate(policy: &CorsPolicy, request: &Request) -> Option<CorsResult> {
     let origin = request.header("origin")?;
-    let is_allowed =
-        policy.allow_origin_string_match.iter().any(|matcher| string_matches(matcher, &origin) == Some(true));
+    let is_allowed = policy
+        .allow_origin_string_match
+        .iter()
+        .any(|matcher| string_matches(matcher, &origin) == Some(true));
     let allows = if is_allowed { "allows" } else { "doesn't allow" };
-    let method = request.header("access-control-request-method").filter(|_| request.method == "OPTIONS");
+    let method = request
+        .header("access-control-request-method")
+        .filter(|_| request.method == "OPTIONS");
     let passes_on = !is_allowed && policy.forward_not_matching_preflights.is_none_or(|it| it.value);
     let Some(method) = method.filter(|_| !passes_on) else {
         return Some(CorsResult {
@@ -48,7 +56,10 @@ pub(super) fn evaluate(policy: &CorsPolicy, request: &Request) -> Option<CorsRes
     };
     // Envoy replaces `*` with what the request asks for.
     let has = |allowed: &str, name: &str| {
-        allowed.split(',').map(str::trim).any(|it| it == "*" || it.eq_ignore_ascii_case(name))
+        allowed
+            .split(',')
+            .map(str::trim)
+            .any(|it| it == "*" || it.eq_ignore_ascii_case(name))
     };
     let mut missing = Vec::new();
     if !is_allowed {
@@ -57,8 +68,14 @@ pub(super) fn evaluate(policy: &CorsPolicy, request: &Request) -> Option<CorsRes
     if !SAFE_METHODS.contains(&method.as_str()) && !has(&policy.allow_methods, &method) {
         missing.push((format!("the method {method}"), "`allowMethods`"));
     }
-    let headers = request.header("access-control-request-headers").unwrap_or_default().to_ascii_lowercase();
-    let headers = headers.split(',').map(str::trim).filter(|name| !name.is_empty() && !SAFE_HEADERS.contains(name));
+    let headers = request
+        .header("access-control-request-headers")
+        .unwrap_or_default()
+        .to_ascii_lowercase();
+    let headers = headers
+        .split(',')
+        .map(str::trim)
+        .filter(|name| !name.is_empty() && !SAFE_HEADERS.contains(name));
     missing.extend(
         headers
             .filter(|name| !has(&policy.allow_headers, name))
@@ -67,9 +84,16 @@ pub(super) fn evaluate(policy: &CorsPolicy, request: &Request) -> Option<CorsRes
     let refused = list(missing.iter().map(|(what, _)| what), "and");
     let refusal = (!missing.is_empty()).then(|| {
         let fix = list(missing.iter().map(|(what, field)| format!("{what} to {field}")), "and");
-        (format!("the browser will refuse the request: CORS doesn't allow {refused}"), format!("add {fix}"))
+        (
+            format!("the browser will refuse the request: CORS doesn't allow {refused}"),
+            format!("add {fix}"),
+        )
     });
-    let result = if refusal.is_some() { format!("doesn't allow {refused}") } else { format!("allows {origin}") };
+    let result = if refusal.is_some() {
+        format!("doesn't allow {refused}")
+    } else {
+        format!("allows {origin}")
+    };
     Some(CorsResult {
         description: format!("responds to the preflight request directly: it {result}"),
         responds_directly: true,

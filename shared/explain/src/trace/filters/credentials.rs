@@ -11,7 +11,10 @@ use crate::trace::request::Request;
 
 /// Whether the request has Basic credentials.
 pub(super) fn has_basic_credentials(request: &Request) -> bool {
-    request.values("authorization").first().is_some_and(|value| value.starts_with("Basic "))
+    request
+        .values("authorization")
+        .first()
+        .is_some_and(|value| value.starts_with("Basic "))
 }
 
 /// Whether the request has a key in one of `places`.
@@ -35,7 +38,11 @@ pub(super) fn meets_jwt_requirement(
         Some(RequiresType::ProviderName(name)) => of_provider(name),
         Some(RequiresType::ProviderAndAudiences(both)) => of_provider(&both.provider_name),
         Some(RequiresType::RequiresAny(any)) => {
-            let each = || any.requirements.iter().map(|it| meets_jwt_requirement(it, providers, request));
+            let each = || {
+                any.requirements
+                    .iter()
+                    .map(|it| meets_jwt_requirement(it, providers, request))
+            };
             if each().any(|it| it == Some(true)) {
                 Some(true)
             } else {
@@ -43,7 +50,11 @@ pub(super) fn meets_jwt_requirement(
             }
         }
         Some(RequiresType::RequiresAll(all)) => {
-            let each = || all.requirements.iter().map(|it| meets_jwt_requirement(it, providers, request));
+            let each = || {
+                all.requirements
+                    .iter()
+                    .map(|it| meets_jwt_requirement(it, providers, request))
+            };
             if each().any(|it| it == Some(false)) {
                 Some(false)
             } else {
@@ -62,7 +73,12 @@ pub(super) fn meets_jwt_requirement(
 
 /// Whether the request has a value in a location that `provider` reads tokens from.
 fn may_have_token(provider: &JwtProvider, request: &Request) -> bool {
-    let JwtProvider { from_headers, from_params, from_cookies, .. } = provider;
+    let JwtProvider {
+        from_headers,
+        from_params,
+        from_cookies,
+        ..
+    } = provider;
     if from_headers.is_empty() && from_params.is_empty() && from_cookies.is_empty() {
         return has_header(request, "authorization") || request.query("access_token").is_some();
     }
@@ -103,14 +119,25 @@ mod tests {
     #[test]
     fn jwt_requirement_is_decided_without_a_token_and_unknown_with_one() {
         let providers = [("a".to_owned(), JwtProvider::default())].into();
-        let provider = JwtRequirement { requires_type: Some(RequiresType::ProviderName("a".into())) };
-        let missing = JwtRequirement { requires_type: Some(RequiresType::AllowMissing(Default::default())) };
-        let any = JwtRequirementOrList { requirements: vec![provider.clone(), missing] };
-        let either = JwtRequirement { requires_type: Some(RequiresType::RequiresAny(any)) };
+        let provider = JwtRequirement {
+            requires_type: Some(RequiresType::ProviderName("a".into())),
+        };
+        let missing = JwtRequirement {
+            requires_type: Some(RequiresType::AllowMissing(Default::default())),
+        };
+        let any = JwtRequirementOrList {
+            requirements: vec![provider.clone(), missing],
+        };
+        let either = JwtRequirement {
+            requires_type: Some(RequiresType::RequiresAny(any)),
+        };
         let (with, without) = (request("a/", &["authorization: Bearer x"]), request("a/", &[]));
         let judged =
             |required: &JwtRequirement, request: &Request| meets_jwt_requirement(required, &providers, request);
-        assert_eq!((judged(&provider, &with), judged(&provider, &without)), (None, Some(false)));
+        assert_eq!(
+            (judged(&provider, &with), judged(&provider, &without)),
+            (None, Some(false))
+        );
         assert_eq!(judged(&either, &without), Some(true));
     }
 }

@@ -17,14 +17,27 @@ pub(super) struct FilterEffect {
 
 impl FilterEffect {
     pub(super) fn certain(does: impl Into<String>) -> Self {
-        Self { does: does.into(), unsure: false, local_reply: None, refusal: None, details: Vec::new(), hint: None }
+        Self {
+            does: does.into(),
+            unsure: false,
+            local_reply: None,
+            refusal: None,
+            details: Vec::new(),
+            hint: None,
+        }
     }
 
     pub(super) fn unsure(does: impl Into<String>) -> Self {
-        Self { unsure: true, ..Self::certain(does) }
+        Self {
+            unsure: true,
+            ..Self::certain(does)
+        }
     }
 
     pub(super) fn local_reply(status: u32, does: impl Into<String>) -> Self {
-        Self { local_reply: Some(status), ..Self::certain(does) }
+        Self {
+            local_reply: Some(status),
+            ..Self::certain(does)
+        }
     }
 }

@@ -95,7 +95,9 @@ struct FilterContext<'a> {
 impl FilterContext<'_> {
     /// The filter's own config.
     fn filter_config<M: Message + Default>(&self) -> Option<M> {
-        let Some(ConfigType::TypedConfig(config)) = &self.filter.config_type else { return None };
+        let Some(ConfigType::TypedConfig(config)) = &self.filter.config_type else {
+            return None;
+        };
         M::decode(&*config.value).ok()
     }
 
@@ -131,7 +133,9 @@ const EVALUATORS: &[(&str, Evaluator)] = &[
     (
         "stateful_session",
         Evaluator::PerRoute(|_| {
-            vec![FilterEffect::certain("keeps a client on the same endpoint (session persistence)")]
+            vec![FilterEffect::certain(
+                "keeps a client on the same endpoint (session persistence)",
+            )]
         }),
     ),
     ("buffer", Evaluator::PerRoute(buffer)),
@@ -140,10 +144,17 @@ const EVALUATORS: &[(&str, Evaluator)] = &[
     ("bandwidth_limit", Evaluator::PerRoute(bandwidth)),
     ("grpc_web", Evaluator::Always(grpc_web)),
     ("grpc_stats", Evaluator::Unreported),
-    ("credential_injector", Evaluator::PerRoute(|_| vec![FilterEffect::certain("adds a credential for the backend")])),
+    (
+        "credential_injector",
+        Evaluator::PerRoute(|_| vec![FilterEffect::certain("adds a credential for the backend")]),
+    ),
     (
         "compressor",
-        Evaluator::PerRoute(|_| vec![FilterEffect::certain("compresses the response if the client accepts it")]),
+        Evaluator::PerRoute(|_| {
+            vec![FilterEffect::certain(
+                "compresses the response if the client accepts it",
+            )]
+        }),
     ),
     ("dynamic_forward_proxy", Evaluator::Unreported),
     ("alternate_protocols_cache", Evaluator::Unreported),
@@ -159,34 +170,67 @@ pub(super) fn run_chain(manager: &HttpConnectionManager, input: ChainInput<'_>) 
     for filter in &manager.http_filters {
         let of_route = route.and_then(|route| route.typed_per_filter_config.get(&filter.name));
         let clusters = route.map(weighted_clusters).unwrap_or_default();
-        let of_backends: Vec<&Any> =
-            clusters.iter().filter_map(|it| it.typed_per_filter_config.get(&filter.name)).collect();
+        let of_backends: Vec<&Any> = clusters
+            .iter()
+            .filter_map(|it| it.typed_per_filter_config.get(&filter.name))
+            .collect();
         let is_partial = of_route.is_none() && (1..clusters.len()).contains(&of_backends.len());
         let of_route = of_route.or(of_backends.first().copied());
         let is_off = of_route.is_some_and(|config| {
-            let wrapped = config.type_url.ends_with(".FilterConfig").then(|| FilterConfig::decode(&*config.value));
+            let wrapped = config
+                .type_url
+                .ends_with(".FilterConfig")
+                .then(|| FilterConfig::decode(&*config.value));
             wrapped.is_some_and(|wrapped| wrapped.is_ok_and(|wrapped| wrapped.disabled))
         });
         if is_off || (filter.disabled && of_route.is_none()) {
             continue;
         }
-        let context = FilterContext { filter, of_route, input, before: &result.effects, claims: &claims };
+        let context = FilterContext {
+            filter,
+            of_route,
+            input,
+            before: &result.effects,
+            claims: &claims,
+        };
         let effects = effects(&context);
         if owner::kind_of(&filter.name) == "jwt_authn"
             && let Some((required, providers)) = requirement(&context)
         {
             claims = token::accepted_claims(&required, &providers, request, now);
         }
-        for FilterEffect { does, unsure, local_reply, refusal, details, hint } in effects {
+        for FilterEffect {
+            does,
+            unsure,
+            local_reply,
+            refusal,
+            details,
+            hint,
+        } in effects
+        {
             let policy = rule.and_then(|rule| owner::policy(rule, &filter.name));
-            let does =
-                if is_partial { format!("{does} (only for the backendRefs that have the filter)") } else { does };
+            let does = if is_partial {
+                format!("{does} (only for the backendRefs that have the filter)")
+            } else {
+                does
+            };
             let status = local_reply.map(|status| (status, format!("a filter {does}")));
-            result.effects.push(FilterStep { filter: filter.name.clone(), does, unsure, policy, details });
+            result.effects.push(FilterStep {
+                filter: filter.name.clone(),
+                does,
+                unsure,
+                policy,
+                details,
+            });
             if status.is_some() {
                 let denied = local_reply.filter(|status| matches!(status, 401 | 403) && request.is_preflight());
                 let refusal = refusal.or(denied.map(|it| (rejected_preflight(it), PREFLIGHT_FIX.to_owned())));
-                return ChainResult { answer: status, refusal, hint, ..result };
+                return ChainResult {
+                    answer: status,
+                    refusal,
+                    hint,
+                    ..result
+                };
             }
         }
     }
@@ -204,12 +248,20 @@ fn effects(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         }
     }
     let kind = owner::kind_of(&context.filter.name);
-    match EVALUATORS.iter().find(|(known, _)| *known == kind).map(|(_, kind)| kind) {
+    match EVALUATORS
+        .iter()
+        .find(|(known, _)| *known == kind)
+        .map(|(_, kind)| kind)
+    {
         Some(Evaluator::Always(read)) => read(context),
         Some(Evaluator::PerRoute(read)) if context.of_route.is_some() => read(context),
         Some(Evaluator::PerRoute(_) | Evaluator::Unreported) => Vec::new(),
         None => match http_filter_effects().find(|(known, _)| *known == kind) {
-            Some((_, does)) => context.of_route.map(|_| FilterEffect::unsure(does)).into_iter().collect(),
+            Some((_, does)) => context
+                .of_route
+                .map(|_| FilterEffect::unsure(does))
+                .into_iter()
+                .collect(),
             // A custom filter, added by a patch.
             None => vec![FilterEffect::unsure("is unknown to this agent")],
         },
@@ -217,9 +269,18 @@ fn effects(context: &FilterContext<'_>) -> Vec<FilterEffect> {
 }
 
 fn health_check(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let Some(HealthCheck { pass_through_mode, headers, .. }) = context.filter_config() else { return Vec::new() };
-    let is_meant =
-        !headers.is_empty() && headers.iter().all(|header| header_mismatch(header, context.input.request).is_none());
+    let Some(HealthCheck {
+        pass_through_mode,
+        headers,
+        ..
+    }) = context.filter_config()
+    else {
+        return Vec::new();
+    };
+    let is_meant = !headers.is_empty()
+        && headers
+            .iter()
+            .all(|header| header_mismatch(header, context.input.request).is_none());
     let answers = is_meant && !pass_through_mode.is_some_and(|it| it.value);
     answers
         .then(|| FilterEffect::local_reply(200, "responds directly to health checks on this path"))
@@ -228,14 +289,20 @@ fn health_check(context: &FilterContext<'_>) -> Vec<FilterEffect> {
 }
 
 fn fault(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let Some(HttpFault { delay, abort, .. }) = context.route_config() else { return Vec::new() };
+    let Some(HttpFault { delay, abort, .. }) = context.route_config() else {
+        return Vec::new();
+    };
     let mut effects = Vec::new();
     if let Some(delay) = delay
         && let Some(FaultDelaySecifier::FixedDelay(time)) = delay.fault_delay_secifier
     {
         let share = percentage_of(delay.percentage.as_ref());
         let does = format!("{} by {} (`faultInjection`)", share.describe("delays"), seconds(&time));
-        effects.push(if share.is_whole() { FilterEffect::certain(does) } else { FilterEffect::unsure(does) });
+        effects.push(if share.is_whole() {
+            FilterEffect::certain(does)
+        } else {
+            FilterEffect::unsure(does)
+        });
     }
     if let Some(abort) = abort {
         let share = percentage_of(abort.percentage.as_ref());
@@ -263,7 +330,11 @@ impl Percentage {
 
     /// `holds it`, or `holds 5 % of such requests`.
     fn describe(&self, verb: &str) -> String {
-        if self.is_whole() { format!("{verb} the request") } else { format!("{verb} {} % of such requests", self.0) }
+        if self.is_whole() {
+            format!("{verb} the request")
+        } else {
+            format!("{verb} {} % of such requests", self.0)
+        }
     }
 }
 
@@ -278,13 +349,23 @@ fn percentage_of(percent: Option<&FractionalPercent>) -> Percentage {
 }
 
 fn cors(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let verdict =
-        context.route_config::<CorsPolicy>().and_then(|policy| cors::evaluate(&policy, context.input.request));
-    let is_forwarded = context.input.route.is_some_and(|route| matches!(route.action, Some(Action::Route(_))));
+    let verdict = context
+        .route_config::<CorsPolicy>()
+        .and_then(|policy| cors::evaluate(&policy, context.input.request));
+    let is_forwarded = context
+        .input
+        .route
+        .is_some_and(|route| matches!(route.action, Some(Action::Route(_))));
     if verdict.is_some() && !is_forwarded {
-        return vec![FilterEffect::certain("adds no CORS headers, because the route redirects or responds directly")];
+        return vec![FilterEffect::certain(
+            "adds no CORS headers, because the route redirects or responds directly",
+        )];
     }
-    let effect = |cors::CorsResult { description, responds_directly, refusal }| FilterEffect {
+    let effect = |cors::CorsResult {
+                      description,
+                      responds_directly,
+                      refusal,
+                  }| FilterEffect {
         local_reply: responds_directly.then_some(200),
         refusal,
         ..FilterEffect::certain(description)
@@ -293,7 +374,13 @@ fn cors(context: &FilterContext<'_>) -> Vec<FilterEffect> {
 }
 
 fn rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let ChainInput { request, route: _, rule, client, now: _ } = context.input;
+    let ChainInput {
+        request,
+        route: _,
+        rule,
+        client,
+        now: _,
+    } = context.input;
     let keeps_headers =
         |it: &FilterStep| matches!(owner::kind_of(&it.filter), "cors" | "fault" | "buffer" | "misdirected");
     let subject = authorization::AuthorizationInput {
@@ -307,12 +394,26 @@ fn rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
 }
 
 fn pre_auth_rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let ChainInput { request, route: _, rule, client, now: _ } = context.input;
-    let subject = authorization::AuthorizationInput { request, client, claims: context.claims, is_changed: false };
+    let ChainInput {
+        request,
+        route: _,
+        rule,
+        client,
+        now: _,
+    } = context.input;
+    let subject = authorization::AuthorizationInput {
+        request,
+        client,
+        claims: context.claims,
+        is_changed: false,
+    };
     let rules = rule.and_then(|rule| rule.ir.security.as_ref()?.authorization_before_login());
     match rules.and_then(|rules| authorization::decision(&rules, &subject)) {
         Some((AuthorizationAction::Deny, _)) => {
-            vec![FilterEffect::local_reply(403, "denies the client's address by `authorization`, before any login")]
+            vec![FilterEffect::local_reply(
+                403,
+                "denies the client's address by `authorization`, before any login",
+            )]
         }
         Some((AuthorizationAction::Allow, _)) | None => Vec::new(),
     }
@@ -322,7 +423,10 @@ fn malformed_host(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     if gateway_xds::is_well_formed_host(&context.input.request.authority) {
         return Vec::new();
     }
-    vec![FilterEffect::local_reply(421, "rejects a malformed Host, which a backend could take for a protected one")]
+    vec![FilterEffect::local_reply(
+        421,
+        "rejects a malformed Host, which a backend could take for a protected one",
+    )]
 }
 
 /// A trace is of an HTTP/1.1 request.
@@ -334,7 +438,10 @@ fn misdirected(context: &FilterContext<'_>) -> Vec<FilterEffect> {
 }
 
 fn header_mutation(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let mutations = context.filter_config::<HeaderMutation>().and_then(|it| it.mutations).unwrap_or_default();
+    let mutations = context
+        .filter_config::<HeaderMutation>()
+        .and_then(|it| it.mutations)
+        .unwrap_or_default();
     let describe = |(action, where_to): (Mutation, &str)| {
         FilterEffect::certain(match action {
             Mutation::Append(option) => {
@@ -354,19 +461,33 @@ fn header_mutation(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         })
     };
     let requests = mutations.request_mutations.into_iter();
-    let requests =
-        requests.filter(|it| !it.action.as_ref().is_some_and(writes_external_address)).map(|it| (it, "request"));
+    let requests = requests
+        .filter(|it| !it.action.as_ref().is_some_and(writes_external_address))
+        .map(|it| (it, "request"));
     let responses = mutations.response_mutations.into_iter().map(|it| (it, "response"));
-    requests.chain(responses).filter_map(|(it, where_to)| Some((it.action?, where_to))).map(describe).collect()
+    requests
+        .chain(responses)
+        .filter_map(|(it, where_to)| Some((it.action?, where_to)))
+        .map(describe)
+        .collect()
 }
 
 fn grpc_web(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let is_web = context.input.request.header("content-type").is_some_and(|it| it.starts_with("application/grpc-web"));
-    is_web.then(|| FilterEffect::certain("converts gRPC-Web to gRPC")).into_iter().collect()
+    let is_web = context
+        .input
+        .request
+        .header("content-type")
+        .is_some_and(|it| it.starts_with("application/grpc-web"));
+    is_web
+        .then(|| FilterEffect::certain("converts gRPC-Web to gRPC"))
+        .into_iter()
+        .collect()
 }
 
 fn api_key(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let Some(ApiKeyAuthPerRoute { key_sources, .. }) = context.route_config() else { return Vec::new() };
+    let Some(ApiKeyAuthPerRoute { key_sources, .. }) = context.route_config() else {
+        return Vec::new();
+    };
     vec![if has_key(&key_sources, context.input.request) {
         FilterEffect::unsure("requires an API key, and returns 401 if it is invalid")
     } else {
@@ -384,7 +505,11 @@ fn basic_auth(context: &FilterContext<'_>) -> Vec<FilterEffect> {
 
 /// What the JWT filter requires for the route, and its providers.
 fn requirement(context: &FilterContext<'_>) -> Option<(JwtRequirement, HashMap<String, JwtProvider>)> {
-    let JwtAuthentication { providers, mut requirement_map, .. } = context.filter_config()?;
+    let JwtAuthentication {
+        providers,
+        mut requirement_map,
+        ..
+    } = context.filter_config()?;
     let RequirementSpecifier::RequirementName(name) = context.route_config::<PerRouteConfig>()?.requirement_specifier?
     else {
         return None;
@@ -402,68 +527,123 @@ fn token(context: &FilterContext<'_>) -> Vec<FilterEffect> {
 }
 
 fn buffer(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let Some(BufferPerRoute { r#override: Some(Override::Buffer(buffer)) }) = context.route_config() else {
+    let Some(BufferPerRoute {
+        r#override: Some(Override::Buffer(buffer)),
+    }) = context.route_config()
+    else {
         return Vec::new();
     };
     let most = buffer.max_request_bytes.map_or(0, |it| it.value);
-    vec![FilterEffect::certain(format!("buffers the whole body, and returns 413 if it exceeds {most} bytes"))]
+    vec![FilterEffect::certain(format!(
+        "buffers the whole body, and returns 413 if it exceeds {most} bytes"
+    ))]
 }
 
 fn local_limit(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let Some(LocalRateLimit { token_bucket: Some(bucket), descriptors, .. }) = context.route_config() else {
+    let Some(LocalRateLimit {
+        token_bucket: Some(bucket),
+        descriptors,
+        ..
+    }) = context.route_config()
+    else {
         return Vec::new();
     };
     let rate = |bucket: &TokenBucket| {
         let time = bucket.fill_interval.as_ref().map(seconds).unwrap_or_default();
         format!("{} requests per {time}", bucket.max_tokens)
     };
-    let mut of_rules: Vec<String> = descriptors.iter().filter_map(|it| it.token_bucket.as_ref()).map(rate).collect();
+    let mut of_rules: Vec<String> = descriptors
+        .iter()
+        .filter_map(|it| it.token_bucket.as_ref())
+        .map(rate)
+        .collect();
     of_rules.dedup();
     let selected = (!of_rules.is_empty()).then(|| format!("{} if a rule selects them", of_rules.join(" or ")));
     // The largest number stands for no limit.
     let others = (bucket.max_tokens < u32::MAX).then(|| rate(&bucket));
-    let limits = selected.into_iter().chain(others).collect::<Vec<_>>().join(", otherwise ");
+    let limits = selected
+        .into_iter()
+        .chain(others)
+        .collect::<Vec<_>>()
+        .join(", otherwise ");
     if limits.is_empty() {
         return Vec::new();
     }
-    vec![FilterEffect::unsure(format!("allows {limits}, and returns 429 above that"))]
+    vec![FilterEffect::unsure(format!(
+        "allows {limits}, and returns 429 above that"
+    ))]
 }
 
 fn bandwidth(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let Some(BandwidthLimit { limit_kbps: Some(limit), .. }) = context.route_config() else { return Vec::new() };
+    let Some(BandwidthLimit {
+        limit_kbps: Some(limit),
+        ..
+    }) = context.route_config()
+    else {
+        return Vec::new();
+    };
     let what = context.filter.name.rsplit('/').next().unwrap_or_default();
-    vec![FilterEffect::certain(format!("limits the {what} to {} KiB/s", limit.value))]
+    vec![FilterEffect::certain(format!(
+        "limits the {what} to {} KiB/s",
+        limit.value
+    ))]
 }
 
 /// The router's mirroring, timeout and retries for a forwarded request.
 fn router(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let Some(Action::Route(RouteAction { timeout, retry_policy, request_mirror_policies, .. })) =
-        context.input.route.and_then(|route| route.action.as_ref())
+    let Some(Action::Route(RouteAction {
+        timeout,
+        retry_policy,
+        request_mirror_policies,
+        ..
+    })) = context.input.route.and_then(|route| route.action.as_ref())
     else {
         return Vec::new();
     };
     let mirrors = request_mirror_policies
         .iter()
         .map(|mirror| FilterEffect::certain(format!("mirrors the request to {}", mirror.cluster)));
-    let limit = timeout.as_ref().filter(|timeout| timeout.seconds > 0 || timeout.nanos > 0);
+    let limit = timeout
+        .as_ref()
+        .filter(|timeout| timeout.seconds > 0 || timeout.nanos > 0);
     let limit = limit.map(|timeout| {
-        FilterEffect::certain(format!("returns 504 if the backend takes more than {}", seconds(timeout)))
+        FilterEffect::certain(format!(
+            "returns 504 if the backend takes more than {}",
+            seconds(timeout)
+        ))
     });
-    let again = retry_policy.as_ref().map(|RetryPolicy { num_retries, retry_on, retriable_status_codes, .. }| {
-        let statuses: Vec<String> = retriable_status_codes.iter().map(u32::to_string).collect();
-        let reasons: Vec<&str> = retry_on.split(',').filter(|reason| *reason != "retriable-status-codes").collect();
-        let on = [reasons.join(", "), statuses.join(", ")].into_iter().filter(|it| !it.is_empty());
-        let on = on.collect::<Vec<_>>().join(", ");
-        FilterEffect::certain(match num_retries.map_or(1, |it| it.value) {
-            0 => "doesn't retry".to_owned(),
-            times => format!("retries up to {times} times on {on}"),
-        })
-    });
+    let again = retry_policy.as_ref().map(
+        |RetryPolicy {
+             num_retries,
+             retry_on,
+             retriable_status_codes,
+             ..
+         }| {
+            let statuses: Vec<String> = retriable_status_codes.iter().map(u32::to_string).collect();
+            let reasons: Vec<&str> = retry_on
+                .split(',')
+                .filter(|reason| *reason != "retriable-status-codes")
+                .collect();
+            let on = [reasons.join(", "), statuses.join(", ")]
+                .into_iter()
+                .filter(|it| !it.is_empty());
+            let on = on.collect::<Vec<_>>().join(", ");
+            FilterEffect::certain(match num_retries.map_or(1, |it| it.value) {
+                0 => "doesn't retry".to_owned(),
+                times => format!("retries up to {times} times on {on}"),
+            })
+        },
+    );
     // If the route buffers all requests, the buffer filter reports the limit.
-    let streaming =
-        context.input.route.filter(|_| context.before.iter().all(|it| owner::kind_of(&it.filter) != "buffer"));
+    let streaming = context
+        .input
+        .route
+        .filter(|_| context.before.iter().all(|it| owner::kind_of(&it.filter) != "buffer"));
     let body = streaming.and_then(|route| route.request_body_buffer_limit).map(|most| {
-        FilterEffect::certain(format!("streams the body, of which filters and retries may buffer {} bytes", most.value))
+        FilterEffect::certain(format!(
+            "streams the body, of which filters and retries may buffer {} bytes",
+            most.value
+        ))
     });
     body.into_iter().chain(mirrors).chain(limit).chain(again).collect()
 }
@@ -472,7 +652,11 @@ fn router(context: &FilterContext<'_>) -> Vec<FilterEffect> {
 fn seconds(time: &Duration) -> String {
     let part = format!("{:09}", time.nanos);
     let part = part.trim_end_matches('0');
-    if part.is_empty() { format!("{} s", time.seconds) } else { format!("{}.{part} s", time.seconds) }
+    if part.is_empty() {
+        format!("{} s", time.seconds)
+    } else {
+        format!("{}.{part} s", time.seconds)
+    }
 }
 
 #[cfg(test)]
@@ -483,20 +667,34 @@ mod tests {
     fn every_generated_filter_has_either_an_evaluator_or_a_description() {
         assert!(http_filter_effects().count() > 20);
         for (name, does) in http_filter_effects() {
-            assert_eq!(EVALUATORS.iter().any(|(known, _)| *known == name), does.is_empty(), "{name}");
+            assert_eq!(
+                EVALUATORS.iter().any(|(known, _)| *known == name),
+                does.is_empty(),
+                "{name}"
+            );
         }
     }
 
     #[test]
     fn seconds_are_formatted_without_trailing_zeros() {
-        assert_eq!(seconds(&Duration { seconds: 2, nanos: 500_000_000 }), "2.5 s");
+        assert_eq!(
+            seconds(&Duration {
+                seconds: 2,
+                nanos: 500_000_000
+            }),
+            "2.5 s"
+        );
         assert_eq!(seconds(&Duration { seconds: 15, nanos: 0 }), "15 s");
     }
 
     #[test]
     fn fractional_percent_is_described_without_rounding() {
         let of = |numerator, denominator: DenominatorType| {
-            percentage_of(Some(&FractionalPercent { numerator, denominator: denominator.into() })).describe("answers")
+            percentage_of(Some(&FractionalPercent {
+                numerator,
+                denominator: denominator.into(),
+            }))
+            .describe("answers")
         };
         assert_eq!(of(5000, DenominatorType::Million), "answers 0.5 % of such requests");
         assert_eq!(of(100, DenominatorType::Hundred), "answers the request");

@@ -46,5 +46,7 @@ pub(super) fn policy(rule: &ServedRule<'_>, name: &str) -> Option<ReportedObject
     // The Route's own CORS filter wins over a policy.
     let kind = Some(kind_of(name)).filter(|kind| *kind != "cors" || rule.ir.cors.is_none())?;
     let mut fields = FIELDS.iter().filter(|(known, ..)| *known == kind);
-    fields.find_map(|(_, policy, field)| rule.setting(*policy, &format!("spec.{field}"))).map(|it| it.object)
+    fields
+        .find_map(|(_, policy, field)| rule.setting(*policy, &format!("spec.{field}")))
+        .map(|it| it.object)
 }

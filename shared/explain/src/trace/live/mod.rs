@@ -28,7 +28,12 @@ pub fn with_results(
     recent: Trace,
     results: &[ProxyResult],
 ) -> Trace {
-    with_probe_results(context, gateway, recent, &results.iter().cloned().map(ProbeResult::from).collect::<Vec<_>>())
+    with_probe_results(
+        context,
+        gateway,
+        recent,
+        &results.iter().cloned().map(ProbeResult::from).collect::<Vec<_>>(),
+    )
 }
 
 /// Adds the `results` of sending a request to its trace. If the configuration alone predicts them, earlier failures
@@ -40,25 +45,48 @@ pub fn with_probe_results(
     results: &[ProbeResult],
 ) -> Trace {
     let compared = |trace: Trace| Trace {
-        live: results.iter().map(|it| compare_with_prediction(context, &trace, it.clone())).collect(),
+        live: results
+            .iter()
+            .map(|it| compare_with_prediction(context, &trace, it.clone()))
+            .collect(),
         ..trace
     };
     let plain = trace_one_hop(context, &recent.request, gateway, RecentTraffic::Ignored).ok();
     let plain = plain.map(|plain| compared(with_redirects(context, plain)));
     // A backend that gets the wrong protocol may respond with 400, which is no recovery.
     let is_same = recent.answer.status == Some(400)
-        && results.iter().any(|it| it.answer.response().is_some_and(|it| it.status == 400));
+        && results
+            .iter()
+            .any(|it| it.answer.response().is_some_and(|it| it.status == 400));
     if let Some(plain) = plain.filter(|plain| !is_same && plain.live.iter().all(LiveResult::is_as_predicted)) {
         // A rejection only shows that the rule works if it comes from the backend.
-        let is_of_backend =
-            |it: &LiveResult| it.log.as_ref().is_some_and(|log| log.details.as_deref() == Some("via_upstream"));
+        let is_of_backend = |it: &LiveResult| {
+            it.log
+                .as_ref()
+                .is_some_and(|log| log.details.as_deref() == Some("via_upstream"))
+        };
         let works = |it: &LiveResult| it.rating(&plain.request) == Rating::Success || is_of_backend(it);
         if plain.succeeds() && plain.live.iter().all(works) {
             return cause::after_success(context, plain);
         }
-        if recent.findings.iter().chain(&recent.listener_findings).all(|it| it.severity != Severity::Error) {
-            let Trace { findings, listener_findings, unknown, .. } = recent;
-            return Trace { findings, listener_findings, unknown, ..plain };
+        if recent
+            .findings
+            .iter()
+            .chain(&recent.listener_findings)
+            .all(|it| it.severity != Severity::Error)
+        {
+            let Trace {
+                findings,
+                listener_findings,
+                unknown,
+                ..
+            } = recent;
+            return Trace {
+                findings,
+                listener_findings,
+                unknown,
+                ..plain
+            };
         }
     }
     let finding = results.iter().find_map(|result| {
@@ -80,18 +108,26 @@ pub fn with_probe_results(
         recent.winner().filter(|it| it.object == Some(rule.subject()))?;
         let mut finding = of_request(&rule, &line)?;
         if rule.route.kind == RouteKind::Grpc && !recent.request.is_grpc() {
-            finding.fix.insert(0, "trace a grpc:// or grpcs:// URL: this request isn't a valid gRPC call".into());
+            finding.fix.insert(
+                0,
+                "trace a grpc:// or grpcs:// URL: this request isn't a valid gRPC call".into(),
+            );
         }
         Some(finding)
     });
     let trace = compared(recent);
     let is_known = |finding: &Finding| trace.cause.as_ref().is_some_and(|cause| cause.contains(&finding.cause));
-    match (finding, results.iter().find_map(|result| result::problem(&trace, result))) {
+    match (
+        finding,
+        results.iter().find_map(|result| result::problem(&trace, result)),
+    ) {
         (Some(finding), _) if is_known(&finding) => trace,
         (Some(finding), _) => cause::with_cause(&finding, trace),
-        (None, Some((cause, fix))) if trace.cause.is_none() => {
-            Trace { cause: Some(cause), fix: vec![fix.into()], ..trace }
-        }
+        (None, Some((cause, fix))) if trace.cause.is_none() => Trace {
+            cause: Some(cause),
+            fix: vec![fix.into()],
+            ..trace
+        },
         (None, _) => trace,
     }
 }
@@ -99,8 +135,18 @@ pub fn with_probe_results(
 /// The result of a request in terms of our objects, compared with the prediction `predicted`.
 fn compare_with_prediction(context: &ExplainContext<'_>, predicted: &Trace, probe_result: ProbeResult) -> LiveResult {
     let problem = result::problem(predicted, &probe_result).map(|(cause, _)| cause);
-    let ProbeResult { proxy, answer, chain, log } = probe_result;
-    let mut observed = LiveResult { proxy, problem, chain, ..LiveResult::default() };
+    let ProbeResult {
+        proxy,
+        answer,
+        chain,
+        log,
+    } = probe_result;
+    let mut observed = LiveResult {
+        proxy,
+        problem,
+        chain,
+        ..LiveResult::default()
+    };
     match log {
         Some(Ok(entry)) => observed.log = Some(summarize_log_entry(context, predicted, &entry, answer.response())),
         Some(Err(why)) => observed.unlogged = Some(why),
@@ -126,21 +172,36 @@ fn summarize_log_entry(
     entry: &AccessLogEntry,
     response: Option<&Response>,
 ) -> LoggedRequest {
-    let (object, rule) = entry.get("ROUTE_NAME").and_then(|name| source_object(context, name)).unzip();
+    let (object, rule) = entry
+        .get("ROUTE_NAME")
+        .and_then(|name| source_object(context, name))
+        .unzip();
     let number = |command: &str| entry.get(command)?.parse().ok();
     let cluster = entry.get("UPSTREAM_CLUSTER").map(str::to_owned);
     let endpoint = entry.get("UPSTREAM_HOST").map(str::to_owned);
     let backend = || {
-        let named = predicted.backends.iter().find(|backend| Some(&backend.cluster) == cluster.as_ref());
+        let named = predicted
+            .backends
+            .iter()
+            .find(|backend| Some(&backend.cluster) == cluster.as_ref());
         let name = named.map(|backend| backend.name.clone()).or_else(|| cluster.clone())?;
-        let at = endpoint.as_ref().map(|endpoint| format!(" at {endpoint}")).unwrap_or_default();
-        let reason = entry.get("UPSTREAM_TRANSPORT_FAILURE_REASON").map(|reason| format!(": {reason}"));
+        let at = endpoint
+            .as_ref()
+            .map(|endpoint| format!(" at {endpoint}"))
+            .unwrap_or_default();
+        let reason = entry
+            .get("UPSTREAM_TRANSPORT_FAILURE_REASON")
+            .map(|reason| format!(": {reason}"));
         Some(format!("{name}{at}{}", reason.unwrap_or_default()))
     };
     let flag = |flag: &str| {
         let Some((flag_origin, meaning)) = meaning(flag) else {
             let meaning = "unknown response flag".to_owned();
-            return Flag { flag: flag.to_owned(), meaning, object: None };
+            return Flag {
+                flag: flag.to_owned(),
+                meaning,
+                object: None,
+            };
         };
         let gateway = || predicted.gateway.as_ref().map(ToString::to_string);
         let object = match flag_origin {
@@ -150,10 +211,22 @@ fn summarize_log_entry(
             ResponseFlagOrigin::Client => None,
         };
         let is_down = flag == "UAEX" && entry.get("RESPONSE_CODE_DETAILS") == Some("ext_authz_error");
-        let meaning = if is_down { "the external authorization service couldn't be reached" } else { meaning };
-        Flag { flag: flag.to_owned(), meaning: meaning.to_owned(), object }
+        let meaning = if is_down {
+            "the external authorization service couldn't be reached"
+        } else {
+            meaning
+        };
+        Flag {
+            flag: flag.to_owned(),
+            meaning: meaning.to_owned(),
+            object,
+        }
     };
-    let flags = entry.get("RESPONSE_FLAGS").unwrap_or_default().split(',').filter(|flag| !flag.is_empty());
+    let flags = entry
+        .get("RESPONSE_FLAGS")
+        .unwrap_or_default()
+        .split(',')
+        .filter(|flag| !flag.is_empty());
     // We disconnect from a stream, and either side may close a WebSocket.
     let is_websocket = response.is_some_and(|it| it.status == 101);
     let is_cut = is_websocket || response.is_some_and(|it| it.unfinished);
@@ -184,14 +257,20 @@ fn differences(predicted: &Trace, response: Option<&Response>, log: Option<&Logg
     let winner = predicted.winner();
     let name = |object: Option<&ReportedObject>, rule: Option<usize>| {
         let rule = rule.map(|rule| format!(", rule {rule}")).unwrap_or_default();
-        object.map_or_else(|| "no Route".to_owned(), |object| format!("{} {}{rule}", object.kind, object.key()))
+        object.map_or_else(
+            || "no Route".to_owned(),
+            |object| format!("{} {}{rule}", object.kind, object.key()),
+        )
     };
     if let Some(log) = log.filter(|log| log.object.is_some() || log.flags.iter().any(|flag| flag.flag == "NR")) {
-        let meant = winner.map_or((None, None), |RouteCandidate { object, rule, .. }| (object.as_ref(), *rule));
+        let meant = winner.map_or((None, None), |RouteCandidate { object, rule, .. }| {
+            (object.as_ref(), *rule)
+        });
         let (want, got) = (name(meant.0, meant.1), name(log.object.as_ref(), log.rule));
         if want != got {
-            found
-                .push(format!("expected {want} to match, but {got} did: the proxy may have a different configuration"));
+            found.push(format!(
+                "expected {want} to match, but {got} did: the proxy may have a different configuration"
+            ));
         }
     }
     let Some(response) = response else {
@@ -201,7 +280,9 @@ fn differences(predicted: &Trace, response: Option<&Response>, log: Option<&Logg
         return found;
     };
     // Any details but `via_upstream` mean that Envoy responded, not a backend.
-    let by_envoy = log.and_then(|log| log.details.as_deref()).filter(|details| *details != "via_upstream");
+    let by_envoy = log
+        .and_then(|log| log.details.as_deref())
+        .filter(|details| *details != "via_upstream");
     match predicted.answer.status {
         Some(status) if response.grpc_status == Some(result::grpc_status_for(status)) => {}
         Some(status) if status != response.status => {
@@ -250,8 +331,14 @@ mod tests {
         };
         let mut predicted = Trace::new(&Request::parse("GET", "h", &[], None).unwrap());
         predicted.considered.push(cart);
-        predicted.sent = Some(UpstreamRequest { host: None, path: "/".to_owned() });
-        let came = |status| Response { status, ..Response::default() };
+        predicted.sent = Some(UpstreamRequest {
+            host: None,
+            path: "/".to_owned(),
+        });
+        let came = |status| Response {
+            status,
+            ..Response::default()
+        };
         let log = |name: &str, details: &str| LoggedRequest {
             object: Some(route(name)),
             rule: Some(0),
@@ -259,7 +346,10 @@ mod tests {
             ..LoggedRequest::default()
         };
         let well = log("cart", "via_upstream");
-        assert_eq!(differences(&predicted, Some(&came(404)), Some(&well)), Vec::<String>::new());
+        assert_eq!(
+            differences(&predicted, Some(&came(404)), Some(&well)),
+            Vec::<String>::new()
+        );
         assert_eq!(
             differences(&predicted, Some(&came(200)), Some(&log("other", "via_upstream"))),
             [
@@ -271,10 +361,19 @@ mod tests {
             differences(&predicted, Some(&came(503)), Some(&log("cart", "no_healthy_upstream"))),
             ["expected a response from a backend, but Envoy responded directly: no_healthy_upstream"]
         );
-        assert_eq!(differences(&predicted, None, None), ["expected a response, but got none"]);
+        assert_eq!(
+            differences(&predicted, None, None),
+            ["expected a response, but got none"]
+        );
         predicted.answer.status = Some(301);
-        assert_eq!(differences(&predicted, Some(&came(404)), Some(&well)), ["expected 301, but got 404"]);
+        assert_eq!(
+            differences(&predicted, Some(&came(404)), Some(&well)),
+            ["expected 301, but got 404"]
+        );
         predicted.answer.location = Some("https://h/".to_owned());
-        assert_eq!(differences(&predicted, Some(&came(301)), Some(&well)), ["the redirect location is missing"]);
+        assert_eq!(
+            differences(&predicted, Some(&came(301)), Some(&well)),
+            ["the redirect location is missing"]
+        );
     }
 }

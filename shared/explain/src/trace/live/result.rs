@@ -33,7 +33,12 @@ pub struct ProxyResult {
 
 impl From<ProxyResult> for ProbeResult {
     fn from(ProxyResult { proxy, answer, log }: ProxyResult) -> Self {
-        Self { proxy, answer: answer.map_or_else(Reply::Failed, Reply::Response), chain: None, log: Some(log) }
+        Self {
+            proxy,
+            answer: answer.map_or_else(Reply::Failed, Reply::Response),
+            chain: None,
+            log: Some(log),
+        }
     }
 }
 
@@ -59,7 +64,11 @@ pub enum Reply {
 impl Reply {
     /// The HTTP response.
     pub const fn response(&self) -> Option<&Response> {
-        if let Self::Response(response) = self { Some(response) } else { None }
+        if let Self::Response(response) = self {
+            Some(response)
+        } else {
+            None
+        }
     }
 }
 
@@ -77,10 +86,21 @@ pub(super) const fn grpc_status_for(status: u32) -> u32 {
 
 /// The cause and the fix of a failure that neither the prediction nor the HTTP status of `result` shows.
 pub(super) fn problem(trace: &Trace, result: &ProbeResult) -> Option<(String, &'static str)> {
-    let rejected = result.chain.as_ref().filter(|chain| chain.verdict == Verdict::No).map(|chain| {
-        let fix = "put a valid certificate for this name in `tls.crt`, followed by its intermediate certificates";
-        (format!("clients reject the certificate: {} ({})", chain.reason, CHAIN_INCOMPLETE.code()), fix)
-    });
+    let rejected = result
+        .chain
+        .as_ref()
+        .filter(|chain| chain.verdict == Verdict::No)
+        .map(|chain| {
+            let fix = "put a valid certificate for this name in `tls.crt`, followed by its intermediate certificates";
+            (
+                format!(
+                    "clients reject the certificate: {} ({})",
+                    chain.reason,
+                    CHAIN_INCOMPLETE.code()
+                ),
+                fix,
+            )
+        });
     match &result.answer {
         Reply::Response(response) => rejected.or_else(|| of_response(trace, response)),
         Reply::Reached(_) | Reply::Inconclusive(_) | Reply::Failed(_) => rejected,
@@ -94,21 +114,37 @@ fn of_connection(trace: &Trace, reply: &Reply) -> Option<(String, &'static str)>
         let cause = handshake("the listener requires a client certificate, and none was sent");
         return Some((cause, "pass --cert and --key, or make `clientValidation` optional"));
     }
-    if trace.requires.iter().any(|it| it.kind == RequirementKind::ClientCertificate) && matches!(reply, Reply::Alert(_))
+    if trace
+        .requires
+        .iter()
+        .any(|it| it.kind == RequirementKind::ClientCertificate)
+        && matches!(reply, Reply::Alert(_))
     {
         let cause = handshake("the listener rejects the client certificate");
-        return Some((cause, "use a certificate from a CA that `clientValidation` names, or add its CA there"));
+        return Some((
+            cause,
+            "use a certificate from a CA that `clientValidation` names, or add its CA there",
+        ));
     }
     // Only TCP, TLS and UDP routes have no virtual host. An authorization rule may have closed the connection.
-    trace.winner().filter(|_| trace.host.is_none() && trace.succeeds() && trace.filters.is_empty())?;
+    trace
+        .winner()
+        .filter(|_| trace.host.is_none() && trace.succeeds() && trace.filters.is_empty())?;
     let what = match reply {
         Reply::NotTls => "the backend doesn't speak TLS, and the listener passes TLS through",
         Reply::Closed(_) if trace.request.protocol == Protocol::Udp => "the backend's UDP port is closed",
         Reply::Closed(_) => "the backend refuses the connection, or closes it without sending data",
         _ => return None,
     };
-    let finding = if *reply == Reply::NotTls { WRONG_PROTOCOL } else { NO_REPLY };
-    Some((format!("{what} ({})", finding.code()), "correct the port of the backend, or start the application there"))
+    let finding = if *reply == Reply::NotTls {
+        WRONG_PROTOCOL
+    } else {
+        NO_REPLY
+    };
+    Some((
+        format!("{what} ({})", finding.code()),
+        "correct the port of the backend, or start the application there",
+    ))
 }
 
 fn of_response(trace: &Trace, response: &Response) -> Option<(String, &'static str)> {
@@ -125,10 +161,16 @@ fn of_response(trace: &Trace, response: &Response) -> Option<(String, &'static s
             Some(_) => format!("with {}", response.grpc_name()?),
             None => "without a grpc-status".to_owned(),
         };
-        return Some((format!("the gRPC call ends {ending} ({})", GRPC_ERROR.code()), GRPC_ERROR.fix));
+        return Some((
+            format!("the gRPC call ends {ending} ({})", GRPC_ERROR.code()),
+            GRPC_ERROR.fix,
+        ));
     }
     let forwarded = request.header("x-forwarded-proto");
-    let location = response.location.as_deref().filter(|_| (300..400).contains(&response.status))?;
+    let location = response
+        .location
+        .as_deref()
+        .filter(|_| (300..400).contains(&response.status))?;
     let cause = format!("the redirect loops: the backend redirects to {location}, which the client has just requested");
     let fix = match forwarded.as_deref() {
         Some("https") if !request.secure => {
@@ -173,7 +215,11 @@ mod tests {
             (None, "/cart", true),
             (Some("https"), "https://shop.test/login", false),
         ] {
-            assert_eq!(is_requested_url(&request, forwarded, location), loops, "{forwarded:?} {location}");
+            assert_eq!(
+                is_requested_url(&request, forwarded, location),
+                loops,
+                "{forwarded:?} {location}"
+            );
         }
     }
 }

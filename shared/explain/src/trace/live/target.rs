@@ -74,21 +74,44 @@ pub fn target(
     let is_http2_only = listener.as_ref().is_ok_and(
         |matched| matches!(&matched.handler, Handler::Http(manager) if manager.codec_type() == CodecType::Http2),
     );
-    if is_http2_only && let Some(name) = HTTP1_ONLY_HEADERS.into_iter().find(|name| request.header(name).is_some()) {
-        return Err(format!("the listener serves only HTTP/2 (`tls.alpnProtocols`), which has no {name} header"));
+    if is_http2_only
+        && let Some(name) = HTTP1_ONLY_HEADERS
+            .into_iter()
+            .find(|name| request.header(name).is_some())
+    {
+        return Err(format!(
+            "the listener serves only HTTP/2 (`tls.alpnProtocols`), which has no {name} header"
+        ));
     }
     let (probe, log) = match listener {
-        Ok(matched) if matched.requires.iter().any(|it| it.kind == RequirementKind::ProxyHeader && !it.met) => {
+        Ok(matched)
+            if matched
+                .requires
+                .iter()
+                .any(|it| it.kind == RequirementKind::ProxyHeader && !it.met) =>
+        {
             return Err("the listener requires a PROXY protocol header; pass --haproxy-protocol".to_owned());
         }
         Ok(matched) => match matched.handler {
             Handler::Http(_) if matched.requires.iter().any(|it| !it.met) => (LiveProbe::Request, unlogged()),
             Handler::Http(manager) => (LiveProbe::Request, AccessLog::of(&manager)),
-            Handler::Forward { terminates_tls: false, .. } if request.secure => (LiveProbe::Handshake, unlogged()),
+            Handler::Forward {
+                terminates_tls: false, ..
+            } if request.secure => (LiveProbe::Handshake, unlogged()),
             Handler::Forward { clusters, .. } => {
-                let prefix = format!("cluster.{}", stat_name(table, clusters.first().map_or("", String::as_str)));
+                let prefix = format!(
+                    "cluster.{}",
+                    stat_name(table, clusters.first().map_or("", String::as_str))
+                );
                 let is_udp = request.protocol == Protocol::Udp;
-                (if is_udp { LiveProbe::Datagram(prefix) } else { LiveProbe::Connection(prefix) }, unlogged())
+                (
+                    if is_udp {
+                        LiveProbe::Datagram(prefix)
+                    } else {
+                        LiveProbe::Connection(prefix)
+                    },
+                    unlogged(),
+                )
             }
         },
         Err(ConnectionFailure::NoListener) => return Err(format!("no proxy listens on port {}", request.port)),
@@ -105,10 +128,19 @@ pub fn target(
             | ConnectionFailure::OnlyHttp
             | ConnectionFailure::UnexpectedProxyHeader,
         ) => {
-            return Err(format!("the listener on port {} expects another protocol", request.port));
+            return Err(format!(
+                "the listener on port {} expects another protocol",
+                request.port
+            ));
         }
     };
-    Ok(LiveTarget { ir_key: entry.ir_key, port, probe, uses_http2: is_http2_only || request.is_grpc(), log })
+    Ok(LiveTarget {
+        ir_key: entry.ir_key,
+        port,
+        probe,
+        uses_http2: is_http2_only || request.is_grpc(),
+        log,
+    })
 }
 
 /// Checks that a request can be sent unchanged and that a proxy will parse it as we do, since authorization to send it
@@ -118,7 +150,10 @@ fn check_sendable(request: &Request) -> Result<(), String> {
         return Err("a live request can't use another source address; omit --client".to_owned());
     }
     if request.server_name.ends_with('.') || !request.secure && !request.server_name.is_empty() {
-        return Err(format!("{:?} can't be sent as the server name (SNI)", request.server_name));
+        return Err(format!(
+            "{:?} can't be sent as the server name (SNI)",
+            request.server_name
+        ));
     }
     if request.protocol == Protocol::Udp && request.secure {
         return Err("UDP traffic can't be sent with TLS".to_owned());
@@ -132,11 +167,17 @@ fn check_sendable(request: &Request) -> Result<(), String> {
     http::Method::from_bytes(request.method.as_bytes())
         .map_err(|_| format!("{:?} is not a valid method", request.method))?;
     // A client cuts a path at `#`.
-    let is_sent_whole = request.path.parse::<PathAndQuery>().is_ok_and(|path| path == *request.path);
+    let is_sent_whole = request
+        .path
+        .parse::<PathAndQuery>()
+        .is_ok_and(|path| path == *request.path);
     if !request.path.starts_with('/') || !is_sent_whole {
         return Err(format!("{:?} is not a valid path", request.path));
     }
-    request.authority.parse::<Authority>().map_err(|_| format!("{:?} is not a valid host", request.authority))?;
+    request
+        .authority
+        .parse::<Authority>()
+        .map_err(|_| format!("{:?} is not a valid host", request.authority))?;
     if request.is_grpc() && request.method != "POST" {
         return Err("a gRPC call needs the method POST".to_owned());
     }
@@ -188,13 +229,30 @@ mod tests {
             assert!(ask(method, headers).is_err(), "{method} {headers:?}");
         }
         let plain = Request::parse("GET", "h", &[], None).unwrap();
-        let more = |name: &str| Request { headers: vec![(name.to_owned(), "other".to_owned())], ..plain.clone() };
-        let elsewhere = Request { path: "http://other/".to_owned(), ..plain.clone() };
-        let unreadable = Request { method: "GE T".to_owned(), ..plain.clone() };
-        for odd in [unreadable, more("host"), more("X-Forwarded-For"), more(":path"), elsewhere] {
+        let more = |name: &str| Request {
+            headers: vec![(name.to_owned(), "other".to_owned())],
+            ..plain.clone()
+        };
+        let elsewhere = Request {
+            path: "http://other/".to_owned(),
+            ..plain.clone()
+        };
+        let unreadable = Request {
+            method: "GE T".to_owned(),
+            ..plain.clone()
+        };
+        for odd in [
+            unreadable,
+            more("host"),
+            more("X-Forwarded-For"),
+            more(":path"),
+            elsewhere,
+        ] {
             assert!(check_sendable(&odd).is_err(), "{odd:?}");
         }
-        let from = Request::parse("GET", "h", &[], None).unwrap().from(Some([10, 0, 0, 1].into()));
+        let from = Request::parse("GET", "h", &[], None)
+            .unwrap()
+            .from(Some([10, 0, 0, 1].into()));
         assert!(check_sendable(&from).unwrap_err().contains("--client"));
     }
 
@@ -203,12 +261,27 @@ mod tests {
         let upgrade = ["Connection: keep-alive, Upgrade".to_owned()];
         let good = Request::parse("GET", "https://shop.example.com./a?b", &upgrade, None).unwrap();
         assert_eq!(check_sendable(&good), Ok(()));
-        let with = |name: &str, value: &str| Request { headers: vec![(name.into(), value.into())], ..good.clone() };
+        let with = |name: &str, value: &str| Request {
+            headers: vec![(name.into(), value.into())],
+            ..good.clone()
+        };
         for odd in [
-            Request { path: "/bank#/../shop".to_owned(), ..good.clone() },
-            Request { authority: "bank.example.com ".to_owned(), ..good.clone() },
-            Request { server_name: "bank.example.com.".to_owned(), ..good.clone() },
-            Request { secure: false, ..good.clone() },
+            Request {
+                path: "/bank#/../shop".to_owned(),
+                ..good.clone()
+            },
+            Request {
+                authority: "bank.example.com ".to_owned(),
+                ..good.clone()
+            },
+            Request {
+                server_name: "bank.example.com.".to_owned(),
+                ..good.clone()
+            },
+            Request {
+                secure: false,
+                ..good.clone()
+            },
             with("x-tenant", " bank"),
             with("connection", "close, x-tenant"),
         ] {

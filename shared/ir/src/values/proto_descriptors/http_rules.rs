@@ -73,7 +73,9 @@ pub(super) fn check(encoded: &[u8], pool: &DescriptorPool, services: &[String]) 
     let all = pool.services().zip(set.files.iter().flat_map(|file| &file.services));
     for (service, Service { methods }) in all.filter(|(it, _)| services.iter().any(|name| name == it.full_name())) {
         for (method, Method { options }) in service.methods().zip(methods) {
-            let Some(rule) = options.as_ref().and_then(|options| options.http.as_ref()) else { continue };
+            let Some(rule) = options.as_ref().and_then(|options| options.http.as_ref()) else {
+                continue;
+            };
             check_paths(rule)
                 .and_then(|()| check_bodies(rule, &method))
                 .map_err(|fault| format!("the google.api.http option of {} {fault}", method.full_name()))?;
@@ -83,10 +85,25 @@ pub(super) fn check(encoded: &[u8], pool: &DescriptorPool, services: &[String]) 
 }
 
 fn check_paths(rule: &HttpRule) -> Result<(), String> {
-    let HttpRule { get, put, post, delete, patch, body: _, custom, additional_bindings, response_body: _ } = rule;
-    let mut paths = [get, put, post, delete, patch].into_iter().flatten().chain(custom.iter().map(|it| &it.path));
+    let HttpRule {
+        get,
+        put,
+        post,
+        delete,
+        patch,
+        body: _,
+        custom,
+        additional_bindings,
+        response_body: _,
+    } = rule;
+    let mut paths = [get, put, post, delete, patch]
+        .into_iter()
+        .flatten()
+        .chain(custom.iter().map(|it| &it.path));
     match paths.find(|path| !is_template(path)) {
-        Some(path) => Err(format!("has the invalid path template {path:?}: write it like /v1/carts/{{id}}")),
+        Some(path) => Err(format!(
+            "has the invalid path template {path:?}: write it like /v1/carts/{{id}}"
+        )),
         None => additional_bindings.iter().try_for_each(check_paths),
     }
 }
@@ -111,8 +128,15 @@ fn check_bodies(rule: &HttpRule, method: &MethodDescriptor) -> Result<(), String
     let response = field(method.output(), &rule.response_body);
     let response = response.map_err(|fault| format!("has an invalid response_body: {fault}"))?;
     match response.map(|field| field.kind()) {
-        Some(kind) if kind.as_message().is_none_or(|message| message.full_name() != "google.api.HttpBody") => {
-            Err(format!("has the response_body {:?}, which must be a google.api.HttpBody", rule.response_body))
+        Some(kind)
+            if kind
+                .as_message()
+                .is_none_or(|message| message.full_name() != "google.api.HttpBody") =>
+        {
+            Err(format!(
+                "has the response_body {:?}, which must be a google.api.HttpBody",
+                rule.response_body
+            ))
         }
         _ => Ok(()),
     }
@@ -126,7 +150,9 @@ fn field(mut message: MessageDescriptor, path: &str) -> Result<Option<FieldDescr
             let inner = outer.kind().as_message().cloned();
             message = inner.ok_or_else(|| format!("{} is not a message", outer.full_name()))?;
         }
-        let next = message.get_field_by_json_name(name).or_else(|| message.get_field_by_name(name));
+        let next = message
+            .get_field_by_json_name(name)
+            .or_else(|| message.get_field_by_name(name));
         found = Some(next.ok_or_else(|| format!("{} has no field {name:?}", message.full_name()))?);
     }
     Ok(found)
@@ -138,10 +164,31 @@ mod tests {
 
     #[test]
     fn path_templates_follow_envoys_grammar() {
-        for path in ["/", "/a", "/a/{b.c}/*:go", "/{name=a/*/b/**}", "/a/**/b:v", "/**/{name=a}", "/a{b"] {
+        for path in [
+            "/",
+            "/a",
+            "/a/{b.c}/*:go",
+            "/{name=a/*/b/**}",
+            "/a/**/b:v",
+            "/**/{name=a}",
+            "/a{b",
+        ] {
             assert!(is_template(path), "{path}");
         }
-        for path in ["", "a", "/a/", "//", "/:v", "/a:", "/{}", "/{a", "/{a={b}}", "/*a", "/**/*", "/{a=**}/{b}"] {
+        for path in [
+            "",
+            "a",
+            "/a/",
+            "//",
+            "/:v",
+            "/a:",
+            "/{}",
+            "/{a",
+            "/{a={b}}",
+            "/*a",
+            "/**/*",
+            "/{a=**}/{b}",
+        ] {
             assert!(!is_template(path), "{path}");
         }
     }

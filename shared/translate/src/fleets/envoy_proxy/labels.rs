@@ -14,8 +14,20 @@ const NAME_SYNTAX: &str = "at most 63 letters, digits, `-`, `_` and `.`, with a 
 
 pub(super) fn label_faults(kubernetes: &EnvoyProxyKubernetesProvider) -> Vec<Diagnostic> {
     let pods = [
-        ("envoyDeployment", kubernetes.envoy_deployment.as_ref().and_then(|workload| workload.pod.as_ref())),
-        ("envoyDaemonSet", kubernetes.envoy_daemon_set.as_ref().and_then(|workload| workload.pod.as_ref())),
+        (
+            "envoyDeployment",
+            kubernetes
+                .envoy_deployment
+                .as_ref()
+                .and_then(|workload| workload.pod.as_ref()),
+        ),
+        (
+            "envoyDaemonSet",
+            kubernetes
+                .envoy_daemon_set
+                .as_ref()
+                .and_then(|workload| workload.pod.as_ref()),
+        ),
     ];
     let mut faults = Vec::new();
     for (workload, pod) in pods {

@@ -66,10 +66,16 @@ pub fn without_effect(spec: &EnvoyProxySpec) -> Vec<&'static str> {
     let host = provider.as_ref().and_then(|provider| provider.host.as_ref());
     let metrics = telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
     let compression = metrics.and_then(|metrics| metrics.prometheus.as_ref()?.compression.as_ref());
-    let mut collectors = metrics.iter().flat_map(|metrics| &metrics.sinks).filter_map(|it| it.open_telemetry.as_ref());
+    let mut collectors = metrics
+        .iter()
+        .flat_map(|metrics| &metrics.sinks)
+        .filter_map(|it| it.open_telemetry.as_ref());
     let fields = [
         // TLS fingerprints apply only to downstream clients.
-        ("backendTLS.fingerprints", backend_tls.as_ref().is_some_and(|tls| !tls.fingerprints.is_empty())),
+        (
+            "backendTLS.fingerprints",
+            backend_tls.as_ref().is_some_and(|tls| !tls.fingerprints.is_empty()),
+        ),
         // Envoy streams its metrics, and compresses every response of unknown length.
         (
             "telemetry.metrics.prometheus.compression.minContentLength",
@@ -80,10 +86,15 @@ pub fn without_effect(spec: &EnvoyProxySpec) -> Vec<&'static str> {
             collectors.any(|collector| collector.backend_settings.is_some()),
         ),
         // On a host, proxies run the Envoy binary that the agent was given.
-        ("provider.host.envoyVersion", host.is_some_and(|host| host.envoy_version.is_some())),
+        (
+            "provider.host.envoyVersion",
+            host.is_some_and(|host| host.envoy_version.is_some()),
+        ),
     ];
     let fields = fields.into_iter().filter(|(_, is_set)| *is_set).map(|(field, _)| field);
-    fields.chain(telemetry.iter().flat_map(ignored_collector_fields)).collect()
+    fields
+        .chain(telemetry.iter().flat_map(ignored_collector_fields))
+        .collect()
 }
 
 /// Merges the three levels. The `mergeType` of the Gateway's EnvoyProxy controls how it is merged with the class's. The
@@ -98,9 +109,18 @@ pub(crate) fn effective(
     gateway: Option<&Arc<EnvoyProxy>>,
 ) -> Result<Option<Arc<EnvoyProxy>>, Diagnostic> {
     let merge_type = |proxy: Option<&Arc<EnvoyProxy>>| proxy.and_then(|proxy| proxy.spec.merge_type);
-    let default = default.map(|spec| Arc::new(EnvoyProxy { spec: spec.clone(), ..EnvoyProxy::default() }));
+    let default = default.map(|spec| {
+        Arc::new(EnvoyProxy {
+            spec: spec.clone(),
+            ..EnvoyProxy::default()
+        })
+    });
     let specific = merge(class, gateway, merge_type(gateway))?;
-    merge(default.as_ref(), specific.as_ref(), merge_type(class).or(merge_type(gateway)))
+    merge(
+        default.as_ref(),
+        specific.as_ref(),
+        merge_type(class).or(merge_type(gateway)),
+    )
 }
 
 fn merge(
@@ -108,10 +128,18 @@ fn merge(
     over: Option<&Arc<EnvoyProxy>>,
     how: Option<MergeType>,
 ) -> Result<Option<Arc<EnvoyProxy>>, Diagnostic> {
-    let (Some(base), Some(over)) = (base, over) else { return Ok(over.or(base).cloned()) };
-    let Some(how) = how.filter(|how| *how != MergeType::Replace) else { return Ok(Some(Arc::clone(over))) };
+    let (Some(base), Some(over)) = (base, over) else {
+        return Ok(over.or(base).cloned());
+    };
+    let Some(how) = how.filter(|how| *how != MergeType::Replace) else {
+        return Ok(Some(Arc::clone(over)));
+    };
     let unusable = |error: &dyn std::fmt::Display| {
-        invalid(FieldPath::field("mergeType"), format!("the merged EnvoyProxy can't be used: {error}")).within("spec")
+        invalid(
+            FieldPath::field("mergeType"),
+            format!("the merged EnvoyProxy can't be used: {error}"),
+        )
+        .within("spec")
     };
     let to_json = |proxy: &EnvoyProxy| serde_json::to_value(proxy).map_err(|error| unusable(&error));
     let mut base = EnvoyProxy::clone(base);
@@ -120,14 +148,20 @@ fn merge(
     tracing::inherit_collector(&base, &mut over.spec);
     let (mut merged, over) = (to_json(&base)?, to_json(&over)?);
     merge::merge(&mut merged, &over, how, &strategic::ENVOY_PROXY).map_err(|fault| unusable(&fault))?;
-    read(&merged).map(|proxy| Some(Arc::new(proxy))).map_err(|misfit| unusable(&misfit))
+    read(&merged)
+        .map(|proxy| Some(Arc::new(proxy)))
+        .map_err(|misfit| unusable(&misfit))
 }
 
 /// Validates an EnvoyProxy beyond what its types enforce. The faults have paths into the object.
 pub fn validate(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
     let mut faults = Vec::new();
     if let Some(provider) = &spec.provider {
-        faults.extend(provider_faults(provider).into_iter().map(|fault| fault.within("provider")));
+        faults.extend(
+            provider_faults(provider)
+                .into_iter()
+                .map(|fault| fault.within("provider")),
+        );
         let rules = isolation::IsolationRules {
             shares_namespace: !config.gateway_namespace_mode,
             allows_patches: config.envoy_proxy_patch,
@@ -138,7 +172,9 @@ pub fn validate(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
         let creates_objects = !config.running_on_host && !config.infra_remotely_managed;
         if creates_objects && let Some(kubernetes) = &provider.kubernetes {
             faults.extend(
-                label_faults(kubernetes).into_iter().map(|fault| fault.within("kubernetes").within("provider")),
+                label_faults(kubernetes)
+                    .into_iter()
+                    .map(|fault| fault.within("kubernetes").within("provider")),
             );
         }
     }
@@ -147,10 +183,20 @@ pub fn validate(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
         faults.extend(filter_order_fault(&spec.filter_order));
     }
     let unknown = spec.backend_tls.as_ref().and_then(|tls| {
-        tls_parameters::fault(&tls.ciphers, &tls.ecdh_curves, &tls.signature_algorithms, INVALID_PARAMETERS)
+        tls_parameters::fault(
+            &tls.ciphers,
+            &tls.ecdh_curves,
+            &tls.signature_algorithms,
+            INVALID_PARAMETERS,
+        )
     });
     faults.extend(unknown.map(|fault| fault.within("backendTLS")));
-    faults.extend(spec.bootstrap.as_ref().and_then(bootstrap_fault).map(|fault| fault.within("bootstrap")));
+    faults.extend(
+        spec.bootstrap
+            .as_ref()
+            .and_then(bootstrap_fault)
+            .map(|fault| fault.within("bootstrap")),
+    );
     faults.into_iter().map(|fault| fault.within("spec")).collect()
 }
 
@@ -161,7 +207,10 @@ pub(super) fn has_warnings(config: &Config) -> bool {
 
 /// The warnings about an EnvoyProxy that don't depend on other objects.
 pub fn warnings(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
-    let mut warnings: Vec<Diagnostic> = ignorable_faults(spec, config).into_iter().map(as_ignored_warning).collect();
+    let mut warnings: Vec<Diagnostic> = ignorable_faults(spec, config)
+        .into_iter()
+        .map(as_ignored_warning)
+        .collect();
     if has_warnings(config) {
         warnings.extend(deprecated(spec));
     }
@@ -180,40 +229,78 @@ pub(super) fn ignorable_faults(spec: &EnvoyProxySpec, config: &Config) -> Vec<Di
 
 /// The warning that the setting with this fault is ignored.
 pub(super) fn as_ignored_warning(fault: Diagnostic) -> Diagnostic {
-    Diagnostic { reason: INVALID_FIELD, message: format!("{}; the setting is ignored", fault.message), ..fault }
+    Diagnostic {
+        reason: INVALID_FIELD,
+        message: format!("{}; the setting is ignored", fault.message),
+        ..fault
+    }
 }
 
 /// A warning for each deprecated field that is set.
 pub fn deprecated(spec: &EnvoyProxySpec) -> Vec<Diagnostic> {
     let warning = |field: &str, instead: &str| {
-        Diagnostic::new(FieldPath::field(field), DEPRECATED_FIELD, format!("is deprecated: use {instead}"))
+        Diagnostic::new(
+            FieldPath::field(field),
+            DEPRECATED_FIELD,
+            format!("is deprecated: use {instead}"),
+        )
     };
     let host = || warning("host", "backendRefs");
     let mut hosts = Vec::new();
     if let Some(telemetry) = &spec.telemetry {
         for (index, setting) in telemetry.access_log.iter().flat_map(|log| &log.settings).enumerate() {
             for (position, sink) in setting.sinks.iter().enumerate() {
-                if sink.open_telemetry.as_ref().is_some_and(|collector| collector.host.is_some()) {
+                if sink
+                    .open_telemetry
+                    .as_ref()
+                    .is_some_and(|collector| collector.host.is_some())
+                {
                     let in_setting = host().within("openTelemetry").within_item("sinks", position);
                     hosts.push(in_setting.within_item("settings", index).within("accessLog"));
                 }
             }
         }
-        if telemetry.tracing.as_ref().is_some_and(|tracing| tracing.provider.host.is_some()) {
+        if telemetry
+            .tracing
+            .as_ref()
+            .is_some_and(|tracing| tracing.provider.host.is_some())
+        {
             hosts.push(host().within("provider").within("tracing"));
         }
         for (index, sink) in telemetry.metrics.iter().flat_map(|metrics| &metrics.sinks).enumerate() {
-            if sink.open_telemetry.as_ref().is_some_and(|collector| collector.host.is_some()) {
-                hosts.push(host().within("openTelemetry").within_item("sinks", index).within("metrics"));
+            if sink
+                .open_telemetry
+                .as_ref()
+                .is_some_and(|collector| collector.host.is_some())
+            {
+                hosts.push(
+                    host()
+                        .within("openTelemetry")
+                        .within_item("sinks", index)
+                        .within("metrics"),
+                );
             }
         }
     }
-    let lua = spec.lua_validation.map(|_| warning("luaValidation", "lua.validationType"));
-    hosts.into_iter().map(|host| host.within("telemetry")).chain(lua).map(|warning| warning.within("spec")).collect()
+    let lua = spec
+        .lua_validation
+        .map(|_| warning("luaValidation", "lua.validationType"));
+    hosts
+        .into_iter()
+        .map(|host| host.within("telemetry"))
+        .chain(lua)
+        .map(|warning| warning.within("spec"))
+        .collect()
 }
 
 /// The fault of a bootstrap value that isn't a YAML mapping.
-fn bootstrap_fault(ProxyBootstrap { r#type, value, json_patches: _ }: &ProxyBootstrap) -> Option<Diagnostic> {
+fn bootstrap_fault(
+    ProxyBootstrap {
+        r#type,
+        value,
+        json_patches: _,
+    }: &ProxyBootstrap,
+) -> Option<Diagnostic> {
     let text = value.as_ref().filter(|_| *r#type != Some(BootstrapType::JsonPatch))?;
     let message = match yaml::embedded::<Value>(text) {
         Ok(Value::Object(_) | Value::Null) => return None,

@@ -13,21 +13,35 @@ use gateway_ir::values::RegularExpression;
 use super::fault::invalid;
 
 /// The operators allowed in `clusterStatName`.
-const CLUSTER_STAT_OPERATORS: [&str; 6] =
-    ["%ROUTE_NAME%", "%ROUTE_NAMESPACE%", "%ROUTE_KIND%", "%ROUTE_RULE_NAME%", "%ROUTE_RULE_NUMBER%", "%BACKEND_REFS%"];
+const CLUSTER_STAT_OPERATORS: [&str; 6] = [
+    "%ROUTE_NAME%",
+    "%ROUTE_NAMESPACE%",
+    "%ROUTE_KIND%",
+    "%ROUTE_RULE_NAME%",
+    "%ROUTE_RULE_NUMBER%",
+    "%BACKEND_REFS%",
+];
 
 /// The faults in `telemetry.accessLog`. The CRD rejects each of them too.
 pub(super) fn access_log_faults(spec: &EnvoyProxySpec) -> Vec<Diagnostic> {
-    let Some(telemetry) = &spec.telemetry else { return Vec::new() };
+    let Some(telemetry) = &spec.telemetry else {
+        return Vec::new();
+    };
     let faults = telemetry.access_log.iter().flat_map(faults_in_access_log);
-    faults.map(|fault| fault.within("accessLog").within("telemetry")).collect()
+    faults
+        .map(|fault| fault.within("accessLog").within("telemetry"))
+        .collect()
 }
 
 /// The faults in `telemetry.metrics`.
 pub(super) fn metrics_faults(spec: &EnvoyProxySpec) -> Vec<Diagnostic> {
-    let Some(telemetry) = &spec.telemetry else { return Vec::new() };
+    let Some(telemetry) = &spec.telemetry else {
+        return Vec::new();
+    };
     let faults = telemetry.metrics.iter().flat_map(faults_in_metrics);
-    faults.map(|fault| fault.within("metrics").within("telemetry")).collect()
+    faults
+        .map(|fault| fault.within("metrics").within("telemetry"))
+        .collect()
 }
 
 /// The settings of access log and tracing collectors that have no effect.
@@ -43,11 +57,21 @@ const IGNORED_COLLECTOR_FIELDS: [&str; 6] = [
 /// The paths below `spec` of the collector settings that are set but have no effect.
 pub(super) fn ignored_collector_fields(telemetry: &ProxyTelemetry) -> Vec<&'static str> {
     let spec = serde_json::json!({"telemetry": telemetry});
-    let set = IGNORED_COLLECTOR_FIELDS.into_iter().filter(|field| !set_fields(&spec, field).is_empty());
+    let set = IGNORED_COLLECTOR_FIELDS
+        .into_iter()
+        .filter(|field| !set_fields(&spec, field).is_empty());
     // Envoy's Zipkin tracer has no setting for the service name.
-    let zipkin = telemetry.tracing.iter().map(|it| &it.provider).find(|it| it.r#type == TracingProviderType::Zipkin);
-    set.chain(zipkin.and_then(|it| it.service_name.as_ref()).map(|_| "telemetry.tracing.provider.serviceName"))
-        .collect()
+    let zipkin = telemetry
+        .tracing
+        .iter()
+        .map(|it| &it.provider)
+        .find(|it| it.r#type == TracingProviderType::Zipkin);
+    set.chain(
+        zipkin
+            .and_then(|it| it.service_name.as_ref())
+            .map(|_| "telemetry.tracing.provider.serviceName"),
+    )
+    .collect()
 }
 
 fn faults_in_access_log(log: &ProxyAccessLog) -> Vec<Diagnostic> {
@@ -57,7 +81,11 @@ fn faults_in_access_log(log: &ProxyAccessLog) -> Vec<Diagnostic> {
     }
     for (index, setting) in log.settings.iter().enumerate() {
         let text = Some(ProxyAccessLogFormatType::Text);
-        if setting.format.as_ref().is_some_and(|format| format.r#type == text && format.text.is_none()) {
+        if setting
+            .format
+            .as_ref()
+            .is_some_and(|format| format.r#type == text && format.text.is_none())
+        {
             let fault = invalid(FieldPath::field("text"), "must be set when the format's type is Text");
             faults.push(fault.within("format").within_item("settings", index));
         }
@@ -87,7 +115,10 @@ fn faults_in_metrics(metrics: &ProxyMetrics) -> Vec<Diagnostic> {
         if let Some(value) = value.filter(|value| !range.contains(value)) {
             let message = format!("{value} isn't between {} and {}", range.start(), range.end());
             faults.push(
-                invalid(FieldPath::field(name), message).within(block).within("compression").within("prometheus"),
+                invalid(FieldPath::field(name), message)
+                    .within(block)
+                    .within("compression")
+                    .within("prometheus"),
             );
         }
     }
@@ -99,8 +130,10 @@ fn faults_in_metrics(metrics: &ProxyMetrics) -> Vec<Diagnostic> {
             faults.push(invalid(FieldPath::field("value"), message).within_item("matches", index));
         }
     }
-    if let Some(fault) =
-        metrics.cluster_stat_name.as_deref().and_then(|name| stat_name_fault(name, &CLUSTER_STAT_OPERATORS))
+    if let Some(fault) = metrics
+        .cluster_stat_name
+        .as_deref()
+        .and_then(|name| stat_name_fault(name, &CLUSTER_STAT_OPERATORS))
     {
         faults.push(invalid(FieldPath::field("clusterStatName"), fault));
     }

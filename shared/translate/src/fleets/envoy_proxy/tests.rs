@@ -4,7 +4,10 @@ use super::*;
 
 fn proxy(name: &str, spec: &str) -> Arc<EnvoyProxy> {
     Arc::new(
-        serde_json::from_str(&format!(r#"{{"metadata":{{"name":"{name}","namespace":"n"}},"spec":{spec}}}"#)).unwrap(),
+        serde_json::from_str(&format!(
+            r#"{{"metadata":{{"name":"{name}","namespace":"n"}},"spec":{spec}}}"#
+        ))
+        .unwrap(),
     )
 }
 
@@ -28,7 +31,9 @@ fn json_merge_inherits_unset_fields_from_class_and_default() {
     let default: EnvoyProxySpec = serde_json::from_str(r#"{"preserveRouteOrder":true,"concurrency":9}"#).unwrap();
     let class = proxy("class", r#"{"concurrency":4,"ipFamily":"IPv6"}"#);
     let gateway = proxy("gateway", r#"{"concurrency":2,"mergeType":"JSONMerge"}"#);
-    let merged = effective(Some(&default), Some(&class), Some(&gateway)).unwrap().unwrap();
+    let merged = effective(Some(&default), Some(&class), Some(&gateway))
+        .unwrap()
+        .unwrap();
     assert_eq!(merged.metadata.name, "gateway");
     assert_eq!(merged.spec.concurrency, Some(2));
     assert_eq!(merged.spec.ip_family, class.spec.ip_family);
@@ -42,13 +47,22 @@ fn strategic_merge_joins_env_variables_by_name() {
             r#"{{"provider":{{"type":"Kubernetes","kubernetes":{{"envoyDeployment":{{"container":{{"env":{env}}}}}}}}}{rest}}}"#
         )
     };
-    let class = proxy("class", &spec(r#"[{"name":"A","value":"1"},{"name":"B","value":"1"}]"#, ""));
+    let class = proxy(
+        "class",
+        &spec(r#"[{"name":"A","value":"1"},{"name":"B","value":"1"}]"#, ""),
+    );
     let over = r#","mergeType":"StrategicMerge""#;
-    let gateway = proxy("gateway", &spec(r#"[{"name":"B","value":"2"},{"name":"C","value":"2"}]"#, over));
+    let gateway = proxy(
+        "gateway",
+        &spec(r#"[{"name":"B","value":"2"},{"name":"C","value":"2"}]"#, over),
+    );
     let merged = effective(None, Some(&class), Some(&gateway)).unwrap().unwrap();
     let kubernetes = merged.spec.provider.clone().unwrap().kubernetes.unwrap();
     let env = kubernetes.envoy_deployment.unwrap().container.unwrap().env;
-    let pairs: Vec<_> = env.iter().map(|entry| (entry.name.as_str(), entry.value.as_deref().unwrap())).collect();
+    let pairs: Vec<_> = env
+        .iter()
+        .map(|entry| (entry.name.as_str(), entry.value.as_deref().unwrap()))
+        .collect();
     assert_eq!(pairs, [("A", "1"), ("B", "2"), ("C", "2")]);
 }
 
@@ -60,7 +74,9 @@ fn strategic_merge_preserves_directives_in_deployment_patch() {
         {"value":{"spec":{"replicas":null,"strategy":{"$patch":"replace"},"template":{"spec":{"containers":
         [{"name":"shutdown-manager","$patch":"delete"}]}}}}}}}}}"#,
     );
-    let merged = effective(None, Some(&proxy("class", "{}")), Some(&gateway)).unwrap().unwrap();
+    let merged = effective(None, Some(&proxy("class", "{}")), Some(&gateway))
+        .unwrap()
+        .unwrap();
     assert_eq!(merged.spec, gateway.spec);
 }
 
@@ -101,7 +117,13 @@ fn incomplete_access_log_settings_are_rejected_and_metrics_settings_are_ignored(
     );
     let ignored = warnings(&serde_json::from_str(spec).unwrap(), &Config::default());
     let paths: Vec<String> = ignored.iter().map(|warning| warning.path.to_string()).collect();
-    assert_eq!(paths, ["spec.telemetry.metrics.sinks[0].openTelemetry", "spec.telemetry.metrics.clusterStatName"]);
+    assert_eq!(
+        paths,
+        [
+            "spec.telemetry.metrics.sinks[0].openTelemetry",
+            "spec.telemetry.metrics.clusterStatName"
+        ]
+    );
 }
 
 #[test]

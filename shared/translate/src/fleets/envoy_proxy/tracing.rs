@@ -9,8 +9,17 @@ const DEFAULT_PORT: i32 = 4317;
 /// Gives the provider of `over` the collector of `base`, if it names none. The API server fills in `type` and `port`,
 /// so a plain merge would replace the inherited values with these defaults.
 pub(super) fn inherit_collector(base: &EnvoyProxy, over: &mut EnvoyProxySpec) {
-    let Some(above) = base.spec.telemetry.as_ref().and_then(|telemetry| telemetry.tracing.as_ref()) else { return };
-    let Some(own) = over.telemetry.as_mut().and_then(|telemetry| telemetry.tracing.as_mut()) else { return };
+    let Some(above) = base
+        .spec
+        .telemetry
+        .as_ref()
+        .and_then(|telemetry| telemetry.tracing.as_ref())
+    else {
+        return;
+    };
+    let Some(own) = over.telemetry.as_mut().and_then(|telemetry| telemetry.tracing.as_mut()) else {
+        return;
+    };
     let inherited = &above.provider;
     let provider = &mut own.provider;
     if provider.host.is_some() || !provider.backend_refs.is_empty() {

@@ -20,7 +20,11 @@ use crate::policies::security::geo_ip::{self, Databases};
 
 /// The policy kinds that apply to route rules. For each kind, the policy on the most specific target wins: rule, then
 /// route, then listener, then Gateway.
-pub const KINDS: [RawKind; 3] = [RawKind::SecurityPolicy, RawKind::BackendTrafficPolicy, RawKind::EnvoyExtensionPolicy];
+pub const KINDS: [RawKind; 3] = [
+    RawKind::SecurityPolicy,
+    RawKind::BackendTrafficPolicy,
+    RawKind::EnvoyExtensionPolicy,
+];
 
 /// The translated settings of a policy, by kind.
 #[derive(Clone, Debug, PartialEq)]
@@ -61,19 +65,30 @@ impl AppliedPolicy {
 
     /// Closes a UDP route that inherits the policy, if it has authorization rules.
     pub(super) fn udp_fail_closed_cause(&self) -> Option<FailClosedCause> {
-        let Some(PolicySettings::Security(features)) = &self.effect else { return None };
+        let Some(PolicySettings::Security(features)) = &self.effect else {
+            return None;
+        };
         features.authorization.as_ref()?;
         let path = FieldPath::field("authorization").within("spec");
         let message = "UDPRoutes don't inherit authorization rules; attach a SecurityPolicy with authorization to the \
                        UDPRoute, or set behavior: v1.10 in the agent's configuration";
         let fault = Diagnostic::new(path, reason::NOT_INHERITED, message);
-        Some(FailClosedCause::because_of(&self.policy, FailClosedScope::Routes, &fault))
+        Some(FailClosedCause::because_of(
+            &self.policy,
+            FailClosedScope::Routes,
+            &fault,
+        ))
     }
 
     /// Why the HTTP rules it applies to are closed at a listener.
     pub(super) fn fail_closed_cause_at(&self, databases: &Databases) -> Option<FailClosedCause> {
-        let here =
-            || Some(FailClosedCause::because_of(&self.policy, FailClosedScope::HttpRoutes, &self.fault_at(databases)?));
+        let here = || {
+            Some(FailClosedCause::because_of(
+                &self.policy,
+                FailClosedScope::HttpRoutes,
+                &self.fault_at(databases)?,
+            ))
+        };
         self.closing.clone().or_else(here)
     }
 
@@ -133,9 +148,15 @@ impl AppliedPolicy {
             Layer4Route::Tcp(route) => {
                 let route = Arc::make_mut(route);
                 traffic.apply_to_tcp_route(route);
-                let of_destination = route.destination.as_ref().and_then(|destination| destination.metadata.as_ref());
-                let shares_metadata =
-                    route.metadata.as_ref().zip(of_destination).is_some_and(|(one, other)| Arc::ptr_eq(one, other));
+                let of_destination = route
+                    .destination
+                    .as_ref()
+                    .and_then(|destination| destination.metadata.as_ref());
+                let shares_metadata = route
+                    .metadata
+                    .as_ref()
+                    .zip(of_destination)
+                    .is_some_and(|(one, other)| Arc::ptr_eq(one, other));
                 record_in_metadata(&self.policy, &mut route.metadata);
                 if let Some(destination) = route.destination.as_mut().filter(|_| shares_metadata) {
                     Arc::make_mut(destination).metadata.clone_from(&route.metadata);

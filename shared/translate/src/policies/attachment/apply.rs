@@ -24,11 +24,19 @@ pub(super) fn apply(
     policy: &RawObject,
     parent_policy: Option<&RawObject>,
 ) -> AppliedPolicy {
-    let merged = match parent_policy.map(|parent_policy| merge(&parent_policy.spec, &policy.spec)).transpose() {
+    let merged = match parent_policy
+        .map(|parent_policy| merge(&parent_policy.spec, &policy.spec))
+        .transpose()
+    {
         Ok(merged) => merged,
         Err(error) => return merge_failure(policy, parent_policy, &error),
     };
-    let source = PolicySource { policy, parent_policy, spec: merged.as_ref().unwrap_or(&policy.spec), context };
+    let source = PolicySource {
+        policy,
+        parent_policy,
+        spec: merged.as_ref().unwrap_or(&policy.spec),
+        context,
+    };
     // Non-HTTP routes are closed only by connection-level SecurityPolicy faults, or by a security or extension policy
     // attached to the route itself.
     let mut guards_connections = context.is_layer4 && policy.id.kind == RawKind::EnvoyExtensionPolicy;
@@ -38,20 +46,42 @@ pub(super) fn apply(
             (Some(PolicySettings::Traffic(Box::new(effect))), faults, true)
         }
         RawKind::SecurityPolicy => {
-            let SecurityEffect { features, faults, closes, concerns_connections } = security::translate(view, &source);
+            let SecurityEffect {
+                features,
+                faults,
+                closes,
+                concerns_connections,
+            } = security::translate(view, &source);
             guards_connections = concerns_connections;
             (Some(PolicySettings::Security(Arc::new(features))), faults, closes)
         }
         RawKind::EnvoyExtensionPolicy => {
-            let Extensions { features, faults, closes } = extension::translate(view, &source);
-            ((!closes).then(|| PolicySettings::Extension(Arc::new(features))), faults, closes)
+            let Extensions {
+                features,
+                faults,
+                closes,
+            } = extension::translate(view, &source);
+            (
+                (!closes).then(|| PolicySettings::Extension(Arc::new(features))),
+                faults,
+                closes,
+            )
         }
         _ => (None, Vec::new(), true),
     };
-    let unknown_field =
-        unknown_field_causes(policy).into_iter().chain(parent_policy.into_iter().flat_map(unknown_field_causes)).next();
-    let covered = if guards_connections { FailClosedScope::Routes } else { FailClosedScope::HttpRoutes };
-    let broken = faults.first().filter(|_| closes).map(|first| FailClosedCause::because_of(&policy.id, covered, first));
+    let unknown_field = unknown_field_causes(policy)
+        .into_iter()
+        .chain(parent_policy.into_iter().flat_map(unknown_field_causes))
+        .next();
+    let covered = if guards_connections {
+        FailClosedScope::Routes
+    } else {
+        FailClosedScope::HttpRoutes
+    };
+    let broken = faults
+        .first()
+        .filter(|_| closes)
+        .map(|first| FailClosedCause::because_of(&policy.id, covered, first));
     AppliedPolicy {
         policy: policy.id.clone(),
         merged_with: parent_policy.map(|parent_policy| parent_policy.id.clone()),
@@ -66,9 +96,15 @@ pub(super) fn apply(
 /// closed.
 fn merge_failure(policy: &RawObject, parent_policy: Option<&RawObject>, error: &str) -> AppliedPolicy {
     let is_guard = policy.id.kind == RawKind::SecurityPolicy;
-    let covered = if is_guard { FailClosedScope::Routes } else { FailClosedScope::HttpRoutes };
+    let covered = if is_guard {
+        FailClosedScope::Routes
+    } else {
+        FailClosedScope::HttpRoutes
+    };
     let parent_policy = parent_policy.map(|parent_policy| parent_policy.id.clone());
-    let with = parent_policy.as_ref().map_or_else(String::new, |parent_policy| format!(" with {parent_policy}"));
+    let with = parent_policy
+        .as_ref()
+        .map_or_else(String::new, |parent_policy| format!(" with {parent_policy}"));
     let path = FieldPath::field("mergeType").within("spec");
     let fault = Diagnostic::new(path, INVALID, format!("can't be merged{with}: {error}"));
     AppliedPolicy {
@@ -85,7 +121,11 @@ fn merge_failure(policy: &RawObject, parent_policy: Option<&RawObject>, error: &
 pub fn merge(parent_policy: &Value, own: &Value) -> Result<Value, String> {
     let mut merged = parent_policy.clone();
     let is_strategic = own.get("mergeType").and_then(Value::as_str) == Some(MergeType::StrategicMerge.as_str());
-    let how = if is_strategic { MergeType::StrategicMerge } else { MergeType::JsonMerge };
+    let how = if is_strategic {
+        MergeType::StrategicMerge
+    } else {
+        MergeType::JsonMerge
+    };
     merge::merge(&mut merged, own, how, &strategic::POLICY)?;
     Ok(merged)
 }

@@ -36,7 +36,11 @@ pub struct AttachedPolicy<'a> {
 pub fn attached<'a>(view: &TrackedResources<'a>, object: TargetObject<'_>) -> Vec<AttachedPolicy<'a>> {
     let mut found = by_name(view, object.kind, object.key);
     for policy in view.policies_selecting(object.kind, &object.key.namespace) {
-        if policy.targets.iter().any(|target| selects(view, policy, target, object)) {
+        if policy
+            .targets
+            .iter()
+            .any(|target| selects(view, policy, target, object))
+        {
             found.push(AttachedPolicy { policy, section: None });
         }
     }
@@ -52,7 +56,10 @@ fn by_name<'a>(view: &TrackedResources<'a>, wanted: TargetKind, key: &ObjectKey)
     let sections = |policy: &'a Arc<RawObject>| {
         policy.targets.iter().filter_map(move |target| match target {
             PolicyTarget::Named { kind, name, section } if *kind == wanted && **name == *key.name => {
-                Some(AttachedPolicy { policy, section: section.as_deref() })
+                Some(AttachedPolicy {
+                    policy,
+                    section: section.as_deref(),
+                })
             }
             _ => None,
         })
@@ -69,7 +76,14 @@ fn oldest_first(mut found: Vec<AttachedPolicy<'_>>) -> Vec<AttachedPolicy<'_>> {
 /// Whether a policy selects an object by label and is permitted to. Selecting across namespaces requires a
 /// ReferenceGrant.
 fn selects(view: &TrackedResources<'_>, policy: &RawObject, target: &PolicyTarget, object: TargetObject<'_>) -> bool {
-    let PolicyTarget::Selected { kind, labels, namespaces } = target else { return false };
+    let PolicyTarget::Selected {
+        kind,
+        labels,
+        namespaces,
+    } = target
+    else {
+        return false;
+    };
     let own = &*policy.id.key.namespace;
     let matches = *kind == object.kind && labels.matches(object.labels);
     if !kind.is_namespaced() {
@@ -78,8 +92,17 @@ fn selects(view: &TrackedResources<'_>, policy: &RawObject, target: &PolicyTarge
     matches && selects_namespace(view, own, namespaces.as_ref(), &object.key.namespace) && {
         let (own_group, own_kind) = policy.id.group_kind();
         let (group, kind) = object.kind.names();
-        let from = ReferenceFrom { group: own_group, kind: own_kind, namespace: own };
-        let to = ReferenceTo { group, kind, namespace: &object.key.namespace, name: &object.key.name };
+        let from = ReferenceFrom {
+            group: own_group,
+            kind: own_kind,
+            namespace: own,
+        };
+        let to = ReferenceTo {
+            group,
+            kind,
+            namespace: &object.key.namespace,
+            name: &object.key.name,
+        };
         permitted(view, from, to)
     }
 }
@@ -97,7 +120,9 @@ fn selects_namespace(
         Some(TargetNamespaceFrom::All) => true,
         Some(TargetNamespaceFrom::Selector) => {
             let selector = namespaces.and_then(|namespaces| namespaces.selector.as_ref());
-            selector.zip(view.namespace_labels(namespace)).is_some_and(|(selector, labels)| selector.matches(&labels))
+            selector
+                .zip(view.namespace_labels(namespace))
+                .is_some_and(|(selector, labels)| selector.matches(&labels))
         }
     }
 }
@@ -119,11 +144,17 @@ pub fn attachment_fault(
     }
     let first = winner(attached, policy.id.kind, *section).filter(|first| first.id != policy.id)?;
     let part = section.map_or_else(String::new, |section| format!("{section} of "));
-    let message = format!("{part}{target} has an older {kind}, {}, which takes precedence", first.id.key);
+    let message = format!(
+        "{part}{target} has an older {kind}, {}, which takes precedence",
+        first.id.key
+    );
     Some(Diagnostic::new(path(), reason::CONFLICTED, message))
 }
 
 /// The winning (oldest) policy of `kind` on one section of an object, or on the whole object.
 pub fn winner<'a>(attached: &[AttachedPolicy<'a>], kind: RawKind, section: Option<&str>) -> Option<&'a Arc<RawObject>> {
-    attached.iter().find(|it| it.policy.id.kind == kind && it.section == section).map(|it| it.policy)
+    attached
+        .iter()
+        .find(|it| it.policy.id.kind == kind && it.section == section)
+        .map(|it| it.policy)
 }

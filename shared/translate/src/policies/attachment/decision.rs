@@ -48,7 +48,9 @@ impl PolicyDecision {
 
 /// The faults of `decisions`, each with its policy.
 pub(crate) fn faults_of(decisions: &[PolicyDecision]) -> impl Iterator<Item = (&RawId, &Diagnostic)> {
-    decisions.iter().flat_map(|decision| decision.faults.iter().map(|fault| (&decision.policy, fault)))
+    decisions
+        .iter()
+        .flat_map(|decision| decision.faults.iter().map(|fault| (&decision.policy, fault)))
 }
 
 /// Stably sorts decisions by policy.

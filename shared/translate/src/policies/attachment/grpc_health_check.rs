@@ -36,7 +36,9 @@ pub(crate) fn refusal(applied: &AppliedPolicy) -> Option<&Diagnostic> {
 
 /// The fault of a policy on the backend `setting`, for its shared cluster.
 pub(super) fn shared_cluster_fault(applied: &AppliedPolicy, setting: &DestinationSetting) -> Option<Diagnostic> {
-    let Some(PolicySettings::Traffic(traffic)) = &applied.effect else { return None };
+    let Some(PolicySettings::Traffic(traffic)) = &applied.effect else {
+        return None;
+    };
     let is_http = !matches!(setting.protocol, Some(AppProtocol::Tcp | AppProtocol::Udp));
     if !is_http || !traffic.has_grpc_health_check() || traffic.uses_client_protocol() || setting.can_use_http2() {
         return None;
@@ -57,12 +59,21 @@ fn enforces_check(applied: &AppliedPolicy) -> bool {
 }
 
 fn rule_fault(decision: &ListenerDecision, rule: usize, gateway: Option<&GatewayContext>) -> Option<Diagnostic> {
-    if !decision.policies.get(rule)?.iter().any(|applied| enforces_check(applied)) {
+    if !decision
+        .policies
+        .get(rule)?
+        .iter()
+        .any(|applied| enforces_check(applied))
+    {
         return None;
     }
-    let ListenerOutcome::Attached { routes, .. } = &decision.outcome else { return None };
+    let ListenerOutcome::Attached { routes, .. } = &decision.outcome else {
+        return None;
+    };
     let of_rule = format!("/rule/{rule}/match/");
-    let route = routes.iter().find(|route| route.name.contains(&of_rule) && route.destination.is_some())?;
+    let route = routes
+        .iter()
+        .find(|route| route.name.contains(&of_rule) && route.destination.is_some())?;
     if route.use_client_protocol == Some(true) {
         return None;
     }
@@ -76,16 +87,23 @@ fn own_http1_backend<'r>(route: &'r HttpRoute, listener: Option<&Http1Settings>)
     // With these settings of the listener, Envoy doesn't negotiate the version.
     let prefers_http1 = listener.is_some_and(|it| it.enable_trailers || it.preserve_header_case || it.http10.is_some());
     let settings = &route.destination.as_ref()?.settings;
-    let mut used = settings.iter().filter(|it| !it.endpoints.is_empty() || it.is_dynamic_resolver);
+    let mut used = settings
+        .iter()
+        .filter(|it| !it.endpoints.is_empty() || it.is_dynamic_resolver);
     used.find(|it| !it.can_use_http2() || (prefers_http1 && !it.speaks_http2()))
 }
 
 /// The first backend in a shared cluster that gets HTTP/1.1. A policy on the backend replaces the rule's check.
 fn shared_http1_backend<'d>(route: &HttpRoute, decision: &'d ListenerDecision) -> Option<&'d DestinationSetting> {
     let references = &route.destination.as_ref()?.backend_cluster_refs;
-    let used = decision.clusters.iter().filter(|cluster| references.iter().any(|it| it.name == cluster.name));
+    let used = decision
+        .clusters
+        .iter()
+        .filter(|cluster| references.iter().any(|it| it.name == cluster.name));
     let without_own_policy = used.filter(|cluster| cluster.traffic.is_none());
-    without_own_policy.filter_map(|cluster| cluster.setting.as_ref()).find(|it| !it.can_use_http2())
+    without_own_policy
+        .filter_map(|cluster| cluster.setting.as_ref())
+        .find(|it| !it.can_use_http2())
 }
 
 fn close_rule(decision: &mut ListenerDecision, rule: usize, fault: &Diagnostic) {

@@ -26,13 +26,22 @@ use crate::policies::backend_traffic::effect::{ROUTE_FIELDS, is_route_only_fault
 const KIND: RawKind = RawKind::BackendTrafficPolicy;
 
 /// The fields within cluster settings that Envoy has on routes.
-const NESTED_ROUTE_FIELDS: &[&str] =
-    &["loadBalancer.consistentHash", "timeout.http.requestTimeout", "timeout.http.streamIdleTimeout"];
+const NESTED_ROUTE_FIELDS: &[&str] = &[
+    "loadBalancer.consistentHash",
+    "timeout.http.requestTimeout",
+    "timeout.http.streamIdleTimeout",
+];
 
 /// Applies the policy on the backend of `cluster`, merged with the Gateway's, if there is a valid one.
 pub(crate) fn apply_to_cluster(view: &TrackedResources<'_>, gateway: &GatewayContext, cluster: &mut BackendCluster) {
-    let attached = cluster.metadata.as_deref().map(|backend| attached(view, backend)).unwrap_or_default();
-    let Some(policy) = winner(&attached, KIND, None) else { return };
+    let attached = cluster
+        .metadata
+        .as_deref()
+        .map(|backend| attached(view, backend))
+        .unwrap_or_default();
+    let Some(policy) = winner(&attached, KIND, None) else {
+        return;
+    };
     let Some(setting) = &cluster.setting else { return };
     let applied = merged(view, gateway, policy, setting);
     if applied.faults.is_empty() {
@@ -44,12 +53,21 @@ pub(crate) fn apply_to_cluster(view: &TrackedResources<'_>, gateway: &GatewayCon
 /// The BackendTrafficPolicies on a backend, oldest first.
 fn attached<'a>(view: &TrackedResources<'a>, backend: &ResourceMetadata) -> Vec<AttachedPolicy<'a>> {
     let mut kinds = [TargetKind::Service, TargetKind::ServiceImport, TargetKind::Backend].into_iter();
-    let Some(kind) = kinds.find(|kind| kind.names().1 == backend.kind) else { return Vec::new() };
+    let Some(kind) = kinds.find(|kind| kind.names().1 == backend.kind) else {
+        return Vec::new();
+    };
     let mut attached = attached_by_name(view, kind, &ObjectKey::new(&backend.namespace, &backend.name));
     // A target with a misspelt kind names objects of all kinds, but is meant for a route or Gateway.
     let names_kind = |policy: &RawObject| {
-        let listed = policy.spec.get("targetRefs").and_then(Value::as_array).into_iter().flatten();
-        listed.chain(policy.spec.get("targetRef")).any(|it| it.get("kind").is_some_and(|it| it == kind.names().1))
+        let listed = policy
+            .spec
+            .get("targetRefs")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten();
+        listed
+            .chain(policy.spec.get("targetRef"))
+            .any(|it| it.get("kind").is_some_and(|it| it == kind.names().1))
     };
     attached.retain(|it| it.policy.id.kind == KIND && names_kind(it.policy));
     attached
@@ -73,7 +91,9 @@ fn merged(
     }
     if !is_merged(policy) {
         let message = "is required for a policy on a backend: set it to StrategicMerge or JSONMerge";
-        applied.faults.push(fault(FieldPath::field("mergeType"), message.to_owned()));
+        applied
+            .faults
+            .push(fault(FieldPath::field("mergeType"), message.to_owned()));
     }
     let of_health_check = grpc_health_check::shared_cluster_fault(&applied, setting);
     applied.faults.extend(of_health_check);
@@ -84,14 +104,22 @@ fn merged(
 pub(crate) fn decisions(view: &TrackedResources<'_>, parents: &[ParentDecision], is_http: bool) -> Vec<PolicyDecision> {
     let mut decisions = Vec::new();
     for parent in parents {
-        let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else { continue };
+        let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else {
+            continue;
+        };
         let mut seen: Vec<(&ResourceMetadata, bool)> = Vec::new();
         for listener in listeners.iter().filter(|listener| listener.is_attached()) {
-            let Some(gateway) = view.attachment(gateway) else { continue };
+            let Some(gateway) = view.attachment(gateway) else {
+                continue;
+            };
             let shared = listener.clusters.iter().filter_map(|cluster| cluster.setting.as_ref());
-            for (setting, is_shared) in shared.map(|it| (it, true)).chain(own_settings(listener).map(|it| (it, false)))
+            for (setting, is_shared) in shared
+                .map(|it| (it, true))
+                .chain(own_settings(listener).map(|it| (it, false)))
             {
-                let Some(backend) = setting.metadata.as_deref() else { continue };
+                let Some(backend) = setting.metadata.as_deref() else {
+                    continue;
+                };
                 if !seen.contains(&(backend, is_shared)) {
                     seen.push((backend, is_shared));
                     decisions.extend(backend_decisions(view, gateway, setting, is_shared, is_http));
@@ -105,7 +133,10 @@ pub(crate) fn decisions(view: &TrackedResources<'_>, parents: &[ParentDecision],
     }
     let mut each = Vec::new();
     for decision in decisions {
-        let decision = PolicyDecision { is_about_backend: true, ..decision };
+        let decision = PolicyDecision {
+            is_about_backend: true,
+            ..decision
+        };
         if !each.contains(&decision) {
             each.push(decision);
         }
@@ -123,7 +154,11 @@ fn own_settings(listener: &ListenerDecision) -> impl Iterator<Item = &Destinatio
         Layer4Route::Tcp(route) => route.destination.as_ref(),
         Layer4Route::Udp(route) => route.destination.as_ref(),
     });
-    routes.iter().filter_map(|route| route.destination.as_ref()).chain(below_http).flat_map(|it| &it.settings)
+    routes
+        .iter()
+        .filter_map(|route| route.destination.as_ref())
+        .chain(below_http)
+        .flat_map(|it| &it.settings)
 }
 
 /// The decision for each policy on the backend of `setting`.
@@ -134,7 +169,9 @@ fn backend_decisions(
     is_shared: bool,
     is_http: bool,
 ) -> Vec<PolicyDecision> {
-    let Some(backend) = setting.metadata.as_deref() else { return Vec::new() };
+    let Some(backend) = setting.metadata.as_deref() else {
+        return Vec::new();
+    };
     let attached = attached(view, backend);
     let decide = |(index, AttachedPolicy { policy, section }): (usize, &AttachedPolicy<'_>)| {
         let mut decision = PolicyDecision::accepted(policy.id.clone(), gateway.parent().ancestor(None));
@@ -155,12 +192,16 @@ fn backend_decisions(
                  EnvoyProxy of {}, and remove cluster settings from the routes and listeners",
                 gateway.parent()
             );
-            decision.faults.push(Diagnostic::new(FieldPath::root(), reason::NOT_MERGED, message));
+            decision
+                .faults
+                .push(Diagnostic::new(FieldPath::root(), reason::NOT_MERGED, message));
         }
         if decision.faults.is_empty() {
             decision.merged = applied.merged_with.as_ref().map(|above| format!("merged with {above}"));
             decision.warnings = deprecated::warnings(policy);
-            decision.warnings.extend(http3_warning(setting).filter(|_| is_http && policy.spec.get("http3").is_some()));
+            decision
+                .warnings
+                .extend(http3_warning(setting).filter(|_| is_http && policy.spec.get("http3").is_some()));
         }
         decision
     };
@@ -173,23 +214,44 @@ fn http3_decisions(
     parent: &ParentDecision,
     listener: &ListenerDecision,
 ) -> Vec<PolicyDecision> {
-    let ListenerOutcome::Attached { routes, .. } = &listener.outcome else { return Vec::new() };
+    let ListenerOutcome::Attached { routes, .. } = &listener.outcome else {
+        return Vec::new();
+    };
     let mut decisions = Vec::new();
     for (rule, policies) in listener.policies.iter().enumerate() {
-        let Some(applied) = policies.iter().find(|it| it.has_http3() && it.faults.is_empty()) else { continue };
-        let Some(ancestor) = ancestor_of(applied, gateway, parent, listener) else { continue };
+        let Some(applied) = policies.iter().find(|it| it.has_http3() && it.faults.is_empty()) else {
+            continue;
+        };
+        let Some(ancestor) = ancestor_of(applied, gateway, parent, listener) else {
+            continue;
+        };
         let of_rule = format!("/rule/{rule}/match/");
-        let Some(destination) =
-            routes.iter().filter(|it| it.name.contains(&of_rule)).find_map(|it| it.destination.as_ref())
+        let Some(destination) = routes
+            .iter()
+            .filter(|it| it.name.contains(&of_rule))
+            .find_map(|it| it.destination.as_ref())
         else {
             continue;
         };
         let is_used = |it: &&Arc<BackendCluster>| destination.backend_cluster_refs.iter().any(|to| to.name == it.name);
-        let shared = listener.clusters.iter().filter(is_used).filter_map(|cluster| cluster.setting.as_ref());
-        let warnings: Vec<Diagnostic> = destination.settings.iter().chain(shared).filter_map(http3_warning).collect();
+        let shared = listener
+            .clusters
+            .iter()
+            .filter(is_used)
+            .filter_map(|cluster| cluster.setting.as_ref());
+        let warnings: Vec<Diagnostic> = destination
+            .settings
+            .iter()
+            .chain(shared)
+            .filter_map(http3_warning)
+            .collect();
         if !warnings.is_empty() {
             let accepted = PolicyDecision::accepted(applied.policy.clone(), ancestor);
-            decisions.push(PolicyDecision { is_partial: true, warnings, ..accepted });
+            decisions.push(PolicyDecision {
+                is_partial: true,
+                warnings,
+                ..accepted
+            });
         }
     }
     decisions
@@ -207,7 +269,11 @@ fn health_check_decisions(
             && let Some(ancestor) = ancestor_of(applied, gateway, parent, listener)
         {
             let accepted = PolicyDecision::accepted(applied.policy.clone(), ancestor);
-            decisions.push(PolicyDecision { is_partial: true, faults: vec![fault.clone()], ..accepted });
+            decisions.push(PolicyDecision {
+                is_partial: true,
+                faults: vec![fault.clone()],
+                ..accepted
+            });
         }
     }
     decisions
@@ -230,7 +296,11 @@ fn ancestor_of(
     });
     Some(if is_on_listener {
         context.parent.ancestor(Some(&listener.listener))
-    } else if gateway.traffic.as_ref().is_some_and(|whole| whole.policy.id == applied.policy) {
+    } else if gateway
+        .traffic
+        .as_ref()
+        .is_some_and(|whole| whole.policy.id == applied.policy)
+    {
         gateway.parent().ancestor(None)
     } else {
         context.parent.ancestor(None)
@@ -247,7 +317,11 @@ fn http3_warning(setting: &DestinationSetting) -> Option<Diagnostic> {
         }
         None => return None,
     };
-    Some(Diagnostic::new(FieldPath::field("http3").within("spec"), reason::HTTP3_NOT_USED, message))
+    Some(Diagnostic::new(
+        FieldPath::field("http3").within("spec"),
+        reason::HTTP3_NOT_USED,
+        message,
+    ))
 }
 
 /// `Service shop/cart`.

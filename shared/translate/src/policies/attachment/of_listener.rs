@@ -38,11 +38,24 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
             // A policy for one TLS, TCP or UDP listener has no HTTP route that could enforce its authentication.
             let is_layer4 = it.section.is_some_and(|section| parent.is_layer4_listener(section))
                 && security::protects_requests(it.policy);
-            let place = PolicyContext { gateway: Some(input.gateway), envoy_proxy: input.envoy_proxy, is_layer4 };
+            let place = PolicyContext {
+                gateway: Some(input.gateway),
+                envoy_proxy: input.envoy_proxy,
+                is_layer4,
+            };
             let applied = Arc::new(apply(view, place, it.policy, None));
-            (it.section, InheritedPolicy { policy: Arc::clone(it.policy), applied })
+            (
+                it.section,
+                InheritedPolicy {
+                    policy: Arc::clone(it.policy),
+                    applied,
+                },
+            )
         });
-        Self { parent, inherited: above.collect() }
+        Self {
+            parent,
+            inherited: above.collect(),
+        }
     }
 
     /// The policies that the routes of `listener` inherit. For each kind: the policy on the listener, else the one on
@@ -50,9 +63,15 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
     pub(crate) fn inherited(&self, listener: &str, gateway: Option<&Self>) -> Vec<InheritedPolicy> {
         let one = |kind: RawKind| {
             let at = |place: &Self, section: Option<&str>| {
-                place.inherited.iter().find(|(there, above)| *there == section && above.policy.id.kind == kind).cloned()
+                place
+                    .inherited
+                    .iter()
+                    .find(|(there, above)| *there == section && above.policy.id.kind == kind)
+                    .cloned()
             };
-            let found = at(self, Some(listener)).or_else(|| at(self, None)).or_else(|| at(gateway?, None));
+            let found = at(self, Some(listener))
+                .or_else(|| at(self, None))
+                .or_else(|| at(gateway?, None));
             found.map(|(_, above)| above)
         };
         KINDS.into_iter().filter_map(one).collect()
@@ -60,8 +79,14 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
 
     /// The BackendTrafficPolicy on the Gateway as a whole.
     pub(crate) fn traffic(&self) -> Option<InheritedPolicy> {
-        let mut whole = self.inherited.iter().filter(|(place, _)| place.is_none()).map(|(_, above)| above);
-        whole.find(|above| above.policy.id.kind == RawKind::BackendTrafficPolicy).cloned()
+        let mut whole = self
+            .inherited
+            .iter()
+            .filter(|(place, _)| place.is_none())
+            .map(|(_, above)| above);
+        whole
+            .find(|above| above.policy.id.kind == RawKind::BackendTrafficPolicy)
+            .cloned()
     }
 
     /// Whether a policy on `listener`, or on its ListenerSet, has cluster settings, so that its clusters differ from
@@ -80,16 +105,28 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
     /// The decision for each policy at its target, given the Gateway's listeners. Overrides by route policies are added
     /// later, when the status is built.
     pub(crate) fn decisions(&self, listeners: &[ListenerContext]) -> impl Iterator<Item = PolicyDecision> {
-        let ListenerParent { name: parent, attached, .. } = self.parent;
-        let of_routes = attached.iter().enumerate().filter(|(_, it)| KINDS.contains(&it.policy.id.kind));
+        let ListenerParent {
+            name: parent, attached, ..
+        } = self.parent;
+        let of_routes = attached
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| KINDS.contains(&it.policy.id.kind));
         of_routes.map(move |(index, AttachedPolicy { policy, section })| {
             let mut decision = PolicyDecision::accepted(policy.id.clone(), parent.ancestor(*section));
-            match attachment_fault(attached, index, |section| self.parent.has_listener(section), &parent.to_string()) {
+            match attachment_fault(
+                attached,
+                index,
+                |section| self.parent.has_listener(section),
+                &parent.to_string(),
+            ) {
                 Some(refusal) => decision.faults.push(refusal),
                 None => {
                     decision.warnings = deprecated::warnings(policy);
-                    let own =
-                        self.inherited.iter().find(|(place, above)| place == section && above.policy.id == policy.id);
+                    let own = self
+                        .inherited
+                        .iter()
+                        .find(|(place, above)| place == section && above.policy.id == policy.id);
                     if let Some((_, InheritedPolicy { applied, .. })) = own {
                         let covers = |it: &&ListenerContext| {
                             let own = it.parent == *parent;
@@ -100,9 +137,12 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
                                 }
                         };
                         decision.faults.clone_from(&applied.faults);
-                        decision
-                            .faults
-                            .extend(listeners.iter().filter(covers).find_map(|it| applied.fault_at(&it.geo_ip)));
+                        decision.faults.extend(
+                            listeners
+                                .iter()
+                                .filter(covers)
+                                .find_map(|it| applied.fault_at(&it.geo_ip)),
+                        );
                     }
                 }
             }

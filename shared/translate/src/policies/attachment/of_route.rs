@@ -47,8 +47,21 @@ pub struct PoliciesAtListener {
 impl<'v, 'a> RoutePolicies<'v, 'a> {
     /// Looks up the policies attached to the route.
     pub fn find(view: &'v TrackedResources<'a>, kind: RouteKind, key: &'v ObjectKey, labels: &Labels) -> Self {
-        let attached = attached(view, TargetObject { kind: target_kind(kind), key, labels });
-        Self { view, kind, key, attached, applied: RefCell::default() }
+        let attached = attached(
+            view,
+            TargetObject {
+                kind: target_kind(kind),
+                key,
+                labels,
+            },
+        );
+        Self {
+            view,
+            kind,
+            key,
+            attached,
+            applied: RefCell::default(),
+        }
     }
 
     /// The effect on the rules at a listener; `names` are the names of all rules.
@@ -61,15 +74,24 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         if self.attached.is_empty() && listener.closing_routes.is_empty() && listener.above.is_empty() {
             return PoliciesAtListener::default();
         }
-        let rules: Vec<Vec<Arc<AppliedPolicy>>> =
-            names.iter().map(|name| self.effective_policies(*name, gateway, listener)).collect();
-        let closed = names.iter().zip(&rules).enumerate().filter_map(|(rule, (name, applied))| {
-            let because = self
-                .fail_closed_cause(*name, applied, listener)
-                .or_else(|| self.udp_fail_closed_cause(applied, gateway, listener))?;
-            Some(ClosedRule { rule, because })
-        });
-        PoliciesAtListener { closed: closed.collect(), rules }
+        let rules: Vec<Vec<Arc<AppliedPolicy>>> = names
+            .iter()
+            .map(|name| self.effective_policies(*name, gateway, listener))
+            .collect();
+        let closed = names
+            .iter()
+            .zip(&rules)
+            .enumerate()
+            .filter_map(|(rule, (name, applied))| {
+                let because = self
+                    .fail_closed_cause(*name, applied, listener)
+                    .or_else(|| self.udp_fail_closed_cause(applied, gateway, listener))?;
+                Some(ClosedRule { rule, because })
+            });
+        PoliciesAtListener {
+            closed: closed.collect(),
+            rules,
+        }
     }
 
     /// The policies that apply to the rule `name`: the most specific of each kind. For non-HTTP routes, the listener's
@@ -84,9 +106,11 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
             let above = listener.above.iter().find(|above| above.policy.id.kind == kind);
             let own = name.and_then(|name| winner(&self.attached, kind, Some(name)));
             match own.or_else(|| winner(&self.attached, kind, None)) {
-                Some(own) => {
-                    Some(self.apply(gateway, own, above.map(|above| &*above.policy).filter(|_| is_merged(own))))
-                }
+                Some(own) => Some(self.apply(
+                    gateway,
+                    own,
+                    above.map(|above| &*above.policy).filter(|_| is_merged(own)),
+                )),
                 None => above.map(|above| Arc::clone(&above.applied)),
             }
         };
@@ -99,10 +123,17 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
                     above().filter(|it| it.policy.kind == closed.policy.kind && it.policy != closed.policy);
                 others.find(|it| !it.falls_back_to_parent()).map(Arc::clone)
             };
-            let instead: Vec<_> = effective.iter().filter(|it| it.falls_back_to_parent()).filter_map(instead).collect();
+            let instead: Vec<_> = effective
+                .iter()
+                .filter(|it| it.falls_back_to_parent())
+                .filter_map(instead)
+                .collect();
             effective.extend(instead);
         } else {
-            let rest = listener.above.iter().filter(|above| !effective.iter().any(|it| it.policy == above.policy.id));
+            let rest = listener
+                .above
+                .iter()
+                .filter(|above| !effective.iter().any(|it| it.policy == above.policy.id));
             let rest: Vec<Arc<AppliedPolicy>> = rest.map(|above| Arc::clone(&above.applied)).collect();
             effective.extend(rest);
         }
@@ -132,7 +163,15 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         };
         let route = of(None);
         let rules: Vec<_> = names.iter().map(|name| of(*name)).collect();
-        Routing { rules: if rules.iter().all(|it| *it == route) { Vec::new() } else { rules }, route, default }
+        Routing {
+            rules: if rules.iter().all(|it| *it == route) {
+                Vec::new()
+            } else {
+                rules
+            },
+            route,
+            default,
+        }
     }
 
     /// The `routingType` of the policy on a whole ListenerSet.
@@ -140,9 +179,21 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         if parent.kind != ParentKind::ListenerSet {
             return None;
         }
-        let set = self.view.listener_sets_of(&gateway.gateway.key()).into_iter().find(|set| set.key() == parent.key)?;
-        let holder = TargetObject { kind: TargetKind::ListenerSet, key: &parent.key, labels: &set.metadata.labels };
-        routing_type(winner(&attached(self.view, holder), RawKind::BackendTrafficPolicy, None)?)
+        let set = self
+            .view
+            .listener_sets_of(&gateway.gateway.key())
+            .into_iter()
+            .find(|set| set.key() == parent.key)?;
+        let holder = TargetObject {
+            kind: TargetKind::ListenerSet,
+            key: &parent.key,
+            labels: &set.metadata.labels,
+        };
+        routing_type(winner(
+            &attached(self.view, holder),
+            RawKind::BackendTrafficPolicy,
+            None,
+        )?)
     }
 
     /// Translates a policy merged with its parent policy, cached per Gateway.
@@ -160,7 +211,12 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         if let Some((_, cached)) = cached {
             return Arc::clone(cached);
         }
-        let mut new = apply(self.view, PolicyContext::of(gateway, !self.kind.is_http()), policy, above);
+        let mut new = apply(
+            self.view,
+            PolicyContext::of(gateway, !self.kind.is_http()),
+            policy,
+            above,
+        );
         if is_merged(policy) && self.unused_http1(policy).is_some() {
             new.shapes_clusters = has_cluster_settings_besides_http1(policy);
         }
@@ -181,9 +237,11 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         }
         // A cause that closes the whole listener takes precedence.
         let of_listener = listener.closing_routes.first();
-        of_listener
-            .cloned()
-            .or_else(|| applied.iter().find_map(|applied| applied.fail_closed_cause_at(&listener.geo_ip)))
+        of_listener.cloned().or_else(|| {
+            applied
+                .iter()
+                .find_map(|applied| applied.fail_closed_cause_at(&listener.geo_ip))
+        })
     }
 
     /// For non-HTTP routes, any policy can close the rule. A listener's policies do so only if their scope isn't
@@ -195,10 +253,15 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         listener: &ListenerContext,
     ) -> Option<FailClosedCause> {
         let covers = |section: Option<&str>| section.is_none() || section == name;
-        let own = self.attached.iter().filter(|it| covers(it.section)).flat_map(|it| unknown_field_causes(it.policy));
+        let own = self
+            .attached
+            .iter()
+            .filter(|it| covers(it.section))
+            .flat_map(|it| unknown_field_causes(it.policy));
         let above = applied.iter().filter_map(|applied| applied.closing.clone());
         let above = above.chain(listener.closing_routes.iter().cloned());
-        own.chain(above.filter(|closing| closing.covered == FailClosedScope::Routes)).next()
+        own.chain(above.filter(|closing| closing.covered == FailClosedScope::Routes))
+            .next()
     }
 
     /// Closes a UDP route whose authorization rules are inherited, unless the conventions apply those to UDP.
@@ -229,21 +292,35 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         listeners: impl Fn(&ObjectKey, &str) -> Option<&'l ListenerContext>,
     ) -> Vec<PolicyDecision> {
         let mut decisions = Vec::new();
-        let of_routes = self.attached.iter().enumerate().filter(|(_, it)| KINDS.contains(&it.policy.id.kind));
+        let of_routes = self
+            .attached
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| KINDS.contains(&it.policy.id.kind));
         for (index, AttachedPolicy { policy, section }) in of_routes {
             let has_section = |section: &str| names.contains(&Some(section));
             let target = format!("{} {}", self.kind.kind(), self.key);
             let refusal = attachment_fault(&self.attached, index, has_section, &target);
             let applies_to_all_rules = refusal.is_none() && section.is_none();
-            let overridden =
-                applies_to_all_rules.then(|| self.overridden_message(policy.id.kind, &has_section)).flatten();
+            let overridden = applies_to_all_rules
+                .then(|| self.overridden_message(policy.id.kind, &has_section))
+                .flatten();
             for parent in parents {
-                let ParentOutcome::Ours { parent: named, gateway, listeners: met, .. } = &parent.outcome else {
+                let ParentOutcome::Ours {
+                    parent: named,
+                    gateway,
+                    listeners: met,
+                    ..
+                } = &parent.outcome
+                else {
                     continue;
                 };
                 let context = self.view.attachment(gateway).map(|context| &**context);
                 let port = parent.parent.port;
-                let place = ParentReference { port, ..named.ancestor(parent.parent.section_name.as_deref()) };
+                let place = ParentReference {
+                    port,
+                    ..named.ancestor(parent.parent.section_name.as_deref())
+                };
                 let mut decision = PolicyDecision::accepted(policy.id.clone(), place);
                 decision.faults.extend(refusal.clone());
                 // On a non-HTTP route, a SecurityPolicy must be valid even without merging.
@@ -254,7 +331,9 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
                     let attached = met.iter().filter(|met| met.is_attached());
                     let mut attached = attached.filter_map(|met| listeners(gateway, &met.ir_name));
                     decision.faults.extend(applied.faults.iter().cloned());
-                    decision.faults.extend(attached.find_map(|listener| applied.fault_at(&listener.geo_ip)));
+                    decision
+                        .faults
+                        .extend(attached.find_map(|listener| applied.fault_at(&listener.geo_ip)));
                 }
                 let is_in_force = refusal.is_none() && (!stands_alone || decision.faults.is_empty());
                 if is_in_force {
@@ -273,15 +352,27 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
                     if here.is_none() {
                         continue;
                     }
-                    let above = here
-                        .and_then(|context| context.above.iter().find(|above| above.policy.id.kind == policy.id.kind));
+                    let above = here.and_then(|context| {
+                        context
+                            .above
+                            .iter()
+                            .find(|above| above.policy.id.kind == policy.id.kind)
+                    });
                     let applied = self.apply(context, policy, above.map(|above| &*above.policy));
-                    let section =
-                        if on_parent { parent.parent.section_name.as_deref() } else { Some(&*listener.listener) };
-                    let place = ParentReference { port, ..named.ancestor(section) };
+                    let section = if on_parent {
+                        parent.parent.section_name.as_deref()
+                    } else {
+                        Some(&*listener.listener)
+                    };
+                    let place = ParentReference {
+                        port,
+                        ..named.ancestor(section)
+                    };
                     let mut decision = PolicyDecision::accepted(policy.id.clone(), place);
                     decision.faults.clone_from(&applied.faults);
-                    decision.faults.extend(here.and_then(|listener| applied.fault_at(&listener.geo_ip)));
+                    decision
+                        .faults
+                        .extend(here.and_then(|listener| applied.fault_at(&listener.geo_ip)));
                     let merged = above.filter(|_| decision.faults.is_empty());
                     decision.merged = merged.map(|above| format!("merged with {}", above.policy.id));
                     decision.is_partial = true;
@@ -303,14 +394,26 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
     fn unused_http1(&self, policy: &RawObject) -> Option<Diagnostic> {
         let is_set = policy.id.kind == RawKind::BackendTrafficPolicy && policy.spec.get("http1").is_some();
         (is_set && self.kind != RouteKind::Http).then(|| {
-            let message = format!("has no effect on {} {}, which doesn't use HTTP/1", self.kind.kind(), self.key);
-            Diagnostic::new(FieldPath::field("http1").within("spec"), reason::HTTP1_NOT_USED, message)
+            let message = format!(
+                "has no effect on {} {}, which doesn't use HTTP/1",
+                self.kind.kind(),
+                self.key
+            );
+            Diagnostic::new(
+                FieldPath::field("http1").within("spec"),
+                reason::HTTP1_NOT_USED,
+                message,
+            )
         })
     }
 
     /// A message naming the rules that have their own policy of `kind`.
     fn overridden_message(&self, kind: RawKind, has_section: &impl Fn(&str) -> bool) -> Option<String> {
-        let own = self.attached.iter().filter(|it| it.policy.id.kind == kind).filter_map(|it| it.section);
+        let own = self
+            .attached
+            .iter()
+            .filter(|it| it.policy.id.kind == kind)
+            .filter_map(|it| it.section);
         let own: Vec<&str> = own.filter(|section| has_section(section)).collect();
         (!own.is_empty()).then(|| format!("rules {} have their own policies", own.join(", ")))
     }

@@ -65,7 +65,9 @@ impl<'s> PolicySource<'s> {
     /// Parses the merged spec.
     pub(crate) fn read<T: DeserializeOwned + Default>(&self) -> ParsedSpec<T> {
         let above = self.parent_policy.map_or(&[][..], |above| &above.refusals);
-        ParsedSpec::read(self.spec).with_validation_errors(above).with_validation_errors(&self.policy.refusals)
+        ParsedSpec::read(self.spec)
+            .with_validation_errors(above)
+            .with_validation_errors(&self.policy.refusals)
     }
 
     /// The policy that set `field` of the spec (e.g. `oidc/provider`). References in that field resolve from that
@@ -77,7 +79,11 @@ impl<'s> PolicySource<'s> {
     /// Like `owner`, for a field that has several alternative forms.
     pub(crate) fn owner_of_any(&self, fields: &[&str]) -> &'s RawObject {
         let has = |field: &&str| self.policy.spec.pointer(&format!("/{field}")).is_some();
-        if fields.iter().any(has) { self.policy } else { self.parent_policy.unwrap_or(self.policy) }
+        if fields.iter().any(has) {
+            self.policy
+        } else {
+            self.parent_policy.unwrap_or(self.policy)
+        }
     }
 }
 
@@ -91,7 +97,11 @@ pub(crate) struct PolicyInput<'r, 'v, 's> {
 /// A policy as the `from` of a ReferenceGrant.
 pub(crate) fn reference_from(policy: &RawObject) -> ReferenceFrom<'_> {
     let names = policy.id.kind.names();
-    ReferenceFrom { group: names.group, kind: names.kind, namespace: &policy.id.key.namespace }
+    ReferenceFrom {
+        group: names.group,
+        kind: names.kind,
+        namespace: &policy.id.key.namespace,
+    }
 }
 
 /// The metadata of a destination that `policy` defines.

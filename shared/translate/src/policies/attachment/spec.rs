@@ -33,7 +33,8 @@ impl<T: DeserializeOwned + Default> ParsedSpec<T> {
     /// Adds these validation errors. Their messages are better, so they replace our faults about the same field.
     #[must_use]
     pub(super) fn with_validation_errors(mut self, refusals: &[AdmissionError]) -> Self {
-        self.faults.retain(|fault| refusals.iter().all(|refusal| refusal.path != fault.path.to_string()));
+        self.faults
+            .retain(|fault| refusals.iter().all(|refusal| refusal.path != fault.path.to_string()));
         self.faults.splice(0..0, refusals.iter().map(validation_fault));
         self
     }
@@ -46,7 +47,11 @@ impl<T: DeserializeOwned + Default> ParsedSpec<T> {
             let (result, unknown) = read_with_unknown_fields::<T>(&raw);
             match result {
                 Ok(value) => {
-                    faults.extend(unknown.into_iter().map(|path| fault(path, "is an unknown field".to_owned())));
+                    faults.extend(
+                        unknown
+                            .into_iter()
+                            .map(|path| fault(path, "is an unknown field".to_owned())),
+                    );
                     return Self { value, faults };
                 }
                 Err(misfit) => {
@@ -57,7 +62,10 @@ impl<T: DeserializeOwned + Default> ParsedSpec<T> {
                 }
             }
         }
-        Self { value: T::default(), faults }
+        Self {
+            value: T::default(),
+            faults,
+        }
     }
 }
 
@@ -74,7 +82,9 @@ pub(in crate::policies) fn fault(path: FieldPath, message: String) -> Diagnostic
 
 /// Removes the field or item at `path`; returns whether it existed.
 fn remove_field(value: &mut Value, path: &FieldPath) -> bool {
-    let Some((last, parent)) = path.split_last() else { return false };
+    let Some((last, parent)) = path.split_last() else {
+        return false;
+    };
     match (parent.get_mut(value), last) {
         (Some(Value::Object(fields)), Step::Field(name)) => fields.shift_remove(name).is_some(),
         (Some(Value::Array(items)), Step::Item(index)) if *index < items.len() => {

@@ -26,7 +26,10 @@ pub(super) fn admission_control(spec: &Spec) -> AdmissionControl {
         success_criteria: success_criteria.as_ref().map(|CriteriaSpec { http, grpc }| {
             AdmissionControlSuccessCriteria {
                 http: http.as_ref().map(|HttpSpec { status_codes }| HttpSuccessCriteria {
-                    status_codes: status_codes.iter().filter_map(|code| i32::try_from(*code).ok()).collect(),
+                    status_codes: status_codes
+                        .iter()
+                        .filter_map(|code| i32::try_from(*code).ok())
+                        .collect(),
                 }),
                 grpc: grpc.as_ref().map(|GrpcSpec { status_codes }| GrpcSuccessCriteria {
                     status_codes: status_codes.iter().map(|code| code.as_str().to_owned()).collect(),

@@ -11,18 +11,25 @@ use crate::policies::cluster_settings::FaultCollector;
 pub(super) fn bandwidth_limit(spec: &BandwidthLimitSpec, faults: &mut FaultCollector<'_>) -> BandwidthLimit {
     let BandwidthLimitSpec { request, response } = spec;
     BandwidthLimit {
-        request: request.as_ref().map(|BandwidthLimitRequestConfig { limit }| BandwidthLimitConfig {
-            limit_kibps: kibps("request", limit, faults),
-            response_trailers: None,
-        }),
-        response: response.as_ref().map(|BandwidthLimitResponseConfig { limit, response_trailers }| {
-            BandwidthLimitConfig {
-                limit_kibps: kibps("response", limit, faults),
-                response_trailers: response_trailers
-                    .as_ref()
-                    .map(|TrailersSpec { prefix }| BandwidthLimitResponseTrailers { prefix: prefix.clone() }),
-            }
-        }),
+        request: request
+            .as_ref()
+            .map(|BandwidthLimitRequestConfig { limit }| BandwidthLimitConfig {
+                limit_kibps: kibps("request", limit, faults),
+                response_trailers: None,
+            }),
+        response: response.as_ref().map(
+            |BandwidthLimitResponseConfig {
+                 limit,
+                 response_trailers,
+             }| {
+                BandwidthLimitConfig {
+                    limit_kibps: kibps("response", limit, faults),
+                    response_trailers: response_trailers
+                        .as_ref()
+                        .map(|TrailersSpec { prefix }| BandwidthLimitResponseTrailers { prefix: prefix.clone() }),
+                }
+            },
+        ),
     }
 }
 
@@ -33,9 +40,15 @@ fn kibps(direction: &str, limit: &BandwidthLimitValue, faults: &mut FaultCollect
         BandwidthLimitUnit::Minute => 60,
         BandwidthLimitUnit::Hour => 3600,
     };
-    let kibps = value.whole().and_then(|bytes| u64::try_from(bytes).ok()).map(|bytes| bytes / (seconds * 1024));
+    let kibps = value
+        .whole()
+        .and_then(|bytes| u64::try_from(bytes).ok())
+        .map(|bytes| bytes / (seconds * 1024));
     kibps.filter(|kibps| *kibps > 0).unwrap_or_else(|| {
-        let message = format!("{value} per {} must be at least 1Ki per second", unit.as_str().to_lowercase());
+        let message = format!(
+            "{value} per {} must be at least 1Ki per second",
+            unit.as_str().to_lowercase()
+        );
         faults.reject(&["bandwidthLimit", direction, "limit", "value"], message);
         0
     })

@@ -12,7 +12,11 @@ pub(super) fn compressions(
     compressor: &[Spec],
     faults: &mut FaultCollector<'_>,
 ) -> Vec<Compression> {
-    let (field, specs) = if compressor.is_empty() { ("compression", deprecated) } else { ("compressor", compressor) };
+    let (field, specs) = if compressor.is_empty() {
+        ("compression", deprecated)
+    } else {
+        ("compressor", compressor)
+    };
     let is_enabled = |spec: &Spec| {
         compressor.is_empty()
             || match spec.r#type {
@@ -27,9 +31,13 @@ pub(super) fn compressions(
         for (path, value, range) in spec.numeric_settings() {
             FaultCollector(&mut found).check_range(&path, value, range);
         }
-        faults.0.extend(found.into_iter().map(|fault| fault.within_item(field, index)));
-        let length =
-            spec.min_content_length.as_ref().map(|length| length.whole().and_then(|it| u32::try_from(it).ok()));
+        faults
+            .0
+            .extend(found.into_iter().map(|fault| fault.within_item(field, index)));
+        let length = spec
+            .min_content_length
+            .as_ref()
+            .map(|length| length.whole().and_then(|it| u32::try_from(it).ok()));
         if length == Some(None) {
             faults.reject(&[field, "minContentLength"], "must be a number of bytes below 4Gi");
         }

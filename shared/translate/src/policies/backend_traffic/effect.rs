@@ -32,7 +32,12 @@ pub(in crate::policies) const ROUTE_FIELDS: &[&str] = &[
 
 /// Whether a fault leaves the policy's cluster settings usable.
 pub(in crate::policies) fn is_route_only_fault(fault: &Diagnostic) -> bool {
-    fault.path.to_string().split(['.', '[']).nth(1).is_some_and(|field| ROUTE_FIELDS.contains(&field))
+    fault
+        .path
+        .to_string()
+        .split(['.', '['])
+        .nth(1)
+        .is_some_and(|field| ROUTE_FIELDS.contains(&field))
 }
 
 /// The translated settings for a rule.
@@ -52,7 +57,12 @@ impl BackendTraffic {
 
     /// Whether the settings have a gRPC health check.
     pub(in crate::policies) fn has_grpc_health_check(&self) -> bool {
-        let active = self.features.cluster.health_check.as_ref().and_then(|check| check.active.as_ref());
+        let active = self
+            .features
+            .cluster
+            .health_check
+            .as_ref()
+            .and_then(|check| check.active.as_ref());
         active.is_some_and(|active| active.grpc.is_some())
     }
 
@@ -63,7 +73,12 @@ impl BackendTraffic {
 
     /// Applies the settings to a route.
     pub(in crate::policies) fn apply_to_route(&self, route: &mut HttpRoute) {
-        let utilization = self.features.cluster.load_balancer.as_ref().and_then(|it| it.backend_utilization.as_ref());
+        let utilization = self
+            .features
+            .cluster
+            .load_balancer
+            .as_ref()
+            .and_then(|it| it.backend_utilization.as_ref());
         if utilization.is_some_and(|utilization| utilization.keep_response_headers != Some(true)) {
             for header in LOAD_HEADERS {
                 if !route.remove_response_headers.iter().any(|name| name == header) {
@@ -88,7 +103,10 @@ impl BackendTraffic {
     pub(in crate::policies) fn apply_to_cluster(&self, cluster: &mut BackendCluster) {
         let mut traffic = self.features.cluster.clone();
         if let Some(http) = traffic.timeout.as_mut().and_then(|timeout| timeout.http.as_mut()) {
-            *http = HttpTimeout { cluster: http.cluster.clone(), ..HttpTimeout::default() };
+            *http = HttpTimeout {
+                cluster: http.cluster.clone(),
+                ..HttpTimeout::default()
+            };
         }
         // A shared cluster gets what the route's own would.
         match cluster.setting.as_ref().and_then(|setting| setting.protocol) {
@@ -97,7 +115,11 @@ impl BackendTraffic {
             }
             Some(AppProtocol::Udp) => {
                 let ClusterTrafficFeatures { load_balancer, dns, .. } = traffic;
-                traffic = ClusterTrafficFeatures { load_balancer, dns, ..ClusterTrafficFeatures::default() };
+                traffic = ClusterTrafficFeatures {
+                    load_balancer,
+                    dns,
+                    ..ClusterTrafficFeatures::default()
+                };
             }
             _ => cluster.use_client_protocol = self.use_client_protocol,
         }

@@ -11,25 +11,40 @@ use crate::policies::cluster_settings::FaultCollector;
 pub(super) fn fault_injection(spec: &Spec, faults: &mut FaultCollector<'_>) -> FaultInjection {
     let Spec { delay, abort } = spec;
     FaultInjection {
-        delay: delay.as_ref().map(|DelaySpec { fixed_delay, percentage }| {
-            faults.check_positive(
-                &["faultInjection", "delay", "fixedDelay"],
-                Some(fixed_delay.unwrap_or(Duration::ZERO)),
-            );
-            check_percentage("delay", *percentage, faults);
-            FaultInjectionDelay { fixed_delay: *fixed_delay, percentage: *percentage }
-        }),
-        abort: abort.as_ref().map(|AbortSpec { http_status, grpc_status, percentage }| {
-            if http_status.is_some_and(|status| !(200..600).contains(&status)) {
-                faults.reject(&["faultInjection", "abort", "httpStatus"], "must be from 200 to 599");
-            }
-            check_percentage("abort", *percentage, faults);
-            FaultInjectionAbort {
-                http_status: *http_status,
-                grpc_status: faults.check_u32(&["faultInjection", "abort", "grpcStatus"], grpc_status.map(i64::from)),
-                percentage: *percentage,
-            }
-        }),
+        delay: delay.as_ref().map(
+            |DelaySpec {
+                 fixed_delay,
+                 percentage,
+             }| {
+                faults.check_positive(
+                    &["faultInjection", "delay", "fixedDelay"],
+                    Some(fixed_delay.unwrap_or(Duration::ZERO)),
+                );
+                check_percentage("delay", *percentage, faults);
+                FaultInjectionDelay {
+                    fixed_delay: *fixed_delay,
+                    percentage: *percentage,
+                }
+            },
+        ),
+        abort: abort.as_ref().map(
+            |AbortSpec {
+                 http_status,
+                 grpc_status,
+                 percentage,
+             }| {
+                if http_status.is_some_and(|status| !(200..600).contains(&status)) {
+                    faults.reject(&["faultInjection", "abort", "httpStatus"], "must be from 200 to 599");
+                }
+                check_percentage("abort", *percentage, faults);
+                FaultInjectionAbort {
+                    http_status: *http_status,
+                    grpc_status: faults
+                        .check_u32(&["faultInjection", "abort", "grpcStatus"], grpc_status.map(i64::from)),
+                    percentage: *percentage,
+                }
+            },
+        ),
     }
 }
 

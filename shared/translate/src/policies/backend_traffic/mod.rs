@@ -36,7 +36,10 @@ use crate::policies::attachment::spec::ParsedSpec;
 
 /// Translates a policy, returning its settings and its faults.
 pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) -> (BackendTraffic, Vec<Diagnostic>) {
-    let ParsedSpec { value: spec, mut faults } = source.read::<BackendTrafficPolicySpec>();
+    let ParsedSpec {
+        value: spec,
+        mut faults,
+    } = source.read::<BackendTrafficPolicySpec>();
     let BackendTrafficPolicySpec {
         target_ref: _,
         target_refs: _,
@@ -113,7 +116,9 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
         response_override: overridden.ok().flatten().map(Box::new),
         compression: compression::compressions(&compression, &compressor, &mut refused),
         http_upgrade: upgrade::upgrades(&http_upgrade, &mut refused),
-        telemetry: telemetry.as_ref().map(|spec| Box::new(telemetry::telemetry(spec, &mut refused))),
+        telemetry: telemetry
+            .as_ref()
+            .map(|spec| Box::new(telemetry::telemetry(spec, &mut refused))),
         request_buffer: request_buffer
             .as_ref()
             .and_then(|spec| request_buffer::request_buffer(view, spec, &mut refused))
@@ -126,18 +131,31 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
         );
     }
     faults.extend(found.into_iter().map(|fault| fault.within("spec")));
-    (BackendTraffic { features: Arc::new(features), use_client_protocol }, faults)
+    (
+        BackendTraffic {
+            features: Arc::new(features),
+            use_client_protocol,
+        },
+        faults,
+    )
 }
 
 /// The missing prerequisite for global rate limiting, if any.
 fn missing_rate_limit_prerequisite(view: &TrackedResources<'_>) -> Option<String> {
-    let Config { rate_limit_service, running_on_host, input_lacks_control_plane, controller_namespace, .. } =
-        view.config();
+    let Config {
+        rate_limit_service,
+        running_on_host,
+        input_lacks_control_plane,
+        controller_namespace,
+        ..
+    } = view.config();
     if rate_limit_service.is_none() {
         return Some("requires the rate limit service: set rateLimit in the EnvoyGateway configuration".to_owned());
     }
-    let is_unseen =
-        *input_lacks_control_plane && view.secret(&ObjectKey::new(controller_namespace, PROXY_SECRET)).is_none();
+    let is_unseen = *input_lacks_control_plane
+        && view
+            .secret(&ObjectKey::new(controller_namespace, PROXY_SECRET))
+            .is_none();
     let has_certificate = *running_on_host || is_unseen || client_certificate::for_control_plane(view).is_some();
     (!has_certificate).then(|| {
         format!(
@@ -156,17 +174,23 @@ fn rate_limit(
 ) -> Result<Option<RateLimit>, Diagnostic> {
     let read = |spec: &Value, owner: &RawObject| {
         // Parse errors are already reported for the whole spec.
-        let spec = spec.get("rateLimit").map(|spec| ParsedSpec::<RateLimitSpec>::read(spec).value);
+        let spec = spec
+            .get("rateLimit")
+            .map(|spec| ParsedSpec::<RateLimitSpec>::read(spec).value);
         spec.map(|spec| rate_limit::rate_limit(&spec, &owner.id.key, || missing_rate_limit_prerequisite(view)))
             .transpose()
     };
     let both = read(source.spec, source.policy)?;
-    let Some(above) = source.parent_policy else { return Ok(both) };
+    let Some(above) = source.parent_policy else {
+        return Ok(both);
+    };
     let of = |policy: &RawObject| read(&policy.spec, policy).ok().flatten();
     Ok(match (of(above), of(source.policy)) {
-        (Some(above), Some(own)) => {
-            Some(rate_limit::merged(above, own, merge_type == Some(MergeType::StrategicMerge))?)
-        }
+        (Some(above), Some(own)) => Some(rate_limit::merged(
+            above,
+            own,
+            merge_type == Some(MergeType::StrategicMerge),
+        )?),
         (Some(above), None) if source.policy.spec.get("rateLimit").is_none() => Some(above),
         _ => both,
     })

@@ -47,8 +47,12 @@ pub(super) fn rate_limit(
         return Err(fault(FieldPath::field("global"), missing));
     }
     Ok(RateLimit {
-        local: local.map(|local| self::local(local, owner).map_err(|fault| fault.within("local"))).transpose()?,
-        global: global.map(|global| self::global(global, owner).map_err(|fault| fault.within("global"))).transpose()?,
+        local: local
+            .map(|local| self::local(local, owner).map_err(|fault| fault.within("local")))
+            .transpose()?,
+        global: global
+            .map(|global| self::global(global, owner).map_err(|fault| fault.within("global")))
+            .transpose()?,
     })
 }
 
@@ -66,7 +70,9 @@ pub(super) fn merged(above: RateLimit, own: RateLimit, merge_rules: bool) -> Res
         own
     };
     let global = match (above.global, own.global) {
-        (Some(above), Some(own)) => Some(GlobalRateLimit { rules: rules(above.rules, own.rules) }),
+        (Some(above), Some(own)) => Some(GlobalRateLimit {
+            rules: rules(above.rules, own.rules),
+        }),
         (above, own) => own.or(above),
     };
     let local = match (above.local, own.local) {
@@ -79,7 +85,14 @@ pub(super) fn merged(above: RateLimit, own: RateLimit, merge_rules: bool) -> Res
             };
             // Checked before inheriting, so that no policy is refused that Envoy Gateway accepts.
             check_units(&local).map_err(|fault| fault.within("local"))?;
-            Some(if inherits { LocalRateLimit { default: above.default, ..local } } else { local })
+            Some(if inherits {
+                LocalRateLimit {
+                    default: above.default,
+                    ..local
+                }
+            } else {
+                local
+            })
         }
         (above, own) => own.or(above),
     };
@@ -92,7 +105,11 @@ fn fault(path: FieldPath, message: impl Into<String>) -> Diagnostic {
 
 fn global(spec: &GlobalSpec, owner: &ObjectKey) -> Result<GlobalRateLimit, Diagnostic> {
     let GlobalSpec { rules } = spec;
-    let rules = rules.iter().enumerate().map(|(index, spec)| rule(spec, owner, index)).collect::<Result<_, _>>()?;
+    let rules = rules
+        .iter()
+        .enumerate()
+        .map(|(index, spec)| rule(spec, owner, index))
+        .collect::<Result<_, _>>()?;
     Ok(GlobalRateLimit { rules })
 }
 
@@ -123,13 +140,21 @@ fn local(spec: &LocalSpec, owner: &ObjectKey) -> Result<LocalRateLimit, Diagnost
 
 /// The default of a local rate limit that has no rule without selectors.
 fn unlimited() -> RateLimitValue {
-    RateLimitValue { requests: u32::MAX, unit: Some(RateLimitUnit::Second), ..RateLimitValue::default() }
+    RateLimitValue {
+        requests: u32::MAX,
+        unit: Some(RateLimitUnit::Second),
+        ..RateLimitValue::default()
+    }
 }
 
 /// Each rule's unit must be a multiple of the default limit's. This is Envoy Gateway's rule; Envoy 1.39 takes any.
 fn check_units(limit: &LocalRateLimit) -> Result<(), Diagnostic> {
     let default = limit.default.seconds().unwrap_or_default();
-    let fits = |rule: &RateLimitRule| rule.limit.seconds().is_some_and(|unit| default != 0 && unit % default == 0);
+    let fits = |rule: &RateLimitRule| {
+        rule.limit
+            .seconds()
+            .is_some_and(|unit| default != 0 && unit % default == 0)
+    };
     match limit.rules.iter().position(|rule| !fits(rule)) {
         None => Ok(()),
         Some(_) => Err(fault(
@@ -140,19 +165,32 @@ fn check_units(limit: &LocalRateLimit) -> Result<(), Diagnostic> {
 }
 
 fn limit(spec: &ValueSpec) -> RateLimitValue {
-    let ValueSpec { requests, unit, from_metadata } = spec;
+    let ValueSpec {
+        requests,
+        unit,
+        from_metadata,
+    } = spec;
     RateLimitValue {
         requests: *requests,
         unit: Some(unit.clone()),
-        from_metadata: from_metadata.as_ref().map(|MetadataSpec { namespace, key }| RateLimitValueMetadata {
-            namespace: namespace.clone(),
-            key: key.clone(),
-        }),
+        from_metadata: from_metadata
+            .as_ref()
+            .map(|MetadataSpec { namespace, key }| RateLimitValueMetadata {
+                namespace: namespace.clone(),
+                key: key.clone(),
+            }),
     }
 }
 
 fn rule(spec: &RuleSpec, owner: &ObjectKey, index: usize) -> Result<RateLimitRule, Diagnostic> {
-    let RuleSpec { client_selectors, limit, cost, shared, shadow_mode, x_rate_limit_headers } = spec;
+    let RuleSpec {
+        client_selectors,
+        limit,
+        cost,
+        shared,
+        shadow_mode,
+        x_rate_limit_headers,
+    } = spec;
     let mut translated = RateLimitRule {
         limit: self::limit(limit),
         shared: *shared,
@@ -165,8 +203,10 @@ fn rule(spec: &RuleSpec, owner: &ObjectKey, index: usize) -> Result<RateLimitRul
     for (place, selector) in client_selectors.iter().enumerate() {
         let here = |fault: Diagnostic| here(fault.within_item("clientSelectors", place));
         add_selector(selector, &mut translated).map_err(here)?;
-        if let Some(field) =
-            client_selectors.iter().take(place).find_map(|earlier| mutually_exclusive_field(earlier, selector))
+        if let Some(field) = client_selectors
+            .iter()
+            .take(place)
+            .find_map(|earlier| mutually_exclusive_field(earlier, selector))
         {
             let message = "no request can match this and an earlier selector, and all selectors of a rule must match; \
                            write one rule for each";
@@ -175,7 +215,10 @@ fn rule(spec: &RuleSpec, owner: &ObjectKey, index: usize) -> Result<RateLimitRul
     }
     if let Some(CostSpec { request, response }) = cost {
         let cost = |field: &str, spec: &Option<RateLimitCostSpecifier>| {
-            spec.as_ref().map(self::cost).transpose().map_err(|fault| here(fault.within(field).within("cost")))
+            spec.as_ref()
+                .map(self::cost)
+                .transpose()
+                .map_err(|fault| here(fault.within(field).within("cost")))
         };
         translated.request_cost = cost("request", request)?;
         translated.response_cost = cost("response", response)?;
@@ -184,48 +227,82 @@ fn rule(spec: &RuleSpec, owner: &ObjectKey, index: usize) -> Result<RateLimitRul
 }
 
 fn cost(spec: &RateLimitCostSpecifier) -> Result<RateLimitCost, Diagnostic> {
-    let RateLimitCostSpecifier { from: _, number, metadata } = spec;
+    let RateLimitCostSpecifier {
+        from: _,
+        number,
+        metadata,
+    } = spec;
     if number.is_some_and(|number| number > MAX_COST) {
-        return Err(fault(FieldPath::field("number"), format!("can't be more than {MAX_COST}")));
+        return Err(fault(
+            FieldPath::field("number"),
+            format!("can't be more than {MAX_COST}"),
+        ));
     }
     let format = metadata.as_ref().map(|RateLimitCostMetadata { namespace, key }| {
         let format = format!("%DYNAMIC_METADATA({namespace}:{key})%");
-        SubstitutionFormat::new(format.as_str()).map(|_| format).map_err(|message| {
-            fault(FieldPath::field("metadata"), format!("is not a valid Envoy metadata reference: {message}"))
-        })
+        SubstitutionFormat::new(format.as_str())
+            .map(|_| format)
+            .map_err(|message| {
+                fault(
+                    FieldPath::field("metadata"),
+                    format!("is not a valid Envoy metadata reference: {message}"),
+                )
+            })
     });
-    Ok(RateLimitCost { number: *number, format: format.transpose()? })
+    Ok(RateLimitCost {
+        number: *number,
+        format: format.transpose()?,
+    })
 }
 
 /// The field in which two selectors exclude each other, so that their rule would limit nothing.
 fn mutually_exclusive_field(one: &RateLimitSelectCondition, other: &RateLimitSelectCondition) -> Option<&'static str> {
     let range =
         |it: &RateLimitSelectCondition| source_cidr_match(it.source_cidr.as_ref()?).filter(|range| !range.invert);
-    if range(one).zip(range(other)).is_some_and(|(one, other)| !one.contains(&other) && !other.contains(&one)) {
+    if range(one)
+        .zip(range(other))
+        .is_some_and(|(one, other)| !one.contains(&other) && !other.contains(&one))
+    {
         return Some("sourceCIDR");
     }
     let is_literal =
         |path: &&PathMatch| path.invert != Some(true) && path.r#type != Some(PathMatchType::RegularExpression);
-    let (one, other) = (&one.path.as_ref().filter(is_literal)?.value, &other.path.as_ref().filter(is_literal)?.value);
+    let (one, other) = (
+        &one.path.as_ref().filter(is_literal)?.value,
+        &other.path.as_ref().filter(is_literal)?.value,
+    );
     (!one.starts_with(other.trim_end_matches('/')) && !other.starts_with(one.trim_end_matches('/'))).then_some("path")
 }
 
 /// Adds the conditions of one selector; a request must match all selectors.
 fn add_selector(spec: &RateLimitSelectCondition, translated: &mut RateLimitRule) -> Result<(), Diagnostic> {
-    let RateLimitSelectCondition { headers, methods, path, source_cidr, query_params } = spec;
+    let RateLimitSelectCondition {
+        headers,
+        methods,
+        path,
+        source_cidr,
+        query_params,
+    } = spec;
     if headers.is_empty() && methods.is_empty() && path.is_none() && source_cidr.is_none() && query_params.is_empty() {
-        return Err(fault(FieldPath::root(), "is empty: set headers, methods, path, sourceCIDR or queryParams"));
+        return Err(fault(
+            FieldPath::root(),
+            "is empty: set headers, methods, path, sourceCIDR or queryParams",
+        ));
     }
     for (index, spec) in headers.iter().enumerate() {
         translated
             .header_matches
             .push(header(spec).map_err(|message| fault(FieldPath::root().within_item("headers", index), message))?);
     }
-    translated.method_matches.extend(methods.iter().map(|RateLimitMethodMatch { value, invert }| StringMatch {
-        exact: Some(value.as_str().to_owned()),
-        invert: *invert,
-        ..StringMatch::default()
-    }));
+    translated.method_matches.extend(
+        methods
+            .iter()
+            .map(|RateLimitMethodMatch { value, invert }| StringMatch {
+                exact: Some(value.as_str().to_owned()),
+                invert: *invert,
+                ..StringMatch::default()
+            }),
+    );
     if let Some(path) = path {
         let path = path_match(path).map_err(|message| fault(FieldPath::field("path"), message))?;
         translated.more_path_matches.extend(translated.path_match.replace(path));
@@ -235,7 +312,9 @@ fn add_selector(spec: &RateLimitSelectCondition, translated: &mut RateLimitRule)
             let message = format!("{:?} is not a valid CIDR, such as 10.0.0.0/8", source.value);
             fault(FieldPath::field("value").within("sourceCIDR"), message)
         })?;
-        translated.more_cidr_matches.extend(translated.cidr_match.replace(range));
+        translated
+            .more_cidr_matches
+            .extend(translated.cidr_match.replace(range));
     }
     for (index, spec) in query_params.iter().enumerate() {
         let string_match = query_parameter(spec)
@@ -246,7 +325,12 @@ fn add_selector(spec: &RateLimitSelectCondition, translated: &mut RateLimitRule)
 }
 
 fn header(spec: &RateLimitHeaderMatch) -> Result<StringMatch, String> {
-    let RateLimitHeaderMatch { r#type, name, value, invert } = spec;
+    let RateLimitHeaderMatch {
+        r#type,
+        name,
+        value,
+        invert,
+    } = spec;
     let kind = match r#type {
         None | Some(RateLimitHeaderMatchType::Exact) => Comparison::Exact,
         Some(RateLimitHeaderMatchType::RegularExpression) => Comparison::Expression,
@@ -256,7 +340,12 @@ fn header(spec: &RateLimitHeaderMatch) -> Result<StringMatch, String> {
 }
 
 fn query_parameter(spec: &RateLimitQueryParamMatch) -> Result<StringMatch, String> {
-    let RateLimitQueryParamMatch { r#type, name, value, invert } = spec;
+    let RateLimitQueryParamMatch {
+        r#type,
+        name,
+        value,
+        invert,
+    } = spec;
     let kind = match r#type {
         None | Some(RateLimitQueryParamMatchType::Exact) => Comparison::Exact,
         Some(RateLimitQueryParamMatchType::RegularExpression) => Comparison::Expression,
@@ -284,18 +373,30 @@ fn value_match(
     if name.is_empty() {
         return Err("the name is missing".to_owned());
     }
-    let translated = StringMatch { name: name.to_owned(), invert, ..StringMatch::default() };
+    let translated = StringMatch {
+        name: name.to_owned(),
+        invert,
+        ..StringMatch::default()
+    };
     match (comparison, value) {
         (Comparison::Distinct, Some(_)) => Err("type Distinct counts each value separately: remove value".to_owned()),
         (Comparison::Distinct, None) if invert == Some(true) => {
             Err("type Distinct counts each value separately: remove invert".to_owned())
         }
-        (Comparison::Distinct, None) => Ok(StringMatch { distinct: true, invert: None, ..translated }),
+        (Comparison::Distinct, None) => Ok(StringMatch {
+            distinct: true,
+            invert: None,
+            ..translated
+        }),
         (_, None) => Err("the value is missing".to_owned()),
-        (Comparison::Exact, Some(value)) => Ok(StringMatch { exact: Some(value.to_owned()), ..translated }),
-        (Comparison::Expression, Some(value)) => {
-            Ok(StringMatch { safe_regex: Some(RegularExpression::new(value)?), ..translated })
-        }
+        (Comparison::Exact, Some(value)) => Ok(StringMatch {
+            exact: Some(value.to_owned()),
+            ..translated
+        }),
+        (Comparison::Expression, Some(value)) => Ok(StringMatch {
+            safe_regex: Some(RegularExpression::new(value)?),
+            ..translated
+        }),
     }
 }
 
@@ -316,8 +417,10 @@ mod tests {
 
     fn translate_json(spec: serde_json::Value) -> Result<RateLimit, String> {
         let spec: RateLimitSpec = serde_json::from_value(spec).unwrap();
-        rate_limit(&spec, &ObjectKey::new("shop", "limits"), || Some("no service".to_owned()))
-            .map_err(|fault| fault.path.to_string())
+        rate_limit(&spec, &ObjectKey::new("shop", "limits"), || {
+            Some("no service".to_owned())
+        })
+        .map_err(|fault| fault.path.to_string())
     }
 
     #[test]
@@ -329,7 +432,10 @@ mod tests {
         ]}}));
         let local = translated.unwrap().local.unwrap();
         assert_eq!((local.default.requests, local.rules.len()), (5, 1));
-        assert_eq!(local.rules.first().map(|rule| rule.name.as_str()), Some("shop/limits/rule/1"));
+        assert_eq!(
+            local.rules.first().map(|rule| rule.name.as_str()),
+            Some("shop/limits/rule/1")
+        );
     }
 
     #[test]
@@ -339,7 +445,10 @@ mod tests {
             translate_json(rule(json!({"requests": 0, "unit": "Second"}))),
             Err("local.rules[0].limit.requests".to_owned())
         );
-        assert_eq!(translate_json(json!({"global": {"rules": []}})), Err("global".to_owned()));
+        assert_eq!(
+            translate_json(json!({"global": {"rules": []}})),
+            Err("global".to_owned())
+        );
         let shorter = json!({"local": {"rules": [
             {"limit": {"requests": 5, "unit": "Minute"}},
             {"clientSelectors": [{"sourceCIDR": {"value": "10.1.2.3/8"}}], "limit": {"requests": 1, "unit": "Second"}},

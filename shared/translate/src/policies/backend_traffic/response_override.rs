@@ -39,7 +39,12 @@ pub(super) fn response_override(
     }
     let name = format!("backendtrafficpolicy/{policy}");
     let rule = |(index, spec): (usize, &Spec)| {
-        let Spec { r#match, response, redirect, source } = spec;
+        let Spec {
+            r#match,
+            response,
+            redirect,
+            source,
+        } = spec;
         let here = |fault: Diagnostic| fault.within_item("responseOverride", index);
         Ok(ResponseOverrideRule {
             name: format!("{name}/responseoverride/rule/{index}"),
@@ -63,7 +68,11 @@ pub(super) fn response_override(
 }
 
 fn response_match(spec: &MatchSpec) -> Result<CustomResponseMatch, Diagnostic> {
-    let MatchSpec { status_codes, response_headers, request_headers } = spec;
+    let MatchSpec {
+        status_codes,
+        response_headers,
+        request_headers,
+    } = spec;
     if status_codes.is_empty() && response_headers.is_empty() && request_headers.is_empty() {
         let message = "must set statusCodes, responseHeaders or requestHeaders";
         return Err(Diagnostic::new(FieldPath::root(), INVALID, message));
@@ -78,9 +87,10 @@ fn response_match(spec: &MatchSpec) -> Result<CustomResponseMatch, Diagnostic> {
                     ..StatusCodeMatch::default()
                 })
             }
-            (Some(StatusCodeValueType::Value) | None, Some(value), _) => {
-                number(*value).map(|value| StatusCodeMatch { value: Some(value), ..StatusCodeMatch::default() })
-            }
+            (Some(StatusCodeValueType::Value) | None, Some(value), _) => number(*value).map(|value| StatusCodeMatch {
+                value: Some(value),
+                ..StatusCodeMatch::default()
+            }),
             _ => None,
         };
         translated.ok_or_else(|| {
@@ -89,9 +99,12 @@ fn response_match(spec: &MatchSpec) -> Result<CustomResponseMatch, Diagnostic> {
         })
     };
     let headers = |field: &str, specs: &[ResponseOverrideHeaderMatch]| -> Result<Vec<_>, Diagnostic> {
-        let each = specs.iter().enumerate().map(|(index, ResponseOverrideHeaderMatch { name, value })| {
-            string_match(name, value).map_err(|fault| fault.within("value").within_item(field, index))
-        });
+        let each = specs
+            .iter()
+            .enumerate()
+            .map(|(index, ResponseOverrideHeaderMatch { name, value })| {
+                string_match(name, value).map_err(|fault| fault.within("value").within_item(field, index))
+            });
         each.collect()
     };
     Ok(CustomResponseMatch {
@@ -102,7 +115,12 @@ fn response_match(spec: &MatchSpec) -> Result<CustomResponseMatch, Diagnostic> {
 }
 
 fn response(view: &TrackedResources<'_>, spec: &ResponseSpec, namespace: &str) -> Result<CustomResponse, Diagnostic> {
-    let ResponseSpec { content_type, body, status_code, header } = spec;
+    let ResponseSpec {
+        content_type,
+        body,
+        status_code,
+        header,
+    } = spec;
     let invalid = |field: &str, message: String| Diagnostic::new(FieldPath::field(field), INVALID, message);
     let body = body
         .as_ref()
@@ -118,7 +136,12 @@ fn response(view: &TrackedResources<'_>, spec: &ResponseSpec, namespace: &str) -
         u32::try_from(code)
             .ok()
             .filter(|_| STATUSES.contains(&code))
-            .ok_or_else(|| invalid("statusCode", format!("status code {code} is not supported: use 200 to 599")))
+            .ok_or_else(|| {
+                invalid(
+                    "statusCode",
+                    format!("status code {code} is not supported: use 200 to 599"),
+                )
+            })
     });
     let mut headers = Vec::new();
     if let Some(HttpHeaderFilter { add, set, remove: _ }) = header {
@@ -141,18 +164,38 @@ fn response(view: &TrackedResources<'_>, spec: &ResponseSpec, namespace: &str) -
 }
 
 fn redirect(spec: &CustomRedirect) -> Result<Redirect, Diagnostic> {
-    let CustomRedirect { scheme, hostname, path, port, status_code } = spec;
-    if path.as_ref().and_then(|path| path.replace_full_path.as_ref()).is_some_and(|path| path.contains('#')) {
+    let CustomRedirect {
+        scheme,
+        hostname,
+        path,
+        port,
+        status_code,
+    } = spec;
+    if path
+        .as_ref()
+        .and_then(|path| path.replace_full_path.as_ref())
+        .is_some_and(|path| path.contains('#'))
+    {
         let field = FieldPath::field("replaceFullPath").within("path");
-        return Err(Diagnostic::new(field, INVALID, "must not have a fragment: remove the `#` and what follows it"));
+        return Err(Diagnostic::new(
+            field,
+            INVALID,
+            "must not have a fragment: remove the `#` and what follows it",
+        ));
     }
     Ok(Redirect {
         scheme: scheme.clone(),
         hostname: hostname.clone(),
-        path: path.as_ref().map(|PathSpec { r#type: _, replace_full_path, replace_prefix_match }| HttpPathModifier {
-            full_replace: replace_full_path.clone(),
-            prefix_match_replace: replace_prefix_match.clone(),
-        }),
+        path: path.as_ref().map(
+            |PathSpec {
+                 r#type: _,
+                 replace_full_path,
+                 replace_prefix_match,
+             }| HttpPathModifier {
+                full_replace: replace_full_path.clone(),
+                prefix_match_replace: replace_prefix_match.clone(),
+            },
+        ),
         port: port.and_then(|port| u32::try_from(port).ok()),
         status_code: status_code.and_then(|code| i32::try_from(code).ok()),
     })

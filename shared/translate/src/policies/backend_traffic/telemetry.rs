@@ -17,13 +17,20 @@ pub(super) fn telemetry(spec: &Spec, faults: &mut FaultCollector<'_>) -> Backend
         tracing: tracing.as_ref().map(|spec| self::tracing(spec, faults)),
         metrics: metrics.as_ref().map(|MetricsSpec { route_stat_name }| {
             if let Some(name) = route_stat_name {
-                let rest = COMMANDS.iter().fold(name.clone(), |name, command| name.replace(command, ""));
+                let rest = COMMANDS
+                    .iter()
+                    .fold(name.clone(), |name, command| name.replace(command, ""));
                 if rest.contains('%') {
-                    let message = format!("has a % that does not start a supported operator: {}", COMMANDS.join(", "));
+                    let message = format!(
+                        "has a % that does not start a supported operator: {}",
+                        COMMANDS.join(", ")
+                    );
                     faults.reject(&["telemetry", "metrics", "routeStatName"], message);
                 }
             }
-            BackendMetrics { route_stat_name: route_stat_name.clone() }
+            BackendMetrics {
+                route_stat_name: route_stat_name.clone(),
+            }
         }),
     }
 }
@@ -39,7 +46,10 @@ fn tracing(spec: &TracingSpec, faults: &mut FaultCollector<'_>) -> BackendTracin
     } = spec;
     let mut check = |path: [&str; 2], text: &str| {
         if let Err(message) = check_log_format(text) {
-            faults.reject(&["telemetry", "tracing", path[0], path[1]], format!("{text:?} {message}"));
+            faults.reject(
+                &["telemetry", "tracing", path[0], path[1]],
+                format!("{text:?} {message}"),
+            );
         }
     };
     for (key, value) in tags {
@@ -55,18 +65,45 @@ fn tracing(spec: &TracingSpec, faults: &mut FaultCollector<'_>) -> BackendTracin
         overall_sampling_fraction: overall_sampling_fraction.clone(),
         custom_tags: custom_tags
             .iter()
-            .map(|(key, value)| CustomTagMapEntry { key: key.clone(), value: value.clone() })
+            .map(|(key, value)| CustomTagMapEntry {
+                key: key.clone(),
+                value: value.clone(),
+            })
             .collect(),
-        tags: tags.iter().map(|(key, value)| MapEntry { key: key.clone(), value: value.clone() }).collect(),
+        tags: tags
+            .iter()
+            .map(|(key, value)| MapEntry {
+                key: key.clone(),
+                value: value.clone(),
+            })
+            .collect(),
         span_name: span_name.clone(),
     }
 }
 
 /// The stat name for one rule.
 pub(super) fn stat_name(telemetry: Option<&BackendTelemetry>, of: Option<&ResourceMetadata>) -> Option<String> {
-    let pattern = telemetry?.metrics.as_ref()?.route_stat_name.as_deref().filter(|name| !name.is_empty())?;
-    let ResourceMetadata { kind, name, namespace, section_name, .. } = of?;
+    let pattern = telemetry?
+        .metrics
+        .as_ref()?
+        .route_stat_name
+        .as_deref()
+        .filter(|name| !name.is_empty())?;
+    let ResourceMetadata {
+        kind,
+        name,
+        namespace,
+        section_name,
+        ..
+    } = of?;
     let rule = if section_name.is_empty() { "-" } else { section_name };
     let values = [name, namespace, kind, rule];
-    Some(COMMANDS.iter().zip(values).fold(pattern.to_owned(), |text, (command, value)| text.replace(command, value)))
+    Some(
+        COMMANDS
+            .iter()
+            .zip(values)
+            .fold(pattern.to_owned(), |text, (command, value)| {
+                text.replace(command, value)
+            }),
+    )
 }

@@ -28,10 +28,18 @@ impl ConnectionSettings {
     /// Applies the settings to a listener.
     pub(super) fn apply_to(self, listener: &mut IrListener) {
         let (keepalive, connection, proxy_protocol, timeout) = match listener {
-            IrListener::Http(it) => {
-                (&mut it.tcp_keepalive, &mut it.connection, &mut it.proxy_protocol, &mut it.timeout)
-            }
-            IrListener::Tcp(it) => (&mut it.tcp_keepalive, &mut it.connection, &mut it.proxy_protocol, &mut it.timeout),
+            IrListener::Http(it) => (
+                &mut it.tcp_keepalive,
+                &mut it.connection,
+                &mut it.proxy_protocol,
+                &mut it.timeout,
+            ),
+            IrListener::Tcp(it) => (
+                &mut it.tcp_keepalive,
+                &mut it.connection,
+                &mut it.proxy_protocol,
+                &mut it.timeout,
+            ),
             IrListener::Udp(_) => return,
         };
         (*keepalive, *connection) = (self.keepalive, self.connection);
@@ -42,7 +50,9 @@ impl ConnectionSettings {
 /// Translates the settings common to HTTP and TCP listeners.
 pub(super) fn connection_settings(spec: &ClientTrafficPolicySpec, faults: &mut Vec<Diagnostic>) -> ConnectionSettings {
     let proxy_protocol = match &spec.proxy_protocol {
-        Some(settings) => Some(ProxyProtocolSettings { optional: settings.optional == Some(true) }),
+        Some(settings) => Some(ProxyProtocolSettings {
+            optional: settings.optional == Some(true),
+        }),
         None => (spec.enable_proxy_protocol == Some(true)).then(ProxyProtocolSettings::default),
     };
     ConnectionSettings {
@@ -55,15 +65,24 @@ pub(super) fn connection_settings(spec: &ClientTrafficPolicySpec, faults: &mut V
 
 /// `socketBufferLimit` has no effect in Envoy Gateway either.
 fn connection(spec: &ConnectionSpec, faults: &mut Vec<Diagnostic>) -> ClientConnection {
-    let ConnectionSpec { connection_limit, buffer_limit, socket_buffer_limit: _, max_accept_per_socket_event } = spec;
-    let limit = connection_limit.as_ref().map(|spec| limit(spec, &mut FaultCollector(faults)));
+    let ConnectionSpec {
+        connection_limit,
+        buffer_limit,
+        socket_buffer_limit: _,
+        max_accept_per_socket_event,
+    } = spec;
+    let limit = connection_limit
+        .as_ref()
+        .map(|spec| limit(spec, &mut FaultCollector(faults)));
     let refuse = |message| {
         let path = FieldPath::field("bufferLimit").within("connection").within("spec");
         faults.push(Diagnostic::new(path, INVALID, message));
     };
     ClientConnection {
         limit,
-        buffer_limit: buffer_limit.as_ref().and_then(|limit| bytes(limit).map_err(refuse).ok()),
+        buffer_limit: buffer_limit
+            .as_ref()
+            .and_then(|limit| bytes(limit).map_err(refuse).ok()),
         max_accept_per_socket_event: *max_accept_per_socket_event,
     }
 }
@@ -80,7 +99,10 @@ fn limit(spec: &LimitSpec, faults: &mut FaultCollector<'_>) -> ConnectionLimit {
     } = spec;
     faults.check_range(&JITTER, *max_connection_duration_jitter, 0..=100);
     if max_connection_duration_jitter.is_some() && max_connection_duration.is_none() {
-        faults.reject(&JITTER, "needs maxConnectionDuration: set that too, or remove the jitter");
+        faults.reject(
+            &JITTER,
+            "needs maxConnectionDuration: set that too, or remove the jitter",
+        );
     }
     ConnectionLimit {
         value: value.and_then(|value| u64::try_from(value).ok()),
@@ -94,14 +116,19 @@ fn limit(spec: &LimitSpec, faults: &mut FaultCollector<'_>) -> ConnectionLimit {
 
 fn timeout(spec: &TimeoutSpec) -> ClientTimeout {
     let TimeoutSpec { tcp, http } = spec;
-    let tcp =
-        tcp.as_ref().map(|TcpTimeoutSpec { idle_timeout, tls_handshake_timeout, connection_inspection_timeout }| {
+    let tcp = tcp.as_ref().map(
+        |TcpTimeoutSpec {
+             idle_timeout,
+             tls_handshake_timeout,
+             connection_inspection_timeout,
+         }| {
             TcpClientTimeout {
                 idle_timeout: *idle_timeout,
                 tls_handshake_timeout: *tls_handshake_timeout,
                 connection_inspection_timeout: *connection_inspection_timeout,
             }
-        });
+        },
+    );
     let http = http.as_ref().map(|spec| {
         let HttpTimeoutSpec {
             request_received_timeout,

@@ -24,19 +24,35 @@ pub(crate) fn take_from_routes(listener: &mut HttpListener) {
     if !is_from_routes(listener) {
         return;
     }
-    let mut hostnames = listener.routes.iter().map(|route| &*route.hostname).filter(|name| !name.contains('*'));
-    let only = hostnames.next().filter(|first| hostnames.all(|other| other == *first)).map(str::to_owned);
+    let mut hostnames = listener
+        .routes
+        .iter()
+        .map(|route| &*route.hostname)
+        .filter(|name| !name.contains('*'));
+    let only = hostnames
+        .next()
+        .filter(|first| hostnames.all(|other| other == *first))
+        .map(str::to_owned);
     if let Some(http1) = &mut listener.http1 {
-        http1.http10 = only.map(|host| Http10Settings { default_host: Some(host), host_from_routes: false });
+        http1.http10 = only.map(|host| Http10Settings {
+            default_host: Some(host),
+            host_from_routes: false,
+        });
     }
 }
 
 /// `decisions` with an error for each listener of `xds` that got no default host; `None` if all got one.
 pub(crate) fn with_faults(decisions: &[PolicyDecision], xds: &Xds) -> Option<Vec<PolicyDecision>> {
     let lacks_it = |name: &&String| xds.http.iter().any(|it| it.core.name == **name && http10(it).is_none());
-    decisions.iter().flat_map(|decision| &decision.default_host_from_routes).find(lacks_it)?;
+    decisions
+        .iter()
+        .flat_map(|decision| &decision.default_host_from_routes)
+        .find(lacks_it)?;
     let fault = |listener: &String| {
-        let path = FieldPath::field("useDefaultHost").within("http10").within("http1").within("spec");
+        let path = FieldPath::field("useDefaultHost")
+            .within("http10")
+            .within("http1")
+            .within("spec");
         let message = format!(
             "listener {listener} needs a hostname without a wildcard, or its routes need exactly one; until then it \
              rejects HTTP/1.0 requests"
@@ -45,7 +61,9 @@ pub(crate) fn with_faults(decisions: &[PolicyDecision], xds: &Xds) -> Option<Vec
     };
     let mut decisions = decisions.to_vec();
     for decision in &mut decisions {
-        decision.faults.extend(decision.default_host_from_routes.iter().filter(lacks_it).map(fault));
+        decision
+            .faults
+            .extend(decision.default_host_from_routes.iter().filter(lacks_it).map(fault));
     }
     Some(decisions)
 }

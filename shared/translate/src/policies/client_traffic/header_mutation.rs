@@ -19,16 +19,24 @@ use crate::routes::header_value::{header_value, suggestion};
 /// # Errors
 /// The first invalid field; its path is relative to the entry.
 pub(super) fn mutation(spec: &Spec) -> Result<HeaderMutation, Diagnostic> {
-    let Spec { write, remove, remove_on_match } = spec;
+    let Spec {
+        write,
+        remove,
+        remove_on_match,
+    } = spec;
     match (write, remove, remove_on_match) {
-        (Some(spec), None, None) => {
-            header_write(spec).map(HeaderMutation::Write).map_err(|fault| fault.within("write"))
-        }
+        (Some(spec), None, None) => header_write(spec)
+            .map(HeaderMutation::Write)
+            .map_err(|fault| fault.within("write")),
         (None, Some(name), None) => mutable_header_name("remove", name).map(HeaderMutation::Remove),
-        (None, None, Some(spec)) => {
-            ignoring_case(spec).map(HeaderMutation::RemoveOnMatch).map_err(|fault| fault.within("removeOnMatch"))
-        }
-        _ => Err(Diagnostic::new(FieldPath::root(), INVALID, "set exactly one of write, remove and removeOnMatch")),
+        (None, None, Some(spec)) => ignoring_case(spec)
+            .map(HeaderMutation::RemoveOnMatch)
+            .map_err(|fault| fault.within("removeOnMatch")),
+        _ => Err(Diagnostic::new(
+            FieldPath::root(),
+            INVALID,
+            "set exactly one of write, remove and removeOnMatch",
+        )),
     }
 }
 
@@ -41,7 +49,11 @@ fn mutable_header_name(field: &str, name: &str) -> Result<String, Diagnostic> {
 }
 
 fn header_write(spec: &WriteSpec) -> Result<HeaderWrite, Diagnostic> {
-    let WriteSpec { header: HttpHeader { name, value }, action, keep_empty_value } = spec;
+    let WriteSpec {
+        header: HttpHeader { name, value },
+        action,
+        keep_empty_value,
+    } = spec;
     let invalid =
         |message| Diagnostic::new(FieldPath::field("value"), INVALID, message).with_suggestion(suggestion(value));
     Ok(HeaderWrite {
@@ -63,6 +75,10 @@ fn ignoring_case(spec: &MatchSpec) -> Result<StringMatch, Diagnostic> {
     string_match("", spec)?;
     let MatchSpec { r#type, value } = spec;
     let is_expression = *r#type == Some(StringMatchType::RegularExpression);
-    let value = if is_expression { format!("(?i){value}") } else { value.to_ascii_lowercase() };
+    let value = if is_expression {
+        format!("(?i){value}")
+    } else {
+        value.to_ascii_lowercase()
+    };
     string_match("", &MatchSpec { r#type: *r#type, value })
 }

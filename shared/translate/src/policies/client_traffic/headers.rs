@@ -45,14 +45,24 @@ pub(super) fn apply(
         late_response_headers,
         host,
     } = settings;
-    let early = early_request_headers.as_ref().map(|it| changes("earlyRequestHeaders", it, faults)).unwrap_or_default();
-    let late = late_response_headers.as_ref().map(|it| changes("lateResponseHeaders", it, faults)).unwrap_or_default();
+    let early = early_request_headers
+        .as_ref()
+        .map(|it| changes("earlyRequestHeaders", it, faults))
+        .unwrap_or_default();
+    let late = late_response_headers
+        .as_ref()
+        .map(|it| changes("lateResponseHeaders", it, faults))
+        .unwrap_or_default();
     let preserved = (*preserve_x_request_id == Some(true)).then_some(RequestIdAction::PreserveOrGenerate);
     let mut refused = |fault: Diagnostic| faults.push(fault.within("headers").within("spec"));
     let certificate = x_forwarded_client_cert.as_ref().and_then(|it| {
-        forwarded_certificate(it, &envoy).map_err(|fault| refused(fault.within("xForwardedClientCert"))).ok()
+        forwarded_certificate(it, &envoy)
+            .map_err(|fault| refused(fault.within("xForwardedClientCert")))
+            .ok()
     });
-    let limit = max_request_header_limit.as_ref().and_then(|limit| kibibytes(limit).map_err(&mut refused).ok());
+    let limit = max_request_header_limit
+        .as_ref()
+        .and_then(|limit| kibibytes(limit).map_err(&mut refused).ok());
     listener.headers = Some(HeaderSettings {
         enable_envoy_headers: *enable_envoy_headers == Some(true),
         disable_rate_limit_headers: *disable_rate_limit_headers == Some(true),
@@ -72,22 +82,34 @@ pub(super) fn apply(
     listener.host = host
         .as_ref()
         .and_then(|host| host.strip_trailing_host_dot)
-        .map(|strip_trailing_host_dot| HostSettings { strip_trailing_host_dot });
+        .map(|strip_trailing_host_dot| HostSettings {
+            strip_trailing_host_dot,
+        });
     let is_wanted = !(*disable_retry_after_header)?;
-    let too_old = is_wanted.then(|| envoy().require(EnvoyFeature::RetryAfter).err()).flatten();
+    let too_old = is_wanted
+        .then(|| envoy().require(EnvoyFeature::RetryAfter).err())
+        .flatten();
     listener.retry_after = is_wanted && too_old.is_none();
-    let path = FieldPath::field("disableRetryAfterHeader").within("headers").within("spec");
+    let path = FieldPath::field("disableRetryAfterHeader")
+        .within("headers")
+        .within("spec");
     too_old.map(|message| Diagnostic::new(path, "UnsupportedEnvoyVersion", format!("Retry-After {message}")))
 }
 
 /// A warning if the listener's header limit is above what HTTP/2 accepts in one header.
 pub(super) fn http2_field_limit_warning(listener: &HttpListener) -> Option<Diagnostic> {
-    let limit = listener.headers.as_ref()?.max_request_headers_kb.filter(|limit| *limit > MAX_HTTP2_FIELD_KIB)?;
+    let limit = listener
+        .headers
+        .as_ref()?
+        .max_request_headers_kb
+        .filter(|limit| *limit > MAX_HTTP2_FIELD_KIB)?;
     let message = format!(
         "the limit of {limit}Ki applies to all headers together; Envoy closes an HTTP/2 connection if a single header \
          is larger than {MAX_HTTP2_FIELD_KIB}Ki after compression"
     );
-    let path = FieldPath::field("maxRequestHeaderLimit").within("headers").within("spec");
+    let path = FieldPath::field("maxRequestHeaderLimit")
+        .within("headers")
+        .within("spec");
     Some(Diagnostic::new(path, "HTTP2HeaderFieldLimit", message))
 }
 
@@ -106,17 +128,29 @@ fn forwarded_certificate(
     settings: &CertSpec,
     envoy: impl Fn() -> EnvoyVersion,
 ) -> Result<XForwardedClientCert, Diagnostic> {
-    let CertSpec { mode, cert_details_to_add } = settings;
+    let CertSpec {
+        mode,
+        cert_details_to_add,
+    } = settings;
     let mode = mode.unwrap_or(XfccForwardMode::Sanitize);
     let writes = matches!(mode, XfccForwardMode::AppendForward | XfccForwardMode::SanitizeSet);
-    let details = if writes { cert_details_to_add.clone() } else { Vec::new() };
+    let details = if writes {
+        cert_details_to_add.clone()
+    } else {
+        Vec::new()
+    };
     if let Some(index) = details.iter().position(|detail| *detail == XfccCertData::Issuer) {
-        envoy().require(EnvoyFeature::ClientCertificateIssuer).map_err(|message| {
-            Diagnostic::new(FieldPath::root(), INVALID, format!("Issuer {message}"))
-                .within_item("certDetailsToAdd", index)
-        })?;
+        envoy()
+            .require(EnvoyFeature::ClientCertificateIssuer)
+            .map_err(|message| {
+                Diagnostic::new(FieldPath::root(), INVALID, format!("Issuer {message}"))
+                    .within_item("certDetailsToAdd", index)
+            })?;
     }
-    Ok(XForwardedClientCert { mode: Some(mode), cert_details_to_add: details })
+    Ok(XForwardedClientCert {
+        mode: Some(mode),
+        cert_details_to_add: details,
+    })
 }
 
 #[derive(Default)]
@@ -129,15 +163,28 @@ struct HeaderChanges {
 
 /// The header mutations in `field`. Outside `mutations`, the first entry for a header wins; names are case-insensitive.
 fn changes(field: &'static str, settings: &EnvoyHttpHeaderFilter, faults: &mut Vec<Diagnostic>) -> HeaderChanges {
-    let EnvoyHttpHeaderFilter { mutations, set, add, add_if_absent, remove, remove_on_match } = settings;
+    let EnvoyHttpHeaderFilter {
+        mutations,
+        set,
+        add,
+        add_if_absent,
+        remove,
+        remove_on_match,
+    } = settings;
     let mut refused = |fault: Diagnostic| faults.push(fault.within(field).within("headers").within("spec"));
     let mut translated = HeaderChanges::default();
     for (index, spec) in mutations.iter().enumerate() {
-        translated.ordered.extend(mutation(spec).map_err(|fault| refused(fault.within_item("mutations", index))).ok());
+        translated.ordered.extend(
+            mutation(spec)
+                .map_err(|fault| refused(fault.within_item("mutations", index)))
+                .ok(),
+        );
     }
-    for (list, headers, append, absent) in
-        [("add", add, true, false), ("set", set, false, false), ("addIfAbsent", add_if_absent, false, true)]
-    {
+    for (list, headers, append, absent) in [
+        ("add", add, true, false),
+        ("set", set, false, false),
+        ("addIfAbsent", add_if_absent, false, true),
+    ] {
         for (index, header) in headers.iter().enumerate() {
             match header_to_add(header, append) {
                 Err((part, message)) => {
@@ -145,8 +192,15 @@ fn changes(field: &'static str, settings: &EnvoyHttpHeaderFilter, faults: &mut V
                     let fault = Diagnostic::new(FieldPath::field(part), INVALID, message).with_suggestion(suggestion);
                     refused(fault.within_item(list, index));
                 }
-                Ok(header) if translated.add.iter().any(|it| it.name.eq_ignore_ascii_case(&header.name)) => {}
-                Ok(header) => translated.add.push(AddHeader { add_if_absent: absent, ..header }),
+                Ok(header)
+                    if translated
+                        .add
+                        .iter()
+                        .any(|it| it.name.eq_ignore_ascii_case(&header.name)) => {}
+                Ok(header) => translated.add.push(AddHeader {
+                    add_if_absent: absent,
+                    ..header
+                }),
             }
         }
     }

@@ -104,7 +104,10 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                 default_host_from_routes: Vec::new(),
             })
         };
-        Self { parents, policies: parents.iter().flat_map(of_parent).collect() }
+        Self {
+            parents,
+            policies: parents.iter().flat_map(of_parent).collect(),
+        }
     }
 
     /// Whether the fleet has no such policy.
@@ -123,11 +126,19 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         let is_gateway = |it: &&ListenerParent<'_>| {
             it.name.kind == ParentKind::Gateway && it.gateway_index == parent.gateway_index && it.name != parent.name
         };
-        let of_gateway = self.parents.iter().find(is_gateway).and_then(|gateway| self.winner_at(gateway, None));
-        [self.winner_at(parent, Some(listener)), self.winner_at(parent, None), of_gateway]
-            .into_iter()
-            .flatten()
-            .collect()
+        let of_gateway = self
+            .parents
+            .iter()
+            .find(is_gateway)
+            .and_then(|gateway| self.winner_at(gateway, None));
+        [
+            self.winner_at(parent, Some(listener)),
+            self.winner_at(parent, None),
+            of_gateway,
+        ]
+        .into_iter()
+        .flatten()
+        .collect()
     }
 
     /// Applies the winning policy for `listener` to its IR listener. `neighbours` are the other listeners with its port
@@ -150,33 +161,54 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         let namespace = input.gateway.key().namespace;
         let is_plain = |it: &Listener| it.protocol == ProtocolType::Http;
         // Envoy can't distinguish the clients of plain HTTP listeners, so they share a filter chain.
-        let chain: Vec<&PortNeighbour<'_>> =
-            neighbours.iter().filter(|it| is_plain(listener) && is_plain(it.listener)).collect();
+        let chain: Vec<&PortNeighbour<'_>> = neighbours
+            .iter()
+            .filter(|it| is_plain(listener) && is_plain(it.listener))
+            .collect();
         let listener = listener.name.as_str();
         let mut candidates = self.by_specificity(parent, listener);
         if parent.name.key.namespace != namespace
             && let Some(index) = self.section_policy_of_chain(&chain)
         {
-            let is_on_gateway =
-                |it: &usize| self.policies.get(*it).is_some_and(|it| it.parent.name.kind == ParentKind::Gateway);
-            candidates.insert(candidates.iter().position(is_on_gateway).unwrap_or(candidates.len()), index);
+            let is_on_gateway = |it: &usize| {
+                self.policies
+                    .get(*it)
+                    .is_some_and(|it| it.parent.name.kind == ParentKind::Gateway)
+            };
+            candidates.insert(
+                candidates.iter().position(is_on_gateway).unwrap_or(candidates.len()),
+                index,
+            );
         }
         let is_owners = |it: &TargetedPolicy<'_, '_>| {
             it.parent.name.kind == ParentKind::Gateway || it.attached.policy.id.key.namespace == namespace
         };
-        let of_owner = candidates.iter().copied().find(|it| self.policies.get(*it).is_some_and(is_owners));
+        let of_owner = candidates
+            .iter()
+            .copied()
+            .find(|it| self.policies.get(*it).is_some_and(is_owners));
         for index in candidates {
             let policy = self.policies.get(index)?;
-            let others: Vec<&str> =
-                chain.iter().filter(|it| !policy.covers(it)).map(|other| other.name.as_str()).collect();
+            let others: Vec<&str> = chain
+                .iter()
+                .filter(|it| !policy.covers(it))
+                .map(|other| other.name.as_str())
+                .collect();
             if others.is_empty() {
                 let owner = (!is_owners(policy))
                     .then(|| OwnerSettings::new(view, of_owner.and_then(|it| self.policies.get(it)), ir_listener));
                 if let Some((_, fault)) = owner.as_ref().and_then(|it| it.fault.as_ref()) {
                     add_new(&mut self.policies.get_mut(of_owner?)?.faults, vec![fault.clone()]);
                 }
-                let placement = Placement { listener, neighbours, owner };
-                return self.policies.get_mut(index)?.apply_to(view, || conventions().envoy, &placement, ir_listener);
+                let placement = Placement {
+                    listener,
+                    neighbours,
+                    owner,
+                };
+                return self
+                    .policies
+                    .get_mut(index)?
+                    .apply_to(view, || conventions().envoy, &placement, ir_listener);
             }
             let message = format!(
                 "listener {listener} shares its port with {}, and Envoy applies the same client settings to all \
@@ -184,7 +216,10 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                  own port",
                 others.join(", ")
             );
-            self.policies.get_mut(index)?.faults.push(Diagnostic::new(FieldPath::root(), INVALID, message));
+            self.policies
+                .get_mut(index)?
+                .faults
+                .push(Diagnostic::new(FieldPath::root(), INVALID, message));
         }
         None
     }
@@ -192,7 +227,9 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
     /// The policy on the Gateway's own listener in a filter chain, if only tenants' listeners share that chain. It
     /// applies to them too: otherwise a tenant could invalidate it by adding a listener.
     fn section_policy_of_chain(&self, chain: &[&PortNeighbour<'_>]) -> Option<usize> {
-        let own = chain.iter().find(|it| it.same_gateway && it.parent.kind == ParentKind::Gateway)?;
+        let own = chain
+            .iter()
+            .find(|it| it.same_gateway && it.parent.kind == ParentKind::Gateway)?;
         let gateway = self.parents.iter().find(|it| it.name == *own.parent)?;
         let index = self.winner_at(gateway, Some(&own.listener.name))?;
         let policy = self.policies.get(index)?;
@@ -201,8 +238,9 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
 
     /// The decision for each policy at each target.
     pub(crate) fn decisions(self) -> impl Iterator<Item = PolicyDecision> {
-        let overridden: Vec<Vec<&str>> =
-            (0..self.policies.len()).map(|index| self.overridden_listeners(index)).collect();
+        let overridden: Vec<Vec<&str>> = (0..self.policies.len())
+            .map(|index| self.overridden_listeners(index))
+            .collect();
         self.policies.into_iter().zip(overridden).map(|(policy, overridden)| {
             let TargetedPolicy {
                 parent,
@@ -230,7 +268,9 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
 
     /// The listeners under a policy's target where a more specific policy overrides it.
     fn overridden_listeners(&self, index: usize) -> Vec<&'p str> {
-        let Some(policy) = self.policies.get(index) else { return Vec::new() };
+        let Some(policy) = self.policies.get(index) else {
+            return Vec::new();
+        };
         if policy.attached.section.is_some() || self.winner_at(policy.parent, None) != Some(index) {
             return Vec::new();
         }
@@ -254,7 +294,9 @@ impl OwnerSettings {
     /// The settings that `listener` would get from the owner's `policy`.
     fn new(view: &TrackedResources<'_>, policy: Option<&TargetedPolicy<'_, '_>>, listener: &IrListener) -> Self {
         let mut tls = listener.tls().cloned();
-        let Some(policy) = policy else { return Self { tls, ..Self::default() } };
+        let Some(policy) = policy else {
+            return Self { tls, ..Self::default() };
+        };
         let (id, spec) = (&policy.attached.policy.id, policy.spec.value.clone());
         let mut faults = Vec::new();
         if let Some(tls) = &mut tls {
@@ -262,7 +304,11 @@ impl OwnerSettings {
             faults.clone_from(&policy.spec.faults);
             tls::apply(view, &id.key, spec.tls.as_ref(), tls, &mut faults);
         }
-        Self { spec, tls, fault: faults.into_iter().next().map(|fault| (id.clone(), fault)) }
+        Self {
+            spec,
+            tls,
+            fault: faults.into_iter().next().map(|fault| (id.clone(), fault)),
+        }
     }
 }
 
@@ -287,7 +333,11 @@ impl TargetedPolicy<'_, '_> {
         placement: &Placement<'_>,
         ir_listener: &mut IrListener,
     ) -> Option<FailClosedCause> {
-        let Placement { listener, neighbours, owner } = placement;
+        let Placement {
+            listener,
+            neighbours,
+            owner,
+        } = placement;
         let policy = self.attached.policy;
         let (mut faults, mut warnings) = (self.spec.faults.clone(), Vec::new());
         let spec = &self.spec.value;
@@ -314,7 +364,12 @@ impl TargetedPolicy<'_, '_> {
             if let Some(frontend) = frontend.filter(|_| faults.is_empty()) {
                 warnings.extend(tenant::replaced_client_validation(listener, &frontend, config));
             }
-            if let Some(OwnerSettings { spec: required, tls: Some(owned), fault }) = owner {
+            if let Some(OwnerSettings {
+                spec: required,
+                tls: Some(owned),
+                fault,
+            }) = owner
+            {
                 tenant::keep_client_validation(listener, owned, settings, config, (&mut faults, &mut warnings));
                 if let Some(required) = required.tls.as_ref().filter(|_| fault.is_none()) {
                     tenant::keep_tls_restrictions(listener, required, settings, config, &mut warnings);
@@ -340,7 +395,10 @@ impl TargetedPolicy<'_, '_> {
         if faults.is_empty() {
             common.apply_to(ir_listener);
         }
-        let of_owner = owner.as_ref().and_then(|owner| owner.fault.as_ref()).map(|(id, fault)| (id, fault));
+        let of_owner = owner
+            .as_ref()
+            .and_then(|owner| owner.fault.as_ref())
+            .map(|(id, fault)| (id, fault));
         let cause = faults.first().map(|fault| (&policy.id, fault)).or(of_owner);
         let cause = cause.map(|(id, fault)| FailClosedCause::because_of(id, FailClosedScope::Routes, fault));
         add_new(&mut self.faults, faults);

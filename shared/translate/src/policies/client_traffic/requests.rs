@@ -27,27 +27,50 @@ pub(super) fn apply(
     faults: &mut Vec<Diagnostic>,
 ) {
     listener.client_ip_detection.clone_from(&spec.client_ip_detection);
-    let trusted = spec.client_ip_detection.iter().flat_map(|it| &it.x_forwarded_for).flat_map(|it| &it.trusted_cidrs);
-    for (index, range) in trusted.enumerate().filter(|(_, range)| AddressRange::read(range).is_none()) {
-        let fault =
-            Diagnostic::new(FieldPath::root(), INVALID, format!("{range:?} {}", address_range::INVALID_CIDR_MESSAGE));
-        let fault = fault.within_item("trustedCIDRs", index).within("xForwardedFor").within("clientIPDetection");
+    let trusted = spec
+        .client_ip_detection
+        .iter()
+        .flat_map(|it| &it.x_forwarded_for)
+        .flat_map(|it| &it.trusted_cidrs);
+    for (index, range) in trusted
+        .enumerate()
+        .filter(|(_, range)| AddressRange::read(range).is_none())
+    {
+        let fault = Diagnostic::new(
+            FieldPath::root(),
+            INVALID,
+            format!("{range:?} {}", address_range::INVALID_CIDR_MESSAGE),
+        );
+        let fault = fault
+            .within_item("trustedCIDRs", index)
+            .within("xForwardedFor")
+            .within("clientIPDetection");
         faults.push(fault.within("spec"));
     }
-    listener.forward_proto_config = spec.proxy_protocol.as_ref().and_then(|it| it.forward_proto_config.clone());
+    listener.forward_proto_config = spec
+        .proxy_protocol
+        .as_ref()
+        .and_then(|it| it.forward_proto_config.clone());
     if let Some(config) = &listener.forward_proto_config {
         check_forward_proto(config, &mut FaultCollector(faults));
     }
     listener.health_check.clone_from(&spec.health_check);
     listener.match_backend_scheme = spec.scheme == Some(SchemeHeaderTransform::MatchBackend);
-    if let Some(PathSpec { escaped_slashes_action, disable_merge_slashes }) = &spec.path {
+    if let Some(PathSpec {
+        escaped_slashes_action,
+        disable_merge_slashes,
+    }) = &spec.path
+    {
         listener.path.merge_slashes = *disable_merge_slashes != Some(true);
         listener.path.escaped_slashes_action = escaped_slashes_action.or(listener.path.escaped_slashes_action);
     }
     if let Some(grpc) = &spec.grpc {
         listener.grpc.get_or_insert_default().enable_grpc_web = grpc.enable_web;
     }
-    listener.http1 = spec.http1.as_ref().map(|http1| self::http1(http1, connection, &listener.hostnames, faults));
+    listener.http1 = spec
+        .http1
+        .as_ref()
+        .map(|http1| self::http1(http1, connection, &listener.hostnames, faults));
     let mut found = Vec::new();
     listener.http2 = spec.http2.as_ref().and_then(|it| http2(it, &mut found));
     faults.extend(found.into_iter().map(|fault| fault.within("spec")));
@@ -55,7 +78,10 @@ pub(super) fn apply(
 
 fn check_forward_proto(config: &ForwardProtoConfig, faults: &mut FaultCollector<'_>) {
     const PATH: [&str; 3] = ["spec", "proxyProtocol", "forwardProtoConfig"];
-    let ForwardProtoConfig { https_destination_ports: https, http_destination_ports: http } = config;
+    let ForwardProtoConfig {
+        https_destination_ports: https,
+        http_destination_ports: http,
+    } = config;
     if https.is_empty() && http.is_empty() {
         faults.reject(&PATH, "set httpsDestinationPorts, httpDestinationPorts or both");
     }
@@ -71,7 +97,9 @@ fn check_forward_proto(config: &ForwardProtoConfig, faults: &mut FaultCollector<
 pub(super) fn http3(spec: &Http3Spec, faults: &mut Vec<Diagnostic>) -> Http3Settings {
     let Http3Spec { advertised_port } = spec;
     FaultCollector(faults).check_range(&["spec", "http3", "advertisedPort"], *advertised_port, PORTS);
-    Http3Settings { advertised_port: advertised_port.filter(|port| PORTS.contains(port)) }
+    Http3Settings {
+        advertised_port: advertised_port.filter(|port| PORTS.contains(port)),
+    }
 }
 
 fn http1(
@@ -87,14 +115,23 @@ fn http1(
         disable_safe_max_connection_duration,
         ignored_upgrade_types,
     } = spec;
-    let has_duration = connection.and_then(|it| it.limit.as_ref()?.max_connection_duration).is_some();
+    let has_duration = connection
+        .and_then(|it| it.limit.as_ref()?.max_connection_duration)
+        .is_some();
     let at = |fault: Diagnostic| fault.within("http1").within("spec");
-    let ignored_upgrade_types =
-        string_matches("ignoredUpgradeTypes", "", ignored_upgrade_types, |fault| faults.push(at(fault)));
+    let ignored_upgrade_types = string_matches("ignoredUpgradeTypes", "", ignored_upgrade_types, |fault| {
+        faults.push(at(fault))
+    });
     let http10 = http10.as_ref().map(|Http10Spec { use_default_host }| {
         let is_wanted = *use_default_host == Some(true);
-        let default_host = hostnames.iter().find(|hostname| is_wanted && !hostname.contains('*')).cloned();
-        Http10Settings { host_from_routes: is_wanted && default_host.is_none(), default_host }
+        let default_host = hostnames
+            .iter()
+            .find(|hostname| is_wanted && !hostname.contains('*'))
+            .cloned();
+        Http10Settings {
+            host_from_routes: is_wanted && default_host.is_none(),
+            default_host,
+        }
     });
     Http1Settings {
         enable_trailers: *enable_trailers == Some(true),

@@ -18,7 +18,10 @@ const OVERRIDES: &str = "OverridesGateway";
 
 /// The path of a field below `spec`.
 fn path(fields: &str) -> FieldPath {
-    fields.rsplit('.').fold(FieldPath::root(), FieldPath::within).within("spec")
+    fields
+        .rsplit('.')
+        .fold(FieldPath::root(), FieldPath::within)
+        .within("spec")
 }
 
 /// Keeps the client validation of `owner` in `config`, unless the tenant's is at least as strict. The tenant's
@@ -44,7 +47,11 @@ pub(super) fn keep_client_validation(
             );
             faults.push(Diagnostic::new(at, OVERRIDDEN, message));
         } else {
-            warnings.push(Diagnostic::new(at, OVERRIDDEN, format!("{fact}; remove clientValidation")));
+            warnings.push(Diagnostic::new(
+                at,
+                OVERRIDDEN,
+                format!("{fact}; remove clientValidation"),
+            ));
         }
     }
     let own = std::mem::take(config);
@@ -87,7 +94,9 @@ pub(super) fn replaced_client_validation(
 
 fn has_same_ca(one: &TlsConfig, other: &TlsConfig) -> bool {
     let ca = |tls: &TlsConfig| {
-        tls.ca_certificate.as_ref().map(|ca| (ca.certificate.as_slice().trim_ascii().to_vec(), ca.sds.clone()))
+        tls.ca_certificate
+            .as_ref()
+            .map(|ca| (ca.certificate.as_slice().trim_ascii().to_vec(), ca.sds.clone()))
     };
     ca(one) == ca(other)
 }
@@ -110,7 +119,11 @@ fn is_at_least_as_strict(one: &TlsConfig, other: &TlsConfig) -> bool {
     if other.accept_untrusted {
         return true;
     }
-    let crl = |tls: &TlsConfig| tls.crl.as_ref().map(|crl| (crl.data.clone(), crl.only_verify_leaf_certificate));
+    let crl = |tls: &TlsConfig| {
+        tls.crl
+            .as_ref()
+            .map(|crl| (crl.data.clone(), crl.only_verify_leaf_certificate))
+    };
     let (names, allowed) = (&one.match_typed_subject_alt_names, &other.match_typed_subject_alt_names);
     let pins_are_among = has_pins(one)
         && is_subset(&one.verify_certificate_spki, &other.verify_certificate_spki)
@@ -142,14 +155,22 @@ pub(super) fn keep_tls_restrictions(
         );
         warnings.push(Diagnostic::new(path(&format!("tls.{field}")), OVERRIDDEN, message));
     };
-    let lowest =
-        |version: &Option<TlsVersion>| version.clone().filter(|it| *it != TlsVersion::Auto).unwrap_or(TlsVersion::V1_2);
+    let lowest = |version: &Option<TlsVersion>| {
+        version
+            .clone()
+            .filter(|it| *it != TlsVersion::Auto)
+            .unwrap_or(TlsVersion::V1_2)
+    };
     let floor = lowest(&owner.min_version);
     if owner.min_version.is_some() && lowest(&config.min_version) < floor {
         if settings.is_some_and(|it| it.min_version.is_some()) {
             warn("minVersion");
         }
-        if config.max_version.as_ref().is_some_and(|max| *max != TlsVersion::Auto && *max < floor) {
+        if config
+            .max_version
+            .as_ref()
+            .is_some_and(|max| *max != TlsVersion::Auto && *max < floor)
+        {
             warn("maxVersion");
             config.max_version = Some(floor.clone());
         }
@@ -158,7 +179,11 @@ pub(super) fn keep_tls_restrictions(
     for (field, allowed, own) in [
         ("ciphers", &owner.ciphers, &mut config.ciphers),
         ("ecdhCurves", &owner.ecdh_curves, &mut config.ecdh_curves),
-        ("signatureAlgorithms", &owner.signature_algorithms, &mut config.signature_algorithms),
+        (
+            "signatureAlgorithms",
+            &owner.signature_algorithms,
+            &mut config.signature_algorithms,
+        ),
     ] {
         if allowed.is_empty() || !own.is_empty() && is_subset(own, allowed) {
             continue;
@@ -185,8 +210,14 @@ pub(super) fn keep_socket(
     let connection: Option<&ClientConnection> = owner.connection.as_ref();
     let timeout = owner.timeout.as_ref().and_then(|it: &ClientTimeout| it.tcp.as_ref());
     let cleared = [
-        ("proxyProtocol", clear(Some(&mut own.proxy_protocol), owner.proxy_protocol.as_ref())),
-        ("tcpKeepalive", clear(Some(&mut own.keepalive), owner.keepalive.as_ref())),
+        (
+            "proxyProtocol",
+            clear(Some(&mut own.proxy_protocol), owner.proxy_protocol.as_ref()),
+        ),
+        (
+            "tcpKeepalive",
+            clear(Some(&mut own.keepalive), owner.keepalive.as_ref()),
+        ),
         (
             "connection.bufferLimit",
             clear(
@@ -198,14 +229,20 @@ pub(super) fn keep_socket(
             "connection.maxAcceptPerSocketEvent",
             clear(
                 // An API server fills in the default, 1.
-                own.connection.as_mut().map(|it| &mut it.max_accept_per_socket_event).filter(|it| **it != Some(1)),
+                own.connection
+                    .as_mut()
+                    .map(|it| &mut it.max_accept_per_socket_event)
+                    .filter(|it| **it != Some(1)),
                 connection.and_then(|it| it.max_accept_per_socket_event.as_ref()),
             ),
         ),
         (
             "timeout.tcp.connectionInspectionTimeout",
             clear(
-                own.timeout.as_mut().and_then(|it| it.tcp.as_mut()).map(|it| &mut it.connection_inspection_timeout),
+                own.timeout
+                    .as_mut()
+                    .and_then(|it| it.tcp.as_mut())
+                    .map(|it| &mut it.connection_inspection_timeout),
                 timeout.and_then(|it| it.connection_inspection_timeout.as_ref()),
             ),
         ),

@@ -82,18 +82,29 @@ fn validate(
         crl,
         allow_expired_certificate,
     } = settings;
-    let mode = mode.unwrap_or(if *optional { Mode::VerifyIfGiven } else { Mode::RequireAndVerify });
+    let mode = mode.unwrap_or(if *optional {
+        Mode::VerifyIfGiven
+    } else {
+        Mode::RequireAndVerify
+    });
     config.client_validation_enabled = true;
     config.require_client_certificate = matches!(mode, Mode::RequireAny | Mode::RequireAndVerify);
     config.accept_untrusted = matches!(mode, Mode::Request | Mode::RequireAny);
 
     let names = RawKind::ClientTrafficPolicy.names();
-    let from = ReferenceFrom { group: names.group, kind: names.kind, namespace: &owner.namespace };
+    let from = ReferenceFrom {
+        group: names.group,
+        kind: names.kind,
+        namespace: &owner.namespace,
+    };
     let ca_pem = ca_bundle(view, from, ca_certificate_refs)?;
     if !ca_pem.is_empty() {
         let name = format!("{owner}/{CA_KEY}");
-        config.ca_certificate =
-            Some(TlsCaCertificate { name, certificate: ca_pem.into(), ..TlsCaCertificate::default() });
+        config.ca_certificate = Some(TlsCaCertificate {
+            name,
+            certificate: ca_pem.into(),
+            ..TlsCaCertificate::default()
+        });
     } else if matches!(mode, Mode::VerifyIfGiven | Mode::RequireAndVerify) {
         let message = format!("must refer to the CA certificates that verify clients in mode {mode}");
         return Err(Diagnostic::new(FieldPath::field("caCertificateRefs"), INVALID, message));
@@ -104,7 +115,11 @@ fn validate(
     if let Some(names) = subject_alt_names {
         add_san_matchers(names, config).map_err(|fault| fault.within("subjectAltNames"))?;
     }
-    config.crl = crl.as_ref().map(|crl| revocation_list(view, from, owner, crl)).transpose()?.flatten();
+    config.crl = crl
+        .as_ref()
+        .map(|crl| revocation_list(view, from, owner, crl))
+        .transpose()?
+        .flatten();
     Ok(())
 }
 
@@ -130,7 +145,10 @@ fn revocation_list(
     owner: &ObjectKey,
     settings: &CrlContext,
 ) -> Result<Option<TlsCrl>, Diagnostic> {
-    let CrlContext { refs, only_verify_leaf_certificate } = settings;
+    let CrlContext {
+        refs,
+        only_verify_leaf_certificate,
+    } = settings;
     let mut data = Vec::new();
     for (index, reference) in refs.iter().enumerate() {
         let at = |fault: Diagnostic| fault.within_item("refs", index).within("crl");
@@ -148,7 +166,13 @@ fn revocation_list(
 
 /// Adds the SAN matchers, of which a certificate must match one. Each matcher's `name` is its SAN type.
 fn add_san_matchers(settings: &SubjectAltNames, config: &mut TlsConfig) -> Result<(), Diagnostic> {
-    let SubjectAltNames { dns_names, email_addresses, ip_addresses, uris, other_names } = settings;
+    let SubjectAltNames {
+        dns_names,
+        email_addresses,
+        ip_addresses,
+        uris,
+        other_names,
+    } = settings;
     let mut refused = None;
     for (field, name, matches) in [
         ("dnsNames", "DNS", dns_names),
@@ -161,7 +185,9 @@ fn add_san_matchers(settings: &SubjectAltNames, config: &mut TlsConfig) -> Resul
     }
     for (index, other) in other_names.iter().enumerate() {
         let found = string_match(&other.oid, &other.string_match);
-        config.match_typed_subject_alt_names.push(found.map_err(|fault| fault.within_item("otherNames", index))?);
+        config
+            .match_typed_subject_alt_names
+            .push(found.map_err(|fault| fault.within_item("otherNames", index))?);
     }
     refused.map_or(Ok(()), Err)
 }

@@ -27,18 +27,27 @@ pub(super) fn circuit_breaker(spec: &Spec, faults: &mut FaultCollector<'_>) -> C
         max_parallel_requests: limit("maxParallelRequests", *max_parallel_requests),
         max_requests_per_connection: limit("maxRequestsPerConnection", *max_requests_per_connection),
         max_parallel_retries: limit("maxParallelRetries", *max_parallel_retries),
-        per_endpoint: per_endpoint.as_ref().map(|PerEndpointSpec { max_connections }| PerEndpointCircuitBreakers {
-            max_connections: faults.check_u32(&["circuitBreaker", "perEndpoint", "maxConnections"], *max_connections),
-        }),
+        per_endpoint: per_endpoint
+            .as_ref()
+            .map(|PerEndpointSpec { max_connections }| PerEndpointCircuitBreakers {
+                max_connections: faults
+                    .check_u32(&["circuitBreaker", "perEndpoint", "maxConnections"], *max_connections),
+            }),
         retry_budget: retry_budget.as_ref().map(|spec| budget(spec, faults)),
     }
 }
 
 fn budget(spec: &BudgetSpec, faults: &mut FaultCollector<'_>) -> RetryBudget {
-    let BudgetSpec { percent, min_retry_concurrency } = spec;
+    let BudgetSpec {
+        percent,
+        min_retry_concurrency,
+    } = spec;
     let share = f64::from(percent.numerator) / f64::from(percent.denominator.unwrap_or(100)) * 100.0;
     if !(0.0..=100.0).contains(&share) {
-        faults.reject(&["circuitBreaker", "retryBudget", "percent"], "must be from 0 to 100 percent");
+        faults.reject(
+            &["circuitBreaker", "retryBudget", "percent"],
+            "must be from 0 to 100 percent",
+        );
     }
     RetryBudget {
         percent: share,

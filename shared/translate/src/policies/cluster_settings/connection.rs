@@ -17,18 +17,38 @@ const SHORTEST_REFRESH: Duration = Duration::from_millis(1);
 
 /// `socketBufferLimit` has no effect in Envoy Gateway either.
 pub(super) fn connection(spec: &ConnectionSpec, faults: &mut FaultCollector<'_>) -> BackendConnection {
-    let ConnectionSpec { buffer_limit, socket_buffer_limit: _, preconnect } = spec;
-    let buffer_limit = buffer_limit
-        .as_ref()
-        .and_then(|limit| bytes(limit).map_err(|message| faults.reject(&["connection", "bufferLimit"], message)).ok());
-    let preconnect = preconnect.as_ref().map(|PreconnectPolicy { per_endpoint_percent, predictive_percent }| {
-        let percents = [("perEndpointPercent", per_endpoint_percent), ("predictivePercent", predictive_percent)];
-        for (field, percent) in percents {
-            faults.check_range(&["connection", "preconnect", field], *percent, 100..=300);
-        }
-        Preconnect { per_endpoint_percent: *per_endpoint_percent, predictive_percent: *predictive_percent }
+    let ConnectionSpec {
+        buffer_limit,
+        socket_buffer_limit: _,
+        preconnect,
+    } = spec;
+    let buffer_limit = buffer_limit.as_ref().and_then(|limit| {
+        bytes(limit)
+            .map_err(|message| faults.reject(&["connection", "bufferLimit"], message))
+            .ok()
     });
-    BackendConnection { buffer_limit, preconnect }
+    let preconnect = preconnect.as_ref().map(
+        |PreconnectPolicy {
+             per_endpoint_percent,
+             predictive_percent,
+         }| {
+            let percents = [
+                ("perEndpointPercent", per_endpoint_percent),
+                ("predictivePercent", predictive_percent),
+            ];
+            for (field, percent) in percents {
+                faults.check_range(&["connection", "preconnect", field], *percent, 100..=300);
+            }
+            Preconnect {
+                per_endpoint_percent: *per_endpoint_percent,
+                predictive_percent: *predictive_percent,
+            }
+        },
+    );
+    BackendConnection {
+        buffer_limit,
+        preconnect,
+    }
 }
 
 /// Converts a limit to bytes, or returns an error message.
@@ -44,7 +64,11 @@ const MAX_KEEPALIVE_SECONDS: u32 = 32_767;
 /// Values above Linux's maximums are clamped and 0 becomes the system default. Otherwise listeners and
 /// backend connections would fail to open.
 pub(in crate::policies) fn keepalive(spec: &KeepaliveSpec) -> TcpKeepalive {
-    let KeepaliveSpec { probes, idle_time, interval } = spec;
+    let KeepaliveSpec {
+        probes,
+        idle_time,
+        interval,
+    } = spec;
     let seconds = |duration: Duration| u32::try_from(duration.as_secs()).unwrap_or(u32::MAX);
     let clamp = |value: Option<u32>, most: u32| value.filter(|value| *value > 0).map(|value| value.min(most));
     TcpKeepalive {
@@ -56,12 +80,18 @@ pub(in crate::policies) fn keepalive(spec: &KeepaliveSpec) -> TcpKeepalive {
 
 pub(super) fn proxy_protocol(spec: &ProxyProtocolSpec) -> ProxyProtocol {
     let ProxyProtocolSpec { version } = spec;
-    ProxyProtocol { version: Some(*version) }
+    ProxyProtocol {
+        version: Some(*version),
+    }
 }
 
 /// Leaves `name` empty. It identifies shared DNS caches, and callers that need it set it.
 pub(super) fn dns(spec: &DnsSpec, faults: &mut FaultCollector<'_>) -> Dns {
-    let DnsSpec { dns_refresh_rate, respect_dns_ttl, lookup_family } = spec;
+    let DnsSpec {
+        dns_refresh_rate,
+        respect_dns_ttl,
+        lookup_family,
+    } = spec;
     if dns_refresh_rate.is_some_and(|rate| rate <= SHORTEST_REFRESH) {
         faults.reject(&["dns", "dnsRefreshRate"], "must be longer than 1ms");
     }

@@ -25,7 +25,11 @@ use crate::telemetry::health_check_log;
 const OK: u16 = 200;
 
 pub(super) fn health_check(spec: &Spec, faults: &mut FaultCollector<'_>) -> HealthCheck {
-    let Spec { active, passive, panic_threshold } = spec;
+    let Spec {
+        active,
+        passive,
+        panic_threshold,
+    } = spec;
     faults.check_range(&["healthCheck", "panicThreshold"], *panic_threshold, 0..=100);
     HealthCheck {
         active: active.as_ref().map(|spec| self::active(spec, faults)),
@@ -36,10 +40,14 @@ pub(super) fn health_check(spec: &Spec, faults: &mut FaultCollector<'_>) -> Heal
 
 /// Completes the protocol of an HTTP check from the fleet's conventions.
 pub(in crate::policies) fn choose_protocol(check: &mut HealthCheck, conventions: impl FnOnce() -> Conventions) {
-    let Some(http) = check.active.as_mut().and_then(|active| active.http.as_mut()) else { return };
+    let Some(http) = check.active.as_mut().and_then(|active| active.http.as_mut()) else {
+        return;
+    };
     let conventions = conventions();
     let auto = Some(HttpHealthCheckProtocol::Auto);
-    http.protocol = http.protocol.or(auto.filter(|_| conventions.health_checks_follow_backend));
+    http.protocol = http
+        .protocol
+        .or(auto.filter(|_| conventions.health_checks_follow_backend));
     http.may_negotiate = http.protocol == auto && conventions.envoy.has(EnvoyFeature::NegotiatedHealthChecks);
 }
 
@@ -79,7 +87,11 @@ fn passive(spec: &PassiveSpec, faults: &mut FaultCollector<'_>) -> OutlierDetect
     faults.check_positive(&path("baseEjectionTime"), *base_ejection_time);
     let most = faults.check_u32(&path("maxEjectionPercent"), max_ejection_percent.map(i64::from));
     faults.check_range(&path("maxEjectionPercent"), most, 0..=100);
-    faults.check_range(&path("failurePercentageThreshold"), *failure_percentage_threshold, 0..=100);
+    faults.check_range(
+        &path("failurePercentageThreshold"),
+        *failure_percentage_threshold,
+        0..=100,
+    );
     OutlierDetection {
         interval: *interval,
         split_external_local_origin_errors: *split_external_local_origin_errors,
@@ -119,20 +131,37 @@ fn active(spec: &ActiveSpec, faults: &mut FaultCollector<'_>) -> ActiveHealthChe
         unhealthy_threshold: *unhealthy_threshold,
         healthy_threshold: *healthy_threshold,
         disable_connection_reuse: *disable_connection_reuse,
-        http: http.as_ref().filter(|_| is(ActiveHealthCheckerType::Http)).map(http_checker),
-        tcp: tcp.as_ref().filter(|_| is(ActiveHealthCheckerType::Tcp)).map(|TcpSpec { send, receive }| {
-            TcpHealthChecker { send: send.as_ref().map(payload), receive: receive.as_ref().map(payload) }
-        }),
+        http: http
+            .as_ref()
+            .filter(|_| is(ActiveHealthCheckerType::Http))
+            .map(http_checker),
+        tcp: tcp
+            .as_ref()
+            .filter(|_| is(ActiveHealthCheckerType::Tcp))
+            .map(|TcpSpec { send, receive }| TcpHealthChecker {
+                send: send.as_ref().map(payload),
+                receive: receive.as_ref().map(payload),
+            }),
         grpc: is(ActiveHealthCheckerType::Grpc).then(|| {
             let GrpcSpec { service, hostname } = grpc.clone().unwrap_or_default();
-            GrpcHealthChecker { service, authority: hostname }
+            GrpcHealthChecker {
+                service,
+                authority: hostname,
+            }
         }),
         overrides: overrides.as_ref().map(|OverridesSpec { port }| {
-            let port = port.and_then(|port| u32::try_from(port).ok()).filter(|port| (1..=65_535).contains(port));
+            let port = port
+                .and_then(|port| u32::try_from(port).ok())
+                .filter(|port| (1..=65_535).contains(port));
             if port.is_none() {
-                faults.reject(&["healthCheck", "active", "overrides", "port"], "must be a port from 1 to 65535");
+                faults.reject(
+                    &["healthCheck", "active", "overrides", "port"],
+                    "must be a port from 1 to 65535",
+                );
             }
-            HealthCheckOverrides { port: port.unwrap_or_default() }
+            HealthCheckOverrides {
+                port: port.unwrap_or_default(),
+            }
         }),
         backend_health_check_log: health_check_log.as_ref().map(health_check_log::translate),
     }
@@ -168,16 +197,20 @@ fn http_checker(spec: &HttpSpec) -> HttpHealthChecker {
 
 /// The status codes, sorted and deduplicated.
 fn statuses(written: &[i64]) -> Vec<u16> {
-    let set: BTreeSet<u16> = written.iter().filter_map(|status| u16::try_from(*status).ok()).collect();
+    let set: BTreeSet<u16> = written
+        .iter()
+        .filter_map(|status| u16::try_from(*status).ok())
+        .collect();
     set.into_iter().collect()
 }
 
 fn payload(spec: &PayloadSpec) -> HealthCheckPayload {
     let PayloadSpec { r#type, text, binary } = spec;
     match r#type {
-        ActiveHealthCheckPayloadType::Text => {
-            HealthCheckPayload { text: text.clone(), ..HealthCheckPayload::default() }
-        }
+        ActiveHealthCheckPayloadType::Text => HealthCheckPayload {
+            text: text.clone(),
+            ..HealthCheckPayload::default()
+        },
         ActiveHealthCheckPayloadType::Binary => HealthCheckPayload {
             text: None,
             binary: binary.as_ref().map(|bytes| bytes.0.clone().into()).unwrap_or_default(),

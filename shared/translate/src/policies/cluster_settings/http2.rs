@@ -29,7 +29,10 @@ pub(in crate::policies) fn http2(spec: &Http2Spec, faults: &mut Vec<Diagnostic>)
     let mut faults = FaultCollector(faults);
     let mut window = |field: &'static str, size: Option<&Quantity>| {
         let size = size?;
-        let bytes = size.whole().filter(|bytes| WINDOW.contains(bytes)).and_then(|bytes| u32::try_from(bytes).ok());
+        let bytes = size
+            .whole()
+            .filter(|bytes| WINDOW.contains(bytes))
+            .and_then(|bytes| u32::try_from(bytes).ok());
         if bytes.is_none() {
             let message = format!("{size} isn't between {} and {} bytes", WINDOW.start(), WINDOW.end());
             faults.reject(&["http2", field], message);
@@ -38,26 +41,41 @@ pub(in crate::policies) fn http2(spec: &Http2Spec, faults: &mut Vec<Diagnostic>)
     };
     let initial_stream_window_size = window("initialStreamWindowSize", initial_stream_window_size.as_ref());
     let initial_connection_window_size = window("initialConnectionWindowSize", initial_connection_window_size.as_ref());
-    faults.check_range(&["http2", "maxConcurrentStreams"], *max_concurrent_streams, 1..=MAX_STREAMS);
+    faults.check_range(
+        &["http2", "maxConcurrentStreams"],
+        *max_concurrent_streams,
+        1..=MAX_STREAMS,
+    );
     let settings = Http2Settings {
         initial_stream_window_size,
         initial_connection_window_size,
         max_concurrent_streams: *max_concurrent_streams,
         reset_stream_on_error: on_invalid_message.map(|action| action == InvalidMessageAction::TerminateStream),
-        connection_keepalive: connection_keepalive.as_ref().map(|spec| keepalive_pings(spec, &mut faults)),
+        connection_keepalive: connection_keepalive
+            .as_ref()
+            .map(|spec| keepalive_pings(spec, &mut faults)),
     };
     (faults.0.len() == before).then_some(settings)
 }
 
 fn keepalive_pings(spec: &PingSpec, faults: &mut FaultCollector<'_>) -> Http2KeepaliveSettings {
-    let PingSpec { interval, timeout, interval_jitter, idle_interval } = spec;
+    let PingSpec {
+        interval,
+        timeout,
+        interval_jitter,
+        idle_interval,
+    } = spec;
     if timeout.is_none() {
         faults.reject(
             &["http2", "connectionKeepalive", "timeout"],
             "is required: set how long to wait for a PING response",
         );
     }
-    for (field, time) in [("interval", interval), ("timeout", timeout), ("idleInterval", idle_interval)] {
+    for (field, time) in [
+        ("interval", interval),
+        ("timeout", timeout),
+        ("idleInterval", idle_interval),
+    ] {
         if time.is_some_and(|time| time < SHORTEST_PING) {
             faults.reject(&["http2", "connectionKeepalive", field], "must be at least 1ms");
         }

@@ -39,17 +39,33 @@ pub(super) fn load_balancer(spec: &Spec, faults: &mut FaultCollector<'_>) -> Opt
         LoadBalancerType::RoundRobin => translated.round_robin = Some(RoundRobin { slow_start }),
         LoadBalancerType::BackendUtilization => {
             let utilization = backend_utilization.as_ref().map(utilization).unwrap_or_default();
-            translated.backend_utilization = Some(BackendUtilization { slow_start, ..utilization });
+            translated.backend_utilization = Some(BackendUtilization {
+                slow_start,
+                ..utilization
+            });
         }
         LoadBalancerType::DynamicModule => return None,
     }
-    if let Some(ZoneAware { prefer_local, weighted_zones }) = zone_aware {
+    if let Some(ZoneAware {
+        prefer_local,
+        weighted_zones,
+    }) = zone_aware
+    {
         translated.prefer_local = prefer_local.as_ref().map(|spec| {
-            let PreferSpec { force, min_endpoints_threshold, fail_traffic_on_panic, percentage_enabled } = spec;
+            let PreferSpec {
+                force,
+                min_endpoints_threshold,
+                fail_traffic_on_panic,
+                percentage_enabled,
+            } = spec;
             PreferLocalZone {
-                force: force.as_ref().map(|ForceSpec { min_endpoints_in_zone_threshold }| ForceLocalZone {
-                    min_endpoints_in_zone_threshold: *min_endpoints_in_zone_threshold,
-                }),
+                force: force.as_ref().map(
+                    |ForceSpec {
+                         min_endpoints_in_zone_threshold,
+                     }| ForceLocalZone {
+                        min_endpoints_in_zone_threshold: *min_endpoints_in_zone_threshold,
+                    },
+                ),
                 min_endpoints_threshold: *min_endpoints_threshold,
                 fail_traffic_on_panic: *fail_traffic_on_panic,
                 percentage_enabled: *percentage_enabled,
@@ -57,15 +73,20 @@ pub(super) fn load_balancer(spec: &Spec, faults: &mut FaultCollector<'_>) -> Opt
         });
         translated.weighted_zones = weighted_zones
             .iter()
-            .map(|ZoneSpec { zone, weight }| WeightedZoneConfig { zone: zone.clone(), weight: *weight })
+            .map(|ZoneSpec { zone, weight }| WeightedZoneConfig {
+                zone: zone.clone(),
+                weight: *weight,
+            })
             .collect();
     }
-    translated.endpoint_override = endpoint_override.as_ref().map(|OverrideSpec { extract_from }| EndpointOverride {
-        extract_from: extract_from
-            .iter()
-            .map(|FromSpec { header }| EndpointOverrideExtractFrom { header: header.clone() })
-            .collect(),
-    });
+    translated.endpoint_override = endpoint_override
+        .as_ref()
+        .map(|OverrideSpec { extract_from }| EndpointOverride {
+            extract_from: extract_from
+                .iter()
+                .map(|FromSpec { header }| EndpointOverrideExtractFrom { header: header.clone() })
+                .collect(),
+        });
     Some(translated)
 }
 
@@ -87,15 +108,33 @@ fn utilization(spec: &UtilizationSpec) -> BackendUtilization {
         metric_names_for_computing_utilization: metric_names_for_computing_utilization.clone(),
         slow_start: None,
         keep_response_headers: Some(keep_response_headers.unwrap_or_default()),
-        out_of_band: out_of_band.as_ref().map(|ReportingSpec { reporting_period, port, authority }| {
-            OutOfBandReporting { reporting_period: *reporting_period, port: *port, authority: authority.clone() }
-        }),
+        out_of_band: out_of_band.as_ref().map(
+            |ReportingSpec {
+                 reporting_period,
+                 port,
+                 authority,
+             }| {
+                OutOfBandReporting {
+                    reporting_period: *reporting_period,
+                    port: *port,
+                    authority: authority.clone(),
+                }
+            },
+        ),
     }
 }
 
 fn hash(spec: Option<&HashSpec>, faults: &mut FaultCollector<'_>) -> ConsistentHash {
     const PATH: [&str; 2] = ["loadBalancer", "consistentHash"];
-    let Some(HashSpec { r#type, header, headers, cookie, query_params, table_size }) = spec else {
+    let Some(HashSpec {
+        r#type,
+        header,
+        headers,
+        cookie,
+        query_params,
+        table_size,
+    }) = spec
+    else {
         faults.reject(&PATH, "is required: set the request attribute to hash on");
         return ConsistentHash::default();
     };
@@ -105,7 +144,10 @@ fn hash(spec: Option<&HashSpec>, faults: &mut FaultCollector<'_>) -> ConsistentH
         let next = (size..=MAX_TABLE_SIZE).find(|size| is_prime(*size));
         faults.reject_with_suggestion(&["loadBalancer", "consistentHash", "tableSize"], message, next);
     }
-    let mut translated = ConsistentHash { table_size: *table_size, ..ConsistentHash::default() };
+    let mut translated = ConsistentHash {
+        table_size: *table_size,
+        ..ConsistentHash::default()
+    };
     let named = match r#type {
         ConsistentHashType::SourceIp => {
             translated.source_ip = Some(true);
@@ -140,5 +182,7 @@ fn all_named<T>(of: &[T], name: fn(&T) -> &String) -> bool {
 
 fn is_prime(number: u64) -> bool {
     number >= 2
-        && (2..).take_while(|divisor| divisor * divisor <= number).all(|divisor| !number.is_multiple_of(divisor))
+        && (2..)
+            .take_while(|divisor| divisor * divisor <= number)
+            .all(|divisor| !number.is_multiple_of(divisor))
 }

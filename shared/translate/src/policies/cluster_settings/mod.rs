@@ -48,11 +48,17 @@ pub(crate) fn features(settings: &ClusterSettings, faults: &mut Vec<Diagnostic>)
     }
     TrafficFeatures {
         cluster: ClusterTrafficFeatures {
-            load_balancer: load_balancer.as_ref().and_then(|it| load_balancer::load_balancer(it, &mut faults)),
+            load_balancer: load_balancer
+                .as_ref()
+                .and_then(|it| load_balancer::load_balancer(it, &mut faults)),
             proxy_protocol: proxy_protocol.as_ref().map(connection::proxy_protocol),
-            health_check: health_check.as_ref().map(|it| health_check::health_check(it, &mut faults)),
+            health_check: health_check
+                .as_ref()
+                .map(|it| health_check::health_check(it, &mut faults)),
             admission_control: None,
-            circuit_breaker: circuit_breaker.as_ref().map(|it| circuit_breaker::circuit_breaker(it, &mut faults)),
+            circuit_breaker: circuit_breaker
+                .as_ref()
+                .map(|it| circuit_breaker::circuit_breaker(it, &mut faults)),
             timeout: timeout.as_ref().map(|it| timeout::timeout(it, &mut faults)),
             tcp_keepalive: tcp_keepalive.as_ref().map(keepalive),
             backend_connection: connection.as_ref().map(|it| connection::connection(it, &mut faults)),
@@ -93,11 +99,17 @@ pub(crate) fn check_service_health_check(
     if active.is_none_or(|active| active.r#type != ActiveHealthCheckerType::Grpc) {
         return Ok(());
     }
-    let Some(destination) = destination else { return Err(grpc_check_fault(None).within("backendSettings")) };
+    let Some(destination) = destination else {
+        return Err(grpc_check_fault(None).within("backendSettings"));
+    };
     if destination.settings.iter().any(DestinationSetting::speaks_http2) {
         return Ok(());
     }
-    match destination.settings.iter().find(|it| it.protocol == Some(AppProtocol::Tcp) || !it.can_use_http2()) {
+    match destination
+        .settings
+        .iter()
+        .find(|it| it.protocol == Some(AppProtocol::Tcp) || !it.can_use_http2())
+    {
         Some(backend) => Err(grpc_check_fault(Some(backend)).within("backendSettings")),
         None => Ok(()),
     }
@@ -110,7 +122,9 @@ pub(crate) fn check_service_health_check(
 pub fn of_rate_limit_service(settings: &ClusterSettings) -> Result<ClusterTrafficFeatures, Diagnostic> {
     let mut faults = Vec::new();
     let cluster = features(settings, &mut faults).cluster;
-    faults.into_iter().next().map_or(Ok(cluster), |fault| Err(fault.within("serviceSettings").within("rateLimit")))
+    faults.into_iter().next().map_or(Ok(cluster), |fault| {
+        Err(fault.within("serviceSettings").within("rateLimit"))
+    })
 }
 
 /// Collects faults about invalid fields.
@@ -129,8 +143,12 @@ impl FaultCollector<'_> {
         message: impl Into<String>,
         suggestion: Option<impl Into<Value>>,
     ) {
-        let path = path.iter().rev().fold(FieldPath::root(), |path, name| path.within(*name));
-        self.0.push(Diagnostic::new(path, INVALID, message).with_suggestion(suggestion));
+        let path = path
+            .iter()
+            .rev()
+            .fold(FieldPath::root(), |path, name| path.within(*name));
+        self.0
+            .push(Diagnostic::new(path, INVALID, message).with_suggestion(suggestion));
     }
 
     /// Rejects a duration that isn't positive, as Envoy does.
@@ -158,7 +176,10 @@ impl FaultCollector<'_> {
         allowed: std::ops::RangeInclusive<u32>,
     ) {
         if let Some(value) = value.filter(|value| !allowed.contains(value)) {
-            self.reject(path, format!("{value} isn't between {} and {}", allowed.start(), allowed.end()));
+            self.reject(
+                path,
+                format!("{value} isn't between {} and {}", allowed.start(), allowed.end()),
+            );
         }
     }
 }
@@ -179,8 +200,14 @@ mod tests {
     #[test]
     fn invalid_cluster_setting_is_reported_at_its_field() {
         let cases = [
-            (json!({"timeout": {"tcp": {"connectTimeout": "0s"}}}), "timeout.tcp.connectTimeout"),
-            (json!({"circuitBreaker": {"maxConnections": -1}}), "circuitBreaker.maxConnections"),
+            (
+                json!({"timeout": {"tcp": {"connectTimeout": "0s"}}}),
+                "timeout.tcp.connectTimeout",
+            ),
+            (
+                json!({"circuitBreaker": {"maxConnections": -1}}),
+                "circuitBreaker.maxConnections",
+            ),
             (
                 json!({"circuitBreaker": {"perEndpoint": {"maxConnections": 4_294_967_296_i64}}}),
                 "circuitBreaker.perEndpoint.maxConnections",
@@ -191,17 +218,35 @@ mod tests {
                 "connection.preconnect.predictivePercent",
             ),
             (json!({"dns": {"dnsRefreshRate": "0s"}}), "dns.dnsRefreshRate"),
-            (json!({"retry": {"perRetry": {"backOff": {"maxInterval": "1s"}}}}), "retry.perRetry.backOff.baseInterval"),
+            (
+                json!({"retry": {"perRetry": {"backOff": {"maxInterval": "1s"}}}}),
+                "retry.perRetry.backOff.baseInterval",
+            ),
             (json!({"retry": {"numRetries": -1}}), "retry.numRetries"),
-            (json!({"healthCheck": {"active": {"type": "TCP", "timeout": "0s"}}}), "healthCheck.active.timeout"),
-            (json!({"healthCheck": {"active": {"type": "TCP", "overrides": {}}}}), "healthCheck.active.overrides.port"),
+            (
+                json!({"healthCheck": {"active": {"type": "TCP", "timeout": "0s"}}}),
+                "healthCheck.active.timeout",
+            ),
+            (
+                json!({"healthCheck": {"active": {"type": "TCP", "overrides": {}}}}),
+                "healthCheck.active.overrides.port",
+            ),
             (
                 json!({"healthCheck": {"passive": {"maxEjectionPercent": 101}}}),
                 "healthCheck.passive.maxEjectionPercent",
             ),
-            (json!({"http1": {}, "healthCheck": {"active": {"type": "GRPC"}}}), "http1"),
-            (json!({"http2": {"initialStreamWindowSize": "1"}}), "http2.initialStreamWindowSize"),
-            (json!({"http2": {"connectionKeepalive": {"interval": "1s"}}}), "http2.connectionKeepalive.timeout"),
+            (
+                json!({"http1": {}, "healthCheck": {"active": {"type": "GRPC"}}}),
+                "http1",
+            ),
+            (
+                json!({"http2": {"initialStreamWindowSize": "1"}}),
+                "http2.initialStreamWindowSize",
+            ),
+            (
+                json!({"http2": {"connectionKeepalive": {"interval": "1s"}}}),
+                "http2.connectionKeepalive.timeout",
+            ),
             (
                 json!({"loadBalancer": {"type": "ConsistentHash", "consistentHash": {"type": "SourceIP", "tableSize": 4}}}),
                 "loadBalancer.consistentHash.tableSize",

@@ -10,7 +10,12 @@ use gateway_ir::traffic::retry::{BackOffPolicy, PerRetryPolicy, Retry, RetryOn};
 use super::FaultCollector;
 
 pub(super) fn retry(spec: &Spec, faults: &mut FaultCollector<'_>) -> Retry {
-    let Spec { num_retries, num_attempts_per_priority, retry_on, per_retry } = spec;
+    let Spec {
+        num_retries,
+        num_attempts_per_priority,
+        retry_on,
+        per_retry,
+    } = spec;
     Retry {
         num_retries: faults.check_u32(&["retry", "numRetries"], num_retries.map(i64::from)),
         num_attempts_per_priority: *num_attempts_per_priority,
@@ -21,28 +26,45 @@ pub(super) fn retry(spec: &Spec, faults: &mut FaultCollector<'_>) -> Retry {
 
 /// The retry triggers and status codes, sorted and deduplicated.
 fn retry_conditions(spec: &OnSpec, faults: &mut FaultCollector<'_>) -> Option<RetryOn> {
-    let OnSpec { triggers, http_status_codes } = spec;
+    let OnSpec {
+        triggers,
+        http_status_codes,
+    } = spec;
     for trigger in triggers {
         if let TriggerEnum::Other(name) = trigger {
-            faults.reject(&["retry", "retryOn", "triggers"], format!("{name:?} is not a supported retry trigger"));
+            faults.reject(
+                &["retry", "retryOn", "triggers"],
+                format!("{name:?} is not a supported retry trigger"),
+            );
         }
     }
     let mut triggers = triggers.clone();
     triggers.sort_by(|a, b| a.as_str().cmp(b.as_str()));
     triggers.dedup();
-    let statuses: BTreeSet<u16> = http_status_codes.iter().filter_map(|code| u16::try_from(*code).ok()).collect();
-    (!triggers.is_empty() || !statuses.is_empty())
-        .then(|| RetryOn { triggers, http_status_codes: statuses.into_iter().collect() })
+    let statuses: BTreeSet<u16> = http_status_codes
+        .iter()
+        .filter_map(|code| u16::try_from(*code).ok())
+        .collect();
+    (!triggers.is_empty() || !statuses.is_empty()).then(|| RetryOn {
+        triggers,
+        http_status_codes: statuses.into_iter().collect(),
+    })
 }
 
 fn per_attempt(spec: &PerRetrySpec, faults: &mut FaultCollector<'_>) -> Option<PerRetryPolicy> {
     let PerRetrySpec { timeout, back_off } = spec;
     let back_off = back_off.as_ref().and_then(|spec| back_off_policy(spec, faults));
-    (timeout.is_some() || back_off.is_some()).then_some(PerRetryPolicy { timeout: *timeout, back_off })
+    (timeout.is_some() || back_off.is_some()).then_some(PerRetryPolicy {
+        timeout: *timeout,
+        back_off,
+    })
 }
 
 fn back_off_policy(spec: &BackOffSpec, faults: &mut FaultCollector<'_>) -> Option<BackOffPolicy> {
-    let BackOffSpec { base_interval, max_interval } = spec;
+    let BackOffSpec {
+        base_interval,
+        max_interval,
+    } = spec;
     let path = |field| ["retry", "perRetry", "backOff", field];
     faults.check_positive(&path("baseInterval"), *base_interval);
     faults.check_positive(&path("maxInterval"), *max_interval);
@@ -54,5 +76,8 @@ fn back_off_policy(spec: &BackOffSpec, faults: &mut FaultCollector<'_>) -> Optio
         }
         _ => {}
     }
-    Some(BackOffPolicy { base_interval: *base_interval, max_interval: *max_interval })
+    Some(BackOffPolicy {
+        base_interval: *base_interval,
+        max_interval: *max_interval,
+    })
 }

@@ -9,10 +9,15 @@ use super::FaultCollector;
 pub(super) fn timeout(spec: &Spec, faults: &mut FaultCollector<'_>) -> Timeout {
     let Spec { tcp, http } = spec;
     // Envoy Gateway leaves an empty object out.
-    let tcp = tcp.as_ref().filter(|tcp| tcp.connect_timeout.is_some()).map(|TcpSpec { connect_timeout }| {
-        faults.check_positive(&["timeout", "tcp", "connectTimeout"], *connect_timeout);
-        TcpTimeout { connect_timeout: *connect_timeout }
-    });
+    let tcp = tcp
+        .as_ref()
+        .filter(|tcp| tcp.connect_timeout.is_some())
+        .map(|TcpSpec { connect_timeout }| {
+            faults.check_positive(&["timeout", "tcp", "connectTimeout"], *connect_timeout);
+            TcpTimeout {
+                connect_timeout: *connect_timeout,
+            }
+        });
     let http = http.as_ref().map(|spec| {
         let HttpSpec {
             connection_idle_timeout,

@@ -15,13 +15,30 @@ pub(super) fn dynamic_module(
     index: usize,
     spec: &Spec,
 ) -> Result<DynamicModule, Diagnostic> {
-    let Spec { name: module, filter_name, config, terminal_filter } = spec;
-    let allowed =
-        input.source.context.envoy_proxy.map(|proxy| proxy.spec.dynamic_modules.as_slice()).unwrap_or_default();
+    let Spec {
+        name: module,
+        filter_name,
+        config,
+        terminal_filter,
+    } = spec;
+    let allowed = input
+        .source
+        .context
+        .envoy_proxy
+        .map(|proxy| proxy.spec.dynamic_modules.as_slice())
+        .unwrap_or_default();
     let fault =
         |message: &str| invalid(format!("dynamicModules of the EnvoyProxy {message} {module:?}")).within("name");
-    let entry = allowed.iter().find(|entry| entry.name == *module).ok_or_else(|| fault("has no module"))?;
-    let DynamicModuleEntry { name: _, source, do_not_close, load_globally } = entry;
+    let entry = allowed
+        .iter()
+        .find(|entry| entry.name == *module)
+        .ok_or_else(|| fault("has no module"))?;
+    let DynamicModuleEntry {
+        name: _,
+        source,
+        do_not_close,
+        load_globally,
+    } = entry;
     let DynamicModuleSource { r#type, local, remote } = source;
     let (path, remote) = match (r#type, local, remote) {
         (None | Some(DynamicModuleSourceType::Local), Some(LocalDynamicModuleSource { path }), _) => {
@@ -31,7 +48,13 @@ pub(super) fn dynamic_module(
             if protocol(&remote.url).is_err() || remote.sha256.is_empty() {
                 return Err(fault("has no URL or no checksum for module"));
             }
-            (String::new(), Some(RemoteDynamicModuleSource { url: remote.url.clone(), sha256: remote.sha256.clone() }))
+            (
+                String::new(),
+                Some(RemoteDynamicModuleSource {
+                    url: remote.url.clone(),
+                    sha256: remote.sha256.clone(),
+                }),
+            )
         }
         _ => return Err(fault("has no source for module")),
     };

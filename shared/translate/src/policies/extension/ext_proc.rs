@@ -38,14 +38,29 @@ pub(super) fn ext_proc(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spe
     let owner = input.source.owner("extProc");
     let name = name(owner, "extproc", index);
     let referrer = input.source.context.referrer(owner, AppProtocol::Grpc);
-    let destination = destination(input.view, &referrer, destination_metadata(owner), &name, backend_refs)
-        .map_err(|fault| Diagnostic { reason: INVALID, ..fault.diagnostic })?;
-    let ExtProcProcessingMode { request, response, allow_mode_override } = processing_mode.clone().unwrap_or_default();
-    let ExtProcMetadata { accessible_namespaces, writable_namespaces } = metadata.clone().unwrap_or_default();
+    let destination =
+        destination(input.view, &referrer, destination_metadata(owner), &name, backend_refs).map_err(|fault| {
+            Diagnostic {
+                reason: INVALID,
+                ..fault.diagnostic
+            }
+        })?;
+    let ExtProcProcessingMode {
+        request,
+        response,
+        allow_mode_override,
+    } = processing_mode.clone().unwrap_or_default();
+    let ExtProcMetadata {
+        accessible_namespaces,
+        writable_namespaces,
+    } = metadata.clone().unwrap_or_default();
     let (sees_requests, sees_responses) = (request.is_some(), response.is_some());
     let (request, response) = (request.unwrap_or_default(), response.unwrap_or_default());
     Ok(ExtProc {
-        authority: backend_refs.first().map(|first| authority(owner, first)).unwrap_or_default(),
+        authority: backend_refs
+            .first()
+            .map(|first| authority(owner, first))
+            .unwrap_or_default(),
         name,
         destination,
         traffic: cluster_settings::backend_settings_features(backend_settings.as_ref())?,

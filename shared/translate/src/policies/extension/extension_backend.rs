@@ -21,9 +21,10 @@ use crate::policies::cluster_settings;
 /// The entries that apply, and the policy that has them. Unlike other lists, an empty one inherits the parent's.
 pub(super) fn effective_backends<'s>(source: &PolicySource<'s>, merged: &[Spec]) -> (&'s RawObject, Vec<Spec>) {
     match source.parent_policy {
-        Some(above) if merged.is_empty() => {
-            (above, spec::ParsedSpec::<EnvoyExtensionPolicySpec>::of(above).value.backends)
-        }
+        Some(above) if merged.is_empty() => (
+            above,
+            spec::ParsedSpec::<EnvoyExtensionPolicySpec>::of(above).value.backends,
+        ),
         _ => (source.owner("backends"), merged.to_vec()),
     }
 }
@@ -40,18 +41,34 @@ pub(super) fn backend(
         );
         return Err(fault.with_remedy(Remedy::SwitchOn("extensionApis.enableExtensionBackends")));
     }
-    let Spec { name: alias, backend_ref, backend_settings } = spec;
+    let Spec {
+        name: alias,
+        backend_ref,
+        backend_settings,
+    } = spec;
     if let Some(fault) = backend_settings.as_ref().and_then(unsupported) {
         return Err(fault.within("backendSettings"));
     }
     let (context, key) = (input.source.context, &owner.id.key);
     let referrer = context.referrer(owner, AppProtocol::Http);
-    let setting = resolve(input.view, &referrer, &BackendTarget::from(backend_ref))
-        .map_err(|fault| Diagnostic { reason: INVALID, ..fault.diagnostic }.within("backendRef"))?;
+    let setting = resolve(input.view, &referrer, &BackendTarget::from(backend_ref)).map_err(|fault| {
+        Diagnostic {
+            reason: INVALID,
+            ..fault.diagnostic
+        }
+        .within("backendRef")
+    })?;
     // Merged Gateways share their clusters, but each has its own client certificate.
-    let gateway = context.gateway.map(|gateway| gateway.key().to_string()).unwrap_or_default();
+    let gateway = context
+        .gateway
+        .map(|gateway| gateway.key().to_string())
+        .unwrap_or_default();
     let name = format!("envoyextensionpolicy/{key}/backend/{alias}/gateway/{gateway}/0");
-    let named = |setting| DestinationSetting { name: format!("{name}/backend/0").into(), weight: Some(1), ..setting };
+    let named = |setting| DestinationSetting {
+        name: format!("{name}/backend/0").into(),
+        weight: Some(1),
+        ..setting
+    };
     let destination = RouteDestination {
         name: name.as_str().into(),
         settings: setting.map(named).into_iter().collect(),
@@ -64,7 +81,11 @@ pub(super) fn backend(
     }
     cluster_settings::check_service_health_check(backend_settings.as_ref(), Some(&destination))?;
     let traffic = cluster_settings::backend_settings_features(backend_settings.as_ref())?;
-    Ok(ExtensionBackend { name: alias.clone(), destination, traffic })
+    Ok(ExtensionBackend {
+        name: alias.clone(),
+        destination,
+        traffic,
+    })
 }
 
 /// The first setting that can't apply to requests that an extension makes itself.
@@ -73,9 +94,18 @@ fn unsupported(settings: &ClusterSettings) -> Option<Diagnostic> {
     let balancer = settings.load_balancer.as_ref();
     let fields: [(&[&str], bool); 4] = [
         (&["retry"], settings.retry.is_some()),
-        (&["timeout", "http", "requestTimeout"], http.is_some_and(|http| http.request_timeout.is_some())),
-        (&["timeout", "http", "streamIdleTimeout"], http.is_some_and(|http| http.stream_idle_timeout.is_some())),
-        (&["loadBalancer"], balancer.is_some_and(|balancer| balancer.r#type == LoadBalancerType::DynamicModule)),
+        (
+            &["timeout", "http", "requestTimeout"],
+            http.is_some_and(|http| http.request_timeout.is_some()),
+        ),
+        (
+            &["timeout", "http", "streamIdleTimeout"],
+            http.is_some_and(|http| http.stream_idle_timeout.is_some()),
+        ),
+        (
+            &["loadBalancer"],
+            balancer.is_some_and(|balancer| balancer.r#type == LoadBalancerType::DynamicModule),
+        ),
     ];
     let (path, _) = fields.into_iter().find(|(_, is_set)| *is_set)?;
     let fault = invalid("this setting is not supported for the backends of extensions: remove it");

@@ -20,7 +20,12 @@ pub(super) fn lua(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) ->
         let fault = invalid("Lua is disabled: set extensionApis.enableLua in the EnvoyGateway configuration");
         return Err(fault.with_remedy(Remedy::SwitchOn("extensionApis.enableLua")));
     }
-    let Spec { r#type, inline, value_ref, filter_context } = spec;
+    let Spec {
+        r#type,
+        inline,
+        value_ref,
+        filter_context,
+    } = spec;
     let owner = input.source.owner("lua");
     let (field, code) = match (r#type, inline, value_ref) {
         (Some(LuaValueType::ValueRef), _, Some(LocalObjectReference { group: _, kind, name })) => {
@@ -31,7 +36,10 @@ pub(super) fn lua(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) ->
             };
             let fault = |fault: Diagnostic| fault.within("valueRef");
             let code = policy_refs::value(input.view, reference_from(owner), &reference, ENTRY).map_err(fault)?;
-            ("valueRef", String::from_utf8(code).map_err(|_| fault(invalid("the script is not valid UTF-8")))?)
+            (
+                "valueRef",
+                String::from_utf8(code).map_err(|_| fault(invalid("the script is not valid UTF-8")))?,
+            )
         }
         (None | Some(LuaValueType::Inline), Some(code), _) => ("inline", code.clone()),
         (Some(LuaValueType::ValueRef), _, None) => {
@@ -44,8 +52,10 @@ pub(super) fn lua(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) ->
     let place = input.source.context;
     let conventions = input.view.conventions(place.gateway, place.envoy_proxy);
     let proxy = place.envoy_proxy.map(|proxy| &proxy.spec);
-    let LuaValidationConfig { validation_type, strict_validation } =
-        proxy.and_then(|proxy| proxy.lua.clone()).unwrap_or_default();
+    let LuaValidationConfig {
+        validation_type,
+        strict_validation,
+    } = proxy.and_then(|proxy| proxy.lua.clone()).unwrap_or_default();
     let allowed = strict_validation.or_else(|| conventions.lua_allowlist.then(StrictValidation::default));
     let check = match validation_type.or_else(|| proxy?.lua_validation) {
         None | Some(LuaValidation::Strict) => LuaCheck::Run(allowed.as_ref()),
@@ -54,9 +64,16 @@ pub(super) fn lua(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) ->
     };
     lua_script::check(&code, check).map_err(|error| {
         let suggestion = lua_script::with_entry_points_corrected(&code).filter(|_| field == "inline");
-        invalid(error).with_suggestion(suggestion.filter(|code| lua_script::check(code, check).is_ok())).within(field)
+        invalid(error)
+            .with_suggestion(suggestion.filter(|code| lua_script::check(code, check).is_ok()))
+            .within(field)
     })?;
     let name = name(owner, "lua", index);
     let shared_vm_id = conventions.lua_slots.then(|| name.clone());
-    Ok(Lua { name, code: Some(code), filter_context: filter_context.clone(), shared_vm_id })
+    Ok(Lua {
+        name,
+        code: Some(code),
+        filter_context: filter_context.clone(),
+        shared_vm_id,
+    })
 }

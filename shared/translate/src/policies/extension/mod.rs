@@ -41,7 +41,10 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
         dynamic_module,
         backends,
     } = &spec;
-    let mut found = ExtensionFaults { closes: !faults.is_empty(), faults };
+    let mut found = ExtensionFaults {
+        closes: !faults.is_empty(),
+        faults,
+    };
     if source.context.is_layer4 {
         let are_set = [
             ("wasm", !wasm.is_empty()),
@@ -55,7 +58,11 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
             found.add(fault.within(*field), false);
         }
         let ExtensionFaults { faults, closes } = found;
-        return Extensions { features: EnvoyExtensionFeatures::default(), faults, closes };
+        return Extensions {
+            features: EnvoyExtensionFeatures::default(),
+            faults,
+            closes,
+        };
     }
     let input = PolicyInput { view, source };
     let (owner, backends) = extension_backend::effective_backends(source, backends);
@@ -66,8 +73,9 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
         wasms: found.translate_each("wasm", wasm, |index, spec| {
             wasm::wasm(&input, index, spec).map_err(|fault| (fault, spec.fail_open))
         }),
-        luas: found
-            .translate_each("lua", lua, |index, spec| lua::lua(&input, index, spec).map_err(|fault| (fault, None))),
+        luas: found.translate_each("lua", lua, |index, spec| {
+            lua::lua(&input, index, spec).map_err(|fault| (fault, None))
+        }),
         dynamic_modules: found.translate_each("dynamicModule", dynamic_module, |index, spec| {
             dynamic_module::dynamic_module(&input, index, spec).map_err(|fault| (fault, None))
         }),
@@ -76,7 +84,11 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
         }),
     };
     let ExtensionFaults { faults, closes } = found;
-    Extensions { features, faults, closes }
+    Extensions {
+        features,
+        faults,
+        closes,
+    }
 }
 
 /// The faults collected so far.
@@ -105,7 +117,11 @@ impl ExtensionFaults {
 
     fn add(&mut self, fault: Diagnostic, fails_open: bool) {
         // The fault that closes the targets is reported first.
-        let place = if fails_open || self.closes { self.faults.len() } else { 0 };
+        let place = if fails_open || self.closes {
+            self.faults.len()
+        } else {
+            0
+        };
         self.faults.insert(place, fault.within("spec"));
         self.closes |= !fails_open;
     }

@@ -24,15 +24,26 @@ use crate::secrets::policy_refs::{self, CA_KEY};
 
 /// The module.
 pub(super) fn wasm(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) -> Result<Wasm, Diagnostic> {
-    let Spec { name: wasm_name, root_id, code, config, fail_open, env, vm_sharing_scope } = spec;
+    let Spec {
+        name: wasm_name,
+        root_id,
+        code,
+        config,
+        fail_open,
+        env,
+        vm_sharing_scope,
+    } = spec;
     let owner = input.source.owner("wasm");
     let name = name(owner, "wasm", index);
     let (code, path) = match (code, wasm_name) {
-        (Some(code), _) => (Some(remote_code(input, owner, &name, code).map_err(|fault| fault.within("code"))?), None),
+        (Some(code), _) => (
+            Some(remote_code(input, owner, &name, code).map_err(|fault| fault.within("code"))?),
+            None,
+        ),
         (None, Some(module)) => (None, Some(local(input, module).map_err(|fault| fault.within("name"))?)),
         (None, None) => {
             return Err(
-                invalid("is required, unless name selects a module in wasmModules of the EnvoyProxy").within("code")
+                invalid("is required, unless name selects a module in wasmModules of the EnvoyProxy").within("code"),
             );
         }
     };
@@ -53,22 +64,38 @@ pub(super) fn wasm(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) -
 
 /// The path of the module `name` of the EnvoyProxy.
 fn local(input: &PolicyInput<'_, '_, '_>, name: &str) -> Result<String, Diagnostic> {
-    let modules = input.source.context.envoy_proxy.map(|proxy| proxy.spec.wasm_modules.as_slice()).unwrap_or_default();
-    match modules.iter().find(|module| module.name == name).map(|module| &module.source) {
-        Some(WasmModuleSource { r#type: _, local: Some(LocalWasmModuleSource { path }) }) if path.starts_with('/') => {
-            Ok(path.clone())
-        }
-        Some(_) => Err(invalid(format!("wasmModules of the EnvoyProxy has no absolute path for module {name:?}"))),
-        None => {
-            Err(invalid(format!("wasmModules of the EnvoyProxy has no module {name:?}: add it there, or set code")))
-        }
+    let modules = input
+        .source
+        .context
+        .envoy_proxy
+        .map(|proxy| proxy.spec.wasm_modules.as_slice())
+        .unwrap_or_default();
+    match modules
+        .iter()
+        .find(|module| module.name == name)
+        .map(|module| &module.source)
+    {
+        Some(WasmModuleSource {
+            r#type: _,
+            local: Some(LocalWasmModuleSource { path }),
+        }) if path.starts_with('/') => Ok(path.clone()),
+        Some(_) => Err(invalid(format!(
+            "wasmModules of the EnvoyProxy has no absolute path for module {name:?}"
+        ))),
+        None => Err(invalid(format!(
+            "wasmModules of the EnvoyProxy has no module {name:?}: add it there, or set code"
+        ))),
     }
 }
 
 /// The VM ID of the namespace's modules with this file and environment. xDS adds the checksum of fetched code.
 fn shared_vm_id(owner: &RawObject, path: Option<&str>, host_keys: &[String]) -> String {
     let settings = serde_json::json!([path, host_keys.iter().collect::<BTreeSet<_>>()]).to_string();
-    format!("envoyextensionpolicy/{}/shared-{}", owner.id.key.namespace, hash(settings.as_bytes(), 8))
+    format!(
+        "envoyextensionpolicy/{}/shared-{}",
+        owner.id.key.namespace,
+        hash(settings.as_bytes(), 8)
+    )
 }
 
 /// Where proxies get the code.
@@ -78,22 +105,60 @@ fn remote_code(
     extension: &str,
     code: &WasmCodeSource,
 ) -> Result<HttpWasmCode, Diagnostic> {
-    let WasmCodeSource { r#type, http, image, pull_policy } = code;
+    let WasmCodeSource {
+        r#type,
+        http,
+        image,
+        pull_policy,
+    } = code;
     let (field, source) = match (r#type, http, image) {
         (WasmCodeSourceType::Http, Some(HttpWasmCodeSource { url, sha256, tls }), _) => {
             let ca_pem = trusted_cas(input, owner, tls.as_ref()).map_err(|fault| fault.within("http"))?;
-            ("http", CodeSource { url: url.clone(), sha256, ca_pem, login: None })
+            (
+                "http",
+                CodeSource {
+                    url: url.clone(),
+                    sha256,
+                    ca_pem,
+                    login: None,
+                },
+            )
         }
-        (WasmCodeSourceType::Image, _, Some(ImageWasmCodeSource { url, sha256, pull_secret_ref, tls })) => {
+        (
+            WasmCodeSourceType::Image,
+            _,
+            Some(ImageWasmCodeSource {
+                url,
+                sha256,
+                pull_secret_ref,
+                tls,
+            }),
+        ) => {
             let ca_pem = trusted_cas(input, owner, tls.as_ref()).map_err(|fault| fault.within("image"))?;
-            let login = pull_secret_ref.as_ref().map(|reference| pull_credentials(input, owner, reference)).transpose();
+            let login = pull_secret_ref
+                .as_ref()
+                .map(|reference| pull_credentials(input, owner, reference))
+                .transpose();
             let login = login.map_err(|fault| fault.within("pullSecretRef").within("image"))?;
-            ("image", CodeSource { url: image_url(url), sha256, ca_pem, login })
+            (
+                "image",
+                CodeSource {
+                    url: image_url(url),
+                    sha256,
+                    ca_pem,
+                    login,
+                },
+            )
         }
         (WasmCodeSourceType::Http, None, _) => return Err(invalid("is required for type HTTP").within("http")),
         (WasmCodeSourceType::Image, _, None) => return Err(invalid("is required for type Image").within("image")),
     };
-    let CodeSource { url, sha256, ca_pem, login } = source;
+    let CodeSource {
+        url,
+        sha256,
+        ca_pem,
+        login,
+    } = source;
     let is_latest = url.starts_with(OCI_SCHEME) && url.ends_with(":latest");
     let is_refetched = match pull_policy {
         Some(policy) => *policy == ImagePullPolicy::Always,
@@ -112,16 +177,29 @@ fn remote_code(
         None => Err(fault(format!("the Wasm module {url} has not been downloaded yet")).with_remedy(Remedy::Ask)),
         Some(Err(error)) => Err(fault(format!("the Wasm module {url} can't be downloaded: {error}"))),
         Some(Ok(module)) => {
-            let WasmModule { url: elsewhere, sha256: of_module, image_sha256, is_checked } = &**module;
+            let WasmModule {
+                url: elsewhere,
+                sha256: of_module,
+                image_sha256,
+                is_checked,
+            } = &**module;
             let found = image_sha256.as_ref().unwrap_or(of_module);
             // An already verified module may be the previous one, which stays in use until the new one is fetched.
-            if !is_checked && sha256.as_ref().is_some_and(|wanted| !wanted.eq_ignore_ascii_case(found)) {
-                return Err(invalid(format!("does not match the downloaded module, which has the checksum {found}"))
-                    .within("sha256")
-                    .within(field));
+            if !is_checked
+                && sha256
+                    .as_ref()
+                    .is_some_and(|wanted| !wanted.eq_ignore_ascii_case(found))
+            {
+                return Err(invalid(format!(
+                    "does not match the downloaded module, which has the checksum {found}"
+                ))
+                .within("sha256")
+                .within(field));
             }
             Ok(HttpWasmCode {
-                serving_url: elsewhere.clone().unwrap_or_else(|| agent_module_url(input.view.config(), of_module)),
+                serving_url: elsewhere
+                    .clone()
+                    .unwrap_or_else(|| agent_module_url(input.view.config(), of_module)),
                 sha256: of_module.clone(),
                 original_downloading_url: url,
             })
@@ -132,8 +210,18 @@ fn remote_code(
 /// The URL at which the agent serves the module with this checksum. In host mode, proxies are configured to reach that
 /// name.
 fn agent_module_url(config: &Config, sha256: &str) -> String {
-    let Config { controller_namespace, dns_domain, module_server, running_on_host, .. } = config;
-    let scheme = if *running_on_host || module_server.is_some() { "http" } else { "https" };
+    let Config {
+        controller_namespace,
+        dns_domain,
+        module_server,
+        running_on_host,
+        ..
+    } = config;
+    let scheme = if *running_on_host || module_server.is_some() {
+        "http"
+    } else {
+        "https"
+    };
     format!("{scheme}://envoy-gateway.{controller_namespace}.svc.{dns_domain}:{MODULE_PORT}/{sha256}.wasm")
 }
 
@@ -148,8 +236,14 @@ struct CodeSource<'s> {
 /// A hash that changes with each change to the policy, including its annotations: users annotate it to force a refetch.
 /// `resourceVersion` won't do, since it changes with the status.
 fn revision(owner: &RawObject) -> String {
-    let annotations = owner.metadata.annotations.iter().map(|(name, value)| format!("{name}={value}\n"));
-    let text: String = annotations.chain([owner.id.key.to_string(), owner.spec.to_string()]).collect();
+    let annotations = owner
+        .metadata
+        .annotations
+        .iter()
+        .map(|(name, value)| format!("{name}={value}\n"));
+    let text: String = annotations
+        .chain([owner.id.key.to_string(), owner.spec.to_string()])
+        .collect();
     format!("{:016x}", xxh3_64(text.as_bytes()))
 }
 
@@ -159,7 +253,9 @@ fn trusted_cas(
     owner: &RawObject,
     tls: Option<&WasmCodeSourceTlsConfig>,
 ) -> Result<Arc<str>, Diagnostic> {
-    let Some(WasmCodeSourceTlsConfig { ca_certificate_ref }) = tls else { return Ok("".into()) };
+    let Some(WasmCodeSourceTlsConfig { ca_certificate_ref }) = tls else {
+        return Ok("".into());
+    };
     let within = |fault: Diagnostic| fault.within("caCertificateRef").within("tls");
     let bundle =
         policy_refs::trust_value(input.view, reference_from(owner), ca_certificate_ref, CA_KEY).map_err(within)?;

@@ -13,7 +13,10 @@ const KEY: &str = ".htpasswd";
 
 /// Translates basic authentication.
 pub(super) fn basic_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<BasicAuth, Diagnostic> {
-    let Spec { users, forward_username_header } = spec;
+    let Spec {
+        users,
+        forward_username_header,
+    } = spec;
     let owner = input.source.owner("basicAuth");
     let fault = |fault: Diagnostic| fault.within("users");
     let written = input.secret(owner, users, KEY).map_err(fault)?;

@@ -40,10 +40,15 @@ fn expression(text: &str) -> Result<StringMatch, Diagnostic> {
     let expression = RegularExpression::new(text)
         .map_err(|error| invalid(format!("{text:?} is not a valid regular expression: {error}")))?;
     match expression.matches_whole("*") {
-        Some(false) => Ok(StringMatch { safe_regex: Some(expression), ..StringMatch::default() }),
+        Some(false) => Ok(StringMatch {
+            safe_regex: Some(expression),
+            ..StringMatch::default()
+        }),
         Some(true) => Err(invalid(format!(
             "{text:?} matches the text \"*\", so Envoy would allow every origin; start it with the scheme, such as https://"
         ))),
-        None => Err(invalid("the regular expression is too large; split it into several".to_owned())),
+        None => Err(invalid(
+            "the regular expression is too large; split it into several".to_owned(),
+        )),
     }
 }

@@ -7,10 +7,18 @@ use crate::policies::string_match::origin_match;
 
 /// Translates the CSRF settings.
 pub(super) fn csrf(spec: &Spec) -> Csrf {
-    let Spec { shadow_fraction, additional_origins } = spec;
+    let Spec {
+        shadow_fraction,
+        additional_origins,
+    } = spec;
     // Envoy compares host and port alone.
-    let hosts = additional_origins.iter().map(|origin| origin.split_once("://").map_or(origin.as_str(), |(_, it)| it));
-    Csrf { shadow_fraction: shadow_fraction.clone(), additional_origins: hosts.map(origin_match).collect() }
+    let hosts = additional_origins
+        .iter()
+        .map(|origin| origin.split_once("://").map_or(origin.as_str(), |(_, it)| it));
+    Csrf {
+        shadow_fraction: shadow_fraction.clone(),
+        additional_origins: hosts.map(origin_match).collect(),
+    }
 }
 
 #[cfg(test)]
@@ -19,10 +27,16 @@ mod tests {
 
     #[test]
     fn csrf_additional_origins_are_matched_without_scheme() {
-        let spec = Spec { additional_origins: vec!["https://*.a.com:8443".into(), "b.com".into()], ..Spec::default() };
+        let spec = Spec {
+            additional_origins: vec!["https://*.a.com:8443".into(), "b.com".into()],
+            ..Spec::default()
+        };
         let origins = csrf(&spec).additional_origins;
         assert_eq!(
-            origins.first().and_then(|it| it.safe_regex.as_ref()).map(|it| it.as_str()),
+            origins
+                .first()
+                .and_then(|it| it.safe_regex.as_ref())
+                .map(|it| it.as_str()),
             Some(r".*\.a\.com:8443")
         );
         assert_eq!(origins.last().and_then(|it| it.exact.as_deref()), Some("b.com"));

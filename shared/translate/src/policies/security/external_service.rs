@@ -20,7 +20,9 @@ pub(in crate::policies) fn protocol(url: &str) -> Result<AppProtocol, String> {
     match uri.as_ref().and_then(Uri::scheme_str) {
         Some("https") => Ok(AppProtocol::Https),
         Some("http") => Ok(AppProtocol::Http),
-        _ => Err(format!("{url:?} is not a valid HTTP or HTTPS URL, such as https://example.com/keys")),
+        _ => Err(format!(
+            "{url:?} is not a valid HTTP or HTTPS URL, such as https://example.com/keys"
+        )),
     }
 }
 
@@ -29,9 +31,13 @@ pub(super) fn check_destination(url: &str, config: &Config) -> Result<(), String
     let uri: Option<Uri> = url.parse().ok();
     let host = uri.as_ref().and_then(Uri::host).unwrap_or_default();
     if config.protects_loopback && local_address::is_loopback_host(host) {
-        Err(format!("{url:?} points to the proxy itself; use the address of the server"))
+        Err(format!(
+            "{url:?} points to the proxy itself; use the address of the server"
+        ))
     } else if local_address::is_metadata_host(host) {
-        Err(format!("{url:?} points to a cloud metadata service; use the address of the server"))
+        Err(format!(
+            "{url:?} points to a cloud metadata service; use the address of the server"
+        ))
     } else {
         Ok(())
     }
@@ -40,11 +46,14 @@ pub(super) fn check_destination(url: &str, config: &Config) -> Result<(), String
 /// Checks an issuer URL, which has no credentials, query or fragment (OpenID Connect Discovery 1.0, section 3). With a
 /// query, the path of the discovery document would be the author's choice.
 pub(super) fn check_issuer(url: &str) -> Result<(), String> {
-    let has_credentials =
-        url.parse::<Uri>().is_ok_and(|uri| uri.authority().is_some_and(|it| it.as_str().contains('@')));
+    let has_credentials = url
+        .parse::<Uri>()
+        .is_ok_and(|uri| uri.authority().is_some_and(|it| it.as_str().contains('@')));
     if has_credentials || url.contains(['?', '#']) {
-        return Err("must not have credentials, a query or a fragment; write it like https://login.example.com/realm"
-            .to_owned());
+        return Err(
+            "must not have credentials, a query or a fragment; write it like https://login.example.com/realm"
+                .to_owned(),
+        );
     }
     Ok(())
 }
@@ -61,8 +70,21 @@ fn is_host(host: &str) -> bool {
 
 /// Converts a single `backendRef` into an entry of `backendRefs`.
 pub(super) fn to_envoy_backend_ref(reference: &BackendObjectReference) -> EnvoyBackendRef {
-    let BackendObjectReference { group, kind, name, namespace, port } = reference.clone();
-    EnvoyBackendRef { group, kind, name, namespace, port, ..EnvoyBackendRef::default() }
+    let BackendObjectReference {
+        group,
+        kind,
+        name,
+        namespace,
+        port,
+    } = reference.clone();
+    EnvoyBackendRef {
+        group,
+        kind,
+        name,
+        namespace,
+        port,
+        ..EnvoyBackendRef::default()
+    }
 }
 
 #[cfg(test)]

@@ -18,9 +18,16 @@ pub type Databases = Result<GeoIpMaxMindProvider, &'static str>;
 /// The GeoIP databases for a listener. Client addresses must be reliable, so a policy must configure client IP
 /// detection.
 pub(crate) fn databases(envoy_proxy: Option<&EnvoyProxy>, detection: Option<&ClientIpDetectionSettings>) -> Databases {
-    let ClientIpDetectionSettings { x_forwarded_for, custom_header, direct_source_ip } =
-        detection.ok_or("geolocation requires a ClientTrafficPolicy that sets clientIPDetection on the listener")?;
-    let ways = [x_forwarded_for.is_some(), custom_header.is_some(), direct_source_ip.is_some()];
+    let ClientIpDetectionSettings {
+        x_forwarded_for,
+        custom_header,
+        direct_source_ip,
+    } = detection.ok_or("geolocation requires a ClientTrafficPolicy that sets clientIPDetection on the listener")?;
+    let ways = [
+        x_forwarded_for.is_some(),
+        custom_header.is_some(),
+        direct_source_ip.is_some(),
+    ];
     if ways.iter().filter(|is_set| **is_set).count() != 1 {
         return Err("geolocation requires exactly one method in clientIPDetection of the ClientTrafficPolicy");
     }
@@ -29,8 +36,13 @@ pub(crate) fn databases(envoy_proxy: Option<&EnvoyProxy>, detection: Option<&Cli
     }
     let geo_ip = envoy_proxy.and_then(|proxy| proxy.spec.geo_ip.as_ref());
     let databases = geo_ip.and_then(|geo_ip| geo_ip.provider.max_mind.as_ref());
-    let GeoIpMaxMind { city_db_source, country_db_source, asn_db_source, isp_db_source, anonymous_ip_db_source } =
-        databases.ok_or("geolocation requires GeoIP databases: set geoIP in the EnvoyProxy")?;
+    let GeoIpMaxMind {
+        city_db_source,
+        country_db_source,
+        asn_db_source,
+        isp_db_source,
+        anonymous_ip_db_source,
+    } = databases.ok_or("geolocation requires GeoIP databases: set geoIP in the EnvoyProxy")?;
     let path = |source: &Option<GeoIpdbSource>| source.as_ref().map(|source| source.local.path.clone());
     Ok(GeoIpMaxMindProvider {
         city_db_path: path(city_db_source),
@@ -56,31 +68,72 @@ pub(crate) fn fault(rules: &Authorization, databases: &Databases) -> Option<Diag
             )
         }
     };
-    Some(Diagnostic::new(FieldPath::field("authorization").within("spec"), INVALID, error))
+    Some(Diagnostic::new(
+        FieldPath::field("authorization").within("spec"),
+        INVALID,
+        error,
+    ))
 }
 
 /// The first database that the rules need and that isn't configured.
 fn missing_database(rules: &Authorization, databases: &GeoIpMaxMindProvider) -> Option<&'static str> {
-    let GeoIpMaxMindProvider { city_db_path, country_db_path, asn_db_path, isp_db_path, anonymous_ip_db_path } =
-        databases;
-    let places = || rules.rules.iter().flat_map(|rule| &rule.principal.client_ip_geo_locations);
-    let missing = |ClientIpGeoLocation { country, region, city, asn, isp, anonymous }: &ClientIpGeoLocation| {
+    let GeoIpMaxMindProvider {
+        city_db_path,
+        country_db_path,
+        asn_db_path,
+        isp_db_path,
+        anonymous_ip_db_path,
+    } = databases;
+    let places = || {
+        rules
+            .rules
+            .iter()
+            .flat_map(|rule| &rule.principal.client_ip_geo_locations)
+    };
+    let missing = |ClientIpGeoLocation {
+                       country,
+                       region,
+                       city,
+                       asn,
+                       isp,
+                       anonymous,
+                   }: &ClientIpGeoLocation| {
         let wanted = [
-            (country.is_some() && country_db_path.is_none() && city_db_path.is_none(), "countryDbSource"),
-            ((region.is_some() || city.is_some()) && city_db_path.is_none(), "cityDbSource"),
+            (
+                country.is_some() && country_db_path.is_none() && city_db_path.is_none(),
+                "countryDbSource",
+            ),
+            (
+                (region.is_some() || city.is_some()) && city_db_path.is_none(),
+                "cityDbSource",
+            ),
             (asn.is_some() && asn_db_path.is_none(), "asnDbSource"),
             (isp.is_some() && isp_db_path.is_none(), "ispDbSource"),
-            (anonymous.is_some() && anonymous_ip_db_path.is_none(), "anonymousIpDbSource"),
+            (
+                anonymous.is_some() && anonymous_ip_db_path.is_none(),
+                "anonymousIpDbSource",
+            ),
         ];
-        wanted.into_iter().find(|(is_missing, _)| *is_missing).map(|(_, field)| field)
+        wanted
+            .into_iter()
+            .find(|(is_missing, _)| *is_missing)
+            .map(|(_, field)| field)
     };
     places().find_map(missing)
 }
 
 /// Removes the GeoIP provider from a listener if none of its routes needs it.
 pub(crate) fn remove_unused_provider(listener: &mut HttpListener) {
-    let Some(GeoIpProvider { max_mind: Some(databases) }) = &listener.geo_ip_provider else { return };
-    let mut rules = listener.routes.iter().filter_map(|route| route.security.as_ref()?.authorization.as_deref());
+    let Some(GeoIpProvider {
+        max_mind: Some(databases),
+    }) = &listener.geo_ip_provider
+    else {
+        return;
+    };
+    let mut rules = listener
+        .routes
+        .iter()
+        .filter_map(|route| route.security.as_ref()?.authorization.as_deref());
     if !rules.any(|rules| rules.uses_client_ip_geo_locations() && missing_database(rules, databases).is_none()) {
         listener.geo_ip_provider = None;
     }

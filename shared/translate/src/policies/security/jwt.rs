@@ -17,7 +17,11 @@ const KEY: &str = "jwks";
 
 /// Translates JWT authentication.
 pub(super) fn jwt(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Jwt, Diagnostic> {
-    let Spec { optional, fail_open, providers } = spec;
+    let Spec {
+        optional,
+        fail_open,
+        providers,
+    } = spec;
     if providers.is_empty() {
         return Err(invalid("at least one JWT provider is required".to_owned()).within("providers"));
     }
@@ -62,10 +66,14 @@ fn provider(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &ProviderSpec) 
         check_header(&place.name).map_err(within)?;
     }
     let (remote_jwks, local_jwks) = match (remote_jwks, local_jwks) {
-        (Some(remote), None) => {
-            (Some(remote_keys(input, index, remote).map_err(|fault| fault.within("remoteJWKS"))?), None)
-        }
-        (None, Some(local)) => (None, Some(local_keys(input, local).map_err(|fault| fault.within("localJWKS"))?)),
+        (Some(remote), None) => (
+            Some(remote_keys(input, index, remote).map_err(|fault| fault.within("remoteJWKS"))?),
+            None,
+        ),
+        (None, Some(local)) => (
+            None,
+            Some(local_keys(input, local).map_err(|fault| fault.within("localJWKS"))?),
+        ),
         _ => return Err(invalid("set remoteJWKS or localJWKS".to_owned())),
     };
     Ok(JwtProvider {
@@ -81,7 +89,11 @@ fn provider(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &ProviderSpec) 
 }
 
 fn check_claim(input: &PolicyInput<'_, '_, '_>, spec: &ClaimToHeader) -> Result<(), Diagnostic> {
-    let ClaimToHeader { header, claim, claim_path } = spec;
+    let ClaimToHeader {
+        header,
+        claim,
+        claim_path,
+    } = spec;
     check_header(header).map_err(|fault| fault.within("header"))?;
     let (checked, field) = match (claim.as_deref(), claim_path.as_slice()) {
         (None | Some(""), []) => (Err("a claim name is required".to_owned()), "claim"),
@@ -97,7 +109,9 @@ fn check_claim(input: &PolicyInput<'_, '_, '_>, spec: &ClaimToHeader) -> Result<
 fn check_issuer(issuer: &str) -> Result<(), String> {
     if let Some((scheme, rest)) = issuer.split_once(':') {
         let is_scheme = scheme.starts_with(|first: char| first.is_ascii_alphabetic())
-            && scheme.chars().all(|it| it.is_ascii_alphanumeric() || "+-.".contains(it));
+            && scheme
+                .chars()
+                .all(|it| it.is_ascii_alphanumeric() || "+-.".contains(it));
         return if is_scheme && !rest.is_empty() && !rest.contains(|it: char| it.is_whitespace() || it.is_control()) {
             Ok(())
         } else {
@@ -113,8 +127,14 @@ fn check_issuer(issuer: &str) -> Result<(), String> {
 }
 
 fn remote_keys(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &RemoteSpec) -> Result<RemoteJwks, Diagnostic> {
-    let RemoteSpec { backend_ref: _, backend_refs, backend_settings, uri, cache_duration, failed_refetch_duration } =
-        spec;
+    let RemoteSpec {
+        backend_ref: _,
+        backend_refs,
+        backend_settings,
+        uri,
+        cache_duration,
+        failed_refetch_duration,
+    } = spec;
     let app_protocol = external_service::protocol(uri).map_err(|error| invalid(error).within("uri"))?;
     let owner = input.source.owner("jwt/providers");
     let destination = input.service(owner, app_protocol, backend_refs, &format!("jwt/{index}"))?;
@@ -132,11 +152,18 @@ fn remote_keys(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &RemoteSpec)
 }
 
 fn local_keys(input: &PolicyInput<'_, '_, '_>, spec: &LocalJwks) -> Result<String, Diagnostic> {
-    let LocalJwks { r#type, inline, value_ref } = spec;
+    let LocalJwks {
+        r#type,
+        inline,
+        value_ref,
+    } = spec;
     let (keys, field) = match r#type {
-        None | Some(LocalJwksType::Inline) => {
-            (inline.clone().ok_or_else(|| invalid("the JWKS is missing".to_owned()).within("inline"))?, "inline")
-        }
+        None | Some(LocalJwksType::Inline) => (
+            inline
+                .clone()
+                .ok_or_else(|| invalid("the JWKS is missing".to_owned()).within("inline"))?,
+            "inline",
+        ),
         Some(LocalJwksType::ValueRef) => {
             let missing = || invalid("the name of a ConfigMap is missing".to_owned()).within("valueRef");
             let reference = value_ref.as_ref().ok_or_else(missing)?;
@@ -146,13 +173,16 @@ fn local_keys(input: &PolicyInput<'_, '_, '_>, spec: &LocalJwks) -> Result<Strin
                 ..SecretObjectReference::default()
             };
             let owner = input.source.owner("jwt/providers");
-            let keys = input.secret_or_only(owner, &reference, KEY).map_err(|fault| fault.within("valueRef"))?;
+            let keys = input
+                .secret_or_only(owner, &reference, KEY)
+                .map_err(|fault| fault.within("valueRef"))?;
             (String::from_utf8_lossy(&keys).into_owned(), "valueRef")
         }
     };
     let suggestion = || suggested_jwks(&keys).filter(|_| field == "inline");
-    let checked =
-        check_keys(&keys).and_then(|set| json_web_keys::check(&set)).and_then(|()| json_web_keys::check_text(&keys));
+    let checked = check_keys(&keys)
+        .and_then(|set| json_web_keys::check(&set))
+        .and_then(|()| json_web_keys::check_text(&keys));
     checked.map_err(|error| invalid(error).with_suggestion(suggestion()).within(field))?;
     Ok(keys)
 }
@@ -170,8 +200,14 @@ fn check_keys(keys: &str) -> Result<serde_json::Value, String> {
 /// The JWKS to suggest when the user wrote a bare key or a list of keys.
 fn suggested_jwks(keys: &str) -> Option<String> {
     let keys: serde_json::Value = serde_json::from_str(keys).ok()?;
-    let keys = if keys.get("kty").is_some() { serde_json::json!([keys]) } else { keys };
-    let is_list = keys.as_array().is_some_and(|keys| keys.iter().all(|key| key.get("kty").is_some()));
+    let keys = if keys.get("kty").is_some() {
+        serde_json::json!([keys])
+    } else {
+        keys
+    };
+    let is_list = keys
+        .as_array()
+        .is_some_and(|keys| keys.iter().all(|key| key.get("kty").is_some()));
     let set = serde_json::json!({"keys": keys}).to_string();
     (is_list && check_keys(&set).is_ok()).then_some(set)
 }
@@ -182,7 +218,14 @@ mod tests {
 
     #[test]
     fn jwt_issuer_must_be_a_uri_email_address_or_plain_name() {
-        for good in ["", "accounts", "https://a.com", "urn:x:y", "a@b.com", "https://[2001:db8::1]/x"] {
+        for good in [
+            "",
+            "accounts",
+            "https://a.com",
+            "urn:x:y",
+            "a@b.com",
+            "https://[2001:db8::1]/x",
+        ] {
             assert_eq!(check_issuer(good), Ok(()), "{good}");
         }
         for bad in ["://a", "a:", "@b.com", "a@", "ht tp://a"] {
@@ -197,6 +240,9 @@ mod tests {
             assert!(check_keys(bad).is_err(), "{bad}");
             assert_eq!(suggested_jwks(bad), None, "{bad}");
         }
-        assert_eq!(suggested_jwks(r#"{"kty":"oct"}"#).as_deref(), Some(r#"{"keys":[{"kty":"oct"}]}"#));
+        assert_eq!(
+            suggested_jwks(r#"{"kty":"oct"}"#).as_deref(),
+            Some(r#"{"keys":[{"kty":"oct"}]}"#)
+        );
     }
 }

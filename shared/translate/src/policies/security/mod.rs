@@ -48,7 +48,10 @@ pub(super) struct SecurityEffect {
 
 /// Translates a policy.
 pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) -> SecurityEffect {
-    let ParsedSpec { value: spec, mut faults } = source.read::<SecurityPolicySpec>();
+    let ParsedSpec {
+        value: spec,
+        mut faults,
+    } = source.read::<SecurityPolicySpec>();
     let SecurityPolicySpec {
         target_ref: _,
         target_refs: _,
@@ -74,21 +77,35 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
             jwt.is_some(),
             oidc.is_some(),
         ];
-        faults.extend(HTTP_ONLY_FIELDS.iter().zip(are_set).filter(|(_, is_set)| *is_set).map(|(field, _)| {
-            invalid("applies only to HTTP requests, but the route forwards connections".to_owned())
-                .within(*field)
-                .within("spec")
-        }));
+        faults.extend(
+            HTTP_ONLY_FIELDS
+                .iter()
+                .zip(are_set)
+                .filter(|(_, is_set)| *is_set)
+                .map(|(field, _)| {
+                    invalid("applies only to HTTP requests, but the route forwards connections".to_owned())
+                        .within(*field)
+                        .within("spec")
+                }),
+        );
         let authorization = translate_section(
             "authorization",
             authorization.as_ref(),
             |spec| authorization::layer4_authorization(&input, spec),
             &mut faults,
         );
-        let features = SecurityFeatures { authorization, ..SecurityFeatures::default() };
+        let features = SecurityFeatures {
+            authorization,
+            ..SecurityFeatures::default()
+        };
         // Leaving out CORS grants no extra access.
         let closes = faults.iter().any(|fault| fault.path.to_string() != "spec.cors");
-        return SecurityEffect { features, faults, closes, concerns_connections: true };
+        return SecurityEffect {
+            features,
+            faults,
+            closes,
+            concerns_connections: true,
+        };
     }
     faults.extend(oidc::check_pass_through(&spec).err().map(|fault| fault.within("spec")));
     let mut features = SecurityFeatures {
@@ -121,18 +138,29 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
     };
     // Without the JWT filter no claim matches, and clients would get 403 instead of the closed route's 500.
     if jwt.is_some() && features.jwt.is_none() {
-        features.authorization.take_if(|it| it.rules.iter().any(|rule| rule.principal.jwt.is_some()));
+        features
+            .authorization
+            .take_if(|it| it.rules.iter().any(|rule| rule.principal.jwt.is_some()));
     }
     // `failOpen` also lets requests pass when `extAuth` itself can't be translated, but doesn't excuse other faults.
     let mut closes = !faults.is_empty();
     let known = faults.len();
-    features.ext_auth =
-        translate_section("extAuth", ext_auth.as_ref(), |spec| ext_auth::ext_auth(&input, spec), &mut faults);
+    features.ext_auth = translate_section(
+        "extAuth",
+        ext_auth.as_ref(),
+        |spec| ext_auth::ext_auth(&input, spec),
+        &mut faults,
+    );
     let fails_open = ext_auth.as_ref().is_some_and(|spec| spec.fail_open == Some(true));
     closes |= faults.len() > known && !fails_open;
     let lacks_rules = authorization.is_some() && features.authorization.is_none();
     let concerns_connections = lacks_rules || !faults.iter().all(is_http_only_fault);
-    SecurityEffect { features, faults, closes, concerns_connections }
+    SecurityEffect {
+        features,
+        faults,
+        closes,
+        concerns_connections,
+    }
 }
 
 /// Whether `policy` is a SecurityPolicy that restricts clients in a way that needs HTTP requests.
@@ -144,7 +172,9 @@ pub(super) fn protects_requests(policy: &RawObject) -> bool {
 /// Whether a fault is about a field that applies only to HTTP routes.
 fn is_http_only_fault(fault: &Diagnostic) -> bool {
     let path = fault.path.to_string();
-    let part = path.strip_prefix("spec.").and_then(|rest| rest.split(['.', '[']).next());
+    let part = path
+        .strip_prefix("spec.")
+        .and_then(|rest| rest.split(['.', '[']).next());
     part.is_some_and(|part| HTTP_ONLY_FIELDS.contains(&part))
 }
 
@@ -171,7 +201,9 @@ fn invalid(message: String) -> Diagnostic {
 /// Validates a header name: an invalid one makes Envoy reject the whole shared listener.
 fn check_header(name: &str) -> Result<(), Diagnostic> {
     let checked = HeaderName::from_bytes(name.as_bytes());
-    checked.map(drop).map_err(|_| invalid(format!("{name:?} is not a valid header name")))
+    checked
+        .map(drop)
+        .map_err(|_| invalid(format!("{name:?} is not a valid header name")))
 }
 
 /// A policy's IR name.
@@ -182,7 +214,8 @@ fn name(policy: &RawObject) -> String {
 impl PolicyInput<'_, '_, '_> {
     /// The conventions of the Gateway's fleet.
     fn conventions(&self) -> Conventions {
-        self.view.conventions(self.source.context.gateway, self.source.context.envoy_proxy)
+        self.view
+            .conventions(self.source.context.gateway, self.source.context.envoy_proxy)
     }
 
     /// The value under `key` of the object that `owner` refers to.
@@ -212,7 +245,10 @@ impl PolicyInput<'_, '_, '_> {
     /// The value under `key` of the Secret `name` in the controller namespace.
     fn control_plane_secret(&self, name: &str, key: &str) -> Result<Vec<u8>, Diagnostic> {
         let object = ObjectKey::new(&self.view.config().controller_namespace, name);
-        let value = self.view.secret(&object).and_then(|secret| secret.value(key).map(<[u8]>::to_vec));
+        let value = self
+            .view
+            .secret(&object)
+            .and_then(|secret| secret.value(key).map(<[u8]>::to_vec));
         value.filter(|value| !value.is_empty()).ok_or_else(|| {
             invalid(format!("Secret {object} has no {key}, which signs cookies; run `gateway-agent certgen` in a cluster, or add the Secret to the files"))
         })
@@ -230,8 +266,17 @@ impl PolicyInput<'_, '_, '_> {
             return Ok(None);
         }
         let referrer = self.source.context.referrer(owner, app_protocol);
-        destination(self.view, &referrer, destination_metadata(owner), &format!("{}/{suffix}", name(owner)), references)
-            .map(Some)
-            .map_err(|fault| Diagnostic { reason: INVALID, ..fault.diagnostic })
+        destination(
+            self.view,
+            &referrer,
+            destination_metadata(owner),
+            &format!("{}/{suffix}", name(owner)),
+            references,
+        )
+        .map(Some)
+        .map_err(|fault| Diagnostic {
+            reason: INVALID,
+            ..fault.diagnostic
+        })
     }
 }

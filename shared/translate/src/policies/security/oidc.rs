@@ -70,8 +70,9 @@ pub(super) fn oidc(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Oidc,
         (None, None) => return Err(invalid("set clientID or clientIDRef".to_owned())),
     };
     let owner = source.owner("oidc");
-    let client_secret =
-        input.secret(owner, client_secret, CLIENT_SECRET).map_err(|fault| fault.within("clientSecret"))?;
+    let client_secret = input
+        .secret(owner, client_secret, CLIENT_SECRET)
+        .map_err(|fault| fault.within("clientSecret"))?;
     let redirect_path = match redirect_url {
         Some(url) => redirect_path(url).map_err(|error| invalid(error).within("redirectURL"))?,
         None => REDIRECT_PATH.to_owned(),
@@ -98,16 +99,25 @@ pub(super) fn oidc(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Oidc,
     if !scopes.iter().any(|scope| scope == "openid") {
         scopes.push("openid".to_owned());
     }
-    let shared_key = input.control_plane_secret(OIDC_HMAC_SECRET, HMAC_KEY).or_else(|missing| {
-        let config = input.view.config();
-        // Offline, the key that the control plane will have is unknown. Any stand-in must be secret too.
-        let stand_in = || config.input_lacks_control_plane.then(|| client_secret.clone());
-        config.oidc_hmac_key.as_ref().map(|SecretKey(key)| key.to_vec()).or_else(stand_in).ok_or(missing)
-    })?;
+    let shared_key = input
+        .control_plane_secret(OIDC_HMAC_SECRET, HMAC_KEY)
+        .or_else(|missing| {
+            let config = input.view.config();
+            // Offline, the key that the control plane will have is unknown. Any stand-in must be secret too.
+            let stand_in = || config.input_lacks_control_plane.then(|| client_secret.clone());
+            config
+                .oidc_hmac_key
+                .as_ref()
+                .map(|SecretKey(key)| key.to_vec())
+                .or_else(stand_in)
+                .ok_or(missing)
+        })?;
     // Envoy's session signature covers the domain but not the provider, so with a shared key any login would be
     // valid for every policy.
     let login = format!("{} {} {client_id}", owner.id.key.namespace, provider.token_endpoint);
-    let hmac_secret = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &shared_key), login.as_bytes()).as_ref().to_vec();
+    let hmac_secret = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &shared_key), login.as_bytes())
+        .as_ref()
+        .to_vec();
     Ok(Oidc {
         name: name(owner),
         provider,
@@ -141,7 +151,11 @@ pub(super) fn oidc(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Oidc,
 /// Whether large tokens are split across cookies. Every proxy of the fleet must be able to join them again.
 fn chunks_cookies(input: &PolicyInput<'_, '_, '_>) -> bool {
     let conventions = input.conventions();
-    let is_wanted = input.view.config().oidc_token_cookie_chunking.unwrap_or(conventions.token_cookie_chunking);
+    let is_wanted = input
+        .view
+        .config()
+        .oidc_token_cookie_chunking
+        .unwrap_or(conventions.token_cookie_chunking);
     is_wanted && conventions.envoy.has(EnvoyFeature::CookieChunking)
 }
 
@@ -149,12 +163,18 @@ fn chunks_cookies(input: &PolicyInput<'_, '_, '_>) -> bool {
 fn check_cookie_names(names: &OidcCookieNames, suffix: &str) -> Result<(), Diagnostic> {
     // A cookie name has the syntax of a header name.
     let check = |name: &str| check_header(name).map_err(|_| invalid(format!("{name:?} is not valid in a cookie name")));
-    names.suffix.as_deref().map_or(Ok(()), check).map_err(|fault| fault.within("suffix"))?;
+    names
+        .suffix
+        .as_deref()
+        .map_or(Ok(()), check)
+        .map_err(|fault| fault.within("suffix"))?;
     let resolved = names.resolved(suffix);
     for (index, (field, name)) in resolved.iter().enumerate().skip(2) {
         check(name).map_err(|fault| fault.within(*field))?;
         if let Some((other, _)) = resolved.iter().take(index).find(|(_, other)| other == name) {
-            return Err(invalid(format!("{other} and {field} both have the name {name:?}; give each its own name")));
+            return Err(invalid(format!(
+                "{other} and {field} both have the name {name:?}; give each its own name"
+            )));
         }
     }
     Ok(())
@@ -167,18 +187,34 @@ fn logout_redirect(
 ) -> Result<Option<OidcPostLogoutRedirect>, Diagnostic> {
     let OidcPostLogoutRedirect { uri, disabled } = spec;
     // A merged policy can have both fields. Its own takes precedence over its parent's.
-    let own = |field: &str| input.source.policy.spec.pointer(&format!("/oidc/postLogoutRedirect/{field}")).is_some();
+    let own = |field: &str| {
+        input
+            .source
+            .policy
+            .spec
+            .pointer(&format!("/oidc/postLogoutRedirect/{field}"))
+            .is_some()
+    };
     if *disabled == Some(true) && (own("disabled") || !own("uri")) {
-        return Ok(Some(OidcPostLogoutRedirect { uri: None, disabled: Some(true) }));
+        return Ok(Some(OidcPostLogoutRedirect {
+            uri: None,
+            disabled: Some(true),
+        }));
     }
     let Some(uri) = uri else { return Ok(None) };
     check_logout_uri(uri).map_err(|error| invalid(format!("{uri:?} {error}")).within("uri"))?;
-    Ok(Some(OidcPostLogoutRedirect { uri: Some(uri.clone()), disabled: None }))
+    Ok(Some(OidcPostLogoutRedirect {
+        uri: Some(uri.clone()),
+        disabled: None,
+    }))
 }
 
 /// The URI is sent to the browser, so its command operators may read only the request's headers.
 fn check_logout_uri(uri: &str) -> Result<(), String> {
-    if !["http://", "https://", "%REQ("].iter().any(|start| uri.starts_with(start)) {
+    if !["http://", "https://", "%REQ("]
+        .iter()
+        .any(|start| uri.starts_with(start))
+    {
         return Err("must start with http://, https:// or %REQ(header)%".to_owned());
     }
     SubstitutionFormat::new(uri)?;
@@ -201,13 +237,18 @@ fn provider(input: &PolicyInput<'_, '_, '_>, spec: &ProviderSpec) -> Result<Oidc
         end_session_endpoint,
     } = spec;
     external_service::check_issuer(issuer).map_err(|error| invalid(error).within("issuer"))?;
-    let (url, field) = token_endpoint.as_ref().map_or((issuer, "issuer"), |url| (url, "tokenEndpoint"));
+    let (url, field) = token_endpoint
+        .as_ref()
+        .map_or((issuer, "issuer"), |url| (url, "tokenEndpoint"));
     let app_protocol = external_service::protocol(url).map_err(|error| invalid(error).within(field))?;
     let owner = input.source.owner("oidc/provider/backendRefs");
     let destination = input.service(owner, app_protocol, backend_refs, "oidc/0")?;
     let configured = |url: &Option<String>| url.clone().filter(|url| !url.is_empty());
-    let (authorization, token, end) =
-        (configured(authorization_endpoint), configured(token_endpoint), configured(end_session_endpoint));
+    let (authorization, token, end) = (
+        configured(authorization_endpoint),
+        configured(token_endpoint),
+        configured(end_session_endpoint),
+    );
     // Configured endpoints take precedence over discovered ones; discovery runs only if a required one is missing.
     let (authorization_endpoint, token_endpoint, end_session_endpoint) = match (authorization, token) {
         (Some(authorization), Some(token)) => (authorization, token, end),
@@ -222,7 +263,10 @@ fn provider(input: &PolicyInput<'_, '_, '_>, spec: &ProviderSpec) -> Result<Oidc
         }
     };
     // An invalid URL makes Envoy reject the whole shared listener.
-    for (url, field) in [(&authorization_endpoint, "authorizationEndpoint"), (&token_endpoint, "tokenEndpoint")] {
+    for (url, field) in [
+        (&authorization_endpoint, "authorizationEndpoint"),
+        (&token_endpoint, "tokenEndpoint"),
+    ] {
         external_service::protocol(url).map_err(|error| invalid(error).within(field))?;
     }
     if destination.is_none() {
@@ -245,10 +289,18 @@ fn discover<'v>(
     issuer: &str,
     service: Option<&RouteDestination>,
 ) -> Result<&'v OidcEndpoints, Diagnostic> {
-    let tls = service.into_iter().flat_map(|service| &service.settings).find_map(|setting| setting.tls.as_ref());
+    let tls = service
+        .into_iter()
+        .flat_map(|service| &service.settings)
+        .find_map(|setting| setting.tls.as_ref());
     let authorities = tls.and_then(|tls| tls.tls.ca_certificate.as_ref());
-    let authorities = authorities.map(|it| String::from_utf8_lossy(it.certificate.as_slice())).unwrap_or_default();
-    let request = Issuer { url: issuer.into(), authorities: (&*authorities).into() };
+    let authorities = authorities
+        .map(|it| String::from_utf8_lossy(it.certificate.as_slice()))
+        .unwrap_or_default();
+    let request = Issuer {
+        url: issuer.into(),
+        authorities: (&*authorities).into(),
+    };
     match input.view.issuer(request) {
         Some(Ok(endpoints)) => Ok(endpoints),
         Some(Err(error)) => Err(invalid(format!("{issuer}: OIDC discovery failed: {error}"))),
@@ -296,18 +348,27 @@ fn logout_path(written: &str) -> &str {
 
 /// A suffix that keeps the cookies of different policies apart (FNV-1a, as in Envoy Gateway).
 fn cookie_suffix(uid: &str) -> String {
-    let hash = uid.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+    let hash = uid.bytes().fold(0x811c_9dc5_u32, |hash, byte| {
+        (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+    });
     format!("{hash:x}")
 }
 
 /// Validates `passThroughAuthHeader`: requests with a token may skip the login only if `jwt` verifies the token.
 pub(super) fn check_pass_through(spec: &SecurityPolicySpec) -> Result<(), Diagnostic> {
-    let Some(oidc) = spec.oidc.as_ref().filter(|oidc| oidc.pass_through_auth_header == Some(true)) else {
+    let Some(oidc) = spec
+        .oidc
+        .as_ref()
+        .filter(|oidc| oidc.pass_through_auth_header == Some(true))
+    else {
         return Ok(());
     };
     let fault = |message: &str| {
         let path = FieldPath::field("passThroughAuthHeader").within("oidc");
-        Err(Diagnostic { path, ..invalid(message.to_owned()) })
+        Err(Diagnostic {
+            path,
+            ..invalid(message.to_owned())
+        })
     };
     let Some(Jwt { providers, .. }) = &spec.jwt else {
         return fault("requires jwt, which validates the tokens that bypass the OIDC login");
@@ -320,7 +381,10 @@ pub(super) fn check_pass_through(spec: &SecurityPolicySpec) -> Result<(), Diagno
     if headers.is_empty() {
         return fault("requires a jwt provider that extracts tokens from a header");
     }
-    let forwarded = oidc.forward_id_token.as_ref().map(|forwarding| forwarding.header.as_str());
+    let forwarded = oidc
+        .forward_id_token
+        .as_ref()
+        .map(|forwarding| forwarding.header.as_str());
     if forwarded.is_some_and(|forwarded| headers.iter().any(|header| header.eq_ignore_ascii_case(forwarded))) {
         return fault("can't be used when forwardIDToken sets a header that jwt reads");
     }
@@ -360,7 +424,13 @@ mod tests {
         for good in ["https://a.com/", "%REQ(x-forwarded-proto)%://%REQ(:authority)%/a%%20b"] {
             assert_eq!(check_logout_uri(good), Ok(()), "{good}");
         }
-        for bad in ["/bye", "ftp://a.com", "https://a.com/a%20b", "https://a.com/%PROTOCOL%", "%REQ(a"] {
+        for bad in [
+            "/bye",
+            "ftp://a.com",
+            "https://a.com/a%20b",
+            "https://a.com/%PROTOCOL%",
+            "%REQ(a",
+        ] {
             assert!(check_logout_uri(bad).is_err(), "{bad}");
         }
     }

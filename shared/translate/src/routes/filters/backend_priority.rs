@@ -53,7 +53,11 @@ pub fn of_filters(view: &TrackedResources<'_>, namespace: &str, filters: &[HttpR
     let references = filters.iter().filter_map(|filter| filter.extension_ref.as_ref());
     references
         .filter(|it| it.group == HttpRouteFilterResource::GROUP && it.kind == HttpRouteFilterResource::KIND)
-        .find_map(|it| view.http_route_filter(&ObjectKey::new(namespace, &it.name))?.spec.backend_priority)
+        .find_map(|it| {
+            view.http_route_filter(&ObjectKey::new(namespace, &it.name))?
+                .spec
+                .backend_priority
+        })
         .and_then(|priority| u32::try_from(priority).ok())
 }
 
@@ -62,7 +66,12 @@ pub fn without_endpoints(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>)
     of_filters(scope.view, &scope.route.namespace, target.filters).or_else(|| {
         target.kind.filter(|kind| *kind == Backend::KIND)?;
         let key = ObjectKey::new(target.namespace.unwrap_or(&scope.route.namespace), target.name);
-        let to = ReferenceTo { group: Backend::GROUP, kind: Backend::KIND, namespace: &key.namespace, name: &key.name };
+        let to = ReferenceTo {
+            group: Backend::GROUP,
+            kind: Backend::KIND,
+            namespace: &key.namespace,
+            name: &key.name,
+        };
         // A Backend that the route may not refer to has no effect on it.
         (permitted(scope.view, scope.referrer().from, to) && scope.view.backend(&key)?.spec.fallback == Some(true))
             .then_some(1)
@@ -72,25 +81,34 @@ pub fn without_endpoints(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>)
 /// Whether the route's backends differ in priority, but have separate clusters. Envoy picks a cluster by weight only.
 pub fn is_ineffective(route: &IrRoute) -> bool {
     let settings = route.destination.iter().flat_map(|destination| &destination.settings);
-    let mut priorities = settings.filter(|it| !it.endpoints.is_empty()).map(|it| it.priority.unwrap_or(0));
-    let differ = priorities.next().is_some_and(|first| priorities.any(|other| other != first));
+    let mut priorities = settings
+        .filter(|it| !it.endpoints.is_empty())
+        .map(|it| it.priority.unwrap_or(0));
+    let differ = priorities
+        .next()
+        .is_some_and(|first| priorities.any(|other| other != first));
     differ && route.direct_response.is_none() && route.needs_cluster_per_setting()
 }
 
 /// Why the route's backends need separate clusters, and how to avoid that.
 pub fn why_separate(route: &IrRoute) -> (&'static str, &'static str) {
     match route.destination.as_deref() {
-        Some(destination) if destination.has_filters_in_settings() => {
-            ("a backendRef has filters", "move the filters from the backendRefs to the rule")
-        }
-        Some(destination) if destination.backend_weights().unavailable() > 0 => {
-            ("one of them is invalid or has no endpoints", "correct or remove that backendRef")
-        }
+        Some(destination) if destination.has_filters_in_settings() => (
+            "a backendRef has filters",
+            "move the filters from the backendRefs to the rule",
+        ),
+        Some(destination) if destination.backend_weights().unavailable() > 0 => (
+            "one of them is invalid or has no endpoints",
+            "correct or remove that backendRef",
+        ),
         Some(destination) if destination.needs_cluster_per_setting() => (
             "they differ in address type (IP or DNS name), protocol, server name or zone preference",
             "use backends of one address type, with the same `appProtocol` and TLS settings",
         ),
-        _ => ("the policy balances by zone", "remove `loadBalancer.zoneAware` from the BackendTrafficPolicy"),
+        _ => (
+            "the policy balances by zone",
+            "remove `loadBalancer.zoneAware` from the BackendTrafficPolicy",
+        ),
     }
 }
 
@@ -109,5 +127,7 @@ pub fn ineffective<'r, M>(
             || view.conventions(None, None).reports_ineffective_fallbacks
     };
     let split = routes.filter(|route| is_ineffective(route));
-    split.filter_map(|route| Some((rule_of(&route.name).filter(is_reported)?, why_separate(route).0))).collect()
+    split
+        .filter_map(|route| Some((rule_of(&route.name).filter(is_reported)?, why_separate(route).0)))
+        .collect()
 }

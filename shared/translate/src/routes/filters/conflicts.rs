@@ -26,7 +26,11 @@ pub fn between(kind: RouteKind, filters: &mut Filters) -> Vec<RouteFault> {
     if kind == RouteKind::Grpc && filters.direct_response.as_ref().is_some_and(succeeds) {
         filters.direct_response = None;
         let message = "a direct response to a gRPC call can't have a success status: use a status of 400 or more";
-        faults.push(RouteFault::accepted(FieldPath::field("filters"), reason::UNSUPPORTED_VALUE, message));
+        faults.push(RouteFault::accepted(
+            FieldPath::field("filters"),
+            reason::UNSUPPORTED_VALUE,
+            message,
+        ));
     }
     faults
 }

@@ -27,8 +27,14 @@ pub fn apply(
 }
 
 fn translate(filter: &HttpCorsFilter) -> Cors {
-    let HttpCorsFilter { allow_origins, allow_credentials, allow_methods, allow_headers, expose_headers, max_age } =
-        filter;
+    let HttpCorsFilter {
+        allow_origins,
+        allow_credentials,
+        allow_methods,
+        allow_headers,
+        expose_headers,
+        max_age,
+    } = filter;
     Cors {
         allow_origins: allow_origins.iter().map(|origin| origin_match(origin)).collect(),
         allow_methods: allow_methods.clone(),
@@ -46,9 +52,16 @@ pub fn preflight(route: &IrRoute) -> Option<IrRoute> {
     if route.cors.is_none() || method.exact.as_deref() == Some("OPTIONS") || !route.cookie_matches.is_empty() {
         return None;
     }
-    let own = route.header_matches.iter().filter(|header| header.name != ":method").cloned();
-    let preflight =
-        [exact(":method", "OPTIONS"), header_present("origin"), header_present("access-control-request-method")];
+    let own = route
+        .header_matches
+        .iter()
+        .filter(|header| header.name != ":method")
+        .cloned();
+    let preflight = [
+        exact(":method", "OPTIONS"),
+        header_present("origin"),
+        header_present("access-control-request-method"),
+    ];
     Some(IrRoute {
         name: format!("{}/cors-preflight", route.name).into(),
         metadata: route.metadata.clone(),
@@ -63,7 +76,11 @@ pub fn preflight(route: &IrRoute) -> Option<IrRoute> {
 /// Matches a header that is present, with any value.
 fn header_present(name: &str) -> StringMatch {
     let anything = RegularExpression::of_wildcard("*");
-    StringMatch { name: name.to_owned(), safe_regex: Some(anything), ..StringMatch::default() }
+    StringMatch {
+        name: name.to_owned(),
+        safe_regex: Some(anything),
+        ..StringMatch::default()
+    }
 }
 
 #[cfg(test)]
@@ -73,7 +90,10 @@ mod tests {
     #[test]
     fn cors_wildcard_origin_becomes_regex_with_escaped_dots() {
         let expression = |origin| origin_match(origin).safe_regex.map(String::from);
-        assert_eq!(expression("https://*.example.com").as_deref(), Some(r"https://.*\.example\.com"));
+        assert_eq!(
+            expression("https://*.example.com").as_deref(),
+            Some(r"https://.*\.example\.com")
+        );
         assert_eq!(expression("*").as_deref(), Some(".*"));
         assert_eq!(origin_match("https://a.com").exact.as_deref(), Some("https://a.com"));
     }
@@ -87,11 +107,24 @@ mod tests {
             ..IrRoute::default()
         };
         let translated = preflight(&route).unwrap();
-        let names: Vec<_> = translated.header_matches.iter().map(|header| header.name.as_str()).collect();
+        let names: Vec<_> = translated
+            .header_matches
+            .iter()
+            .map(|header| header.name.as_str())
+            .collect();
         assert_eq!(names, ["a", ":method", "origin", "access-control-request-method"]);
         assert_eq!(&*translated.name, "r/cors-preflight");
-        assert!(preflight(&IrRoute { header_matches: Vec::new(), ..route.clone() }).is_none());
-        let with_cookie = IrRoute { cookie_matches: vec![exact("a", "b")], ..route };
+        assert!(
+            preflight(&IrRoute {
+                header_matches: Vec::new(),
+                ..route.clone()
+            })
+            .is_none()
+        );
+        let with_cookie = IrRoute {
+            cookie_matches: vec![exact("a", "b")],
+            ..route
+        };
         assert!(preflight(&with_cookie).is_none());
     }
 }

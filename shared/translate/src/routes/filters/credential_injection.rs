@@ -26,7 +26,11 @@ pub fn apply(
     injection: &HttpCredentialInjectionFilter,
     filters: &mut Filters,
 ) -> Result<(), RouteFault> {
-    let HttpCredentialInjectionFilter { header, overwrite, credential: _ } = injection;
+    let HttpCredentialInjectionFilter {
+        header,
+        overwrite,
+        credential: _,
+    } = injection;
     if let Some(name) = header.as_ref().filter(|name| name.contains(['\0', '\n', '\r'])) {
         let message = format!("{name:?} is not a header name: remove the line break or NUL character");
         let path = FieldPath::field("header").within("credentialInjection");
@@ -48,7 +52,10 @@ fn credential(
     injection: &HttpCredentialInjectionFilter,
 ) -> Result<PrivateBytes, RouteFault> {
     let fault = |field: &str, message: String| {
-        let path = FieldPath::field(field).within("valueRef").within("credential").within("credentialInjection");
+        let path = FieldPath::field(field)
+            .within("valueRef")
+            .within("credential")
+            .within("credentialInjection");
         RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)
     };
     let reference = &injection.credential.value_ref;
@@ -59,23 +66,42 @@ fn credential(
         ));
     }
     if let Some(kind) = reference.kind.as_deref().filter(|kind| *kind != Secret::KIND) {
-        return Err(fault("kind", format!("the credential must be in a Secret, not in a {kind}")));
+        return Err(fault(
+            "kind",
+            format!("the credential must be in a Secret, not in a {kind}"),
+        ));
     }
-    let namespace = reference.namespace.as_deref().filter(|name| !name.is_empty()).unwrap_or(&filter.namespace);
+    let namespace = reference
+        .namespace
+        .as_deref()
+        .filter(|name| !name.is_empty())
+        .unwrap_or(&filter.namespace);
     let key = ObjectKey::new(namespace, &reference.name);
     let from = ReferenceFrom {
         group: HttpRouteFilterResource::GROUP,
         kind: HttpRouteFilterResource::KIND,
         namespace: &filter.namespace,
     };
-    if !permitted(scope.view, from, ReferenceTo { group: "", kind: Secret::KIND, namespace, name: &reference.name }) {
+    if !permitted(
+        scope.view,
+        from,
+        ReferenceTo {
+            group: "",
+            kind: Secret::KIND,
+            namespace,
+            name: &reference.name,
+        },
+    ) {
         let message = format!(
             "no ReferenceGrant in namespace {namespace} allows HTTPRouteFilters in {} to refer to Secret {}",
             filter.namespace, reference.name
         );
         return Err(fault("namespace", message));
     }
-    let secret = scope.view.secret(&key).ok_or_else(|| fault("name", format!("there is no Secret {key}")))?;
+    let secret = scope
+        .view
+        .secret(&key)
+        .ok_or_else(|| fault("name", format!("there is no Secret {key}")))?;
     // A Secret made from a file or with `echo` ends with a line break, which a header can't hold.
     match secret.value(CREDENTIAL_KEY).map(<[u8]>::trim_ascii) {
         Some(bytes) if bytes.iter().any(|byte| byte.is_ascii_control() && *byte != b'\t') => {

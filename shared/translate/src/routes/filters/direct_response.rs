@@ -40,19 +40,36 @@ fn translate(
     scope: &RouteScope<'_, '_>,
     response: &HttpDirectResponseFilter,
 ) -> Result<(CustomResponse, Vec<AddHeader>), RouteFault> {
-    let HttpDirectResponseFilter { content_type, body, status_code, header } = response;
+    let HttpDirectResponseFilter {
+        content_type,
+        body,
+        status_code,
+        header,
+    } = response;
     let body = body.as_ref().map(|body| {
-        response_body(scope.view, &scope.route.namespace, body, reason::UNSUPPORTED_VALUE)
-            .map_err(|fault| RouteFault { condition: FaultCondition::Accepted, diagnostic: fault.within("body") })
+        response_body(scope.view, &scope.route.namespace, body, reason::UNSUPPORTED_VALUE).map_err(|fault| RouteFault {
+            condition: FaultCondition::Accepted,
+            diagnostic: fault.within("body"),
+        })
     });
     let body = body.transpose()?.flatten().unwrap_or_default();
     let headers = headers(content_type, header.as_ref())?;
     let code = status_code.unwrap_or(200);
-    let status_code = u32::try_from(code).ok().filter(|_| STATUSES.contains(&code)).ok_or_else(|| {
-        let message = format!("status code {code} is not supported; use 200 to 599");
-        RouteFault::accepted(FieldPath::field("statusCode"), reason::UNSUPPORTED_VALUE, message)
-    })?;
-    Ok((CustomResponse { body, status_code: Some(status_code), ..CustomResponse::default() }, headers))
+    let status_code = u32::try_from(code)
+        .ok()
+        .filter(|_| STATUSES.contains(&code))
+        .ok_or_else(|| {
+            let message = format!("status code {code} is not supported; use 200 to 599");
+            RouteFault::accepted(FieldPath::field("statusCode"), reason::UNSUPPORTED_VALUE, message)
+        })?;
+    Ok((
+        CustomResponse {
+            body,
+            status_code: Some(status_code),
+            ..CustomResponse::default()
+        },
+        headers,
+    ))
 }
 
 /// The headers of the response.
@@ -61,10 +78,15 @@ fn headers(kind: &Option<String>, header: Option<&HttpHeaderFilter>) -> Result<V
         |field, message: String| RouteFault::accepted(FieldPath::field(field), reason::UNSUPPORTED_VALUE, message);
     let mut headers = Vec::new();
     if let Some(kind) = kind {
-        let header = HttpHeader { name: "Content-Type".to_owned(), value: kind.clone() };
+        let header = HttpHeader {
+            name: "Content-Type".to_owned(),
+            value: kind.clone(),
+        };
         headers.push(header_to_add(&header, false).map_err(|(_, message)| unsupported("contentType", message))?);
     }
-    let Some(HttpHeaderFilter { add, set, remove: _ }) = header else { return Ok(headers) };
+    let Some(HttpHeaderFilter { add, set, remove: _ }) = header else {
+        return Ok(headers);
+    };
     for (list, wanted, append) in [("add", add, true), ("set", set, false)] {
         for (index, wanted) in wanted.iter().enumerate() {
             headers.push(

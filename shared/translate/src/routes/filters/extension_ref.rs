@@ -61,7 +61,10 @@ pub fn apply(
             .into_iter()
             .collect(),
         None => {
-            let message = format!("there is no {} {key}: create it, or correct the reference", reference.kind);
+            let message = format!(
+                "there is no {} {key}: create it, or correct the reference",
+                reference.kind
+            );
             vec![filters.fail_closed(RouteFault::reference(
                 FieldPath::field("name").within("extensionRef"),
                 reason::UNSUPPORTED_VALUE,
@@ -78,11 +81,16 @@ pub(in crate::routes) fn matches(
     list: &[HttpRouteRuleFilter],
 ) -> Vec<HttpRouteMatchFilter> {
     let mut matches = Vec::new();
-    for filter in list.iter().filter(|filter| filter.r#type == HttpRouteFilterType::ExtensionRef) {
+    for filter in list
+        .iter()
+        .filter(|filter| filter.r#type == HttpRouteFilterType::ExtensionRef)
+    {
         if let Some(reference) = &filter.extension_ref
             && reference.group == HttpRouteFilterResource::GROUP
             && reference.kind == HttpRouteFilterResource::KIND
-            && let Some(object) = scope.view.http_route_filter(&ObjectKey::new(&scope.route.namespace, &reference.name))
+            && let Some(object) = scope
+                .view
+                .http_route_filter(&ObjectKey::new(&scope.route.namespace, &reference.name))
         {
             matches.extend(object.spec.matches.iter().cloned());
         }
@@ -110,7 +118,11 @@ fn apply_http_route_filter(
     if !matches.is_empty() {
         if !filters.matches.is_empty() {
             let message = "a rule can have only one HTTPRouteFilter with matches: combine them into one";
-            return Err(RouteFault::accepted(FieldPath::field("matches"), reason::UNSUPPORTED_VALUE, message));
+            return Err(RouteFault::accepted(
+                FieldPath::field("matches"),
+                reason::UNSUPPORTED_VALUE,
+                message,
+            ));
         }
         filters.matches.clone_from(matches);
     }

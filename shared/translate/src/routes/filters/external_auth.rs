@@ -25,8 +25,13 @@ pub fn apply(
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
-    let missing =
-        || RouteFault::accepted(FieldPath::root(), reason::UNSUPPORTED_VALUE, "type ExternalAuth requires this field");
+    let missing = || {
+        RouteFault::accepted(
+            FieldPath::root(),
+            reason::UNSUPPORTED_VALUE,
+            "type ExternalAuth requires this field",
+        )
+    };
     let spec = filter.external_auth.as_deref().ok_or_else(missing);
     let position = filters.external_auth.len() + if place.is_of_backend() { FIRST_OF_BACKEND } else { 0 };
     match spec.and_then(|spec| external_auth(scope, spec, position)) {
@@ -43,28 +48,52 @@ fn external_auth(
     spec: &HttpExternalAuthFilter,
     position: usize,
 ) -> Result<ExternalAuth, RouteFault> {
-    let HttpExternalAuthFilter { protocol, backend_ref, grpc, http, forward_body } = spec;
+    let HttpExternalAuthFilter {
+        protocol,
+        backend_ref,
+        grpc,
+        http,
+        forward_body,
+    } = spec;
     let (speaks, request_headers, http) = match protocol {
         HttpRouteExternalAuthProtocol::Grpc => {
             let GrpcAuthConfig { allowed_headers } = grpc.clone().unwrap_or_default();
             (AppProtocol::Grpc, allowed_headers, None)
         }
         HttpRouteExternalAuthProtocol::Http => {
-            let HttpAuthConfig { path, allowed_headers, allowed_response_headers } = http.clone().unwrap_or_default();
+            let HttpAuthConfig {
+                path,
+                allowed_headers,
+                allowed_response_headers,
+            } = http.clone().unwrap_or_default();
             let path = path.as_deref().unwrap_or_default().trim_matches('/');
-            let path_prefix = if path.is_empty() { String::new() } else { format!("/{path}") };
-            let http = HttpExternalAuth { path_prefix, response_headers: allowed_response_headers };
+            let path_prefix = if path.is_empty() {
+                String::new()
+            } else {
+                format!("/{path}")
+            };
+            let http = HttpExternalAuth {
+                path_prefix,
+                response_headers: allowed_response_headers,
+            };
             (AppProtocol::Http, allowed_headers, Some(http))
         }
     };
     let ForwardBodyConfig { max_size } = forward_body.clone().unwrap_or_default();
     let max_size = u32::try_from(max_size.unwrap_or_default()).map_err(|_| {
         let message = format!("must be a number of bytes from 0 to {}", u32::MAX);
-        RouteFault::accepted(FieldPath::field("maxSize").within("forwardBody"), reason::UNSUPPORTED_VALUE, message)
+        RouteFault::accepted(
+            FieldPath::field("maxSize").within("forwardBody"),
+            reason::UNSUPPORTED_VALUE,
+            message,
+        )
     })?;
     let setting =
         service(scope, speaks, &BackendTarget::from(backend_ref)).map_err(|fault| fault.within("backendRef"))?;
-    let by_name = setting.endpoints.first().filter(|_| setting.address_type == Some(DestinationAddressType::Fqdn));
+    let by_name = setting
+        .endpoints
+        .first()
+        .filter(|_| setting.address_type == Some(DestinationAddressType::Fqdn));
     let authority = match by_name {
         Some(endpoint) => format!("{}:{}", endpoint.host, endpoint.port),
         None => {
@@ -76,9 +105,17 @@ fn external_auth(
     // Named after its content, not its rule: rules share equal filters, and reordering rules swaps no services.
     let content = hash(&serde_json::to_vec(spec).unwrap_or_default(), 8);
     let name = format!("httproute/{}/external-auth/{content}/{position}", scope.route);
-    let setting = DestinationSetting { name: format!("{name}/backend/0").into(), weight: Some(1), ..setting };
+    let setting = DestinationSetting {
+        name: format!("{name}/backend/0").into(),
+        weight: Some(1),
+        ..setting
+    };
     Ok(ExternalAuth {
-        destination: RouteDestination { name: name.into(), settings: vec![setting], ..RouteDestination::default() },
+        destination: RouteDestination {
+            name: name.into(),
+            settings: vec![setting],
+            ..RouteDestination::default()
+        },
         authority,
         http,
         request_headers,
@@ -92,11 +129,16 @@ fn service(
     speaks: AppProtocol,
     target: &BackendTarget<'_>,
 ) -> Result<DestinationSetting, RouteFault> {
-    let referrer = Referrer { speaks, ..scope.referrer() };
+    let referrer = Referrer {
+        speaks,
+        ..scope.referrer()
+    };
     let setting = backends::resolve(scope.view, &referrer, target).map_err(RouteFault::as_reference)?;
     // With a dynamic resolver, the client would choose the service.
-    setting.filter(|it| !it.is_dynamic_resolver && !it.is_custom_backend).ok_or_else(|| {
-        let message = "an authorization service must be a Service, a ServiceImport or a Backend with endpoints";
-        RouteFault::reference(FieldPath::field("name"), reason::UNSUPPORTED_VALUE, message)
-    })
+    setting
+        .filter(|it| !it.is_dynamic_resolver && !it.is_custom_backend)
+        .ok_or_else(|| {
+            let message = "an authorization service must be a Service, a ServiceImport or a Backend with endpoints";
+            RouteFault::reference(FieldPath::field("name"), reason::UNSUPPORTED_VALUE, message)
+        })
 }

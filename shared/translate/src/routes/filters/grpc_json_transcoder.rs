@@ -33,9 +33,13 @@ pub fn apply(
     filters: &mut Filters,
 ) -> Result<(), RouteFault> {
     let translated = if scope.kind != RouteKind::Http || place.is_of_backend() {
-        Err(unsupported("transcoding is supported only in the filters of an HTTPRoute's rule: move the filter there"))
+        Err(unsupported(
+            "transcoding is supported only in the filters of an HTTPRoute's rule: move the filter there",
+        ))
     } else if filters.grpc_json_transcoder.is_some() {
-        Err(unsupported("a rule can have only one transcoder: combine the descriptor sets"))
+        Err(unsupported(
+            "a rule can have only one transcoder: combine the descriptor sets",
+        ))
     } else {
         translate(scope, filter, transcoder)
     };
@@ -54,28 +58,46 @@ fn translate(
     transcoder: &GrpcJsonTranscoder,
 ) -> Result<IrTranscoder, RouteFault> {
     let GrpcJsonTranscoder {
-        proto_descriptor: ProtoDescriptorSource { value_ref: LocalObjectReference { group, kind, name } },
+        proto_descriptor:
+            ProtoDescriptorSource {
+                value_ref: LocalObjectReference { group, kind, name },
+            },
         services,
         print_options,
         ignore_unknown_query_parameters,
         convert_grpc_status,
     } = transcoder;
-    let at = |field, message: String| unsupported(message).within(field).within("valueRef").within("protoDescriptor");
+    let at = |field, message: String| {
+        unsupported(message)
+            .within(field)
+            .within("valueRef")
+            .within("protoDescriptor")
+    };
     if !group.is_empty() || kind != ConfigMap::KIND {
-        return Err(at("kind", "the descriptor set must be in a ConfigMap of the core group".to_owned()));
+        return Err(at(
+            "kind",
+            "the descriptor set must be in a ConfigMap of the core group".to_owned(),
+        ));
     }
     let key = ObjectKey::new(&filter.namespace, name);
-    let map = scope.view.config_map(&key).ok_or_else(|| at("name", format!("there is no ConfigMap {key}")))?;
+    let map = scope
+        .view
+        .config_map(&key)
+        .ok_or_else(|| at("name", format!("there is no ConfigMap {key}")))?;
     let in_map = |message: String| {
         at("name", format!("ConfigMap {key}: {message}")).with_origin(ConfigMap::KIND, &key, FieldPath::root())
     };
     let encoded = descriptor_bytes(map).ok_or_else(|| in_map(format!("put the descriptor set under the key {KEY}")))?;
     let descriptors = ProtoDescriptors::read(&encoded).map_err(in_map)?;
-    let services = descriptors.services(services).map_err(|message| unsupported(message).within("services"))?;
+    let services = descriptors
+        .services(services)
+        .map_err(|message| unsupported(message).within("services"))?;
     descriptors.check_http_rules(&services).map_err(in_map)?;
     let convert_grpc_status = convert_grpc_status.unwrap_or_default();
     if convert_grpc_status {
-        descriptors.check_status_conversion().map_err(|message| unsupported(message).within("convertGRPCStatus"))?;
+        descriptors
+            .check_status_conversion()
+            .map_err(|message| unsupported(message).within("convertGRPCStatus"))?;
     }
     Ok(IrTranscoder {
         name: format!("httproutefilter/{filter}"),
@@ -89,26 +111,44 @@ fn translate(
 
 /// The descriptor set in a ConfigMap.
 fn descriptor_bytes(map: &ConfigMap) -> Option<Vec<u8>> {
-    let only = || map.binary_data.values().next().filter(|_| map.data.is_empty() && map.binary_data.len() == 1);
+    let only = || {
+        map.binary_data
+            .values()
+            .next()
+            .filter(|_| map.data.is_empty() && map.binary_data.len() == 1)
+    };
     if let Some(bytes) = map.binary_data.get(KEY).or_else(only) {
         return Some(bytes.0.clone());
     }
     // kubectl stores a file that happens to be valid UTF-8 in `data`, without encoding it.
     let text = map.data.get(KEY)?;
-    Some(STANDARD.decode(text.split_whitespace().collect::<String>()).unwrap_or_else(|_| text.clone().into_bytes()))
+    Some(
+        STANDARD
+            .decode(text.split_whitespace().collect::<String>())
+            .unwrap_or_else(|_| text.clone().into_bytes()),
+    )
 }
 
 /// Adapts the rule's other filters to its transcoder, if it has one. Fault paths are relative to the rule.
 pub fn adapt(filters: &mut Filters) -> Option<RouteFault> {
     filters.grpc_json_transcoder.as_ref()?;
-    if filters.url_rewrite.as_ref().is_some_and(|rewrite| rewrite.path.is_some()) {
+    if filters
+        .url_rewrite
+        .as_ref()
+        .is_some_and(|rewrite| rewrite.path.is_some())
+    {
         let message = "the path rewrite would rewrite the gRPC path that the transcoder sets: remove the rewrite, \
                        and use the whole path in the google.api.http options";
         return Some(unsupported(message).within("filters"));
     }
     // Mirrors get the converted request.
-    let mut settings = filters.mirrors.iter_mut().flat_map(|it| &mut Arc::make_mut(&mut it.destination).settings);
-    settings.find_map(|setting| use_grpc(setting).err()).map(|fault| fault.within("filters"))
+    let mut settings = filters
+        .mirrors
+        .iter_mut()
+        .flat_map(|it| &mut Arc::make_mut(&mut it.destination).settings);
+    settings
+        .find_map(|setting| use_grpc(setting).err())
+        .map(|fault| fault.within("filters"))
 }
 
 /// Makes Envoy connect to a backend with HTTP/2, as for a GRPCRoute.
@@ -119,7 +159,11 @@ pub fn use_grpc(setting: &mut DestinationSetting) -> Result<(), RouteFault> {
     if setting.force_http1_upstream {
         let message = "the backend has a WebSocket application protocol, but transcoded requests need HTTP/2: remove \
                        that protocol, or use another backend";
-        return Err(RouteFault::reference(FieldPath::root(), reason::UNSUPPORTED_PROTOCOL, message));
+        return Err(RouteFault::reference(
+            FieldPath::root(),
+            reason::UNSUPPORTED_PROTOCOL,
+            message,
+        ));
     }
     if setting.protocol == Some(AppProtocol::Http) {
         setting.protocol = Some(AppProtocol::Grpc);

@@ -17,11 +17,17 @@ pub fn requests(
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
-    let Some(modifier) = &filter.request_header_modifier else { return Vec::new() };
-    modify(modifier, &mut filters.add_request_headers, &mut filters.remove_request_headers)
-        .into_iter()
-        .map(|fault| fault.within("requestHeaderModifier"))
-        .collect()
+    let Some(modifier) = &filter.request_header_modifier else {
+        return Vec::new();
+    };
+    modify(
+        modifier,
+        &mut filters.add_request_headers,
+        &mut filters.remove_request_headers,
+    )
+    .into_iter()
+    .map(|fault| fault.within("requestHeaderModifier"))
+    .collect()
 }
 
 /// Changes headers of responses.
@@ -31,11 +37,17 @@ pub fn responses(
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
-    let Some(modifier) = &filter.response_header_modifier else { return Vec::new() };
-    modify(modifier, &mut filters.add_response_headers, &mut filters.remove_response_headers)
-        .into_iter()
-        .map(|fault| fault.within("responseHeaderModifier"))
-        .collect()
+    let Some(modifier) = &filter.response_header_modifier else {
+        return Vec::new();
+    };
+    modify(
+        modifier,
+        &mut filters.add_response_headers,
+        &mut filters.remove_response_headers,
+    )
+    .into_iter()
+    .map(|fault| fault.within("responseHeaderModifier"))
+    .collect()
 }
 
 /// Adds the changes in `filter` to `add` and `remove`. The first mention of a header wins; names are case-insensitive.
@@ -51,7 +63,10 @@ fn modify(filter: &HttpHeaderFilter, add: &mut Vec<AddHeader>, remove: &mut Vec<
                     let fault = unsupported(FieldPath::field(field), message).with_suggestion(suggestion);
                     faults.push(fault.within_item(list, index));
                 }
-                Ok(header) if add.iter().any(|existing| existing.name.eq_ignore_ascii_case(&header.name)) => {}
+                Ok(header)
+                    if add
+                        .iter()
+                        .any(|existing| existing.name.eq_ignore_ascii_case(&header.name)) => {}
                 Ok(header) => add.push(header),
             }
         }
@@ -80,7 +95,12 @@ pub fn header_to_add(header: &HttpHeader, append: bool) -> Result<AddHeader, (&'
         return Err(("name", message));
     }
     let value = header_value::header_value(name, value).map_err(|message| ("value", message))?;
-    Ok(AddHeader { name: name.clone(), value: vec![value], append, add_if_absent: false })
+    Ok(AddHeader {
+        name: name.clone(),
+        value: vec![value],
+        append,
+        add_if_absent: false,
+    })
 }
 
 /// Why a header of this name can't be changed, if so.
@@ -88,7 +108,9 @@ pub(crate) fn name_fault(name: &str) -> Option<String> {
     if name.is_empty() {
         Some("the header has no name".to_owned())
     } else if name.contains(['/', ':', '\0', '\n', '\r']) {
-        Some(format!("{name:?} can't be modified: a header name must not contain '/', ':' or line breaks"))
+        Some(format!(
+            "{name:?} can't be modified: a header name must not contain '/', ':' or line breaks"
+        ))
     } else if name.eq_ignore_ascii_case("host") {
         Some("the Host header can't be changed here: use a URLRewrite filter or an HTTPRouteFilter".to_owned())
     } else {
@@ -101,7 +123,10 @@ mod tests {
     use super::*;
 
     fn header(name: &str, value: &str) -> HttpHeader {
-        HttpHeader { name: name.to_owned(), value: value.to_owned() }
+        HttpHeader {
+            name: name.to_owned(),
+            value: value.to_owned(),
+        }
     }
 
     #[test]
@@ -113,8 +138,10 @@ mod tests {
         };
         let (mut add, mut remove) = (Vec::new(), Vec::new());
         assert!(modify(&filter, &mut add, &mut remove).is_empty());
-        let added: Vec<_> =
-            add.iter().map(|header| (header.name.as_str(), header.value[0].as_str(), header.append)).collect();
+        let added: Vec<_> = add
+            .iter()
+            .map(|header| (header.name.as_str(), header.value[0].as_str(), header.append))
+            .collect();
         assert_eq!(added, [("X-A", "1", true), ("b", "4", false)]);
         assert_eq!(remove, ["c"]);
     }
@@ -122,14 +149,29 @@ mod tests {
     #[test]
     fn invalid_header_modifiers_are_reported_and_valid_ones_apply() {
         let filter = HttpHeaderFilter {
-            add: vec![header("", "1"), header("Host", "h"), header("good", "1"), header("bad", "a\nb")],
+            add: vec![
+                header("", "1"),
+                header("Host", "h"),
+                header("good", "1"),
+                header("bad", "a\nb"),
+            ],
             set: vec![header(":path", "x"), header("share", "100%"), header("full", "100%%")],
             remove: vec!["a/b".to_owned()],
         };
         let (mut add, mut remove) = (Vec::new(), Vec::new());
         let faults = modify(&filter, &mut add, &mut remove);
         let paths: Vec<_> = faults.iter().map(|fault| fault.diagnostic.path.to_string()).collect();
-        assert_eq!(paths, ["add[0].name", "add[1].name", "add[3].value", "set[0].name", "set[1].value", "remove[0]"]);
+        assert_eq!(
+            paths,
+            [
+                "add[0].name",
+                "add[1].name",
+                "add[3].value",
+                "set[0].name",
+                "set[1].value",
+                "remove[0]"
+            ]
+        );
         assert_eq!(add.len(), 2);
         assert!(remove.is_empty());
     }

@@ -26,7 +26,12 @@ pub fn apply(
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
-    let Some(HttpRequestMirrorFilter { backend_ref, percent, fraction }) = filter.request_mirror.as_deref() else {
+    let Some(HttpRequestMirrorFilter {
+        backend_ref,
+        percent,
+        fraction,
+    }) = filter.request_mirror.as_deref()
+    else {
         return Vec::new();
     };
     let name = format!("{}-mirror-{}", place.rule, place.index);
@@ -34,7 +39,11 @@ pub fn apply(
         Ok(setting) => setting.unwrap_or_default(),
         Err(fault) => return vec![fault.within("backendRef").within("requestMirror")],
     };
-    let setting = DestinationSetting { name: format!("{name}/backend/-1").into(), weight: Some(1), ..setting };
+    let setting = DestinationSetting {
+        name: format!("{name}/backend/-1").into(),
+        weight: Some(1),
+        ..setting
+    };
     filters.mirrors.push(MirrorPolicy {
         destination: Arc::new(RouteDestination {
             name: name.into(),
@@ -52,7 +61,9 @@ pub fn apply(
 /// # Errors
 /// The host is invalid, or the rule has one already. Paths begin at the HTTPRouteFilter's `spec`.
 pub fn modify(modifier: &RequestMirrorModifier, filters: &mut Filters) -> Result<(), RouteFault> {
-    let RequestMirrorModifier { hostname: Some(wanted) } = modifier else { return Ok(()) };
+    let RequestMirrorModifier { hostname: Some(wanted) } = modifier else {
+        return Ok(());
+    };
     let MirrorHostname { r#type, literal } = wanted;
     let fault = match (r#type, literal) {
         _ if filters.mirror_hostname.is_some() => {
@@ -74,11 +85,17 @@ pub fn modify(modifier: &RequestMirrorModifier, filters: &mut Filters) -> Result
 pub fn rewrite_hosts(scope: &RouteScope<'_, '_>, filters: &mut Filters) -> Option<RouteFault> {
     let MirrorHostname { r#type: _, literal } = filters.mirror_hostname.as_ref()?;
     for mirror in &mut filters.mirrors {
-        mirror.host = literal.clone().or_else(|| dns_name(scope, mirror.destination.settings.first()?));
+        mirror.host = literal
+            .clone()
+            .or_else(|| dns_name(scope, mirror.destination.settings.first()?));
         if mirror.host.is_none() {
             let message = "requestMirror.hostname has type Backend, but a mirror's backend has no single hostname: use \
                            type Literal, or give all endpoints of the Backend the same hostname";
-            return Some(RouteFault::accepted(FieldPath::field("filters"), reason::UNSUPPORTED_VALUE, message));
+            return Some(RouteFault::accepted(
+                FieldPath::field("filters"),
+                reason::UNSUPPORTED_VALUE,
+                message,
+            ));
         }
     }
     None
@@ -91,22 +108,38 @@ fn dns_name(scope: &RouteScope<'_, '_>, setting: &DestinationSetting) -> Option<
         Service::KIND => Some(&*object.name),
         Backend::KIND => {
             let backend = scope.view.backend(&ObjectKey::new(&object.namespace, &object.name))?;
-            backend.spec.kubernetes_service.as_ref().map(|service| service.name.as_str())
+            backend
+                .spec
+                .kubernetes_service
+                .as_ref()
+                .map(|service| service.name.as_str())
         }
         _ => None,
     };
     if let Some(name) = service {
-        return Some(format!("{name}.{}.svc.{}", object.namespace, scope.view.config().dns_domain));
+        return Some(format!(
+            "{name}.{}.svc.{}",
+            object.namespace,
+            scope.view.config().dns_domain
+        ));
     }
     let by_name = setting.address_type == Some(DestinationAddressType::Fqdn);
-    let mut names = setting.endpoints.iter().map(|it| it.hostname.as_deref().or(by_name.then_some(it.host.as_str())));
+    let mut names = setting
+        .endpoints
+        .iter()
+        .map(|it| it.hostname.as_deref().or(by_name.then_some(it.host.as_str())));
     let first = names.next()??;
-    names.all(|name| name == Some(first)).then(|| first.trim_end_matches('.').to_owned())
+    names
+        .all(|name| name == Some(first))
+        .then(|| first.trim_end_matches('.').to_owned())
 }
 
 /// The percentage of requests to mirror; `None` means all.
 fn percentage(percent: Option<i32>, fraction: Option<&Fraction>) -> Option<f32> {
-    #[expect(clippy::cast_precision_loss, reason = "Envoy Gateway counts in 32 bits, and these numbers are small")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "Envoy Gateway counts in 32 bits, and these numbers are small"
+    )]
     let float = |number: i32| number as f32;
     match fraction {
         Some(Fraction { numerator, denominator }) => {
@@ -124,8 +157,20 @@ mod tests {
     fn mirror_fraction_takes_precedence_over_percent() {
         assert_eq!(percentage(None, None), None);
         assert_eq!(percentage(Some(20), None), Some(20.0));
-        let fraction = Fraction { numerator: 1, denominator: Some(8) };
+        let fraction = Fraction {
+            numerator: 1,
+            denominator: Some(8),
+        };
         assert_eq!(percentage(Some(20), Some(&fraction)), Some(12.5));
-        assert_eq!(percentage(None, Some(&Fraction { numerator: 3, denominator: None })), Some(3.0));
+        assert_eq!(
+            percentage(
+                None,
+                Some(&Fraction {
+                    numerator: 3,
+                    denominator: None
+                })
+            ),
+            Some(3.0)
+        );
     }
 }

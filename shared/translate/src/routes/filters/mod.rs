@@ -99,14 +99,46 @@ struct FilterHandler {
 
 /// Every kind of filter we serve.
 const HANDLERS: &[FilterHandler] = &[
-    FilterHandler { kind: "RequestHeaderModifier", grpc: true, apply: header_modifier::requests },
-    FilterHandler { kind: "ResponseHeaderModifier", grpc: true, apply: header_modifier::responses },
-    FilterHandler { kind: "RequestRedirect", grpc: false, apply: redirect::apply },
-    FilterHandler { kind: "URLRewrite", grpc: false, apply: url_rewrite::apply },
-    FilterHandler { kind: "RequestMirror", grpc: true, apply: mirror::apply },
-    FilterHandler { kind: "CORS", grpc: false, apply: cors::apply },
-    FilterHandler { kind: "ExternalAuth", grpc: false, apply: external_auth::apply },
-    FilterHandler { kind: "ExtensionRef", grpc: true, apply: extension_ref::apply },
+    FilterHandler {
+        kind: "RequestHeaderModifier",
+        grpc: true,
+        apply: header_modifier::requests,
+    },
+    FilterHandler {
+        kind: "ResponseHeaderModifier",
+        grpc: true,
+        apply: header_modifier::responses,
+    },
+    FilterHandler {
+        kind: "RequestRedirect",
+        grpc: false,
+        apply: redirect::apply,
+    },
+    FilterHandler {
+        kind: "URLRewrite",
+        grpc: false,
+        apply: url_rewrite::apply,
+    },
+    FilterHandler {
+        kind: "RequestMirror",
+        grpc: true,
+        apply: mirror::apply,
+    },
+    FilterHandler {
+        kind: "CORS",
+        grpc: false,
+        apply: cors::apply,
+    },
+    FilterHandler {
+        kind: "ExternalAuth",
+        grpc: false,
+        apply: external_auth::apply,
+    },
+    FilterHandler {
+        kind: "ExtensionRef",
+        grpc: true,
+        apply: extension_ref::apply,
+    },
 ];
 
 /// The combined effect of the filters of a rule (IR name `rule`) or backendRef, and their faults. Fault paths are
@@ -114,7 +146,11 @@ const HANDLERS: &[FilterHandler] = &[
 pub fn filters(scope: &RouteScope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilter]) -> (Filters, Vec<RouteFault>) {
     let mut filters = Filters::default();
     let mut faults = Vec::new();
-    let handlers = || HANDLERS.iter().filter(|handler| handler.grpc || scope.kind != RouteKind::Grpc);
+    let handlers = || {
+        HANDLERS
+            .iter()
+            .filter(|handler| handler.grpc || scope.kind != RouteKind::Grpc)
+    };
     for (index, filter) in list.iter().enumerate() {
         if filters.direct_response.is_some() && !follows_response(&filter.r#type, !faults.is_empty()) {
             continue;
@@ -123,7 +159,10 @@ pub fn filters(scope: &RouteScope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilt
             Some(handler) => (handler.apply)(scope, FilterLocation { rule, index }, filter, &mut filters),
             None => {
                 let known = handlers().map(|handler| handler.kind).collect::<Vec<_>>().join(", ");
-                let message = format!("filter type {:?} is not supported; use one of {known}", filter.r#type.as_str());
+                let message = format!(
+                    "filter type {:?} is not supported; use one of {known}",
+                    filter.r#type.as_str()
+                );
                 vec![filters.fail_closed(RouteFault::accepted(
                     FieldPath::field("type"),
                     reason::UNSUPPORTED_VALUE,
@@ -145,7 +184,10 @@ pub fn filters(scope: &RouteScope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilt
 fn follows_response(kind: &HttpRouteFilterType, is_refusal: bool) -> bool {
     use HttpRouteFilterType::{Cors, ExternalAuth, RequestHeaderModifier, RequestMirror, RequestRedirect, UrlRewrite};
     // These respond themselves, or apply only to forwarded requests.
-    let is_unused = matches!(kind, RequestHeaderModifier | UrlRewrite | RequestMirror | RequestRedirect | Cors);
+    let is_unused = matches!(
+        kind,
+        RequestHeaderModifier | UrlRewrite | RequestMirror | RequestRedirect | Cors
+    );
     // A CORS filter adds a match for preflight requests, which must not depend on the filters before it.
     *kind == ExternalAuth || (*kind == Cors && is_refusal) || !(is_unused || is_refusal)
 }
@@ -153,7 +195,10 @@ fn follows_response(kind: &HttpRouteFilterType, is_refusal: bool) -> bool {
 impl Filters {
     /// Makes the rule respond with 500, because a filter can't be applied.
     fn fail_closed(&mut self, fault: RouteFault) -> RouteFault {
-        self.direct_response = Some(CustomResponse { status_code: Some(500), ..CustomResponse::default() });
+        self.direct_response = Some(CustomResponse {
+            status_code: Some(500),
+            ..CustomResponse::default()
+        });
         fault
     }
 

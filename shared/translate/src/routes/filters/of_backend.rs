@@ -48,13 +48,20 @@ fn is_http_route_filter(filter: &HttpRouteRuleFilter) -> bool {
 /// # Errors
 /// The backend rewrites the path, which is then the name of the gRPC method.
 pub fn check_transcoded(setting: &DestinationSetting) -> Result<(), RouteFault> {
-    let rewrite = setting.filters.as_ref().and_then(|filters| filters.url_rewrite.as_ref());
+    let rewrite = setting
+        .filters
+        .as_ref()
+        .and_then(|filters| filters.url_rewrite.as_ref());
     if rewrite.is_none_or(|rewrite| rewrite.path.is_none()) {
         return Ok(());
     }
     let message = "the rule transcodes requests, so their path is the name of a gRPC method: remove the path rewrite \
                    from the backendRef";
-    Err(RouteFault::reference(FieldPath::field("filters"), reason::INVALID_BACKEND_FILTERS, message))
+    Err(RouteFault::reference(
+        FieldPath::field("filters"),
+        reason::INVALID_BACKEND_FILTERS,
+        message,
+    ))
 }
 
 /// The combined effect of the filters on the backend's cluster.
@@ -77,7 +84,11 @@ pub fn filters(
             return Err(fault);
         }
         let diagnostic = fault.diagnostic;
-        return Err(RouteFault::reference(diagnostic.path, reason::INVALID_BACKEND_FILTERS, diagnostic.message));
+        return Err(RouteFault::reference(
+            diagnostic.path,
+            reason::INVALID_BACKEND_FILTERS,
+            diagnostic.message,
+        ));
     }
     let rule_filters::Filters {
         url_rewrite,
@@ -104,13 +115,22 @@ pub fn filters(
         (direct_response.is_some(), "directResponse"),
         (!matches.is_empty(), "matches"),
         (mirror_hostname.is_some(), "requestMirror"),
-        (rewrite.and_then(|it| it.host.as_ref()).is_some_and(|host| host.name.is_none()), "urlRewrite.hostname"),
+        (
+            rewrite
+                .and_then(|it| it.host.as_ref())
+                .is_some_and(|host| host.name.is_none()),
+            "urlRewrite.hostname",
+        ),
     ];
     if let Some((_, field)) = of_rules_only.into_iter().find(|(is_set, _)| *is_set) {
         let message = format!(
             "Envoy can't apply `{field}` of an HTTPRouteFilter to one backendRef; move the filter to the rule's filters"
         );
-        return Err(RouteFault::reference(FieldPath::field("filters"), reason::INVALID_BACKEND_FILTERS, message));
+        return Err(RouteFault::reference(
+            FieldPath::field("filters"),
+            reason::INVALID_BACKEND_FILTERS,
+            message,
+        ));
     }
     let translated = DestinationFilters {
         add_request_headers,
@@ -122,5 +142,8 @@ pub fn filters(
         external_auth,
     };
     // Filters give a backend its own cluster, and priorities work only within one cluster.
-    Ok(Some(translated).filter(|translated| backend_priority.is_none() || *translated != DestinationFilters::default()))
+    Ok(
+        Some(translated)
+            .filter(|translated| backend_priority.is_none() || *translated != DestinationFilters::default()),
+    )
 }

@@ -24,9 +24,15 @@ pub fn apply(
 ) -> Vec<RouteFault> {
     if filters.redirect.is_some() {
         let message = "a rule can have only one redirect: remove this RequestRedirect or the previous one";
-        return vec![RouteFault::accepted(FieldPath::root(), reason::UNSUPPORTED_VALUE, message)];
+        return vec![RouteFault::accepted(
+            FieldPath::root(),
+            reason::UNSUPPORTED_VALUE,
+            message,
+        )];
     }
-    let Some(redirect) = &filter.request_redirect else { return Vec::new() };
+    let Some(redirect) = &filter.request_redirect else {
+        return Vec::new();
+    };
     match translate(redirect) {
         Ok(redirect) => {
             filters.redirect = Some(redirect);
@@ -37,11 +43,20 @@ pub fn apply(
 }
 
 fn translate(filter: &HttpRequestRedirectFilter) -> Result<Redirect, RouteFault> {
-    let HttpRequestRedirectFilter { scheme, hostname, path, port, status_code } = filter;
+    let HttpRequestRedirectFilter {
+        scheme,
+        hostname,
+        path,
+        port,
+        status_code,
+    } = filter;
     let unsupported =
         |field, message: String| RouteFault::accepted(FieldPath::field(field), reason::UNSUPPORTED_VALUE, message);
     if let Some(scheme) = scheme.as_deref().filter(|scheme| !matches!(*scheme, "http" | "https")) {
-        return Err(unsupported("scheme", format!("can't redirect to scheme {scheme:?}, use http or https")));
+        return Err(unsupported(
+            "scheme",
+            format!("can't redirect to scheme {scheme:?}, use http or https"),
+        ));
     }
     if let Some(fault) = hostname.as_deref().and_then(hostname::fault) {
         return Err(unsupported("hostname", fault));
@@ -67,14 +82,20 @@ fn translate(filter: &HttpRequestRedirectFilter) -> Result<Redirect, RouteFault>
 
 /// The path modifier; `None` if its value is missing.
 fn path_modifier(path: &ApiPathModifier) -> Result<Option<HttpPathModifier>, RouteFault> {
-    let ApiPathModifier { r#type, replace_full_path, replace_prefix_match } = path;
+    let ApiPathModifier {
+        r#type,
+        replace_full_path,
+        replace_prefix_match,
+    } = path;
     match r#type {
-        HttpPathModifierType::ReplaceFullPath => Ok(replace_full_path
-            .clone()
-            .map(|full| HttpPathModifier { full_replace: Some(full), prefix_match_replace: None })),
-        HttpPathModifierType::ReplacePrefixMatch => Ok(replace_prefix_match
-            .clone()
-            .map(|prefix| HttpPathModifier { full_replace: None, prefix_match_replace: Some(prefix) })),
+        HttpPathModifierType::ReplaceFullPath => Ok(replace_full_path.clone().map(|full| HttpPathModifier {
+            full_replace: Some(full),
+            prefix_match_replace: None,
+        })),
+        HttpPathModifierType::ReplacePrefixMatch => Ok(replace_prefix_match.clone().map(|prefix| HttpPathModifier {
+            full_replace: None,
+            prefix_match_replace: Some(prefix),
+        })),
         HttpPathModifierType::Other(other) => Err(unknown_path_type(other).within("path")),
     }
 }
@@ -99,13 +120,43 @@ mod tests {
             replace_prefix_match: None,
         };
         for (filter, field) in [
-            (HttpRequestRedirectFilter { scheme: Some("ftp".to_owned()), ..none.clone() }, "scheme"),
-            (HttpRequestRedirectFilter { hostname: Some("10.0.0.1".to_owned()), ..none.clone() }, "hostname"),
-            (HttpRequestRedirectFilter { status_code: Some(304), ..none.clone() }, "statusCode"),
-            (HttpRequestRedirectFilter { path: Some(path("Other".to_owned())), ..none.clone() }, "path.type"),
+            (
+                HttpRequestRedirectFilter {
+                    scheme: Some("ftp".to_owned()),
+                    ..none.clone()
+                },
+                "scheme",
+            ),
+            (
+                HttpRequestRedirectFilter {
+                    hostname: Some("10.0.0.1".to_owned()),
+                    ..none.clone()
+                },
+                "hostname",
+            ),
+            (
+                HttpRequestRedirectFilter {
+                    status_code: Some(304),
+                    ..none.clone()
+                },
+                "statusCode",
+            ),
+            (
+                HttpRequestRedirectFilter {
+                    path: Some(path("Other".to_owned())),
+                    ..none.clone()
+                },
+                "path.type",
+            ),
         ] {
             assert_eq!(translate(&filter).unwrap_err().diagnostic.path.to_string(), field);
         }
-        assert_eq!(translate(&none), Ok(Redirect { status_code: Some(302), ..Redirect::default() }));
+        assert_eq!(
+            translate(&none),
+            Ok(Redirect {
+                status_code: Some(302),
+                ..Redirect::default()
+            })
+        );
     }
 }

@@ -21,10 +21,14 @@ pub fn apply(
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
-    let Some(rewrite) = &filter.url_rewrite else { return Vec::new() };
+    let Some(rewrite) = &filter.url_rewrite else {
+        return Vec::new();
+    };
     let fault = match &filters.url_rewrite {
         Some(existing) if conflicts(rewrite, existing) => Some(duplicate_rewrite_fault()),
-        _ => merge(rewrite, &mut filters.url_rewrite).err().map(|fault| fault.within("urlRewrite")),
+        _ => merge(rewrite, &mut filters.url_rewrite)
+            .err()
+            .map(|fault| fault.within("urlRewrite")),
     };
     fault.into_iter().collect()
 }
@@ -58,7 +62,10 @@ pub fn core_host(rewrite: &UrlRewrite) -> bool {
 
 /// Whether an HTTPRouteFilter changes the path.
 pub fn extended_path(rewrite: &UrlRewrite) -> bool {
-    rewrite.path.as_ref().is_some_and(|path| path.regex_match_replace.is_some())
+    rewrite
+        .path
+        .as_ref()
+        .is_some_and(|path| path.regex_match_replace.is_some())
 }
 
 /// Whether an HTTPRouteFilter changes the host.
@@ -74,43 +81,71 @@ fn merge(filter: &HttpUrlRewriteFilter, existing: &mut Option<UrlRewrite>) -> Re
     let HttpUrlRewriteFilter { hostname, path } = filter;
     if let Some(name) = hostname {
         if let Some(fault) = hostname::fault(name) {
-            return Err(RouteFault::accepted(FieldPath::field("hostname"), reason::UNSUPPORTED_VALUE, fault));
+            return Err(RouteFault::accepted(
+                FieldPath::field("hostname"),
+                reason::UNSUPPORTED_VALUE,
+                fault,
+            ));
         }
         let rewrite = existing.get_or_insert_default();
-        rewrite
-            .host
-            .get_or_insert_with(|| HttpHostModifier { name: Some(name.clone()), ..HttpHostModifier::default() });
+        rewrite.host.get_or_insert_with(|| HttpHostModifier {
+            name: Some(name.clone()),
+            ..HttpHostModifier::default()
+        });
     }
     if let Some(path) = path {
         let path = path_modifier(path).map_err(|fault| fault.within("path"))?;
         let rewrite = existing.get_or_insert_default();
-        rewrite.path.get_or_insert(ExtendedHttpPathModifier { path, regex_match_replace: None });
+        rewrite.path.get_or_insert(ExtendedHttpPathModifier {
+            path,
+            regex_match_replace: None,
+        });
     }
     Ok(())
 }
 
 /// The path modifier. Only the value field that matches its type may be set, and it is required.
 fn path_modifier(path: &ApiPathModifier) -> Result<HttpPathModifier, RouteFault> {
-    let ApiPathModifier { r#type, replace_full_path, replace_prefix_match } = path;
+    let ApiPathModifier {
+        r#type,
+        replace_full_path,
+        replace_prefix_match,
+    } = path;
     let fault = |field: &'static str, message: String| {
-        Err(RouteFault::accepted(FieldPath::field(field), reason::UNSUPPORTED_VALUE, message))
+        Err(RouteFault::accepted(
+            FieldPath::field(field),
+            reason::UNSUPPORTED_VALUE,
+            message,
+        ))
     };
     let (wanted, other, wanted_field, other_field) = match r#type {
-        HttpPathModifierType::ReplaceFullPath => {
-            (replace_full_path, replace_prefix_match, "replaceFullPath", "replacePrefixMatch")
-        }
-        HttpPathModifierType::ReplacePrefixMatch => {
-            (replace_prefix_match, replace_full_path, "replacePrefixMatch", "replaceFullPath")
-        }
+        HttpPathModifierType::ReplaceFullPath => (
+            replace_full_path,
+            replace_prefix_match,
+            "replaceFullPath",
+            "replacePrefixMatch",
+        ),
+        HttpPathModifierType::ReplacePrefixMatch => (
+            replace_prefix_match,
+            replace_full_path,
+            "replacePrefixMatch",
+            "replaceFullPath",
+        ),
         HttpPathModifierType::Other(other) => return Err(unknown_path_type(other)),
     };
     if other.is_some() {
-        return fault(other_field, format!("{other_field} is not allowed with type {}: remove it", r#type.as_str()));
+        return fault(
+            other_field,
+            format!("{other_field} is not allowed with type {}: remove it", r#type.as_str()),
+        );
     }
     if wanted.is_none() {
         return fault(wanted_field, format!("type {} needs {wanted_field}", r#type.as_str()));
     }
-    Ok(HttpPathModifier { full_replace: replace_full_path.clone(), prefix_match_replace: replace_prefix_match.clone() })
+    Ok(HttpPathModifier {
+        full_replace: replace_full_path.clone(),
+        prefix_match_replace: replace_prefix_match.clone(),
+    })
 }
 
 #[cfg(test)]
@@ -131,28 +166,46 @@ mod tests {
     #[test]
     fn path_rewrite_requires_only_the_value_field_of_its_type() {
         let fault = |filter: &HttpUrlRewriteFilter| merge(filter, &mut None).unwrap_err().diagnostic.path.to_string();
-        assert_eq!(fault(&path(HttpPathModifierType::ReplaceFullPath, None, None)), "path.replaceFullPath");
+        assert_eq!(
+            fault(&path(HttpPathModifierType::ReplaceFullPath, None, None)),
+            "path.replaceFullPath"
+        );
         assert_eq!(
             fault(&path(HttpPathModifierType::ReplaceFullPath, Some("/a"), Some("/b"))),
             "path.replacePrefixMatch"
         );
-        assert_eq!(fault(&path(HttpPathModifierType::ReplacePrefixMatch, Some("/a"), None)), "path.replaceFullPath");
-        assert_eq!(fault(&path(HttpPathModifierType::Other("X".to_owned()), None, None)), "path.type");
+        assert_eq!(
+            fault(&path(HttpPathModifierType::ReplacePrefixMatch, Some("/a"), None)),
+            "path.replaceFullPath"
+        );
+        assert_eq!(
+            fault(&path(HttpPathModifierType::Other("X".to_owned()), None, None)),
+            "path.type"
+        );
     }
 
     #[test]
     fn second_host_rewrite_conflicts_but_path_after_header_host_does_not() {
-        let host = HttpUrlRewriteFilter { hostname: Some("a.example.com".to_owned()), path: None };
+        let host = HttpUrlRewriteFilter {
+            hostname: Some("a.example.com".to_owned()),
+            path: None,
+        };
         let mut existing = None;
         merge(&host, &mut existing).unwrap();
         let rewrite = existing.unwrap();
         assert!(core_host(&rewrite) && !core_path(&rewrite));
         assert!(conflicts(&host, &rewrite));
         let by_header = UrlRewrite {
-            host: Some(HttpHostModifier { header: Some("x".to_owned()), ..HttpHostModifier::default() }),
+            host: Some(HttpHostModifier {
+                header: Some("x".to_owned()),
+                ..HttpHostModifier::default()
+            }),
             ..UrlRewrite::default()
         };
         assert!(conflicts(&host, &by_header));
-        assert!(!conflicts(&path(HttpPathModifierType::ReplaceFullPath, Some("/"), None), &by_header));
+        assert!(!conflicts(
+            &path(HttpPathModifierType::ReplaceFullPath, Some("/"), None),
+            &by_header
+        ));
     }
 }

@@ -21,8 +21,16 @@ use crate::routes::reason;
 /// The host or path is already rewritten, or a value is missing or invalid. Paths are relative to the HTTPRouteFilter's
 /// `spec`.
 pub fn merge(rewrite: &EnvoyHttpUrlRewriteFilter, filters: &mut Filters) -> Result<(), RouteFault> {
-    let EnvoyHttpUrlRewriteFilter { hostname, path, append_x_forwarded_host } = rewrite;
-    if filters.url_rewrite.as_ref().is_some_and(|existing| conflicts(rewrite, existing)) {
+    let EnvoyHttpUrlRewriteFilter {
+        hostname,
+        path,
+        append_x_forwarded_host,
+    } = rewrite;
+    if filters
+        .url_rewrite
+        .as_ref()
+        .is_some_and(|existing| conflicts(rewrite, existing))
+    {
         return Err(duplicate_rewrite_fault());
     }
     if let Some(path) = path {
@@ -51,32 +59,60 @@ fn unsupported(path: FieldPath, message: String) -> RouteFault {
 }
 
 fn path_modifier(path: &EnvoyHttpPathModifier) -> Result<ExtendedHttpPathModifier, RouteFault> {
-    let EnvoyHttpPathModifier { r#type: _, replace_regex_match } = path;
-    let Some(replace) = replace_regex_match.as_ref().filter(|replace| !replace.pattern.is_empty()) else {
+    let EnvoyHttpPathModifier {
+        r#type: _,
+        replace_regex_match,
+    } = path;
+    let Some(replace) = replace_regex_match
+        .as_ref()
+        .filter(|replace| !replace.pattern.is_empty())
+    else {
         let message = "type ReplaceRegexMatch needs replaceRegexMatch.pattern".to_owned();
-        return Err(unsupported(FieldPath::field("pattern").within("replaceRegexMatch"), message));
+        return Err(unsupported(
+            FieldPath::field("pattern").within("replaceRegexMatch"),
+            message,
+        ));
     };
     let pattern = pattern(&replace.pattern, "replaceRegexMatch")?;
     Ok(ExtendedHttpPathModifier {
-        regex_match_replace: Some(RegexMatchReplace { pattern, substitution: replace.substitution.clone() }),
+        regex_match_replace: Some(RegexMatchReplace {
+            pattern,
+            substitution: replace.substitution.clone(),
+        }),
         ..ExtendedHttpPathModifier::default()
     })
 }
 
 fn host_modifier(hostname: &HttpHostnameModifier) -> Result<HttpHostModifier, RouteFault> {
-    let HttpHostnameModifier { r#type, header, path_regex } = hostname;
+    let HttpHostnameModifier {
+        r#type,
+        header,
+        path_regex,
+    } = hostname;
     let none = HttpHostModifier::default();
     match r#type {
         HttpHostnameModifierType::Header => match header {
-            Some(header) => Ok(HttpHostModifier { header: Some(header.clone()), ..none }),
-            None => Err(unsupported(FieldPath::field("header"), "type Header needs the name of a header".to_owned())),
+            Some(header) => Ok(HttpHostModifier {
+                header: Some(header.clone()),
+                ..none
+            }),
+            None => Err(unsupported(
+                FieldPath::field("header"),
+                "type Header needs the name of a header".to_owned(),
+            )),
         },
-        HttpHostnameModifierType::Backend => Ok(HttpHostModifier { backend: Some(true), ..none }),
+        HttpHostnameModifierType::Backend => Ok(HttpHostModifier {
+            backend: Some(true),
+            ..none
+        }),
         HttpHostnameModifierType::PathRegex => match path_regex {
             Some(replace) if !replace.pattern.is_empty() && !replace.substitution.is_empty() => {
                 let pattern = pattern(&replace.pattern, "pathRegex")?;
                 let substitution = replace.substitution.clone();
-                Ok(HttpHostModifier { path_regex: Some(RegexMatchReplace { pattern, substitution }), ..none })
+                Ok(HttpHostModifier {
+                    path_regex: Some(RegexMatchReplace { pattern, substitution }),
+                    ..none
+                })
             }
             _ => {
                 let message = "type PathRegex needs both a pattern and a substitution".to_owned();
@@ -114,10 +150,21 @@ mod tests {
         let mut filters = Filters::default();
         merge(&by_regex("^/a"), &mut filters).unwrap();
         assert!(extended_path(filters.url_rewrite.as_ref().unwrap()));
-        assert_eq!(merge(&by_regex("^/b"), &mut filters).unwrap_err().diagnostic.path.to_string(), "", "a second one");
+        assert_eq!(
+            merge(&by_regex("^/b"), &mut filters)
+                .unwrap_err()
+                .diagnostic
+                .path
+                .to_string(),
+            "",
+            "a second one"
+        );
         for pattern in ["", "a("] {
             let fault = merge(&by_regex(pattern), &mut Filters::default()).unwrap_err();
-            assert_eq!(fault.diagnostic.path.to_string(), "urlRewrite.path.replaceRegexMatch.pattern");
+            assert_eq!(
+                fault.diagnostic.path.to_string(),
+                "urlRewrite.path.replaceRegexMatch.pattern"
+            );
         }
     }
 }

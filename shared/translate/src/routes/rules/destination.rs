@@ -27,15 +27,30 @@ pub struct Destination {
 /// The setting `name` for a backendRef. With weight 0 it has only a name and a weight.
 pub fn destination(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, name: Arc<str>) -> Destination {
     let weight = target.weight.map_or(1, |weight| u32::try_from(weight).unwrap_or(0));
-    let bare = DestinationSetting { name, weight: Some(weight), ..DestinationSetting::default() };
+    let bare = DestinationSetting {
+        name,
+        weight: Some(weight),
+        ..DestinationSetting::default()
+    };
     match resolve_with_filters(scope, target) {
-        Ok(Some(setting)) => {
-            Destination { setting: DestinationSetting { name: bare.name, weight: bare.weight, ..setting }, fault: None }
-        }
-        Ok(None) => Destination { setting: bare, fault: None },
+        Ok(Some(setting)) => Destination {
+            setting: DestinationSetting {
+                name: bare.name,
+                weight: bare.weight,
+                ..setting
+            },
+            fault: None,
+        },
+        Ok(None) => Destination {
+            setting: bare,
+            fault: None,
+        },
         Err(fault) => {
             let priority = backend_priority::without_endpoints(scope, target);
-            Destination { setting: DestinationSetting { priority, ..bare }, fault: Some(fault) }
+            Destination {
+                setting: DestinationSetting { priority, ..bare },
+                fault: Some(fault),
+            }
         }
     }
 }
@@ -45,11 +60,17 @@ fn resolve_with_filters(
     target: &BackendTarget<'_>,
 ) -> Result<Option<DestinationSetting>, RouteFault> {
     filters::check_kinds(target.filters)?;
-    let Some(setting) = backends::resolve(scope.view, &scope.referrer(), target)? else { return Ok(None) };
+    let Some(setting) = backends::resolve(scope.view, &scope.referrer(), target)? else {
+        return Ok(None);
+    };
     let filters = filters::filters(scope, target.filters)?;
     let priority =
         backend_priority::of_filters(scope.view, &scope.route.namespace, target.filters).or(setting.priority);
-    Ok(Some(DestinationSetting { filters: filters.map(Box::new), priority, ..setting }))
+    Ok(Some(DestinationSetting {
+        filters: filters.map(Box::new),
+        priority,
+        ..setting
+    }))
 }
 
 /// The backends of a rule that have a non-zero weight.
@@ -108,8 +129,15 @@ pub(super) fn backends(
             && let Err(protocol_fault) =
                 grpc_json_transcoder::use_grpc(&mut setting).and_then(|()| filters::check_transcoded(&setting))
         {
-            let DestinationSetting { name, weight, priority, .. } = setting;
-            setting = DestinationSetting { name, weight, priority, ..DestinationSetting::default() };
+            let DestinationSetting {
+                name, weight, priority, ..
+            } = setting;
+            setting = DestinationSetting {
+                name,
+                weight,
+                priority,
+                ..DestinationSetting::default()
+            };
             fault = Some(protocol_fault);
         }
         if let Some(fault) = fault {
@@ -137,7 +165,9 @@ pub(super) fn backends(
         if setting.is_custom_backend {
             let namespace = target.namespace.unwrap_or(&scope.route.namespace);
             let (group, kind) = (target.group.unwrap_or_default(), target.kind.unwrap_or_default());
-            let found = scope.view.extension_object(group, kind, &ObjectKey::new(namespace, target.name));
+            let found = scope
+                .view
+                .extension_object(group, kind, &ObjectKey::new(namespace, target.name));
             backends.extension_refs.extend(found.map(Into::into));
         }
         if wants_names && let Some(name) = backends.names.get_mut(index) {
@@ -164,7 +194,9 @@ impl Backends {
         let active = self.settings.iter().filter(|it| is_usable(it)).map(priority).min();
         let has_share =
             |it: &DestinationSetting| is_usable(it) || (broken.contains(&it.name) && Some(priority(it)) == active);
-        let all = std::mem::take(&mut self.settings).into_iter().zip(std::mem::take(&mut self.clusters));
+        let all = std::mem::take(&mut self.settings)
+            .into_iter()
+            .zip(std::mem::take(&mut self.clusters));
         (self.settings, self.clusters) = all.filter(|(it, _)| has_share(it)).unzip();
     }
 
@@ -172,15 +204,23 @@ impl Backends {
     /// endpoints, and with 500 in all other cases.
     pub(super) fn action(&self, filters: &Filters, faults: &mut Vec<RouteFault>) -> RuleAction {
         // A standby may lack the ExternalAuth filter of the broken backend that it would replace.
-        let is_standby =
-            |it: &DestinationSetting| self.unauthorized_priority.is_some_and(|own| it.priority.unwrap_or(0) > own);
+        let is_standby = |it: &DestinationSetting| {
+            self.unauthorized_priority
+                .is_some_and(|own| it.priority.unwrap_or(0) > own)
+        };
         if !self.settings.is_empty() && self.settings.iter().all(is_standby) {
             return RuleAction::DirectResponse(500);
         }
         if self.weights.valid == 0 {
-            return RuleAction::DirectResponse(if self.without_endpoints && !self.broken { 503 } else { 500 });
+            return RuleAction::DirectResponse(if self.without_endpoints && !self.broken {
+                503
+            } else {
+                500
+            });
         }
-        let Some(resolver) = self.resolver else { return RuleAction::Forward };
+        let Some(resolver) = self.resolver else {
+            return RuleAction::Forward;
+        };
         let host_from_path = filters
             .url_rewrite
             .as_ref()
@@ -212,7 +252,10 @@ pub(super) fn stat_name(
     backends: &[String],
 ) -> Option<String> {
     let metrics = scope.envoy_proxy()?.telemetry.as_ref()?.metrics.as_ref()?;
-    let pattern = metrics.cluster_stat_name.as_deref().filter(|pattern| !pattern.is_empty())?;
+    let pattern = metrics
+        .cluster_stat_name
+        .as_deref()
+        .filter(|pattern| !pattern.is_empty())?;
     Some(
         pattern
             .replace("%ROUTE_NAME%", &scope.route.name)

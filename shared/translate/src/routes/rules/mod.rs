@@ -55,18 +55,27 @@ where
                 rules.faults.push(fault);
             }
             rules.dropped.push(index);
-            rules.pieces.push(fail_closed_routes(scope, rule, &rule_name(scope, index), &metadata));
+            rules
+                .pieces
+                .push(fail_closed_routes(scope, rule, &rule_name(scope, index), &metadata));
             continue;
         }
         let rejection = proxy_rejection(route.metadata(), index);
         let translated = translate_rule(scope, metadata, index, rule, rejection);
-        if translated.faults.iter().any(|fault| fault.condition == FaultCondition::Accepted) {
+        if translated
+            .faults
+            .iter()
+            .any(|fault| fault.condition == FaultCondition::Accepted)
+        {
             rules.dropped.push(index);
         }
         rules.pieces.push(translated.routes);
-        rules
-            .faults
-            .extend(translated.faults.into_iter().map(|fault| fault.within_item("rules", index).within("spec")));
+        rules.faults.extend(
+            translated
+                .faults
+                .into_iter()
+                .map(|fault| fault.within_item("rules", index).within("spec")),
+        );
     }
     rules
 }
@@ -89,13 +98,21 @@ struct ProxyRejection {
 fn proxy_rejection(metadata: &ObjectMeta, index: usize) -> Option<ProxyRejection> {
     let AdmissionError { path, message } = metadata.refused.as_deref()?;
     let field = if path.starts_with("spec.rules[") {
-        path.strip_prefix(&format!("spec.rules[{index}]"))?.trim_start_matches('.')
+        path.strip_prefix(&format!("spec.rules[{index}]"))?
+            .trim_start_matches('.')
     } else {
         ""
     };
-    let place = if field.is_empty() { FieldPath::root() } else { FieldPath::field(field.to_owned()) };
+    let place = if field.is_empty() {
+        FieldPath::root()
+    } else {
+        FieldPath::field(field.to_owned())
+    };
     let fault = RouteFault::accepted(place, reason::UNSUPPORTED_VALUE, message.clone());
-    Some(ProxyRejection { fault, by_its_matches: field.starts_with("matches") || path == "spec" })
+    Some(ProxyRejection {
+        fault,
+        by_its_matches: field.starts_with("matches") || path == "spec",
+    })
 }
 
 fn translate_rule<M: RequestMatch>(
@@ -107,13 +124,21 @@ fn translate_rule<M: RequestMatch>(
 ) -> TranslatedRule {
     let name = rule_name(scope, index);
     if let Some(ProxyRejection { fault, by_its_matches }) = rejection {
-        let rule_routes =
-            if by_its_matches { RuleRoutes::default() } else { fail_closed_routes(scope, rule, &name, &metadata) };
-        return TranslatedRule { routes: rule_routes, faults: vec![fault] };
+        let rule_routes = if by_its_matches {
+            RuleRoutes::default()
+        } else {
+            fail_closed_routes(scope, rule, &name, &metadata)
+        };
+        return TranslatedRule {
+            routes: rule_routes,
+            faults: vec![fault],
+        };
     }
     let (filters, mut faults) = filters(scope, &name, &rule.filters);
     // A mirror without endpoints leaves the rule working.
-    let filters_failed = faults.iter().any(|fault| fault.condition != FaultCondition::BackendsAvailable);
+    let filters_failed = faults
+        .iter()
+        .any(|fault| fault.condition != FaultCondition::BackendsAvailable);
     let session = rule.session_persistence.as_ref().map(|session| {
         let referrer = scope.referrer();
         let conventions = scope.view.conventions(referrer.gateway, referrer.envoy_proxy);
@@ -123,14 +148,20 @@ fn translate_rule<M: RequestMatch>(
         Ok(session) => session,
         Err(fault) => {
             faults.push(fault);
-            return TranslatedRule { routes: fail_closed_routes(scope, rule, &name, &metadata), faults };
+            return TranslatedRule {
+                routes: fail_closed_routes(scope, rule, &name, &metadata),
+                faults,
+            };
         }
     };
     let mut routes = match matched_routes(scope.kind, rule, &name, &filters, session.as_ref(), &metadata) {
         Ok(routes) => routes,
         Err(fault) => {
             faults.push(fault);
-            return TranslatedRule { routes: RuleRoutes::default(), faults };
+            return TranslatedRule {
+                routes: RuleRoutes::default(),
+                faults,
+            };
         }
     };
     let mut backends = backends(&scope.of_rule(index), &name, &rule.backend_refs, &filters, &mut faults);
@@ -154,7 +185,10 @@ fn translate_rule<M: RequestMatch>(
             }
             route.direct_response = Some(direct_response(500));
         }
-        return TranslatedRule { routes: RuleRoutes { routes, shared }, faults };
+        return TranslatedRule {
+            routes: RuleRoutes { routes, shared },
+            faults,
+        };
     }
     match backends.action(&filters, &mut faults) {
         RuleAction::DirectResponse(code) => {
@@ -179,7 +213,10 @@ fn translate_rule<M: RequestMatch>(
             }
         }
     }
-    TranslatedRule { routes: RuleRoutes { routes, shared }, faults }
+    TranslatedRule {
+        routes: RuleRoutes { routes, shared },
+        faults,
+    }
 }
 
 /// The IR name of a rule and its destination: `httproute/namespace/name/rule/0`.
@@ -191,7 +228,10 @@ fn rule_name(scope: &RouteScope<'_, '_>, index: usize) -> String {
 /// The rule index in the name of an IR or Envoy route, such as `httproute/shop/checkout/rule/1/match/0/*`.
 pub fn rule_of(name: &str) -> Option<usize> {
     let mut steps = name.split('/').skip(3);
-    steps.next().filter(|step| *step == "rule").and_then(|_| steps.next()?.parse().ok())
+    steps
+        .next()
+        .filter(|step| *step == "rule")
+        .and_then(|_| steps.next()?.parse().ok())
 }
 
 /// Whether Envoy responds itself, with a direct response or a redirect.
@@ -201,7 +241,10 @@ fn responds_locally(route: &IrRoute) -> bool {
 
 /// A direct response with only a status code.
 pub(super) fn direct_response(code: u32) -> Box<CustomResponse> {
-    Box::new(CustomResponse { status_code: Some(code), ..CustomResponse::default() })
+    Box::new(CustomResponse {
+        status_code: Some(code),
+        ..CustomResponse::default()
+    })
 }
 
 /// A rule that keeps only its matches, and responds with 500.
@@ -220,7 +263,10 @@ fn fail_closed_routes<M: RequestMatch>(
         retry: None,
         session_persistence: None,
     };
-    let filters = Filters { matches: extension_ref::matches(scope, &rule.filters), ..Filters::default() };
+    let filters = Filters {
+        matches: extension_ref::matches(scope, &rule.filters),
+        ..Filters::default()
+    };
     let mut routes = matched_routes(scope.kind, &bare, name, &filters, None, metadata).unwrap_or_default();
     for route in &mut routes {
         route.direct_response = Some(direct_response(500));
@@ -272,26 +318,45 @@ fn matched_routes<M: RequestMatch>(
 /// Normalizes the prefix that a rewrite or redirect replaces: a missing path becomes the prefix `/`, and any other
 /// prefix loses its trailing slash.
 fn normalize_replaced_prefix(route: &mut IrRoute) {
-    let rewrite = route.url_rewrite.as_ref().and_then(|rewrite| rewrite.path.as_ref()).map(|path| &path.path);
+    let rewrite = route
+        .url_rewrite
+        .as_ref()
+        .and_then(|rewrite| rewrite.path.as_ref())
+        .map(|path| &path.path);
     let redirect = route.redirect.as_ref().and_then(|redirect| redirect.path.as_ref());
-    if !rewrite.into_iter().chain(redirect).any(|path| path.prefix_match_replace.is_some()) {
+    if !rewrite
+        .into_iter()
+        .chain(redirect)
+        .any(|path| path.prefix_match_replace.is_some())
+    {
         return;
     }
-    let path =
-        route.path_match.get_or_insert_with(|| StringMatch { prefix: Some("/".to_owned()), ..StringMatch::default() });
+    let path = route.path_match.get_or_insert_with(|| StringMatch {
+        prefix: Some("/".to_owned()),
+        ..StringMatch::default()
+    });
     trim_prefix(path);
 }
 
 /// Whether the filter is a rewrite or redirect that replaces the matched prefix.
 fn replaces_prefix(filter: &HttpRouteRuleFilter) -> bool {
     let rewrite = filter.url_rewrite.as_ref().and_then(|rewrite| rewrite.path.as_ref());
-    let redirect = filter.request_redirect.as_ref().and_then(|redirect| redirect.path.as_ref());
-    rewrite.or(redirect).is_some_and(|path| path.replace_prefix_match.is_some())
+    let redirect = filter
+        .request_redirect
+        .as_ref()
+        .and_then(|redirect| redirect.path.as_ref());
+    rewrite
+        .or(redirect)
+        .is_some_and(|path| path.replace_prefix_match.is_some())
 }
 
 /// Removes the trailing slash of a prefix other than `/`.
 fn trim_prefix(path: &mut StringMatch) {
-    if let Some(shorter) = path.prefix.as_ref().and_then(|prefix| prefix.strip_suffix('/')).filter(|it| !it.is_empty())
+    if let Some(shorter) = path
+        .prefix
+        .as_ref()
+        .and_then(|prefix| prefix.strip_suffix('/'))
+        .filter(|it| !it.is_empty())
     {
         path.prefix = Some(shorter.to_owned());
     }
@@ -353,7 +418,13 @@ spec: {type: DynamicResolver}
         assert_eq!(decoded.errors, []);
         let objects: Vec<AnyObject> = decoded.objects.into_iter().map(|found| found.object).collect();
         let resources: Resources = objects.into_iter().collect();
-        let (attachments, config) = (Attachments::default(), Config { backend_enabled: true, ..Config::default() });
+        let (attachments, config) = (
+            Attachments::default(),
+            Config {
+                backend_enabled: true,
+                ..Config::default()
+            },
+        );
         let view = TrackedResources::new(&resources, &attachments, &config);
         let route = Arc::clone(resources.http_routes().get(&ObjectKey::new("shop", "cart")).unwrap());
         let routing = Routing::default();
@@ -366,8 +437,16 @@ spec: {type: DynamicResolver}
             extension_policies: &ExtensionServerPolicies::default(),
             rule: None,
         };
-        let TranslatedRules { pieces, faults, dropped } = rules(&scope, &route);
-        TranslatedRules { pieces: pieces.into_iter().flat_map(|it| it.routes).collect(), faults, dropped }
+        let TranslatedRules {
+            pieces,
+            faults,
+            dropped,
+        } = rules(&scope, &route);
+        TranslatedRules {
+            pieces: pieces.into_iter().flat_map(|it| it.routes).collect(),
+            faults,
+            dropped,
+        }
     }
 
     fn with_backends(refs: &str) -> TranslatedRules<Vec<IrRoute>> {
@@ -376,7 +455,9 @@ spec: {type: DynamicResolver}
 
     /// The status requests are answered with; none where they are forwarded.
     fn direct_response_status(translated: &TranslatedRules<Vec<IrRoute>>) -> Option<u32> {
-        let [route] = translated.pieces.as_slice() else { panic!("one route: {:?}", translated.pieces) };
+        let [route] = translated.pieces.as_slice() else {
+            panic!("one route: {:?}", translated.pieces)
+        };
         assert_ne!(route.destination.is_some(), route.direct_response.is_some());
         route.direct_response.as_ref().and_then(|response| response.status_code)
     }
@@ -387,23 +468,51 @@ spec: {type: DynamicResolver}
             ("{name: good, port: 80}", None, ""),
             ("", Some(500), ""),
             ("{name: good, port: 80, weight: 0}", Some(500), ""),
-            ("{name: gone, port: 80}", Some(500), "BackendNotFound spec.rules[0].backendRefs[0].name"),
-            ("{name: good}", Some(500), "PortNotSpecified spec.rules[0].backendRefs[0].port"),
-            ("{name: good, port: 81}", Some(500), "PortNotFound spec.rules[0].backendRefs[0].port"),
-            ("{name: elsewhere, port: 80}", Some(500), "UnsupportedValue spec.rules[0].backendRefs[0].name"),
+            (
+                "{name: gone, port: 80}",
+                Some(500),
+                "BackendNotFound spec.rules[0].backendRefs[0].name",
+            ),
+            (
+                "{name: good}",
+                Some(500),
+                "PortNotSpecified spec.rules[0].backendRefs[0].port",
+            ),
+            (
+                "{name: good, port: 81}",
+                Some(500),
+                "PortNotFound spec.rules[0].backendRefs[0].port",
+            ),
+            (
+                "{name: elsewhere, port: 80}",
+                Some(500),
+                "UnsupportedValue spec.rules[0].backendRefs[0].name",
+            ),
             (
                 "{name: far, namespace: other, port: 80}",
                 Some(500),
                 "RefNotPermitted spec.rules[0].backendRefs[0].namespace",
             ),
-            ("{name: x, kind: Pod}", Some(500), "InvalidKind spec.rules[0].backendRefs[0].kind"),
-            ("{name: x, group: apps, kind: Service}", Some(500), "InvalidKind spec.rules[0].backendRefs[0].group"),
+            (
+                "{name: x, kind: Pod}",
+                Some(500),
+                "InvalidKind spec.rules[0].backendRefs[0].kind",
+            ),
+            (
+                "{name: x, group: apps, kind: Service}",
+                Some(500),
+                "InvalidKind spec.rules[0].backendRefs[0].group",
+            ),
             (
                 "{name: good, port: 80, weight: 0}, {name: any, kind: Backend, group: gateway.envoyproxy.io}",
                 Some(500),
                 "InvalidBackendRef spec.rules[0].backendRefs[1]",
             ),
-            ("{name: empty, port: 80}", Some(503), "EndpointsNotFound spec.rules[0].backendRefs[0].name"),
+            (
+                "{name: empty, port: 80}",
+                Some(503),
+                "EndpointsNotFound spec.rules[0].backendRefs[0].name",
+            ),
             (
                 "{name: good, port: 80}, {name: empty, port: 80}",
                 None,
@@ -412,8 +521,11 @@ spec: {type: DynamicResolver}
         ] {
             let translated = with_backends(refs);
             assert_eq!(direct_response_status(&translated), code, "{refs}");
-            let shown: Vec<_> =
-                translated.faults.iter().map(|f| format!("{} {}", f.diagnostic.reason, f.diagnostic.path)).collect();
+            let shown: Vec<_> = translated
+                .faults
+                .iter()
+                .map(|f| format!("{} {}", f.diagnostic.reason, f.diagnostic.path))
+                .collect();
             assert_eq!(shown.join(";"), found, "{refs}");
             assert!(translated.dropped.is_empty(), "{refs}");
         }
@@ -423,10 +535,18 @@ spec: {type: DynamicResolver}
     fn invalid_backend_ref_keeps_its_traffic_weight() {
         let translated = with_backends("{name: good, port: 80, weight: 3}, {name: gone, port: 80, weight: 1}");
         let destination = translated.pieces[0].destination.as_ref().unwrap();
-        let shares: Vec<_> = destination.settings.iter().map(|s| (s.weight, s.invalid, s.endpoints.len())).collect();
+        let shares: Vec<_> = destination
+            .settings
+            .iter()
+            .map(|s| (s.weight, s.invalid, s.endpoints.len()))
+            .collect();
         assert_eq!(shares, [(Some(3), false, 1), (Some(1), true, 0)]);
         let both = with_backends("{name: empty, port: 80}, {name: gone, port: 80}");
-        assert_eq!(direct_response_status(&both), Some(500), "a broken reference is worse than one without endpoints");
+        assert_eq!(
+            direct_response_status(&both),
+            Some(500),
+            "a broken reference is worse than one without endpoints"
+        );
     }
 
     #[test]
@@ -435,7 +555,13 @@ spec: {type: DynamicResolver}
             "  - matches: [{path: {value: /a}}, {path: {value: /b}}]\n    backendRefs: [{name: good, port: 80}]\n",
         );
         let names: Vec<_> = translated.pieces.iter().map(|route| &*route.name).collect();
-        assert_eq!(names, ["httproute/shop/cart/rule/0/match/0", "httproute/shop/cart/rule/0/match/1"]);
+        assert_eq!(
+            names,
+            [
+                "httproute/shop/cart/rule/0/match/0",
+                "httproute/shop/cart/rule/0/match/1"
+            ]
+        );
         let [a, b] = [0, 1].map(|index| translated.pieces[index].destination.as_ref().unwrap());
         assert!(Arc::ptr_eq(a, b));
         assert_eq!(
@@ -455,9 +581,21 @@ spec: {type: DynamicResolver}
 ",
         );
         assert_eq!(translated.dropped, [0, 1]);
-        let answers: Vec<_> = translated.pieces.iter().map(|route| route.direct_response.is_some()).collect();
-        assert_eq!(answers, [true, false], "no route for the first rule, an answer for the second");
-        let paths: Vec<_> = translated.faults.iter().map(|fault| fault.diagnostic.path.to_string()).collect();
+        let answers: Vec<_> = translated
+            .pieces
+            .iter()
+            .map(|route| route.direct_response.is_some())
+            .collect();
+        assert_eq!(
+            answers,
+            [true, false],
+            "no route for the first rule, an answer for the second"
+        );
+        let paths: Vec<_> = translated
+            .faults
+            .iter()
+            .map(|fault| fault.diagnostic.path.to_string())
+            .collect();
         assert_eq!(
             paths,
             [

@@ -10,12 +10,18 @@ use crate::routes::reason;
 impl RouteFault {
     /// A fault that keeps the rule from being accepted.
     pub fn accepted(path: FieldPath, reason: &'static str, message: impl Into<String>) -> Self {
-        Self { condition: FaultCondition::Accepted, diagnostic: Diagnostic::new(path, reason, message) }
+        Self {
+            condition: FaultCondition::Accepted,
+            diagnostic: Diagnostic::new(path, reason, message),
+        }
     }
 
     /// A fault for a reference that can't be resolved.
     pub fn reference(path: FieldPath, reason: &'static str, message: impl Into<String>) -> Self {
-        Self { condition: FaultCondition::ResolvedRefs, diagnostic: Diagnostic::new(path, reason, message) }
+        Self {
+            condition: FaultCondition::ResolvedRefs,
+            diagnostic: Diagnostic::new(path, reason, message),
+        }
     }
 
     /// A backend without endpoints.

@@ -24,7 +24,14 @@ pub fn session_persistence(
     rule_name: &str,
     conventions: Conventions,
 ) -> Result<SessionPersistence, RouteFault> {
-    let ApiSession { session_name, absolute_timeout, r#type, cookie, header, cookie_config: _ } = session;
+    let ApiSession {
+        session_name,
+        absolute_timeout,
+        r#type,
+        cookie,
+        header,
+        cookie_config: _,
+    } = session;
     let name = |own: Option<&String>, field: FieldPath| match (own, session_name) {
         (Some(own), _) => not_empty(own, field),
         (None, Some(name)) => not_empty(name, FieldPath::field("sessionName")),
@@ -32,20 +39,38 @@ pub fn session_persistence(
     };
     match r#type {
         None | Some(SessionPersistenceType::Cookie) => {
-            let SessionCookie { name: own, path, lifetime_type: _ } = cookie.clone().unwrap_or_default();
+            let SessionCookie {
+                name: own,
+                path,
+                lifetime_type: _,
+            } = cookie.clone().unwrap_or_default();
             let name = name(own.as_ref(), FieldPath::field("name").within("cookie"))?;
             let at_root = cookie.is_some() || conventions.session_cookies_at_root;
-            let path = path.filter(|path| !path.is_empty()).or_else(|| at_root.then(|| "/".to_owned()));
-            if path.as_ref().is_some_and(|path| path.contains(|sign: char| sign == ';' || sign.is_control())) {
+            let path = path
+                .filter(|path| !path.is_empty())
+                .or_else(|| at_root.then(|| "/".to_owned()));
+            if path
+                .as_ref()
+                .is_some_and(|path| path.contains(|sign: char| sign == ';' || sign.is_control()))
+            {
                 let message = "a cookie path can't contain `;` or control characters; write it like /cart";
                 return Err(fault(FieldPath::field("path").within("cookie"), message.to_owned()));
             }
             let ttl = absolute_timeout.filter(|_| has_permanent_cookie(session));
-            Ok(SessionPersistence { cookie: Some(CookieBasedSessionPersistence { name, path, ttl }), header: None })
+            Ok(SessionPersistence {
+                cookie: Some(CookieBasedSessionPersistence { name, path, ttl }),
+                header: None,
+            })
         }
         Some(SessionPersistenceType::Header) => {
-            let name = name(header.as_ref().map(|header| &header.name), FieldPath::field("name").within("header"))?;
-            Ok(SessionPersistence { cookie: None, header: Some(HeaderBasedSessionPersistence { name }) })
+            let name = name(
+                header.as_ref().map(|header| &header.name),
+                FieldPath::field("name").within("header"),
+            )?;
+            Ok(SessionPersistence {
+                cookie: None,
+                header: Some(HeaderBasedSessionPersistence { name }),
+            })
         }
         Some(SessionPersistenceType::Other(other)) => Err(fault(
             FieldPath::field("type"),
@@ -58,12 +83,19 @@ pub fn session_persistence(
 /// `a/b-c`, hence the hash.
 fn generated_name(rule_name: &str, conventions: Conventions) -> String {
     let name = rule_name.replace('/', "-");
-    if conventions.hashed_session_names { format!("{name}-{}", hash(rule_name.as_bytes(), 4)) } else { name }
+    if conventions.hashed_session_names {
+        format!("{name}-{}", hash(rule_name.as_bytes(), 4))
+    } else {
+        name
+    }
 }
 
 fn not_empty(name: &str, field: FieldPath) -> Result<String, RouteFault> {
     if name.is_empty() {
-        return Err(fault(field, "the name must not be empty; set a name, or remove the field".to_owned()));
+        return Err(fault(
+            field,
+            "the name must not be empty; set a name, or remove the field".to_owned(),
+        ));
     }
     Ok(name.to_owned())
 }
@@ -100,8 +132,14 @@ mod tests {
             json!({"cookie": {"name": "httproute-default-route-1-rule-0"}})
         );
         let hashed = "httproute-default-route-1-rule-0-925140bc";
-        assert_eq!(translate_json(Behavior::V1_10, json!({})), json!({"cookie": {"name": hashed, "path": "/"}}));
-        assert_eq!(translate_json(Behavior::V1_10, json!({"type": "Header"})), json!({"header": {"name": hashed}}));
+        assert_eq!(
+            translate_json(Behavior::V1_10, json!({})),
+            json!({"cookie": {"name": hashed, "path": "/"}})
+        );
+        assert_eq!(
+            translate_json(Behavior::V1_10, json!({"type": "Header"})),
+            json!({"header": {"name": hashed}})
+        );
     }
 
     #[test]
@@ -122,9 +160,15 @@ mod tests {
     fn only_permanent_cookie_gets_absolute_timeout_as_ttl() {
         for field in ["cookie", "cookieConfig"] {
             for (lifetime, has_ttl) in [("Session", false), ("Permanent", true)] {
-                let translated =
-                    translate_json(Behavior::V1_9, json!({"absoluteTimeout": "1h", field: {"lifetimeType": lifetime}}));
-                assert_eq!(translated["cookie"].get("ttl").is_some(), has_ttl, "{field} {translated}");
+                let translated = translate_json(
+                    Behavior::V1_9,
+                    json!({"absoluteTimeout": "1h", field: {"lifetimeType": lifetime}}),
+                );
+                assert_eq!(
+                    translated["cookie"].get("ttl").is_some(),
+                    has_ttl,
+                    "{field} {translated}"
+                );
             }
         }
     }
@@ -137,7 +181,10 @@ mod tests {
             (json!({"type": "Header", "header": {"name": ""}}), "header.name"),
             (json!({"cookie": {"path": "/; Domain=example.com"}}), "cookie.path"),
         ] {
-            assert_eq!(translate_json(Behavior::V1_9, session), format!("UnsupportedValue sessionPersistence.{field}"));
+            assert_eq!(
+                translate_json(Behavior::V1_9, session),
+                format!("UnsupportedValue sessionPersistence.{field}")
+            );
         }
     }
 }

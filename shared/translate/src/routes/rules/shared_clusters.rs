@@ -47,7 +47,10 @@ pub fn name(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, setting: &De
     {
         return None;
     }
-    let protocol = setting.protocol.map(|protocol| format!("/{}", protocol.as_str())).unwrap_or_default();
+    let protocol = setting
+        .protocol
+        .map(|protocol| format!("/{}", protocol.as_str()))
+        .unwrap_or_default();
     let port = target.port.unwrap_or(0);
     Some(format!("{kind}/{key}/{port}{protocol}").to_lowercase().into())
 }
@@ -69,7 +72,10 @@ pub fn need_single_cluster(
     let by_hash = || {
         scope.gateway.is_some_and(|it| {
             it.traffic.as_ref().is_some_and(|above| is_hashed(&above.policy.spec))
-                && !scope.view.conventions(Some(&it.gateway), it.envoy_proxy.as_deref()).hashed_backends_merge
+                && !scope
+                    .view
+                    .conventions(Some(&it.gateway), it.envoy_proxy.as_deref())
+                    .hashed_backends_merge
         })
     };
     has_session_persistence || settings.iter().any(|setting| setting.priority.is_some()) || by_hash()
@@ -88,7 +94,10 @@ pub fn shared(
     if names.iter().all(Option::is_none) {
         return None;
     }
-    let mut rewritten = RouteDestination { settings: Vec::new(), ..destination.clone() };
+    let mut rewritten = RouteDestination {
+        settings: Vec::new(),
+        ..destination.clone()
+    };
     let mut clusters: Vec<Arc<BackendCluster>> = Vec::new();
     for (setting, name) in destination.settings.iter().zip(names) {
         let Some(name) = name else {
@@ -101,7 +110,11 @@ pub fn shared(
                 stat_name: stat_name(scope, setting),
                 metadata: setting.metadata.clone(),
                 // The weight belongs to each reference, not to the shared cluster.
-                setting: Some(DestinationSetting { name: Arc::clone(name), weight: None, ..setting.clone() }),
+                setting: Some(DestinationSetting {
+                    name: Arc::clone(name),
+                    weight: None,
+                    ..setting.clone()
+                }),
                 traffic: None,
                 use_client_protocol: None,
             };
@@ -110,7 +123,10 @@ pub fn shared(
             }
             clusters.push(Arc::new(cluster));
         }
-        let traffic = clusters.iter().find(|cluster| cluster.name == *name).and_then(|it| it.traffic.as_ref());
+        let traffic = clusters
+            .iter()
+            .find(|cluster| cluster.name == *name)
+            .and_then(|it| it.traffic.as_ref());
         let http3 = traffic.is_some_and(|traffic| traffic.http3.is_some());
         rewritten.backend_cluster_refs.push(BackendClusterRef {
             name: Arc::clone(name),
@@ -118,7 +134,10 @@ pub fn shared(
             weight: setting.weight,
         });
     }
-    Some(SharedDestination { destination: Arc::new(rewritten), clusters })
+    Some(SharedDestination {
+        destination: Arc::new(rewritten),
+        clusters,
+    })
 }
 
 /// `namespace/name` of the backend, if the EnvoyProxy sets `clusterStatName`. Its pattern describes a rule, and a shared
@@ -137,7 +156,9 @@ pub fn needs_own_clusters(listener: &ListenerContext, policies: &[Arc<AppliedPol
     let is_own = |applied: &AppliedPolicy| !listener.above.iter().any(|above| above.policy.id == applied.policy);
     listener.shapes_clusters
         || policies.iter().any(|it| grpc_health_check::refusal(it).is_some())
-        || policies.iter().any(|it| it.policy.kind == RawKind::BackendTrafficPolicy && it.shapes_clusters && is_own(it))
+        || policies
+            .iter()
+            .any(|it| it.policy.kind == RawKind::BackendTrafficPolicy && it.shapes_clusters && is_own(it))
 }
 
 #[cfg(test)]
@@ -207,9 +228,18 @@ endpoints: [{addresses: [10.0.0.1]}]
     fn clusters(more: &[String]) -> (Vec<String>, Vec<(usize, usize)>) {
         let translation = translated(more);
         let xds = &translation.xds["shop/edge"];
-        let names = xds.backend_clusters.iter().map(|cluster| cluster.name.to_string()).collect();
+        let names = xds
+            .backend_clusters
+            .iter()
+            .map(|cluster| cluster.name.to_string())
+            .collect();
         let destinations = xds.http[0].routes.iter().filter_map(|route| route.destination.as_ref());
-        (names, destinations.map(|it| (it.backend_cluster_refs.len(), it.settings.len())).collect())
+        (
+            names,
+            destinations
+                .map(|it| (it.backend_cluster_refs.len(), it.settings.len()))
+                .collect(),
+        )
     }
 
     const CART: &str = "{name: cart, port: 80}";
@@ -217,11 +247,18 @@ endpoints: [{addresses: [10.0.0.1]}]
     #[test]
     fn routes_to_one_backend_share_its_cluster() {
         let routes = [route("one", CART), route("two", CART)];
-        assert_eq!(clusters(&routes), (vec!["service/shop/cart/80/http".to_owned()], vec![(1, 0), (1, 0)]));
+        assert_eq!(
+            clusters(&routes),
+            (vec!["service/shop/cart/80/http".to_owned()], vec![(1, 0), (1, 0)])
+        );
         let unlabelled = EDGE.replace(", labels: {tier: back}", "");
         let service = unlabelled.split("---").find(|it| it.contains("kind: Service")).unwrap();
         let [one, two] = routes;
-        assert_eq!(clusters(&[one, two, format!("---{service}")]), (vec![], vec![(0, 1), (0, 1)]), "by selector");
+        assert_eq!(
+            clusters(&[one, two, format!("---{service}")]),
+            (vec![], vec![(0, 1), (0, 1)]),
+            "by selector"
+        );
     }
 
     #[test]
@@ -231,11 +268,30 @@ endpoints: [{addresses: [10.0.0.1]}]
         let timeout = "timeout: {tcp: {connectTimeout: 1s}}";
         assert_eq!(with(policy("kind: HTTPRoute, name: one", timeout)), [(0, 1), (1, 0)]);
         // An unmerged policy overrides the Gateway's settings, even if there are none.
-        assert_eq!(with(policy("kind: HTTPRoute, name: one", "retry: {}")), [(0, 1), (1, 0)]);
-        assert_eq!(with(policy("kind: HTTPRoute, name: one", "retry: {}, mergeType: JSONMerge")), [(1, 0), (1, 0)]);
-        assert_eq!(with(policy("kind: HTTPRoute, name: two", "routingType: Service, mergeType: JSONMerge")).len(), 2);
-        assert_eq!(with(policy("kind: Gateway, name: edge, sectionName: a", timeout)), [(0, 1), (0, 1)]);
-        assert_eq!(with(policy("kind: Gateway, name: edge, sectionName: b", timeout)), [(1, 0), (1, 0)]);
+        assert_eq!(
+            with(policy("kind: HTTPRoute, name: one", "retry: {}")),
+            [(0, 1), (1, 0)]
+        );
+        assert_eq!(
+            with(policy("kind: HTTPRoute, name: one", "retry: {}, mergeType: JSONMerge")),
+            [(1, 0), (1, 0)]
+        );
+        assert_eq!(
+            with(policy(
+                "kind: HTTPRoute, name: two",
+                "routingType: Service, mergeType: JSONMerge"
+            ))
+            .len(),
+            2
+        );
+        assert_eq!(
+            with(policy("kind: Gateway, name: edge, sectionName: a", timeout)),
+            [(0, 1), (0, 1)]
+        );
+        assert_eq!(
+            with(policy("kind: Gateway, name: edge, sectionName: b", timeout)),
+            [(1, 0), (1, 0)]
+        );
     }
 
     #[test]

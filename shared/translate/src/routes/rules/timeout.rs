@@ -6,7 +6,10 @@ use gateway_api::gateway_api::http_route::RequestRouteRule;
 /// The timeout of a rule. If the rule has retries, `backendRequest` is the per-try timeout instead.
 pub fn timeout<M>(rule: &RequestRouteRule<M>) -> Option<Duration> {
     let timeouts = rule.timeouts.as_ref()?;
-    timeouts.backend_request.filter(|_| rule.retry.is_none()).or(timeouts.request)
+    timeouts
+        .backend_request
+        .filter(|_| rule.retry.is_none())
+        .or(timeouts.request)
 }
 
 #[cfg(test)]
@@ -19,7 +22,13 @@ mod tests {
     fn backend_request_timeout_is_route_timeout_only_without_retry() {
         let (request, backend) = (Some(Duration::from_secs(10)), Some(Duration::from_secs(2)));
         let mut rule = HttpRouteRule {
-            timeouts: Some(HttpRouteTimeouts { request, backend_request: backend }.into()),
+            timeouts: Some(
+                HttpRouteTimeouts {
+                    request,
+                    backend_request: backend,
+                }
+                .into(),
+            ),
             ..HttpRouteRule::default()
         };
         assert_eq!(timeout(&rule), backend);

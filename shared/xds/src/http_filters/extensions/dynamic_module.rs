@@ -44,15 +44,25 @@ fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
 
 /// The servers that modules are fetched from.
 pub(crate) fn services(source: &HttpRoute) -> impl Iterator<Item = ExternalService<'_>> {
-    modules(source).iter().filter_map(|one| one.remote.as_ref()).map(service)
+    modules(source)
+        .iter()
+        .filter_map(|one| one.remote.as_ref())
+        .map(service)
 }
 
 fn modules(source: &HttpRoute) -> &[DynamicModule] {
-    source.envoy_extensions.as_ref().map_or(&[], |extensions| &extensions.dynamic_modules)
+    source
+        .envoy_extensions
+        .as_ref()
+        .map_or(&[], |extensions| &extensions.dynamic_modules)
 }
 
 fn service(source: &RemoteDynamicModuleSource) -> ExternalService<'_> {
-    ExternalService { destination: None, url: &source.url, traffic: None }
+    ExternalService {
+        destination: None,
+        url: &source.url,
+        traffic: None,
+    }
 }
 
 fn filter_name(source: &DynamicModule) -> String {
@@ -85,7 +95,9 @@ fn filter(source: &DynamicModule) -> Result<HttpFilter, BuildError> {
         dynamic_module_config: Some(DynamicModuleConfig {
             do_not_close: *do_not_close,
             load_globally: *load_globally,
-            module: Some(AsyncDataSource { specifier: Some(module) }),
+            module: Some(AsyncDataSource {
+                specifier: Some(module),
+            }),
             ..DynamicModuleConfig::default()
         }),
         filter_name: inside.clone(),

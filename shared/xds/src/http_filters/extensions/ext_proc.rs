@@ -30,7 +30,9 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let all = kind::first_by_name(chained.routes.iter().flat_map(|route| processors(route)), |one| &one.name);
+    let all = kind::first_by_name(chained.routes.iter().flat_map(|route| processors(route)), |one| {
+        &one.name
+    });
     // Routes whose processor config can't be built are closed.
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
 }
@@ -52,11 +54,18 @@ pub(crate) fn services(source: &HttpRoute) -> impl Iterator<Item = ExternalServi
 }
 
 fn processors(source: &HttpRoute) -> &[ExtProc] {
-    source.envoy_extensions.as_ref().map_or(&[], |extensions| &extensions.ext_procs)
+    source
+        .envoy_extensions
+        .as_ref()
+        .map_or(&[], |extensions| &extensions.ext_procs)
 }
 
 fn service(source: &ExtProc) -> ExternalService<'_> {
-    ExternalService { destination: Some(&source.destination), url: "", traffic: source.traffic.as_deref() }
+    ExternalService {
+        destination: Some(&source.destination),
+        url: "",
+        traffic: source.traffic.as_deref(),
+    }
 }
 
 fn filter_name(source: &ExtProc) -> String {
@@ -86,7 +95,10 @@ fn filter(source: &ExtProc) -> Result<HttpFilter, BuildError> {
     let called = service(source);
     let server = cluster_grpc_service(&called.cluster_name()?, authority);
     let namespaces = |names: &[String]| {
-        (!names.is_empty()).then(|| MetadataNamespaces { untyped: names.to_vec(), typed: Vec::new() })
+        (!names.is_empty()).then(|| MetadataNamespaces {
+            untyped: names.to_vec(),
+            typed: Vec::new(),
+        })
     };
     let metadata = MetadataOptions {
         forwarding_namespaces: namespaces(forwarding_metadata_namespaces),
@@ -123,7 +135,11 @@ fn filter(source: &ExtProc) -> Result<HttpFilter, BuildError> {
 }
 
 const fn header_send_mode(wanted: bool) -> HeaderSendMode {
-    if wanted { HeaderSendMode::Send } else { HeaderSendMode::Skip }
+    if wanted {
+        HeaderSendMode::Send
+    } else {
+        HeaderSendMode::Skip
+    }
 }
 
 /// The send modes of the body and the trailers. Envoy requires trailers to be sent in full-duplex mode.

@@ -13,22 +13,38 @@ const NAMESPACE: &str = "gateway.envoyproxy.io/extension-backends";
 
 /// The backends of the route's extensions.
 pub(crate) fn services(source: &HttpRoute) -> impl Iterator<Item = ExternalService<'_>> {
-    backends(source).iter().map(|ExtensionBackend { name: _, destination, traffic }| ExternalService {
-        destination: Some(destination),
-        url: "",
-        traffic: traffic.as_deref(),
-    })
+    backends(source).iter().map(
+        |ExtensionBackend {
+             name: _,
+             destination,
+             traffic,
+         }| ExternalService {
+            destination: Some(destination),
+            url: "",
+            traffic: traffic.as_deref(),
+        },
+    )
 }
 
 /// The cluster of each backend by its name; `None` without backends. A Lua script can only read the namespace of its
 /// own filter, so each gets a copy.
 pub(crate) fn metadata(source: &HttpRoute) -> Option<Metadata> {
     let backends = Some(backends(source)).filter(|backends| !backends.is_empty())?;
-    let clusters = structure(backends.iter().map(|backend| (backend.name.as_str(), text(&backend.destination.name))));
+    let clusters = structure(
+        backends
+            .iter()
+            .map(|backend| (backend.name.as_str(), text(&backend.destination.name))),
+    );
     let namespaces = lua::filter_names(source).chain([NAMESPACE.to_owned()]);
-    Some(Metadata { filter_metadata: namespaces.map(|name| (name, clusters.clone())).collect(), ..Metadata::default() })
+    Some(Metadata {
+        filter_metadata: namespaces.map(|name| (name, clusters.clone())).collect(),
+        ..Metadata::default()
+    })
 }
 
 fn backends(source: &HttpRoute) -> &[ExtensionBackend] {
-    source.envoy_extensions.as_ref().map_or(&[], |extensions| &extensions.backends)
+    source
+        .envoy_extensions
+        .as_ref()
+        .map_or(&[], |extensions| &extensions.backends)
 }

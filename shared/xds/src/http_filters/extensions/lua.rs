@@ -30,22 +30,47 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let all = || chained.routes.iter().flat_map(|route| scripts(route).iter().enumerate());
-    let used = all().filter(|(_, one)| one.shared_vm_id.is_some()).map(|(slot, _)| slot + 1).max().unwrap_or_default();
+    let all = || {
+        chained
+            .routes
+            .iter()
+            .flat_map(|route| scripts(route).iter().enumerate())
+    };
+    let used = all()
+        .filter(|(_, one)| one.shared_vm_id.is_some())
+        .map(|(slot, _)| slot + 1)
+        .max()
+        .unwrap_or_default();
     let slots =
         (0..used.next_multiple_of(SLOT_BLOCK_SIZE)).map(|slot| kind::disabled(&slot_name(slot), &Filter::default()));
     let own = all().map(|(_, one)| one).filter(|one| one.shared_vm_id.is_none());
-    Ok(kind::first_by_name(own, |one| &one.name).into_iter().map(filter).chain(slots).collect())
+    Ok(kind::first_by_name(own, |one| &one.name)
+        .into_iter()
+        .map(filter)
+        .chain(slots)
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     for (one, name) in scripts(source).iter().zip(filter_names(source)) {
-        let Lua { name: _, code: _, filter_context, shared_vm_id } = one;
-        let config =
-            LuaPerRoute { filter_context: filter_context.as_ref().and_then(json_object), ..LuaPerRoute::default() };
+        let Lua {
+            name: _,
+            code: _,
+            filter_context,
+            shared_vm_id,
+        } = one;
+        let config = LuaPerRoute {
+            filter_context: filter_context.as_ref().and_then(json_object),
+            ..LuaPerRoute::default()
+        };
         if let Some(id) = shared_vm_id {
-            let config = LuaPerRoute { r#override: Some(Override::SourceCode(code(one))), ..config };
-            route.typed_per_filter_config.insert(name, pack_with_shared_vm_id(&config, id));
+            let config = LuaPerRoute {
+                r#override: Some(Override::SourceCode(code(one))),
+                ..config
+            };
+            route
+                .typed_per_filter_config
+                .insert(name, pack_with_shared_vm_id(&config, id));
         } else if config.filter_context.is_some() {
             route.typed_per_filter_config.insert(name, pack(&config));
         } else {
@@ -56,20 +81,32 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 
 /// The names of the filters that run the route's scripts, in order.
 pub(super) fn filter_names(source: &HttpRoute) -> impl Iterator<Item = String> {
-    let name = |(slot, one): (usize, &Lua)| if one.shared_vm_id.is_some() { slot_name(slot) } else { filter_name(one) };
+    let name = |(slot, one): (usize, &Lua)| {
+        if one.shared_vm_id.is_some() {
+            slot_name(slot)
+        } else {
+            filter_name(one)
+        }
+    };
     scripts(source).iter().enumerate().map(name)
 }
 
 /// Checks that every script has source code.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
-    if scripts(source).iter().any(|one| one.code.as_ref().is_none_or(String::is_empty)) {
+    if scripts(source)
+        .iter()
+        .any(|one| one.code.as_ref().is_none_or(String::is_empty))
+    {
         return Err(BuildError::new("envoyExtensions.luas", "a script has no source"));
     }
     Ok(())
 }
 
 fn scripts(source: &HttpRoute) -> &[Lua] {
-    source.envoy_extensions.as_ref().map_or(&[], |extensions| &extensions.luas)
+    source
+        .envoy_extensions
+        .as_ref()
+        .map_or(&[], |extensions| &extensions.luas)
 }
 
 fn filter_name(source: &Lua) -> String {
@@ -81,10 +118,19 @@ fn slot_name(slot: usize) -> String {
 }
 
 fn filter(source: &Lua) -> HttpFilter {
-    kind::disabled(&filter_name(source), &Filter { default_source_code: Some(code(source)), ..Filter::default() })
+    kind::disabled(
+        &filter_name(source),
+        &Filter {
+            default_source_code: Some(code(source)),
+            ..Filter::default()
+        },
+    )
 }
 
 fn code(source: &Lua) -> DataSource {
     let code = source.code.clone().unwrap_or_default();
-    DataSource { specifier: Some(Specifier::InlineString(code)), ..DataSource::default() }
+    DataSource {
+        specifier: Some(Specifier::InlineString(code)),
+        ..DataSource::default()
+    }
 }

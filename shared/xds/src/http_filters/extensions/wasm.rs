@@ -54,7 +54,10 @@ fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
 
 /// The modules that requests of a route go through.
 pub(crate) fn modules(source: &HttpRoute) -> &[Wasm] {
-    source.envoy_extensions.as_ref().map_or(&[], |extensions| &extensions.wasms)
+    source
+        .envoy_extensions
+        .as_ref()
+        .map_or(&[], |extensions| &extensions.wasms)
 }
 
 fn filter_name(source: &Wasm) -> String {
@@ -64,14 +67,32 @@ fn filter_name(source: &Wasm) -> String {
 /// Builds the filter. Envoy 1.39 keeps using the VM of a `vm_id` even when the fetched code changes, so
 /// the ID includes the code's hash.
 fn filter(source: &Wasm) -> Result<HttpFilter, BuildError> {
-    let Wasm { name, root_id, wasm_name, config, fail_open, http_wasm_code, path, shared_vm_id, host_keys } = source;
+    let Wasm {
+        name,
+        root_id,
+        wasm_name,
+        config,
+        fail_open,
+        http_wasm_code,
+        path,
+        shared_vm_id,
+        host_keys,
+    } = source;
     let id = shared_vm_id.as_ref().unwrap_or(name);
     let (vm_id, code) = match (http_wasm_code, path) {
         (Some(code), _) => (format!("{id}~{}", code.sha256), fetched(code)),
         (None, Some(path)) => (id.clone(), file(path)),
-        (None, None) => return Err(BuildError::new("envoyExtensions.wasms", "the Wasm module has no code source")),
+        (None, None) => {
+            return Err(BuildError::new(
+                "envoyExtensions.wasms",
+                "the Wasm module has no code source",
+            ));
+        }
     };
-    let environment = EnvironmentVariables { host_env_keys: host_keys.clone(), ..EnvironmentVariables::default() };
+    let environment = EnvironmentVariables {
+        host_env_keys: host_keys.clone(),
+        ..EnvironmentVariables::default()
+    };
     let machine = VmConfig {
         vm_id,
         runtime: "envoy.wasm.runtime.v8".to_owned(),
@@ -93,13 +114,21 @@ fn filter(source: &Wasm) -> Result<HttpFilter, BuildError> {
 }
 
 fn file(path: &str) -> AsyncDataSource {
-    let file =
-        DataSource { specifier: Some(data_source::Specifier::Filename(path.to_owned())), ..DataSource::default() };
-    AsyncDataSource { specifier: Some(async_data_source::Specifier::Local(file)) }
+    let file = DataSource {
+        specifier: Some(data_source::Specifier::Filename(path.to_owned())),
+        ..DataSource::default()
+    };
+    AsyncDataSource {
+        specifier: Some(async_data_source::Specifier::Local(file)),
+    }
 }
 
 fn fetched(source: &HttpWasmCode) -> AsyncDataSource {
-    let HttpWasmCode { serving_url, sha256, original_downloading_url: _ } = source;
+    let HttpWasmCode {
+        serving_url,
+        sha256,
+        original_downloading_url: _,
+    } = source;
     AsyncDataSource {
         specifier: Some(async_data_source::Specifier::Remote(RemoteDataSource {
             http_uri: Some(HttpUri {

@@ -39,14 +39,22 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
         return Ok(Vec::new());
     }
     let own = chained.listener.core.name.as_str();
-    let domains: BTreeSet<String> =
-        limits.flat_map(|limit| &limit.rules).map(|rule| domain(rule, own)).chain([own.to_owned()]).collect();
-    Ok(domains.iter().map(|domain| filter(domain, source, chained.listener)).collect())
+    let domains: BTreeSet<String> = limits
+        .flat_map(|limit| &limit.rules)
+        .map(|rule| domain(rule, own))
+        .chain([own.to_owned()])
+        .collect();
+    Ok(domains
+        .iter()
+        .map(|domain| filter(domain, source, chained.listener))
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
     // Direct responses and redirects aren't rate limited.
-    let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) else { return };
+    let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) else {
+        return;
+    };
     let own = listener.core.name.as_str();
     let mut by_domain: BTreeMap<String, Vec<RateLimit>> = BTreeMap::new();
     for rule_descriptor in rule_descriptors(limit, own, &source.name) {
@@ -55,7 +63,11 @@ fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
     }
     for (domain, rate_limits) in by_domain {
         let name = filter_name(&domain, own);
-        let config = RateLimitPerRoute { domain, rate_limits, ..RateLimitPerRoute::default() };
+        let config = RateLimitPerRoute {
+            domain,
+            rate_limits,
+            ..RateLimitPerRoute::default()
+        };
         route.typed_per_filter_config.insert(name, pack(&config));
     }
 }
@@ -111,14 +123,19 @@ pub(crate) fn rule_descriptors<'r>(
                 vec![vec![match_all(place)]]
             },
         };
-        let common = AddressKeys { range: "masked_remote_address".to_owned(), single: "remote_address".to_owned() };
+        let common = AddressKeys {
+            range: "masked_remote_address".to_owned(),
+            single: "remote_address".to_owned(),
+        };
         let own = AddressKeys {
             range: format!("rule-{place}-masked-remote-address"),
             single: format!("rule-{place}-remote-address"),
         };
         let first = rule_descriptor(&common);
         // Rules that match only on the same addresses would share a counter, so later ones get their own keys.
-        let is_taken = all.iter().any(|there| there.domain == first.domain && there.entries() == first.entries());
+        let is_taken = all
+            .iter()
+            .any(|there| there.domain == first.domain && there.entries() == first.entries());
         all.push(if is_taken { rule_descriptor(&own) } else { first });
     }
     all
@@ -127,7 +144,11 @@ pub(crate) fn rule_descriptors<'r>(
 /// A condition that matches every request.
 fn match_all(place: usize) -> Condition {
     let key = format!("rule-{place}-match--1");
-    Condition { value: Some(key.clone()), action: generic(&key), key }
+    Condition {
+        value: Some(key.clone()),
+        action: generic(&key),
+        key,
+    }
 }
 
 fn is_shared(rule: &RateLimitRule) -> bool {
@@ -139,17 +160,27 @@ fn domain(rule: &RateLimitRule, listener: &str) -> String {
     if !is_shared(rule) {
         return listener.to_owned();
     }
-    rule.name.rsplit_once("/rule/").map_or_else(|| rule.name.replacen('/', "-", 1), |(policy, _)| policy.to_owned())
+    rule.name
+        .rsplit_once("/rule/")
+        .map_or_else(|| rule.name.replacen('/', "-", 1), |(policy, _)| policy.to_owned())
 }
 
 /// A rule's index within its domain. Shared and unshared rules are numbered separately.
 fn index_in_domain(rules: &[RateLimitRule], index: usize) -> usize {
     let shared = rules.get(index).is_some_and(is_shared);
-    rules.iter().take(index).filter(|rule| is_shared(rule) == shared).count()
+    rules
+        .iter()
+        .take(index)
+        .filter(|rule| is_shared(rule) == shared)
+        .count()
 }
 
 fn filter_name(domain: &str, listener: &str) -> String {
-    if domain == listener { NAME.to_owned() } else { format!("{NAME}/{domain}") }
+    if domain == listener {
+        NAME.to_owned()
+    } else {
+        format!("{NAME}/{domain}")
+    }
 }
 
 fn filter(domain: &str, source: &HcmSource<'_>, listener: &HttpListener) -> HttpFilter {
@@ -179,13 +210,22 @@ fn filter(domain: &str, source: &HcmSource<'_>, listener: &HttpListener) -> Http
 
 /// Envoy's rate limit actions for one rule: for the request, and for the response cost when the stream is done.
 fn rate_limits(rule_descriptor: &RuleDescriptor<'_>) -> Vec<RateLimit> {
-    let RuleDescriptor { rule, domain: _, owner, alternatives } = rule_descriptor;
+    let RuleDescriptor {
+        rule,
+        domain: _,
+        owner,
+        alternatives,
+    } = rule_descriptor;
     let mut limits = Vec::new();
     for conditions in alternatives {
         let actions =
             std::iter::once(generic(owner)).chain(conditions.iter().map(|condition| condition.action.clone()));
         let of_request = RateLimit {
-            actions: actions.map(|action| Action { action_specifier: Some(action) }).collect(),
+            actions: actions
+                .map(|action| Action {
+                    action_specifier: Some(action),
+                })
+                .collect(),
             x_ratelimit_option: header_option(rule.x_rate_limit_option),
             limit: rule.limit.from_metadata.as_ref().map(limit_in_metadata),
             ..RateLimit::default()
@@ -195,7 +235,10 @@ fn rate_limits(rule_descriptor: &RuleDescriptor<'_>) -> Vec<RateLimit> {
             apply_on_stream_done: true,
             ..of_request.clone()
         });
-        limits.push(RateLimit { hits_addend: rule.request_cost.as_ref().map(cost), ..of_request });
+        limits.push(RateLimit {
+            hits_addend: rule.request_cost.as_ref().map(cost),
+            ..of_request
+        });
         limits.extend(of_response);
     }
     limits
@@ -213,11 +256,18 @@ fn cost(source: &RateLimitCost) -> HitsAddend {
 /// If the request's metadata has `requests_per_unit` and `unit`, they override the rule's limit.
 fn limit_in_metadata(source: &RateLimitValueMetadata) -> Override {
     let RateLimitValueMetadata { namespace, key } = source;
-    let segment = metadata_key::PathSegment { segment: Some(metadata_key::path_segment::Segment::Key(key.clone())) };
+    let segment = metadata_key::PathSegment {
+        segment: Some(metadata_key::path_segment::Segment::Key(key.clone())),
+    };
     Override {
-        override_specifier: Some(r#override::OverrideSpecifier::DynamicMetadata(r#override::DynamicMetadata {
-            metadata_key: Some(MetadataKey { key: namespace.clone(), path: vec![segment] }),
-        })),
+        override_specifier: Some(r#override::OverrideSpecifier::DynamicMetadata(
+            r#override::DynamicMetadata {
+                metadata_key: Some(MetadataKey {
+                    key: namespace.clone(),
+                    path: vec![segment],
+                }),
+            },
+        )),
     }
 }
 
@@ -232,9 +282,18 @@ mod tests {
             name: name.to_owned(),
             ..RateLimitRule::default()
         };
-        let rules = [rule(false, "a/p/rule/0"), rule(true, "a/p/rule/1"), rule(false, "a/p/rule/2")];
-        let domains: Vec<_> =
-            (0..).zip(&rules).map(|(index, rule)| (domain(rule, "web"), index_in_domain(&rules, index))).collect();
-        assert_eq!(domains, [("web".to_owned(), 0), ("a/p".to_owned(), 0), ("web".to_owned(), 1)]);
+        let rules = [
+            rule(false, "a/p/rule/0"),
+            rule(true, "a/p/rule/1"),
+            rule(false, "a/p/rule/2"),
+        ];
+        let domains: Vec<_> = (0..)
+            .zip(&rules)
+            .map(|(index, rule)| (domain(rule, "web"), index_in_domain(&rules, index)))
+            .collect();
+        assert_eq!(
+            domains,
+            [("web".to_owned(), 0), ("a/p".to_owned(), 0), ("web".to_owned(), 1)]
+        );
     }
 }

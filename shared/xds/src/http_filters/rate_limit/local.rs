@@ -25,7 +25,11 @@ const STAT_PREFIX: &str = "http_local_rate_limiter";
 /// How many distinct values are tracked at once, across all rules that count them separately.
 const DISTINCT_VALUES: u32 = 10_000;
 
-pub(crate) const KIND: HttpFilterKind = HttpFilterKind { route, validate, ..HttpFilterKind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    validate,
+    ..HttpFilterKind::new(NAME, chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let config = || EnvoyLocalRateLimit {
@@ -40,7 +44,9 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
 fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
     // Direct responses and redirects aren't rate limited.
     if let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) {
-        route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config(limit, listener)));
+        route
+            .typed_per_filter_config
+            .insert(NAME.to_owned(), pack(&config(limit, listener)));
     }
 }
 
@@ -62,11 +68,20 @@ fn limit(source: &HttpRoute) -> Option<&LocalRateLimit> {
 }
 
 fn config(source: &LocalRateLimit, listener: &HttpListener) -> EnvoyLocalRateLimit {
-    let LocalRateLimit { default, rules, default_x_rate_limit_option } = source;
-    let no_headers = listener.headers.as_ref().is_some_and(|headers| headers.disable_rate_limit_headers)
+    let LocalRateLimit {
+        default,
+        rules,
+        default_x_rate_limit_option,
+    } = source;
+    let no_headers = listener
+        .headers
+        .as_ref()
+        .is_some_and(|headers| headers.disable_rate_limit_headers)
         || *default_x_rate_limit_option == Some(XRateLimitHeadersOption::Off);
-    let always =
-        || RuntimeFractionalPercent { default_value: Some(hundredths(100)), ..RuntimeFractionalPercent::default() };
+    let always = || RuntimeFractionalPercent {
+        default_value: Some(hundredths(100)),
+        ..RuntimeFractionalPercent::default()
+    };
     let mut rate_limits = Vec::with_capacity(rules.len());
     let mut descriptors: Vec<LocalRateLimitDescriptor> = Vec::with_capacity(rules.len());
     for (index, rule) in rules.iter().enumerate() {
@@ -92,7 +107,10 @@ fn config(source: &LocalRateLimit, listener: &HttpListener) -> EnvoyLocalRateLim
             }
         }
     }
-    let counts_apart = descriptors.iter().flat_map(|it| &it.entries).any(|entry| entry.value.is_empty());
+    let counts_apart = descriptors
+        .iter()
+        .flat_map(|it| &it.entries)
+        .any(|entry| entry.value.is_empty());
     EnvoyLocalRateLimit {
         // A route's config inherits nothing from the filter's, and Envoy's default is 20 values.
         max_dynamic_descriptors: counts_apart.then(|| uint32(DISTINCT_VALUES)),
@@ -117,7 +135,15 @@ fn config(source: &LocalRateLimit, listener: &HttpListener) -> EnvoyLocalRateLim
 
 fn action_and_entry(condition: Condition) -> (Action, Entry) {
     let Condition { key, value, action } = condition;
-    (Action { action_specifier: Some(action) }, Entry { key, value: value.unwrap_or_default() })
+    (
+        Action {
+            action_specifier: Some(action),
+        },
+        Entry {
+            key,
+            value: value.unwrap_or_default(),
+        },
+    )
 }
 
 fn bucket(source: &RateLimitValue) -> TokenBucket {

@@ -65,7 +65,11 @@ fn alternatives(rule: &RateLimitRule, index: usize, address: &AddressKeys) -> Ve
             .map(|(place, header)| header_condition(match_key(index, place), &header.name, header))
             .collect();
         all.extend(method.map(|method| header_condition(format!("rule-{index}-method"), ":method", method)));
-        all.extend(path_match.as_ref().map(|path| header_condition(format!("rule-{index}-path"), ":path", path)));
+        all.extend(
+            path_match
+                .as_ref()
+                .map(|path| header_condition(format!("rule-{index}-path"), ":path", path)),
+        );
         for (place, path) in more_path_matches.iter().enumerate() {
             all.push(header_condition(format!("rule-{index}-path-{place}"), ":path", path));
         }
@@ -73,7 +77,10 @@ fn alternatives(rule: &RateLimitRule, index: usize, address: &AddressKeys) -> Ve
             let key = |name: &str| format!("rule-{index}-{name}-{place}");
             all.extend(address_conditions(
                 range,
-                &AddressKeys { range: key("masked-remote-address"), single: key("remote-address") },
+                &AddressKeys {
+                    range: key("masked-remote-address"),
+                    single: key("remote-address"),
+                },
             ));
         }
         if let Some(range) = cidr_match {
@@ -104,7 +111,11 @@ fn header_condition(key: String, header: &str, source: &StringMatch) -> Conditio
             descriptor_key: key.clone(),
             ..RequestHeaders::default()
         });
-        return Condition { key, value: None, action };
+        return Condition {
+            key,
+            value: None,
+            action,
+        };
     }
     let action = ActionSpecifier::HeaderValueMatch(HeaderValueMatch {
         descriptor_key: key.clone(),
@@ -117,7 +128,11 @@ fn header_condition(key: String, header: &str, source: &StringMatch) -> Conditio
         }],
         ..HeaderValueMatch::default()
     });
-    Condition { value: Some(key.clone()), key, action }
+    Condition {
+        value: Some(key.clone()),
+        key,
+        action,
+    }
 }
 
 fn query_parameter_condition(key: String, source: &QueryParamMatch) -> Condition {
@@ -128,7 +143,11 @@ fn query_parameter_condition(key: String, source: &QueryParamMatch) -> Condition
             descriptor_key: key.clone(),
             ..QueryParameters::default()
         });
-        return Condition { key, value: None, action };
+        return Condition {
+            key,
+            value: None,
+            action,
+        };
     }
     let action = ActionSpecifier::QueryParameterValueMatch(QueryParameterValueMatch {
         descriptor_key: key.clone(),
@@ -140,12 +159,22 @@ fn query_parameter_condition(key: String, source: &QueryParamMatch) -> Condition
         }],
         ..QueryParameterValueMatch::default()
     });
-    Condition { value: Some(key.clone()), key, action }
+    Condition {
+        value: Some(key.clone()),
+        key,
+        action,
+    }
 }
 
 /// One descriptor entry for the range, followed by one for the client's address if addresses are counted separately.
 fn address_conditions(source: &CidrMatch, keys: &AddressKeys) -> Vec<Condition> {
-    let CidrMatch { cidr, mask_len, is_ipv6: _, distinct, invert } = source;
+    let CidrMatch {
+        cidr,
+        mask_len,
+        is_ipv6: _,
+        distinct,
+        invert,
+    } = source;
     let matcher = AddressMatcher {
         ranges: vec![CidrRange {
             address_prefix: source.network().map(|network| network.to_string()).unwrap_or_default(),
@@ -161,12 +190,23 @@ fn address_conditions(source: &CidrMatch, keys: &AddressKeys) -> Vec<Condition> 
             ..RemoteAddressMatch::default()
         })
     };
-    let range = if *invert { format!("invert:{cidr}") } else { cidr.clone() };
-    let mut conditions =
-        vec![Condition { key: keys.range.clone(), action: action(&keys.range, &range), value: Some(range) }];
+    let range = if *invert {
+        format!("invert:{cidr}")
+    } else {
+        cidr.clone()
+    };
+    let mut conditions = vec![Condition {
+        key: keys.range.clone(),
+        action: action(&keys.range, &range),
+        value: Some(range),
+    }];
     if *distinct {
         let action = action(&keys.single, CLIENT_ADDRESS);
-        conditions.push(Condition { key: keys.single.clone(), value: None, action });
+        conditions.push(Condition {
+            key: keys.single.clone(),
+            value: None,
+            action,
+        });
     }
     conditions
 }

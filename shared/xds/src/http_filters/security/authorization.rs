@@ -39,16 +39,28 @@ use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.rbac";
 
-pub(crate) const KIND: HttpFilterKind = HttpFilterKind { route, validate, ..HttpFilterKind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    validate,
+    ..HttpFilterKind::new(NAME, chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| rules(route).is_some());
-    Ok(wanted.then(|| kind::filter(NAME, &Rbac::default())).into_iter().collect())
+    Ok(wanted
+        .then(|| kind::filter(NAME, &Rbac::default()))
+        .into_iter()
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(Ok(matcher)) = rules(source).map(http_rbac_matcher) {
-        let config = RbacPerRoute { rbac: Some(Rbac { matcher: Some(matcher), ..Rbac::default() }) };
+        let config = RbacPerRoute {
+            rbac: Some(Rbac {
+                matcher: Some(matcher),
+                ..Rbac::default()
+            }),
+        };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
     }
 }
@@ -56,18 +68,30 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 const BEFORE_LOGIN_NAME: &str = "envoy.filters.http.pre_auth_rbac";
 
 /// The check of client addresses before an OIDC login.
-pub(crate) const BEFORE_LOGIN: HttpFilterKind =
-    HttpFilterKind { route: route_before_login, ..HttpFilterKind::new(BEFORE_LOGIN_NAME, chain_before_login) };
+pub(crate) const BEFORE_LOGIN: HttpFilterKind = HttpFilterKind {
+    route: route_before_login,
+    ..HttpFilterKind::new(BEFORE_LOGIN_NAME, chain_before_login)
+};
 
 fn chain_before_login(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| rules_before_login(route).is_some());
-    Ok(wanted.then(|| kind::filter(BEFORE_LOGIN_NAME, &Rbac::default())).into_iter().collect())
+    Ok(wanted
+        .then(|| kind::filter(BEFORE_LOGIN_NAME, &Rbac::default()))
+        .into_iter()
+        .collect())
 }
 
 fn route_before_login(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(Ok(matcher)) = rules_before_login(source).as_ref().map(http_rbac_matcher) {
-        let config = RbacPerRoute { rbac: Some(Rbac { matcher: Some(matcher), ..Rbac::default() }) };
-        route.typed_per_filter_config.insert(BEFORE_LOGIN_NAME.to_owned(), pack(&config));
+        let config = RbacPerRoute {
+            rbac: Some(Rbac {
+                matcher: Some(matcher),
+                ..Rbac::default()
+            }),
+        };
+        route
+            .typed_per_filter_config
+            .insert(BEFORE_LOGIN_NAME.to_owned(), pack(&config));
     }
 }
 
@@ -91,15 +115,32 @@ fn rules(source: &HttpRoute) -> Option<&Authorization> {
 
 fn http_rbac_matcher(source: &Authorization) -> Result<Matcher, BuildError> {
     first_match(source, |rule| {
-        let AuthorizationRule { name: _, action: _, operation, principal, cel } = rule;
-        let Principal { client_cidrs, jwt, headers, client_ip_geo_locations } = principal;
+        let AuthorizationRule {
+            name: _,
+            action: _,
+            operation,
+            principal,
+            cel,
+        } = rule;
+        let Principal {
+            client_cidrs,
+            jwt,
+            headers,
+            client_ip_geo_locations,
+        } = principal;
         let mut all = Vec::new();
         if let Some(Operation { methods, path }) = operation {
-            all.extend(any(methods.iter().map(|method| header_is(":method", method.as_str(), true)).collect()));
+            all.extend(any(methods
+                .iter()
+                .map(|method| header_is(":method", method.as_str(), true))
+                .collect()));
             all.extend(path.as_ref().map(path_is).transpose()?);
         }
         all.extend(address_in(client_cidrs)?);
-        all.extend(any(client_ip_geo_locations.iter().filter_map(geo_ip::predicate).collect()));
+        all.extend(any(client_ip_geo_locations
+            .iter()
+            .filter_map(geo_ip::predicate)
+            .collect()));
         all.extend(cel.as_deref().map(expression_holds).transpose()?);
         all.extend(jwt.iter().flat_map(jwt_predicates));
         all.extend(headers.iter().filter_map(|AuthorizationHeaderMatch { name, values }| {
@@ -111,7 +152,9 @@ fn http_rbac_matcher(source: &Authorization) -> Result<Matcher, BuildError> {
 
 /// The rules of a TCP route.
 pub(crate) fn tcp_rbac_matcher(source: &Authorization) -> Result<Matcher, BuildError> {
-    first_match(&address_only_rules(source), |rule| address_in(&rule.principal.client_cidrs))
+    first_match(&address_only_rules(source), |rule| {
+        address_in(&rule.principal.client_cidrs)
+    })
 }
 
 /// The clients that a UDP route serves: those that match one of the predicates, of which there is at least one. UDP has
@@ -134,7 +177,10 @@ pub(crate) fn allowed_udp_clients(source: &Authorization) -> Result<Vec<Predicat
             let message = "too many Allow rules follow Deny rules for a UDP route; combine their clientCIDRs";
             return Err(BuildError::new("security.authorization", message));
         }
-        allowed.extend(all(address_in(ranges)?.into_iter().chain(address_in(&denied)?.map(not)).collect()));
+        allowed.extend(all(address_in(ranges)?
+            .into_iter()
+            .chain(address_in(&denied)?.map(not))
+            .collect()));
     }
     if allowed.is_empty() {
         allowed.extend(address_in(&everyone)?.map(not));
@@ -145,15 +191,28 @@ pub(crate) fn allowed_udp_clients(source: &Authorization) -> Result<Vec<Predicat
 /// The rules to apply where only the client's address is known. Allow rules with other conditions are dropped; the
 /// other conditions of Deny rules are to be ignored.
 fn address_only_rules(source: &Authorization) -> Authorization {
-    let has_other_conditions =
-        |AuthorizationRule { name: _, action: _, operation, principal, cel }: &AuthorizationRule| {
-            let Principal { client_cidrs: _, jwt, headers, client_ip_geo_locations } = principal;
-            let of_client = jwt.is_some() || !headers.is_empty() || !client_ip_geo_locations.is_empty();
-            of_client || operation.is_some() || cel.is_some()
-        };
+    let has_other_conditions = |AuthorizationRule {
+                                    name: _,
+                                    action: _,
+                                    operation,
+                                    principal,
+                                    cel,
+                                }: &AuthorizationRule| {
+        let Principal {
+            client_cidrs: _,
+            jwt,
+            headers,
+            client_ip_geo_locations,
+        } = principal;
+        let of_client = jwt.is_some() || !headers.is_empty() || !client_ip_geo_locations.is_empty();
+        of_client || operation.is_some() || cel.is_some()
+    };
     let applies = |rule: &&AuthorizationRule| rule.action == AuthorizationAction::Deny || !has_other_conditions(rule);
     let rules = source.rules.iter().filter(applies).cloned().collect();
-    Authorization { rules, default_action: source.default_action }
+    Authorization {
+        rules,
+        default_action: source.default_action,
+    }
 }
 
 /// The first matching rule wins. A rule without conditions always matches, and ends the list.
@@ -169,7 +228,10 @@ fn first_match(
             otherwise = on_match;
             break;
         };
-        matchers.push(FieldMatcher { predicate: Some(predicate), on_match: Some(on_match) });
+        matchers.push(FieldMatcher {
+            predicate: Some(predicate),
+            on_match: Some(on_match),
+        });
     }
     Ok(Matcher {
         matcher_type: (!matchers.is_empty())
@@ -184,7 +246,10 @@ fn action(name: &str, source: AuthorizationAction) -> matcher::OnMatch {
         AuthorizationAction::Deny => rbac::Action::Deny,
     };
     // Envoy logs this name as the matched policy.
-    let action = Action { name: name.to_owned(), action: action.into() };
+    let action = Action {
+        name: name.to_owned(),
+        action: action.into(),
+    };
     matcher::OnMatch {
         on_match: Some(matcher::on_match::OnMatch::Action(extension(name, pack(&action)))),
         ..matcher::OnMatch::default()
@@ -200,7 +265,12 @@ fn path_is(source: &PathMatch) -> Result<Predicate, BuildError> {
         Some(PathMatchType::Exact) => regex_pattern(of_path(value, false)),
         Some(PathMatchType::RegularExpression) => {
             let fault = |fault| BuildError::new("security.authorization", format!("path {value:?}: {fault}"));
-            regex_pattern(RegularExpression::new(value.as_str()).map_err(fault)?.as_str().to_owned())
+            regex_pattern(
+                RegularExpression::new(value.as_str())
+                    .map_err(fault)?
+                    .as_str()
+                    .to_owned(),
+            )
         }
         Some(PathMatchType::Other(kind)) => {
             return Err(BuildError::new(
@@ -209,8 +279,18 @@ fn path_is(source: &PathMatch) -> Result<Predicate, BuildError> {
             ));
         }
     };
-    let predicate = header_matches(":path", StringMatcher { match_pattern: Some(pattern), ..StringMatcher::default() });
-    Ok(if invert.unwrap_or_default() { not(predicate) } else { predicate })
+    let predicate = header_matches(
+        ":path",
+        StringMatcher {
+            match_pattern: Some(pattern),
+            ..StringMatcher::default()
+        },
+    );
+    Ok(if invert.unwrap_or_default() {
+        not(predicate)
+    } else {
+        predicate
+    })
 }
 
 /// Matches a client address in one of the ranges; `None` if there are no ranges.
@@ -220,54 +300,104 @@ fn address_in(ranges: &[CidrMatch]) -> Result<Option<Predicate>, BuildError> {
     }
     let range = |range: &CidrMatch| {
         let network = range.network().ok_or_else(|| {
-            BuildError::new("security.authorization", format!("{:?} is not a valid CIDR", range.cidr))
+            BuildError::new(
+                "security.authorization",
+                format!("{:?} is not a valid CIDR", range.cidr),
+            )
         })?;
-        Ok(CidrRange { address_prefix: network.to_string(), prefix_len: Some(uint32(range.mask_len)) })
+        Ok(CidrRange {
+            address_prefix: network.to_string(),
+            prefix_len: Some(uint32(range.mask_len)),
+        })
     };
     let ranges = ranges.iter().map(range).collect::<Result<_, _>>()?;
-    let matcher = pack(&Ip { cidr_ranges: ranges, stat_prefix: "client_ip".to_owned() });
+    let matcher = pack(&Ip {
+        cidr_ranges: ranges,
+        stat_prefix: "client_ip".to_owned(),
+    });
     let matcher = single_predicate::Matcher::CustomMatch(extension("ip_matcher", matcher));
     Ok(Some(single("client_ip", pack(&SourceIpInput {}), matcher)))
 }
 
 fn expression_holds(expression: &str) -> Result<Predicate, BuildError> {
-    cel_predicate(expression)
-        .map_err(|fault| BuildError::new("security.authorization", format!("CEL expression {expression:?}: {fault}")))
+    cel_predicate(expression).map_err(|fault| {
+        BuildError::new(
+            "security.authorization",
+            format!("CEL expression {expression:?}: {fault}"),
+        )
+    })
 }
 
 /// Predicates for a JWT: all scopes (in the `scope` or `scp` claim), and one of the values of each claim.
 fn jwt_predicates(source: &JwtPrincipal) -> Vec<Predicate> {
-    let JwtPrincipal { provider, claims, scopes } = source;
+    let JwtPrincipal {
+        provider,
+        claims,
+        scopes,
+    } = source;
     let scopes = scopes.iter().filter_map(|scope| {
         let under = |name| claim("scope", &[provider, name], list_contains(scope));
         any(vec![under("scope"), under("scp")])
     });
-    let claims = claims.iter().filter_map(|JwtClaim { name, value_type, values }| {
-        let path: Vec<&str> = std::iter::once(provider.as_str()).chain(name.split('.')).collect();
-        let is_list = *value_type == Some(JwtClaimValueType::StringArray);
-        any(values
-            .iter()
-            .map(|value| claim("claim", &path, if is_list { list_contains(value) } else { equals_value(value) }))
-            .collect())
-    });
+    let claims = claims.iter().filter_map(
+        |JwtClaim {
+             name,
+             value_type,
+             values,
+         }| {
+            let path: Vec<&str> = std::iter::once(provider.as_str()).chain(name.split('.')).collect();
+            let is_list = *value_type == Some(JwtClaimValueType::StringArray);
+            any(values
+                .iter()
+                .map(|value| {
+                    claim(
+                        "claim",
+                        &path,
+                        if is_list {
+                            list_contains(value)
+                        } else {
+                            equals_value(value)
+                        },
+                    )
+                })
+                .collect())
+        },
+    );
     scopes.chain(claims).collect()
 }
 
 /// Matches the value at `path` in the JWT filter's dynamic metadata.
 fn claim(name: &str, path: &[&str], value: ValueMatcher) -> Predicate {
-    let segment = |key: &&str| PathSegment { segment: Some(Segment::Key((*key).to_owned())) };
-    let input = DynamicMetadataInput { filter: jwt::NAME.to_owned(), path: path.iter().map(segment).collect() };
-    let matcher = extension(&format!("{name}_matcher"), pack(&Metadata { value: Some(value), ..Metadata::default() }));
+    let segment = |key: &&str| PathSegment {
+        segment: Some(Segment::Key((*key).to_owned())),
+    };
+    let input = DynamicMetadataInput {
+        filter: jwt::NAME.to_owned(),
+        path: path.iter().map(segment).collect(),
+    };
+    let matcher = extension(
+        &format!("{name}_matcher"),
+        pack(&Metadata {
+            value: Some(value),
+            ..Metadata::default()
+        }),
+    );
     single(name, pack(&input), single_predicate::Matcher::CustomMatch(matcher))
 }
 
 fn equals_value(value: &str) -> ValueMatcher {
-    ValueMatcher { match_pattern: Some(value_matcher::MatchPattern::StringMatch(exact(value))) }
+    ValueMatcher {
+        match_pattern: Some(value_matcher::MatchPattern::StringMatch(exact(value))),
+    }
 }
 
 fn list_contains(value: &str) -> ValueMatcher {
-    let list = ListMatcher { match_pattern: Some(list_matcher::MatchPattern::OneOf(Box::new(equals_value(value)))) };
-    ValueMatcher { match_pattern: Some(value_matcher::MatchPattern::ListMatch(Box::new(list))) }
+    let list = ListMatcher {
+        match_pattern: Some(list_matcher::MatchPattern::OneOf(Box::new(equals_value(value)))),
+    };
+    ValueMatcher {
+        match_pattern: Some(value_matcher::MatchPattern::ListMatch(Box::new(list))),
+    }
 }
 
 #[cfg(test)]
@@ -277,9 +407,14 @@ mod tests {
     #[test]
     fn udp_authorization_with_too_many_repeated_ranges_is_rejected() {
         let rules = |pairs: usize| {
-            let principal =
-                Principal { client_cidrs: CidrMatch::of("10.0.0.0/8").into_iter().collect(), ..Principal::default() };
-            let actions = [AuthorizationAction::Deny, AuthorizationAction::Allow].into_iter().cycle().take(2 * pairs);
+            let principal = Principal {
+                client_cidrs: CidrMatch::of("10.0.0.0/8").into_iter().collect(),
+                ..Principal::default()
+            };
+            let actions = [AuthorizationAction::Deny, AuthorizationAction::Allow]
+                .into_iter()
+                .cycle()
+                .take(2 * pairs);
             let rule = |action| AuthorizationRule {
                 name: "r".to_owned(),
                 action,
@@ -292,7 +427,10 @@ mod tests {
                 default_action: AuthorizationAction::Deny,
             })
         };
-        assert_eq!([0, 3, 500].map(|pairs| rules(pairs).ok().map(|it| it.len())), [Some(1), Some(3), None]);
+        assert_eq!(
+            [0, 3, 500].map(|pairs| rules(pairs).ok().map(|it| it.len())),
+            [Some(1), Some(3), None]
+        );
     }
 
     #[test]
@@ -305,7 +443,11 @@ mod tests {
             cel: Some("true".to_owned()),
         };
         let outcome = |action, default_action| {
-            let made = tcp_rbac_matcher(&Authorization { rules: vec![rule(action)], default_action }).unwrap();
+            let made = tcp_rbac_matcher(&Authorization {
+                rules: vec![rule(action)],
+                default_action,
+            })
+            .unwrap();
             let Some(matcher::on_match::OnMatch::Action(action)) = made.on_no_match.unwrap().on_match else {
                 return None;
             };

@@ -13,17 +13,23 @@ use crate::message::pb::route::Route;
 use crate::message::values::inline_bytes;
 use crate::problem::BuildError;
 
-pub(crate) const KIND: HttpFilterKind =
-    HttpFilterKind { route, ..HttpFilterKind::new("envoy.filters.http.basic_auth", chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    ..HttpFilterKind::new("envoy.filters.http.basic_auth", chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let lists = kind::first_by_name(chained.routes.iter().filter_map(|route| users(route)), |auth| &auth.name);
+    let lists = kind::first_by_name(chained.routes.iter().filter_map(|route| users(route)), |auth| {
+        &auth.name
+    });
     Ok(lists.into_iter().map(filter).collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(auth) = users(source) {
-        let config = BasicAuthPerRoute { users: Some(inline_bytes(auth.users.as_slice())) };
+        let config = BasicAuthPerRoute {
+            users: Some(inline_bytes(auth.users.as_slice())),
+        };
         route.typed_per_filter_config.insert(filter_name(auth), pack(&config));
     }
 }
@@ -37,7 +43,11 @@ fn filter_name(source: &BasicAuth) -> String {
 }
 
 fn filter(source: &BasicAuth) -> HttpFilter {
-    let BasicAuth { name: _, users, forward_username_header } = source;
+    let BasicAuth {
+        name: _,
+        users,
+        forward_username_header,
+    } = source;
     let config = Filter {
         users: Some(inline_bytes(users.as_slice())),
         forward_username_header: forward_username_header.clone().unwrap_or_default(),

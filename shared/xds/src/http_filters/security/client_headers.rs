@@ -18,8 +18,15 @@ use crate::message::pb::mutation_rules::{HeaderMutation, header_mutation};
 use crate::message::string_match::header_names;
 
 /// Headers that Envoy needs to forward a request.
-const REQUIRED: [&str; 7] =
-    ["host", "connection", "content-length", "te", "transfer-encoding", "upgrade", "x-forwarded-proto"];
+const REQUIRED: [&str; 7] = [
+    "host",
+    "connection",
+    "content-length",
+    "te",
+    "transfer-encoding",
+    "upgrade",
+    "x-forwarded-proto",
+];
 
 /// The headers that an HTTP authorization service sets for the backend.
 pub(super) struct AuthorizerHeaders<'a> {
@@ -44,8 +51,18 @@ impl<'a> AuthorizerHeaders<'a> {
         let is_sent =
             |header: &str| header == "authorization" || to_service.iter().any(|it| it.eq_ignore_ascii_case(header));
         // A format string can't quote these characters.
-        let saved = removed.iter().filter(|header| is_sent(header) && !header.contains(['%', '\''])).cloned().collect();
-        Self { kind, name, removed, saved, overwritten }
+        let saved = removed
+            .iter()
+            .filter(|header| is_sent(header) && !header.contains(['%', '\'']))
+            .cloned()
+            .collect();
+        Self {
+            kind,
+            name,
+            removed,
+            saved,
+            overwritten,
+        }
     }
 
     /// Whether the service adds headers instead of overwriting them.
@@ -62,9 +79,17 @@ impl<'a> AuthorizerHeaders<'a> {
     pub(super) fn filters(&self) -> impl Iterator<Item = HttpFilter> {
         let saving = self.saving_filter().map(|name| {
             let on_request_headers = self.saved.iter().map(|header| self.saved_value(header)).collect();
-            kind::disabled(&name, &SetFilterState { on_request_headers, ..SetFilterState::default() })
+            kind::disabled(
+                &name,
+                &SetFilterState {
+                    on_request_headers,
+                    ..SetFilterState::default()
+                },
+            )
         });
-        saving.into_iter().chain(self.removing_filter().map(|name| removal(&name, &self.removed)))
+        saving
+            .into_iter()
+            .chain(self.removing_filter().map(|name| removal(&name, &self.removed)))
     }
 
     /// Adds the saved headers to the call.
@@ -94,7 +119,8 @@ impl<'a> AuthorizerHeaders<'a> {
     }
 
     fn removing_filter(&self) -> Option<String> {
-        self.adds_any().then(|| format!("{}.client_headers.remove/{}", self.kind, self.name))
+        self.adds_any()
+            .then(|| format!("{}.client_headers.remove/{}", self.kind, self.name))
     }
 
     fn state_key(&self, header: &str) -> String {
@@ -105,7 +131,10 @@ impl<'a> AuthorizerHeaders<'a> {
     fn saved_value(&self, header: &str) -> FilterStateValue {
         let text = Specifier::InlineString(format!("%CEL(request.headers['{header}'])%"));
         let format = SubstitutionFormatString {
-            format: Some(Format::TextFormatSource(DataSource { specifier: Some(text), ..DataSource::default() })),
+            format: Some(Format::TextFormatSource(DataSource {
+                specifier: Some(text),
+                ..DataSource::default()
+            })),
             omit_empty_values: true,
             ..SubstitutionFormatString::default()
         };
@@ -127,7 +156,18 @@ pub(super) fn is_removable(header: &str) -> bool {
 
 /// A filter that removes `headers` from the requests of the routes that enable it.
 pub(super) fn removal(name: &str, headers: &[String]) -> HttpFilter {
-    let remove = |header: &String| HeaderMutation { action: Some(header_mutation::Action::Remove(header.clone())) };
-    let mutations = Mutations { request_mutations: headers.iter().map(remove).collect(), ..Mutations::default() };
-    kind::disabled(name, &Filter { mutations: Some(mutations), ..Filter::default() })
+    let remove = |header: &String| HeaderMutation {
+        action: Some(header_mutation::Action::Remove(header.clone())),
+    };
+    let mutations = Mutations {
+        request_mutations: headers.iter().map(remove).collect(),
+        ..Mutations::default()
+    };
+    kind::disabled(
+        name,
+        &Filter {
+            mutations: Some(mutations),
+            ..Filter::default()
+        },
+    )
 }

@@ -16,7 +16,10 @@ use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.cors";
 
-pub(crate) const KIND: HttpFilterKind = HttpFilterKind { route, ..HttpFilterKind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    ..HttpFilterKind::new(NAME, chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| rules(route).is_some());
@@ -25,17 +28,29 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(rules) = rules(source) {
-        route.typed_per_filter_config.insert(NAME.to_owned(), pack(&policy(rules)));
+        route
+            .typed_per_filter_config
+            .insert(NAME.to_owned(), pack(&policy(rules)));
     }
 }
 
 /// The route's own CORS settings, or else those of its security policy.
 fn rules(source: &HttpRoute) -> Option<&Cors> {
-    source.cors.as_deref().or_else(|| source.security.as_ref()?.cors.as_deref())
+    source
+        .cors
+        .as_deref()
+        .or_else(|| source.security.as_ref()?.cors.as_deref())
 }
 
 fn policy(source: &Cors) -> CorsPolicy {
-    let Cors { allow_origins, allow_methods, allow_headers, expose_headers, max_age, allow_credentials } = source;
+    let Cors {
+        allow_origins,
+        allow_methods,
+        allow_headers,
+        expose_headers,
+        max_age,
+        allow_credentials,
+    } = source;
     CorsPolicy {
         allow_origin_string_match: allow_origins.iter().map(string_matcher).collect(),
         allow_methods: joined(allow_methods),
@@ -50,7 +65,11 @@ fn policy(source: &Cors) -> CorsPolicy {
 
 /// Joins the values. Envoy treats `*` as a wildcard only if it is the whole value.
 fn joined(values: &[String]) -> String {
-    if values.iter().any(|value| value == "*") { "*".to_owned() } else { values.join(", ") }
+    if values.iter().any(|value| value == "*") {
+        "*".to_owned()
+    } else {
+        values.join(", ")
+    }
 }
 
 #[cfg(test)]
@@ -59,13 +78,19 @@ mod tests {
 
     #[test]
     fn cors_method_list_with_a_wildcard_becomes_the_wildcard() {
-        let rules = Cors { allow_methods: vec!["GET".to_owned(), "*".to_owned()], ..Cors::default() };
+        let rules = Cors {
+            allow_methods: vec!["GET".to_owned(), "*".to_owned()],
+            ..Cors::default()
+        };
         assert_eq!(policy(&rules).allow_methods, "*");
     }
 
     #[test]
     fn route_cors_filter_takes_precedence_over_security_policy() {
-        let with = |age| Cors { max_age: Some(gateway_api::duration::Duration::from_secs(age)), ..Cors::default() };
+        let with = |age| Cors {
+            max_age: Some(gateway_api::duration::Duration::from_secs(age)),
+            ..Cors::default()
+        };
         let security = gateway_ir::security::SecurityFeatures {
             cors: Some(Box::new(with(1))),
             ..gateway_ir::security::SecurityFeatures::default()

@@ -16,11 +16,18 @@ use crate::problem::BuildError;
 use crate::tls::sds::secret_reference;
 use crate::tls::secrets::credential_name;
 
-pub(crate) const KIND: HttpFilterKind =
-    HttpFilterKind { route, ..HttpFilterKind::new("envoy.filters.http.credential_injector", chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    ..HttpFilterKind::new("envoy.filters.http.credential_injector", chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    Ok(chained.routes.iter().filter_map(|route| route.credential_injection.as_deref()).map(filter).collect())
+    Ok(chained
+        .routes
+        .iter()
+        .filter_map(|route| route.credential_injection.as_deref())
+        .map(filter)
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -36,7 +43,12 @@ fn filter_name(source: &CredentialInjection) -> String {
 
 /// The filter for this credential, off until a route enables it.
 pub(crate) fn filter(source: &CredentialInjection) -> HttpFilter {
-    let CredentialInjection { name: _, header, overwrite, credential: _ } = source;
+    let CredentialInjection {
+        name: _,
+        header,
+        overwrite,
+        credential: _,
+    } = source;
     let generic = Generic {
         credential: Some(secret_reference(&credential_name(source), None)),
         header: header.clone().unwrap_or_default(),

@@ -27,13 +27,18 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| rules(route).is_some());
-    let config = || CsrfPolicy { filter_enabled: share(hundredths(0)), ..CsrfPolicy::default() };
+    let config = || CsrfPolicy {
+        filter_enabled: share(hundredths(0)),
+        ..CsrfPolicy::default()
+    };
     Ok(wanted.then(|| kind::filter(NAME, &config())).into_iter().collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(rules) = rules(source) {
-        route.typed_per_filter_config.insert(NAME.to_owned(), pack(&policy(rules)));
+        route
+            .typed_per_filter_config
+            .insert(NAME.to_owned(), pack(&policy(rules)));
     }
 }
 
@@ -44,9 +49,16 @@ fn rules(source: &HttpRoute) -> Option<&Csrf> {
 /// Envoy first decides whether to enforce, and only shadows requests that aren't enforced. So the enforced fraction is
 /// the complement of the shadow fraction, and all remaining requests are shadowed.
 fn policy(source: &Csrf) -> CsrfPolicy {
-    let Csrf { shadow_fraction, additional_origins } = source;
+    let Csrf {
+        shadow_fraction,
+        additional_origins,
+    } = source;
     CsrfPolicy {
-        filter_enabled: share(shadow_fraction.as_ref().map_or(hundredths(100), |shadow| fraction(&complement(shadow)))),
+        filter_enabled: share(
+            shadow_fraction
+                .as_ref()
+                .map_or(hundredths(100), |shadow| fraction(&complement(shadow))),
+        ),
         shadow_enabled: shadow_fraction.as_ref().and_then(|_| share(hundredths(100))),
         additional_origins: additional_origins.iter().map(string_matcher).collect(),
     }
@@ -54,11 +66,17 @@ fn policy(source: &Csrf) -> CsrfPolicy {
 
 fn complement(of: &Fraction) -> Fraction {
     let denominator = of.denominator.unwrap_or(100);
-    Fraction { numerator: denominator.saturating_sub(of.numerator).max(0), denominator: Some(denominator) }
+    Fraction {
+        numerator: denominator.saturating_sub(of.numerator).max(0),
+        denominator: Some(denominator),
+    }
 }
 
 fn share(value: FractionalPercent) -> Option<RuntimeFractionalPercent> {
-    Some(RuntimeFractionalPercent { default_value: Some(value), ..RuntimeFractionalPercent::default() })
+    Some(RuntimeFractionalPercent {
+        default_value: Some(value),
+        ..RuntimeFractionalPercent::default()
+    })
 }
 
 #[cfg(test)]
@@ -68,10 +86,21 @@ mod tests {
     #[test]
     fn csrf_shadow_fraction_is_subtracted_from_the_enforced_share() {
         let enforced = |shadow_fraction| {
-            let made = policy(&Csrf { shadow_fraction, ..Csrf::default() });
-            made.filter_enabled.and_then(|enabled| enabled.default_value).map(|value| value.numerator)
+            let made = policy(&Csrf {
+                shadow_fraction,
+                ..Csrf::default()
+            });
+            made.filter_enabled
+                .and_then(|enabled| enabled.default_value)
+                .map(|value| value.numerator)
         };
         assert_eq!(enforced(None), Some(100));
-        assert_eq!(enforced(Some(Fraction { numerator: 40, denominator: None })), Some(60));
+        assert_eq!(
+            enforced(Some(Fraction {
+                numerator: 40,
+                denominator: None
+            })),
+            Some(60)
+        );
     }
 }

@@ -33,14 +33,19 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let services =
-        kind::first_by_name(chained.routes.iter().filter_map(|route| ext_auth_settings(route)), |auth| &auth.name);
+    let services = kind::first_by_name(
+        chained.routes.iter().filter_map(|route| ext_auth_settings(route)),
+        |auth| &auth.name,
+    );
     let mut filters = Vec::new();
     for auth in services {
         // Routes whose filter config can't be built are closed.
         let Ok(call) = filter(auth) else { continue };
         let headers = authorizer_headers(auth);
-        let recompute = SetFilterState { clear_route_cache: true, ..SetFilterState::default() };
+        let recompute = SetFilterState {
+            clear_route_cache: true,
+            ..SetFilterState::default()
+        };
         filters.extend(headers.filters());
         filters.push(call);
         filters.extend(recomputing_filter(auth, &headers).map(|name| kind::disabled(&name, &recompute)));
@@ -57,7 +62,9 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
             context_extensions: auth.context_extensions.iter().map(entry).collect(),
             ..CheckSettings::default()
         };
-        let config = ExtAuthzPerRoute { r#override: Some(Override::CheckSettings(settings)) };
+        let config = ExtAuthzPerRoute {
+            r#override: Some(Override::CheckSettings(settings)),
+        };
         route.typed_per_filter_config.insert(filter_name(auth), pack(&config));
         let headers = authorizer_headers(auth);
         for name in headers.filter_names().chain(recomputing_filter(auth, &headers)) {
@@ -67,7 +74,11 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 }
 
 fn authorizer_headers(source: &ExtAuth) -> AuthorizerHeaders<'_> {
-    let to_backend = source.http.as_ref().map(|http| http.headers_to_backend.as_slice()).unwrap_or_default();
+    let to_backend = source
+        .http
+        .as_ref()
+        .map(|http| http.headers_to_backend.as_slice())
+        .unwrap_or_default();
     AuthorizerHeaders::new(KIND.name, &source.name, &source.headers_to_ext_auth, to_backend)
 }
 
@@ -86,7 +97,11 @@ fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
 pub(crate) fn service(source: &ExtAuth) -> Option<ExternalService<'_>> {
     let http = source.http.as_ref().map(|http| &http.destination);
     let destination = http.or_else(|| source.grpc.as_ref().map(|grpc| &grpc.destination))?;
-    Some(ExternalService { destination: Some(destination), url: "", traffic: source.traffic.as_deref() })
+    Some(ExternalService {
+        destination: Some(destination),
+        url: "",
+        traffic: source.traffic.as_deref(),
+    })
 }
 
 fn ext_auth_settings(source: &HttpRoute) -> Option<&ExtAuth> {
@@ -116,13 +131,20 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
     let called = service(source).ok_or_else(missing)?;
     let timeout = duration(timeout.unwrap_or(ExtAuth::DEFAULT_TIMEOUT));
     if let Some(code) = status_on_error.filter(|code| StatusCode::try_from(*code).is_err()) {
-        return Err(BuildError::new("security.extAuth", format!("{code} is not a status code that Envoy supports")));
+        return Err(BuildError::new(
+            "security.extAuth",
+            format!("{code} is not a status code that Envoy supports"),
+        ));
     }
     let retry_policy = called.retry_policy()?;
     let cluster = called.cluster_name()?;
     let services = if let Some(http) = http {
         let headers = authorizer_headers(source);
-        let server_uri = HttpUri { uri: uri(http), timeout: Some(timeout), ..called.http_uri()? };
+        let server_uri = HttpUri {
+            uri: uri(http),
+            timeout: Some(timeout),
+            ..called.http_uri()?
+        };
         ext_authz::Services::HttpService(HttpService {
             server_uri: Some(server_uri),
             path_prefix: absolute(&http.path),
@@ -132,7 +154,10 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
             retry_policy,
         })
     } else {
-        let GrpcExtAuthService { destination: _, authority } = grpc.as_ref().ok_or_else(missing)?;
+        let GrpcExtAuthService {
+            destination: _,
+            authority,
+        } = grpc.as_ref().ok_or_else(missing)?;
         ext_authz::Services::GrpcService(GrpcService {
             timeout: Some(timeout),
             retry_policy,
@@ -148,13 +173,18 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
             .then(|| NAMESPACE.to_owned())
             .into_iter()
             .collect(),
-        with_request_body: body_to_ext_auth.as_ref().map(|BodyToExtAuth { max_request_bytes, pack_as_bytes }| {
-            BufferSettings {
-                max_request_bytes: *max_request_bytes,
-                pack_as_bytes: *pack_as_bytes,
-                ..BufferSettings::default()
-            }
-        }),
+        with_request_body: body_to_ext_auth.as_ref().map(
+            |BodyToExtAuth {
+                 max_request_bytes,
+                 pack_as_bytes,
+             }| {
+                BufferSettings {
+                    max_request_bytes: *max_request_bytes,
+                    pack_as_bytes: *pack_as_bytes,
+                    ..BufferSettings::default()
+                }
+            },
+        ),
         allowed_headers: header_names(headers_to_ext_auth),
         status_on_error: status_on_error.map(|code| HttpStatus { code }),
         services: Some(services),
@@ -165,13 +195,23 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
 
 /// The service's URI. Envoy sends requests to the cluster, and only takes the host from the URI.
 fn uri(source: &HttpExtAuthService) -> String {
-    let HttpExtAuthService { destination: _, authority, path, path_override, headers_to_backend: _ } = source;
+    let HttpExtAuthService {
+        destination: _,
+        authority,
+        path,
+        path_override,
+        headers_to_backend: _,
+    } = source;
     let path = if path_override.is_empty() { path } else { path_override };
     format!("http://{authority}{}", absolute(path))
 }
 
 /// Adds the leading `/` that Envoy requires. An empty path stays empty.
 fn absolute(path: &str) -> String {
-    let slash = if path.is_empty() || path.starts_with('/') { "" } else { "/" };
+    let slash = if path.is_empty() || path.starts_with('/') {
+        ""
+    } else {
+        "/"
+    };
     format!("{slash}{path}")
 }

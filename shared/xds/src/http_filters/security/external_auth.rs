@@ -39,7 +39,14 @@ const RESPONSE_ONLY_HEADERS: &str =
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let all = chained.routes.iter().flat_map(|route| route.all_external_auth());
-    Ok(all.flat_map(|auth| authorizer_headers(auth).filters().chain([filter(auth)]).collect::<Vec<_>>()).collect())
+    Ok(all
+        .flat_map(|auth| {
+            authorizer_headers(auth)
+                .filters()
+                .chain([filter(auth)])
+                .collect::<Vec<_>>()
+        })
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -48,32 +55,48 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     }
     // A backend with filters is a weighted cluster, which Envoy picks before it runs any filter.
     let Some(Action::Route(RouteAction {
-        cluster_specifier: Some(ClusterSpecifier::WeightedClusters(weighted)), ..
+        cluster_specifier: Some(ClusterSpecifier::WeightedClusters(weighted)),
+        ..
     })) = &mut route.action
     else {
         return;
     };
     for cluster in &mut weighted.clusters {
         let filters = source.backend_filters().filter(|(name, _)| *name == cluster.name);
-        let names: Vec<String> =
-            filters.flat_map(|(_, filters)| &filters.external_auth).flat_map(filter_names).collect();
-        cluster.typed_per_filter_config.extend(names.into_iter().map(|name| (name, kind::enabling_config())));
+        let names: Vec<String> = filters
+            .flat_map(|(_, filters)| &filters.external_auth)
+            .flat_map(filter_names)
+            .collect();
+        cluster
+            .typed_per_filter_config
+            .extend(names.into_iter().map(|name| (name, kind::enabling_config())));
     }
 }
 
 /// The names of all Envoy filters that `source` needs.
 fn filter_names(source: &ExternalAuth) -> Vec<String> {
-    authorizer_headers(source).filter_names().chain([filter_name(source)]).collect()
+    authorizer_headers(source)
+        .filter_names()
+        .chain([filter_name(source)])
+        .collect()
 }
 
 fn authorizer_headers(source: &ExternalAuth) -> AuthorizerHeaders<'_> {
-    let to_backend = source.http.as_ref().map(|http| http.response_headers.as_slice()).unwrap_or_default();
+    let to_backend = source
+        .http
+        .as_ref()
+        .map(|http| http.response_headers.as_slice())
+        .unwrap_or_default();
     AuthorizerHeaders::new(KIND.name, &source.destination.name, &source.request_headers, to_backend)
 }
 
 /// The route's authorization services.
 pub(crate) fn services(source: &HttpRoute) -> impl Iterator<Item = ExternalService<'_>> {
-    source.all_external_auth().map(|it| ExternalService { destination: Some(&it.destination), url: "", traffic: None })
+    source.all_external_auth().map(|it| ExternalService {
+        destination: Some(&it.destination),
+        url: "",
+        traffic: None,
+    })
 }
 
 fn filter_name(source: &ExternalAuth) -> String {
@@ -81,11 +104,20 @@ fn filter_name(source: &ExternalAuth) -> String {
 }
 
 fn filter(source: &ExternalAuth) -> HttpFilter {
-    let ExternalAuth { destination, authority, http, request_headers, max_body_bytes } = source;
+    let ExternalAuth {
+        destination,
+        authority,
+        http,
+        request_headers,
+        max_body_bytes,
+    } = source;
     let (cluster_name, timeout) = (destination.name.to_string(), Some(duration(TIMEOUT)));
     let headers = authorizer_headers(source);
     let services = match http {
-        Some(HttpExternalAuth { path_prefix, response_headers: _ }) => ext_authz::Services::HttpService(HttpService {
+        Some(HttpExternalAuth {
+            path_prefix,
+            response_headers: _,
+        }) => ext_authz::Services::HttpService(HttpService {
             server_uri: Some(HttpUri {
                 uri: format!("http://{authority}"),
                 timeout,
@@ -101,16 +133,19 @@ fn filter(source: &ExternalAuth) -> HttpFilter {
             }),
             ..HttpService::default()
         }),
-        None => {
-            ext_authz::Services::GrpcService(GrpcService { timeout, ..cluster_grpc_service(&cluster_name, authority) })
-        }
+        None => ext_authz::Services::GrpcService(GrpcService {
+            timeout,
+            ..cluster_grpc_service(&cluster_name, authority)
+        }),
     };
     let copies_all = http.as_ref().is_some_and(|http| http.response_headers.is_empty());
     let config = ExtAuthz {
         transport_api_version: ApiVersion::V3.into(),
         allowed_headers: header_names(request_headers),
-        with_request_body: max_body_bytes
-            .map(|max_request_bytes| BufferSettings { max_request_bytes, ..BufferSettings::default() }),
+        with_request_body: max_body_bytes.map(|max_request_bytes| BufferSettings {
+            max_request_bytes,
+            ..BufferSettings::default()
+        }),
         // These rules also keep `host` and Envoy's own headers as they are.
         decoder_header_mutation_rules: copies_all.then(|| HeaderMutationRules {
             disallow_system: Some(boolean(true)),
@@ -126,5 +161,10 @@ fn filter(source: &ExternalAuth) -> HttpFilter {
 /// Matches every header.
 fn any() -> ListStringMatcher {
     let match_pattern = Some(MatchPattern::SafeRegex(trusted_regex(".*")));
-    ListStringMatcher { patterns: vec![StringMatcher { match_pattern, ..StringMatcher::default() }] }
+    ListStringMatcher {
+        patterns: vec![StringMatcher {
+            match_pattern,
+            ..StringMatcher::default()
+        }],
+    }
 }

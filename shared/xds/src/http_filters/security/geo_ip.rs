@@ -94,7 +94,9 @@ fn anonymity_flag(
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.geoip", chain);
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let Some(databases) = databases(chained.listener) else { return Ok(Vec::new()) };
+    let Some(databases) = databases(chained.listener) else {
+        return Ok(Vec::new());
+    };
     let routes = || source.listeners.iter().flat_map(|chained| &chained.routes).copied();
     let mut keys = GeolocationFieldKeys::default();
     for property in properties_used_by(routes()) {
@@ -103,8 +105,13 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
     if keys == GeolocationFieldKeys::default() {
         return Ok(Vec::new());
     }
-    let GeoIpMaxMindProvider { city_db_path, country_db_path, asn_db_path, isp_db_path, anonymous_ip_db_path } =
-        databases.clone();
+    let GeoIpMaxMindProvider {
+        city_db_path,
+        country_db_path,
+        asn_db_path,
+        isp_db_path,
+        anonymous_ip_db_path,
+    } = databases.clone();
     let provider = MaxMindConfig {
         city_db_path: city_db_path.unwrap_or_default(),
         country_db_path: country_db_path.unwrap_or_default(),
@@ -118,7 +125,10 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
     };
     // Without settings of its own, the filter uses the client address that the listener's `ClientTrust` gives. They
     // would make it read `X-Forwarded-For` again, after Envoy has appended to it.
-    let config = Geoip { provider: Some(extension("envoy.geoip_providers.maxmind", &provider)), ..Geoip::default() };
+    let config = Geoip {
+        provider: Some(extension("envoy.geoip_providers.maxmind", &provider)),
+        ..Geoip::default()
+    };
     Ok(vec![kind::filter(KIND.name, &config)])
 }
 
@@ -129,7 +139,9 @@ pub(in crate::http_filters) fn has_database(listener: &HttpListener) -> bool {
 
 /// The geolocation headers that these routes' rules match on.
 pub(crate) fn headers<'a>(routes: impl Iterator<Item = &'a HttpRoute> + Clone) -> Vec<&'static str> {
-    let mut rules = routes.clone().filter_map(|route| route.security.as_ref()?.authorization.as_deref());
+    let mut rules = routes
+        .clone()
+        .filter_map(|route| route.security.as_ref()?.authorization.as_deref());
     if !rules.any(Authorization::uses_client_ip_geo_locations) {
         return Vec::new();
     }
@@ -157,7 +169,10 @@ fn properties_used_by<'a>(
             .filter_map(|route| route.security.as_ref()?.authorization.as_deref())
             .flat_map(|authorization| &authorization.rules);
         rules.any(|rule| {
-            rule.principal.client_ip_geo_locations.iter().any(|location| (property.required_value)(location).is_some())
+            rule.principal
+                .client_ip_geo_locations
+                .iter()
+                .any(|location| (property.required_value)(location).is_some())
         })
     })
 }

@@ -41,7 +41,11 @@ const BEARER_ENDINGS: [&str; 16] = [
     "ARer ", "AReR ", "AREr ", "ARER ",
 ];
 
-pub(crate) const KIND: HttpFilterKind = HttpFilterKind { route, validate, ..HttpFilterKind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    validate,
+    ..HttpFilterKind::new(NAME, chain)
+};
 
 /// Removes the claim headers that the JWT filter may leave as the client sent them.
 pub(crate) const CLIENT_HEADERS: HttpFilterKind = HttpFilterKind {
@@ -52,8 +56,15 @@ pub(crate) const CLIENT_HEADERS: HttpFilterKind = HttpFilterKind {
     },
     effect: "removes the client's values of the headers in `claimToHeaders`",
     ..HttpFilterKind::new("envoy.filters.http.jwt_authn.client_headers", |_, chained| {
-        let all: BTreeSet<_> = chained.routes.iter().filter_map(|route| unchecked_claim_headers(route)).collect();
-        Ok(all.iter().map(|(name, headers)| client_headers::removal(name, headers)).collect())
+        let all: BTreeSet<_> = chained
+            .routes
+            .iter()
+            .filter_map(|route| unchecked_claim_headers(route))
+            .collect();
+        Ok(all
+            .iter()
+            .map(|(name, headers)| client_headers::removal(name, headers))
+            .collect())
     })
 };
 
@@ -62,40 +73,77 @@ pub(crate) const CLIENT_HEADERS: HttpFilterKind = HttpFilterKind {
 fn unchecked_claim_headers(source: &HttpRoute) -> Option<(String, Vec<String>)> {
     let providers = &jwt_settings(source)?.providers;
     let (first, later) = providers.split_first()?;
-    let with_tokens = || providers.iter().filter_map(|it| it.extract_from.as_ref()).flat_map(|from| &from.headers);
+    let with_tokens = || {
+        providers
+            .iter()
+            .filter_map(|it| it.extract_from.as_ref())
+            .flat_map(|from| &from.headers)
+    };
     let is_unchecked = |header: &String| {
         client_headers::is_removable(header)
             && header != "authorization"
             && !with_tokens().any(|it| it.name.eq_ignore_ascii_case(header))
-            && !first.claim_to_headers.iter().any(|it| it.header.eq_ignore_ascii_case(header))
+            && !first
+                .claim_to_headers
+                .iter()
+                .any(|it| it.header.eq_ignore_ascii_case(header))
     };
-    let headers = later.iter().flat_map(|it| &it.claim_to_headers).map(|it| it.header.to_ascii_lowercase());
+    let headers = later
+        .iter()
+        .flat_map(|it| &it.claim_to_headers)
+        .map(|it| it.header.to_ascii_lowercase());
     let headers = Vec::from_iter(headers.filter(is_unchecked).collect::<BTreeSet<_>>());
-    (!headers.is_empty())
-        .then(|| (format!("{}/{}", CLIENT_HEADERS.name, hash(headers.join(",").as_bytes(), 8)), headers))
+    (!headers.is_empty()).then(|| {
+        (
+            format!("{}/{}", CLIENT_HEADERS.name, hash(headers.join(",").as_bytes(), 8)),
+            headers,
+        )
+    })
 }
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // The first listener adds the filter, with the providers of all listeners' routes.
-    if !source.listeners.first().is_some_and(|first| std::ptr::eq(first, chained)) {
+    if !source
+        .listeners
+        .first()
+        .is_some_and(|first| std::ptr::eq(first, chained))
+    {
         return Ok(Vec::new());
     }
     let mut config = JwtAuthentication::default();
     let mut last = None;
-    for tokens in source.listeners.iter().flat_map(|chained| &chained.routes).filter_map(|route| jwt_settings(route)) {
+    for tokens in source
+        .listeners
+        .iter()
+        .flat_map(|chained| &chained.routes)
+        .filter_map(|route| jwt_settings(route))
+    {
         // Routes under one policy are adjacent and share its settings.
         if last.is_some_and(|last| std::ptr::eq(last, tokens)) {
             continue;
         }
         last = Some(tokens);
         // Routes whose provider config can't be built are closed.
-        let Ok(Requirement { name, providers, requirement }) = requirement(tokens) else { continue };
+        let Ok(Requirement {
+            name,
+            providers,
+            requirement,
+        }) = requirement(tokens)
+        else {
+            continue;
+        };
         for (provider_name, provider) in providers {
-            config.providers.entry(provider_name).or_insert_with(|| with_bearer_in_any_case(provider));
+            config
+                .providers
+                .entry(provider_name)
+                .or_insert_with(|| with_bearer_in_any_case(provider));
         }
         config.requirement_map.insert(name, requirement);
     }
-    Ok((!config.providers.is_empty()).then(|| kind::filter(NAME, &config)).into_iter().collect())
+    Ok((!config.providers.is_empty())
+        .then(|| kind::filter(NAME, &config))
+        .into_iter()
+        .collect())
 }
 
 /// Whether tokens in this location follow the Bearer scheme, whose name is case-insensitive (RFC 9110, section 11.1).
@@ -108,7 +156,10 @@ pub(super) fn is_bearer(header: &str, prefix: &str) -> bool {
 fn with_bearer_in_any_case(mut provider: EnvoyProvider) -> EnvoyProvider {
     if provider.from_headers.is_empty() && provider.from_params.is_empty() && provider.from_cookies.is_empty() {
         // Envoy's default locations, which apply only if none is listed.
-        provider.from_headers.push(JwtHeader { name: AUTHORIZATION.to_owned(), value_prefix: BEARER.to_owned() });
+        provider.from_headers.push(JwtHeader {
+            name: AUTHORIZATION.to_owned(),
+            value_prefix: BEARER.to_owned(),
+        });
         provider.from_params.push("access_token".to_owned());
     }
     for header in std::mem::take(&mut provider.from_headers) {
@@ -117,7 +168,10 @@ fn with_bearer_in_any_case(mut provider: EnvoyProvider) -> EnvoyProvider {
             continue;
         }
         for ending in BEARER_ENDINGS {
-            let spelled = JwtHeader { name: header.name.clone(), value_prefix: ending.to_owned() };
+            let spelled = JwtHeader {
+                name: header.name.clone(),
+                value_prefix: ending.to_owned(),
+            };
             if !provider.from_headers.contains(&spelled) {
                 provider.from_headers.push(spelled);
             }
@@ -128,7 +182,9 @@ fn with_bearer_in_any_case(mut provider: EnvoyProvider) -> EnvoyProvider {
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(Ok(Requirement { name, .. })) = jwt_settings(source).map(requirement) {
-        let config = PerRouteConfig { requirement_specifier: Some(RequirementSpecifier::RequirementName(name)) };
+        let config = PerRouteConfig {
+            requirement_specifier: Some(RequirementSpecifier::RequirementName(name)),
+        };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
     }
 }
@@ -140,7 +196,11 @@ fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
 
 /// The providers' remote JWKS servers.
 pub(crate) fn services(source: &Jwt) -> impl Iterator<Item = ExternalService<'_>> {
-    source.providers.iter().filter_map(|provider| provider.remote_jwks.as_ref()).map(key_server)
+    source
+        .providers
+        .iter()
+        .filter_map(|provider| provider.remote_jwks.as_ref())
+        .map(key_server)
 }
 
 fn jwt_settings(source: &HttpRoute) -> Option<&Jwt> {
@@ -148,7 +208,11 @@ fn jwt_settings(source: &HttpRoute) -> Option<&Jwt> {
 }
 
 fn key_server(source: &RemoteJwks) -> ExternalService<'_> {
-    ExternalService { destination: source.destination.as_deref(), url: &source.uri, traffic: source.traffic.as_deref() }
+    ExternalService {
+        destination: source.destination.as_deref(),
+        url: &source.uri,
+        traffic: source.traffic.as_deref(),
+    }
 }
 
 /// A route's JWT requirement, with the providers it refers to.
@@ -159,7 +223,12 @@ struct Requirement {
 }
 
 fn requirement(source: &Jwt) -> Result<Requirement, BuildError> {
-    let Jwt { requirement_name, allow_missing, allow_missing_or_failed, providers } = source;
+    let Jwt {
+        requirement_name,
+        allow_missing,
+        allow_missing_or_failed,
+        providers,
+    } = source;
     let mut names: Vec<&str> = providers.iter().map(|provider| provider.name.as_str()).collect();
     if names.is_empty() {
         return Err(BuildError::new("security.jwt", "no JWT provider is set"));
@@ -168,8 +237,10 @@ fn requirement(source: &Jwt) -> Result<Requirement, BuildError> {
         .iter()
         .map(|source| provider(source).map(|made| (name_with_hash(&source.name, &bytes_to_hash(&made)), made)))
         .collect::<Result<_, _>>()?;
-    let mut any: Vec<RequiresType> =
-        providers.iter().map(|(name, _)| RequiresType::ProviderName(name.clone())).collect();
+    let mut any: Vec<RequiresType> = providers
+        .iter()
+        .map(|(name, _)| RequiresType::ProviderName(name.clone()))
+        .collect();
     // Allowing invalid tokens implies allowing missing ones.
     if *allow_missing_or_failed {
         any.push(RequiresType::AllowMissingOrFailed(Empty {}));
@@ -178,25 +249,40 @@ fn requirement(source: &Jwt) -> Result<Requirement, BuildError> {
         any.push(RequiresType::AllowMissing(Empty {}));
         names.push("missing");
     }
-    let mut any: Vec<JwtRequirement> =
-        any.into_iter().map(|requires| JwtRequirement { requires_type: Some(requires) }).collect();
+    let mut any: Vec<JwtRequirement> = any
+        .into_iter()
+        .map(|requires| JwtRequirement {
+            requires_type: Some(requires),
+        })
+        .collect();
     let requirement = match any.pop() {
         Some(only) if any.is_empty() => only,
         last => {
             any.extend(last);
             let list = JwtRequirementOrList { requirements: any };
-            JwtRequirement { requires_type: Some(RequiresType::RequiresAny(list)) }
+            JwtRequirement {
+                requires_type: Some(RequiresType::RequiresAny(list)),
+            }
         }
     };
-    let name = requirement_name.clone().unwrap_or_else(|| name_with_hash(&names.join("-or-"), &encode(&requirement)));
-    Ok(Requirement { name, providers, requirement })
+    let name = requirement_name
+        .clone()
+        .unwrap_or_else(|| name_with_hash(&names.join("-or-"), &encode(&requirement)));
+    Ok(Requirement {
+        name,
+        providers,
+        requirement,
+    })
 }
 
 /// Appends a hash of `content`, so that only equal configs share a name.
 fn name_with_hash(readable: &str, content: &[u8]) -> String {
     let hash = hash(content, 8);
     let longest = MAX_NAME_LENGTH.saturating_sub(hash.len() + 1);
-    let end = (0..=longest.min(readable.len())).rev().find(|end| readable.is_char_boundary(*end)).unwrap_or(0);
+    let end = (0..=longest.min(readable.len()))
+        .rev()
+        .find(|end| readable.is_char_boundary(*end))
+        .unwrap_or(0);
     format!("{}_{hash}", readable.get(..end).unwrap_or_default())
 }
 
@@ -211,7 +297,10 @@ fn bytes_to_hash(provider: &EnvoyProvider) -> Vec<u8> {
             if let Some(mut uri) = remote.http_uri.take() {
                 let http_upstream_type = uri.http_upstream_type.take();
                 let mut place = encode(&uri);
-                place.extend(encode(&HttpUri { http_upstream_type, ..HttpUri::default() }));
+                place.extend(encode(&HttpUri {
+                    http_upstream_type,
+                    ..HttpUri::default()
+                }));
                 put_field(&mut content, 1, &place);
             }
             content.extend(encode(&remote));
@@ -242,7 +331,11 @@ fn provider(source: &JwtProvider) -> Result<EnvoyProvider, BuildError> {
         (None, Some(remote)) => jwt_provider::JwksSourceSpecifier::RemoteJwks(remote_keys(remote)?),
         (None, None) => return Err(BuildError::new("security.jwt", format!("issuer {name:?} has no keys"))),
     };
-    let JwtExtractor { headers, cookies, params } = extract_from.clone().unwrap_or_default();
+    let JwtExtractor {
+        headers,
+        cookies,
+        params,
+    } = extract_from.clone().unwrap_or_default();
     Ok(EnvoyProvider {
         issuer: issuer.clone(),
         audiences: audiences.clone(),
@@ -253,11 +346,21 @@ fn provider(source: &JwtProvider) -> Result<EnvoyProvider, BuildError> {
         }),
         claim_to_headers: claim_to_headers
             .iter()
-            .map(|ClaimToHeader { header, claim, claim_path }| JwtClaimToHeader {
-                header_name: header.clone(),
-                claim_name: claim.clone().unwrap_or_default(),
-                claim_path: claim_path.iter().cloned().map(|key| jwt_claim_to_header::PathSegment { key }).collect(),
-            })
+            .map(
+                |ClaimToHeader {
+                     header,
+                     claim,
+                     claim_path,
+                 }| JwtClaimToHeader {
+                    header_name: header.clone(),
+                    claim_name: claim.clone().unwrap_or_default(),
+                    claim_path: claim_path
+                        .iter()
+                        .cloned()
+                        .map(|key| jwt_claim_to_header::PathSegment { key })
+                        .collect(),
+                },
+            )
             .collect(),
         forward: true,
         clear_route_cache: recompute_route.unwrap_or_default(),
@@ -294,21 +397,37 @@ mod tests {
     use super::*;
 
     fn named(name: &str) -> Jwt {
-        let provider = JwtProvider { name: name.into(), local_jwks: Some("{}".into()), ..JwtProvider::default() };
-        Jwt { providers: vec![provider], ..Jwt::default() }
+        let provider = JwtProvider {
+            name: name.into(),
+            local_jwks: Some("{}".into()),
+            ..JwtProvider::default()
+        };
+        Jwt {
+            providers: vec![provider],
+            ..Jwt::default()
+        }
     }
 
     #[test]
     fn jwt_requirement_name_depends_on_content_and_has_a_length_limit() {
         let name = |jwt: &Jwt| requirement(jwt).map(|made| made.name).unwrap_or_default();
         assert_eq!(name(&named("a")), name(&named("a")));
-        assert_ne!(name(&named("a")), name(&Jwt { allow_missing: true, ..named("a") }));
+        assert_ne!(
+            name(&named("a")),
+            name(&Jwt {
+                allow_missing: true,
+                ..named("a")
+            })
+        );
         assert_eq!(name(&named(&"ä".repeat(300))).len(), 255);
     }
 
     #[test]
     fn jwt_without_a_provider_or_jwks_is_rejected() {
-        let jwt = Jwt { providers: vec![JwtProvider::default()], ..Jwt::default() };
+        let jwt = Jwt {
+            providers: vec![JwtProvider::default()],
+            ..Jwt::default()
+        };
         assert!(requirement(&jwt).is_err() && requirement(&Jwt::default()).is_err());
     }
 }

@@ -45,7 +45,10 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| oidc_settings(route).is_some());
-    Ok(wanted.then(|| kind::filter(NAME, &OAuth2::default())).into_iter().collect())
+    Ok(wanted
+        .then(|| kind::filter(NAME, &OAuth2::default()))
+        .into_iter()
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -53,7 +56,11 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
         && let Ok(config) = options(oidc, security)
     {
         let config = OAuth2PerRoute { config: Some(config) };
-        let packed = if oidc.token_cookie_chunking { pack_with_token_cookie_chunking(&config) } else { pack(&config) };
+        let packed = if oidc.token_cookie_chunking {
+            pack_with_token_cookie_chunking(&config)
+        } else {
+            pack(&config)
+        };
         route.typed_per_filter_config.insert(NAME.to_owned(), packed);
     }
 }
@@ -65,9 +72,18 @@ fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
 
 /// The server of the token endpoint.
 pub(crate) fn service(source: &Oidc) -> ExternalService<'_> {
-    let OidcProvider { destination, traffic, authorization_endpoint: _, token_endpoint, end_session_endpoint: _ } =
-        &source.provider;
-    ExternalService { destination: destination.as_deref(), url: token_endpoint, traffic: traffic.as_deref() }
+    let OidcProvider {
+        destination,
+        traffic,
+        authorization_endpoint: _,
+        token_endpoint,
+        end_session_endpoint: _,
+    } = &source.provider;
+    ExternalService {
+        destination: destination.as_deref(),
+        url: token_endpoint,
+        traffic: traffic.as_deref(),
+    }
 }
 
 fn oidc_settings(source: &HttpRoute) -> Option<(&Oidc, &SecurityFeatures)> {
@@ -107,7 +123,9 @@ fn options(source: &Oidc, security: &SecurityFeatures) -> Result<OAuth2Config, B
     let server = service(source);
     // Envoy drops the Authorization header by default. If a token replaces it, the client's value must not be
     // preserved.
-    let replaced = forward_id_token_header.as_ref().is_some_and(|name| name.eq_ignore_ascii_case("authorization"));
+    let replaced = forward_id_token_header
+        .as_ref()
+        .is_some_and(|name| name.eq_ignore_ascii_case("authorization"));
     let names = cookie_names(cookie_suffix, cookie_name_overrides.as_ref());
     let cookie_configs = cookie_configs(cookie_config.as_ref(), redirect_path, &names);
     Ok(OAuth2Config {
@@ -162,8 +180,19 @@ fn options(source: &Oidc, security: &SecurityFeatures) -> Result<OAuth2Config, B
 }
 
 fn cookie_names(suffix: &str, overrides: Option<&OidcCookieNames>) -> o_auth2_credentials::CookieNames {
-    let [bearer_token, id_token, refresh_token, oauth_expires, oauth_hmac, oauth_nonce, code_verifier] =
-        overrides.cloned().unwrap_or_default().resolved(suffix).map(|(_, name)| name);
+    let [
+        bearer_token,
+        id_token,
+        refresh_token,
+        oauth_expires,
+        oauth_hmac,
+        oauth_nonce,
+        code_verifier,
+    ] = overrides
+        .cloned()
+        .unwrap_or_default()
+        .resolved(suffix)
+        .map(|(_, name)| name);
     o_auth2_credentials::CookieNames {
         bearer_token,
         oauth_hmac,
@@ -177,7 +206,9 @@ fn cookie_names(suffix: &str, overrides: Option<&OidcCookieNames>) -> o_auth2_cr
 
 fn after_logout(OidcPostLogoutRedirect { uri, disabled: _ }: &OidcPostLogoutRedirect) -> PostLogoutRedirectUri {
     use post_logout_redirect_uri::Config;
-    PostLogoutRedirectUri { config: Some(uri.clone().map_or(Config::Disabled(true), Config::Uri)) }
+    PostLogoutRedirectUri {
+        config: Some(uri.clone().map_or(Config::Disabled(true), Config::Uri)),
+    }
 }
 
 /// Only the callback reads the cookies of a login in progress. With another path, those of unfinished logins would pile
@@ -187,18 +218,32 @@ fn cookie_configs(
     callback: &str,
     names: &o_auth2_credentials::CookieNames,
 ) -> CookieConfigs {
-    let same_site = source.and_then(|source| source.same_site.as_deref()).map(|same_site| match same_site {
-        "Strict" => SameSite::Strict,
-        "Lax" => SameSite::Lax,
-        "None" => SameSite::None,
-        _ => SameSite::Disabled,
+    let same_site = source
+        .and_then(|source| source.same_site.as_deref())
+        .map(|same_site| match same_site {
+            "Strict" => SameSite::Strict,
+            "Lax" => SameSite::Lax,
+            "None" => SameSite::None,
+            _ => SameSite::Disabled,
+        });
+    let config = same_site.map(|same_site| CookieConfig {
+        same_site: same_site.into(),
+        ..CookieConfig::default()
     });
-    let config = same_site.map(|same_site| CookieConfig { same_site: same_site.into(), ..CookieConfig::default() });
-    let is_plain = callback.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte));
+    let is_plain = callback
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte));
     let of_login = |name: &str| {
         // Browsers accept a `__Host-` cookie only with the path `/`, which is Envoy's default.
-        let path = if is_plain && !name.starts_with("__Host-") { callback.to_owned() } else { String::new() };
-        Some(CookieConfig { path, ..config.clone().unwrap_or_default() })
+        let path = if is_plain && !name.starts_with("__Host-") {
+            callback.to_owned()
+        } else {
+            String::new()
+        };
+        Some(CookieConfig {
+            path,
+            ..config.clone().unwrap_or_default()
+        })
     };
     CookieConfigs {
         bearer_token_cookie_config: config.clone(),
@@ -212,7 +257,9 @@ fn cookie_configs(
 }
 
 fn path(value: &str) -> PathMatcher {
-    PathMatcher { rule: Some(path_matcher::Rule::Path(exact(value))) }
+    PathMatcher {
+        rule: Some(path_matcher::Rule::Path(exact(value))),
+    }
 }
 
 fn header(source: &OidcDenyRedirectHeader) -> Result<HeaderMatcher, BuildError> {
@@ -228,7 +275,13 @@ fn header(source: &OidcDenyRedirectHeader) -> Result<HeaderMatcher, BuildError> 
         }
         Some(StringMatchType::Exact) | None => MatchPattern::Exact(value),
     };
-    Ok(matches(name, Some(StringMatcher { match_pattern: Some(pattern), ignore_case: false })))
+    Ok(matches(
+        name,
+        Some(StringMatcher {
+            match_pattern: Some(pattern),
+            ignore_case: false,
+        }),
+    ))
 }
 
 /// Matches requests with a token in a header that the JWT filter reads. These skip the login, so a request must not

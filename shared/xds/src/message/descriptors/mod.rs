@@ -31,11 +31,16 @@ pub(super) fn pool(amend: fn(&mut FileDescriptorSet)) -> Result<DescriptorPool, 
 /// Envoy's field validation rules, in the format that [`super::rules`] parses.
 pub(super) fn rules() -> String {
     // A test checks that this unpacks.
-    unpacked(include_bytes!("rules.txt.gz")).ok().and_then(|text| String::from_utf8(text).ok()).unwrap_or_default()
+    unpacked(include_bytes!("rules.txt.gz"))
+        .ok()
+        .and_then(|text| String::from_utf8(text).ok())
+        .unwrap_or_default()
 }
 
 fn unpacked(packed: &[u8]) -> Result<Vec<u8>, String> {
     let mut unpacked = Vec::new();
-    GzDecoder::new(packed).read_to_end(&mut unpacked).map_err(|reason| reason.to_string())?;
+    GzDecoder::new(packed)
+        .read_to_end(&mut unpacked)
+        .map_err(|reason| reason.to_string())?;
     Ok(unpacked)
 }

@@ -34,8 +34,13 @@ pub enum LogClass {
 
 impl LogClass {
     /// Every class.
-    pub const ALL: [Self; 5] =
-        [Self::ClientError, Self::Failure, Self::Success, Self::FlaggedConnection, Self::Connection];
+    pub const ALL: [Self; 5] = [
+        Self::ClientError,
+        Self::Failure,
+        Self::Success,
+        Self::FlaggedConnection,
+        Self::Connection,
+    ];
 
     /// The class of a request.
     pub fn of_request(line: &RequestLogLine<'_>) -> Self {
@@ -51,7 +56,11 @@ impl LogClass {
 
     /// The class of a connection.
     pub const fn of_connection(line: &ConnectionLine<'_>) -> Self {
-        if line.flags.is_empty() { Self::Connection } else { Self::FlaggedConnection }
+        if line.flags.is_empty() {
+            Self::Connection
+        } else {
+            Self::FlaggedConnection
+        }
     }
 
     /// The name of its bucket.

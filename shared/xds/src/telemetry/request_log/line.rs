@@ -98,7 +98,8 @@ pub struct ConnectionLine<'l> {
 
 /// The first `number` fields of `text`; the last one has the rest.
 fn fields(text: &str, number: usize) -> impl Iterator<Item = &str> {
-    text.splitn(number, ' ').map(|field| if field == "-" { "" } else { field })
+    text.splitn(number, ' ')
+        .map(|field| if field == "-" { "" } else { field })
 }
 
 impl<'l> RequestLogLine<'l> {
@@ -190,7 +191,17 @@ mod tests {
     #[test]
     fn each_format_has_the_fields_that_its_parser_reads() {
         let filled = |format: &str| format.split(' ').map(|_| "1").collect::<Vec<_>>().join(" ");
-        assert_eq!(RequestLogLine::parse_full(&filled(&format!("{FULL_PREFIX}{SHORT_FORMAT}"))).unwrap().reason, "1");
-        assert_eq!(ConnectionLine::parse(&filled(CONNECTION_FORMAT)).unwrap().downstream_reason, "1");
+        assert_eq!(
+            RequestLogLine::parse_full(&filled(&format!("{FULL_PREFIX}{SHORT_FORMAT}")))
+                .unwrap()
+                .reason,
+            "1"
+        );
+        assert_eq!(
+            ConnectionLine::parse(&filled(CONNECTION_FORMAT))
+                .unwrap()
+                .downstream_reason,
+            "1"
+        );
     }
 }

@@ -34,48 +34,80 @@ pub struct LogStream {
 }
 
 /// The requests that their token bucket admits. They are sent soon, so that the next query sees them.
-pub const REQUESTS: LogStream = LogStream { name: "gateway-agent/requests", delay: Duration::from_millis(200) };
+pub const REQUESTS: LogStream = LogStream {
+    name: "gateway-agent/requests",
+    delay: Duration::from_millis(200),
+};
 
 /// The connections that their token bucket admits.
-pub const CONNECTIONS: LogStream = LogStream { name: "gateway-agent/connections", delay: REQUESTS.delay };
+pub const CONNECTIONS: LogStream = LogStream {
+    name: "gateway-agent/connections",
+    delay: REQUESTS.delay,
+};
 
 /// A random sample of all requests.
-pub const REQUEST_SAMPLE: LogStream =
-    LogStream { name: "gateway-agent/request-sample", delay: Duration::from_millis(950) };
+pub const REQUEST_SAMPLE: LogStream = LogStream {
+    name: "gateway-agent/request-sample",
+    delay: Duration::from_millis(950),
+};
 
 /// A random sample of all connections.
-pub const CONNECTION_SAMPLE: LogStream =
-    LogStream { name: "gateway-agent/connection-sample", delay: REQUEST_SAMPLE.delay };
+pub const CONNECTION_SAMPLE: LogStream = LogStream {
+    name: "gateway-agent/connection-sample",
+    delay: REQUEST_SAMPLE.delay,
+};
 
 /// A sample has one of this many entries.
 pub const SAMPLE_ONE_IN: u32 = 250;
 
 /// Without token buckets: responses with an error status or a response flag.
-pub const ERRORS: LogStream = LogStream { name: "gateway-agent/errors", delay: Duration::from_millis(50) };
+pub const ERRORS: LogStream = LogStream {
+    name: "gateway-agent/errors",
+    delay: Duration::from_millis(50),
+};
 
 /// Without token buckets: responses with a status below 400. Envoy can't filter on the absence of flags, so a response
 /// with one is in both logs.
-pub const OTHERS: LogStream = LogStream { name: "gateway-agent/others", delay: Duration::from_millis(250) };
+pub const OTHERS: LogStream = LogStream {
+    name: "gateway-agent/others",
+    delay: Duration::from_millis(250),
+};
 
 /// The access logs of a connection manager. Each filter that a successful request passes costs Envoy time, so there are
 /// few, and the gRPC status is only checked if it `serves_grpc`. Elsewhere, gRPC errors share the bucket of successes.
 pub(crate) fn request_logs(cluster: &str, serves_grpc: bool) -> [AccessLog; 2] {
     let statuses = GRPC_ERRORS.map(i32::from).collect();
-    let grpc_error = filter(FilterSpecifier::GrpcStatusFilter(GrpcStatusFilter { statuses, exclude: false }));
-    let failed = if serves_grpc { any([any_flag(), grpc_error]) } else { any_flag() };
+    let grpc_error = filter(FilterSpecifier::GrpcStatusFilter(GrpcStatusFilter {
+        statuses,
+        exclude: false,
+    }));
+    let failed = if serves_grpc {
+        any([any_flag(), grpc_error])
+    } else {
+        any_flag()
+    };
     let below_400 = any([all([failed, token(LogClass::Failure)]), token(LogClass::Success)]);
     let errors = any([
         all([status(Op::Le, 499), token(LogClass::ClientError)]),
         all([status(Op::Ge, 500), token(LogClass::Failure)]),
     ]);
-    let admitted = any([all([status(Op::Le, 399), below_400]), all([status(Op::Ge, 400), errors])]);
+    let admitted = any([
+        all([status(Op::Le, 399), below_400]),
+        all([status(Op::Ge, 400), errors]),
+    ]);
     let format = format!("{FULL_PREFIX}{SHORT_FORMAT}");
-    [log(cluster, REQUESTS, &format, admitted), log(cluster, REQUEST_SAMPLE, &format, sample())]
+    [
+        log(cluster, REQUESTS, &format, admitted),
+        log(cluster, REQUEST_SAMPLE, &format, sample()),
+    ]
 }
 
 /// The access logs of a listener.
 pub(crate) fn connection_logs(cluster: &str) -> [AccessLog; 2] {
-    let admitted = any([all([any_flag(), token(LogClass::FlaggedConnection)]), token(LogClass::Connection)]);
+    let admitted = any([
+        all([any_flag(), token(LogClass::FlaggedConnection)]),
+        token(LogClass::Connection),
+    ]);
     [
         log(cluster, CONNECTIONS, CONNECTION_FORMAT, admitted),
         log(cluster, CONNECTION_SAMPLE, CONNECTION_FORMAT, sample()),
@@ -86,22 +118,34 @@ pub(crate) fn connection_logs(cluster: &str) -> [AccessLog; 2] {
 pub(crate) fn unlimited_request_logs(cluster: &str) -> [AccessLog; 2] {
     // An older Envoy requires a runtime key.
     let status = |op, value| status_with_key(op, value, format!("gateway_agent.status_{value}"));
-    let (errors, others) = (any([status(Op::Ge, 400), any_flag()]), all([status(Op::Le, 399), status(Op::Ge, 1)]));
-    [log(cluster, ERRORS, SHORT_FORMAT, errors), log(cluster, OTHERS, SHORT_FORMAT, others)]
+    let (errors, others) = (
+        any([status(Op::Ge, 400), any_flag()]),
+        all([status(Op::Le, 399), status(Op::Ge, 1)]),
+    );
+    [
+        log(cluster, ERRORS, SHORT_FORMAT, errors),
+        log(cluster, OTHERS, SHORT_FORMAT, others),
+    ]
 }
 
 const fn filter(specifier: FilterSpecifier) -> AccessLogFilter {
-    AccessLogFilter { filter_specifier: Some(specifier) }
+    AccessLogFilter {
+        filter_specifier: Some(specifier),
+    }
 }
 
 /// Envoy stops at the first filter that matches.
 fn any<const N: usize>(filters: [AccessLogFilter; N]) -> AccessLogFilter {
-    filter(FilterSpecifier::OrFilter(OrFilter { filters: filters.into() }))
+    filter(FilterSpecifier::OrFilter(OrFilter {
+        filters: filters.into(),
+    }))
 }
 
 /// Envoy stops at the first filter that doesn't match.
 fn all<const N: usize>(filters: [AccessLogFilter; N]) -> AccessLogFilter {
-    filter(FilterSpecifier::AndFilter(AndFilter { filters: filters.into() }))
+    filter(FilterSpecifier::AndFilter(AndFilter {
+        filters: filters.into(),
+    }))
 }
 
 fn any_flag() -> AccessLogFilter {
@@ -114,15 +158,26 @@ fn status(op: Op, value: u32) -> AccessLogFilter {
 }
 
 fn status_with_key(op: Op, default_value: u32, runtime_key: String) -> AccessLogFilter {
-    let value = RuntimeUInt32 { default_value, runtime_key };
-    let comparison = Some(ComparisonFilter { op: op.into(), value: Some(value) });
+    let value = RuntimeUInt32 {
+        default_value,
+        runtime_key,
+    };
+    let comparison = Some(ComparisonFilter {
+        op: op.into(),
+        value: Some(value),
+    });
     filter(FilterSpecifier::StatusCodeFilter(StatusCodeFilter { comparison }))
 }
 
 /// Takes a token from the bucket of `class`, and matches if there is one.
 fn token(class: LogClass) -> AccessLogFilter {
-    let bucket = DynamicTokenBucket { resource_name: class.bucket_name().to_owned(), config_source: Some(ads()) };
-    let config = pack(&ProcessRateLimitFilter { dynamic_config: Some(bucket) });
+    let bucket = DynamicTokenBucket {
+        resource_name: class.bucket_name().to_owned(),
+        config_source: Some(ads()),
+    };
+    let config = pack(&ProcessRateLimitFilter {
+        dynamic_config: Some(bucket),
+    });
     filter(FilterSpecifier::ExtensionFilter(ExtensionFilter {
         name: "envoy.access_loggers.extension_filters.process_ratelimit".to_owned(),
         config_type: Some(extension_filter::ConfigType::TypedConfig(config)),
@@ -130,8 +185,10 @@ fn token(class: LogClass) -> AccessLogFilter {
 }
 
 fn sample() -> AccessLogFilter {
-    let share =
-        FractionalPercent { numerator: 10_000 / SAMPLE_ONE_IN, denominator: DenominatorType::TenThousand.into() };
+    let share = FractionalPercent {
+        numerator: 10_000 / SAMPLE_ONE_IN,
+        denominator: DenominatorType::TenThousand.into(),
+    };
     filter(FilterSpecifier::RuntimeFilter(RuntimeFilter {
         runtime_key: "gateway_agent.sample".to_owned(),
         percent_sampled: Some(share),
@@ -141,13 +198,19 @@ fn sample() -> AccessLogFilter {
 }
 
 fn log(cluster: &str, LogStream { name, delay }: LogStream, format: &str, filter: AccessLogFilter) -> AccessLog {
-    #[expect(deprecated, reason = "proxies that are pinned to Envoy 1.36 or older reject the newer fields")]
+    #[expect(
+        deprecated,
+        reason = "proxies that are pinned to Envoy 1.36 or older reject the newer fields"
+    )]
     let config = pack(&OpenTelemetryAccessLogConfig {
         common_config: Some(CommonGrpcAccessLogConfig {
             log_name: name.to_owned(),
             grpc_service: Some(log_cluster::service(cluster)),
             transport_api_version: ApiVersion::V3.into(),
-            buffer_flush_interval: Some(wkt::Duration { seconds: 0, nanos: delay.subsec_nanos().cast_signed() }),
+            buffer_flush_interval: Some(wkt::Duration {
+                seconds: 0,
+                nanos: delay.subsec_nanos().cast_signed(),
+            }),
             buffer_size_bytes: Some(uint32(128 << 10)),
             ..CommonGrpcAccessLogConfig::default()
         }),

@@ -21,10 +21,16 @@ pub(super) fn findings(
     parent: &ParentDecision,
     ir_key: &str,
 ) -> Vec<Finding> {
-    let Some(xds) = context.outcome.translation.xds.get(ir_key) else { return Vec::new() };
+    let Some(xds) = context.outcome.translation.xds.get(ir_key) else {
+        return Vec::new();
+    };
     let mut findings = Vec::new();
     for rule in ServedRule::under(context, route, parent) {
-        let Some(listener) = xds.http.iter().find(|listener| listener.core.name == *rule.listener.ir_name) else {
+        let Some(listener) = xds
+            .http
+            .iter()
+            .find(|listener| listener.core.name == *rule.listener.ir_name)
+        else {
             continue;
         };
         let mut found = Vec::new();
@@ -68,7 +74,9 @@ fn open_first_route(rule: &ServedRule<'_>, ir_key: &str, listener: &HttpListener
         return None;
     }
     let wanted = rule.ir.path_match.as_ref();
-    let path = wanted.and_then(|wanted| wanted.exact.as_deref().or(wanted.prefix.as_deref())).unwrap_or("/");
+    let path = wanted
+        .and_then(|wanted| wanted.exact.as_deref().or(wanted.prefix.as_deref()))
+        .unwrap_or("/");
     let takes_the_requests = |route: &&HttpRoute| {
         let has_same_conditions = route.header_matches == rule.ir.header_matches
             && route.query_param_matches == rule.ir.query_param_matches
@@ -89,9 +97,15 @@ fn is_open_way_to(route: &HttpRoute, protected: &HttpRoute) -> bool {
     if route.direct_response.is_some() || route.redirect.is_some() || protected.redirect.is_some() {
         return false;
     }
-    let (Some(own), Some(other)) = (&route.destination, &protected.destination) else { return false };
+    let (Some(own), Some(other)) = (&route.destination, &protected.destination) else {
+        return false;
+    };
     for cluster in &own.backend_cluster_refs {
-        if other.backend_cluster_refs.iter().any(|shared| shared.name == cluster.name) {
+        if other
+            .backend_cluster_refs
+            .iter()
+            .any(|shared| shared.name == cluster.name)
+        {
             return true;
         }
     }

@@ -32,7 +32,9 @@ pub(super) fn finding(
                  without them",
                 rule.index, own.core.external_port
             );
-            let finding = OPEN_ON_ANOTHER_PORT.found(rule.subject(), cause).fix(OPEN_ON_ANOTHER_PORT.fix);
+            let finding = OPEN_ON_ANOTHER_PORT
+                .found(rule.subject(), cause)
+                .fix(OPEN_ON_ANOTHER_PORT.fix);
             return Some(finding.at(format!("spec.rules[{}]", rule.index)));
         }
     }

@@ -11,10 +11,18 @@ use crate::reports::traffic::rule::ServedRule;
 
 /// The finding for `rule`, given the routes of its host that reach its backend without credentials.
 pub(super) fn finding(rule: &ServedRule<'_>, listener: &HttpListener, open: &[&HttpRoute]) -> Option<Finding> {
-    let cause = open.iter().find_map(|route| way_around(rule.ir, listener, prefix(route)?))?;
-    let finding =
-        OPEN_BY_PATH_SPELLING.found(rule.subject(), format!("rule {} requires credentials, but {cause}", rule.index));
-    Some(finding.fix(OPEN_BY_PATH_SPELLING.fix).at(format!("spec.rules[{}]", rule.index)))
+    let cause = open
+        .iter()
+        .find_map(|route| way_around(rule.ir, listener, prefix(route)?))?;
+    let finding = OPEN_BY_PATH_SPELLING.found(
+        rule.subject(),
+        format!("rule {} requires credentials, but {cause}", rule.index),
+    );
+    Some(
+        finding
+            .fix(OPEN_BY_PATH_SPELLING.fix)
+            .at(format!("spec.rules[{}]", rule.index)),
+    )
 }
 
 /// The path prefix of a route, without a trailing slash; `None` for other kinds of match.
@@ -50,12 +58,16 @@ fn way_around(protected: &HttpRoute, listener: &HttpListener, open: &str) -> Opt
             spellings.join(" or ")
         ));
     }
-    let keeps_escaped_slashes =
-        matches!(listener.path.escaped_slashes_action, None | Some(PathEscapedSlashAction::KeepUnchanged));
+    let keeps_escaped_slashes = matches!(
+        listener.path.escaped_slashes_action,
+        None | Some(PathEscapedSlashAction::KeepUnchanged)
+    );
     if keeps_escaped_slashes && !open.is_empty() && open != path {
         let up = "..%2F".repeat(open.matches('/').count());
         let escaped = format!("{open}/{up}{}", path.trim_start_matches('/'));
-        return Some(format!("{reaches} {escaped} to the same backend, because the listener keeps escaped slashes"));
+        return Some(format!(
+            "{reaches} {escaped} to the same backend, because the listener keeps escaped slashes"
+        ));
     }
     None
 }

@@ -14,8 +14,11 @@ use crate::reports::shell::ShellCommand;
 
 /// The warning that the fleet's rollout is stuck. Routes are served as before, so they don't get it.
 pub(super) fn stuck(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Option<Finding> {
-    let failure =
-        context.infra(ir_key)?.rollout.as_ref().filter(|it| it.stuck.is_some() && configures_proxies(subject))?;
+    let failure = context
+        .infra(ir_key)?
+        .rollout
+        .as_ref()
+        .filter(|it| it.stuck.is_some() && configures_proxies(subject))?;
     let finding = catalogue::ROLLOUT_STUCK.found(subject.clone(), format!("proxies of {ir_key}: {failure}"));
     let risk = "the earlier proxies keep serving, but a proxy that is deleted or evicted may not be replaced";
     Some(with_failure(context, ir_key, finding, failure).fact("risk", risk))
@@ -32,21 +35,37 @@ pub(super) fn with_failure(
     mut finding: Finding,
     failure: &RolloutFailure,
 ) -> Finding {
-    let RolloutFailure { reason, cause: _, message, pod, fields, stuck: _ } = failure;
+    let RolloutFailure {
+        reason,
+        cause: _,
+        message,
+        pod,
+        fields,
+        stuck: _,
+    } = failure;
     if let Some(message) = message {
         finding = finding.fact("message", message);
     }
     let advice = advice(*reason);
     let is_of_sidecar = pod.as_ref().and_then(|pod| pod.container.as_deref()) == Some("shutdown-manager");
-    let has_default = matches!(reason, FailureReason::ImagePull | FailureReason::OutOfMemory | FailureReason::Quota);
+    let has_default = matches!(
+        reason,
+        FailureReason::ImagePull | FailureReason::OutOfMemory | FailureReason::Quota
+    );
     finding = match (written_field(context, ir_key, fields), fields.first()) {
         (Some((proxy, path)), _) if configures_proxies(&finding.object) || context.may_name_object(&proxy) => {
             let fix = format!("{advice}: see `{path}` of {proxy}");
-            Finding { object: proxy, ..finding }.at(path).fix(fix)
+            Finding {
+                object: proxy,
+                ..finding
+            }
+            .at(path)
+            .fix(fix)
         }
         (Some((_, path)), _) => finding.fix(format!("{advice}: see `{path}` of the Gateway's EnvoyProxy")),
-        (None, _) if is_of_sidecar && *reason == FailureReason::ImagePull => finding
-            .fix(format!("{advice}: see `provider.kubernetes.shutdownManager.image` in the agent's configuration")),
+        (None, _) if is_of_sidecar && *reason == FailureReason::ImagePull => finding.fix(format!(
+            "{advice}: see `provider.kubernetes.shutdownManager.image` in the agent's configuration"
+        )),
         (None, Some(path)) if has_default => finding.fix(format!("{advice}: an EnvoyProxy can set `{path}`")),
         (None, _) => finding.fix(advice),
     };
@@ -61,11 +80,22 @@ fn written_field<'f>(
 ) -> Option<(ReportedObject, &'f str)> {
     let (translation, written) = (&context.outcome.translation, context.outcome.resources.envoy_proxies());
     let fleet = translation.fleets.get(ir_key)?;
-    let own = fleet.gateways.iter().filter_map(|gateway| written.get(gateway.own_envoy_proxy.as_ref()?));
-    let of_class = translation.classes.get(&fleet.class).and_then(|class| class.envoy_proxy.as_ref());
-    let manifests: Vec<_> = own.chain(of_class).map(|proxy| (proxy.key(), manifest_of(&**proxy))).collect();
+    let own = fleet
+        .gateways
+        .iter()
+        .filter_map(|gateway| written.get(gateway.own_envoy_proxy.as_ref()?));
+    let of_class = translation
+        .classes
+        .get(&fleet.class)
+        .and_then(|class| class.envoy_proxy.as_ref());
+    let manifests: Vec<_> = own
+        .chain(of_class)
+        .map(|proxy| (proxy.key(), manifest_of(&**proxy)))
+        .collect();
     fields.iter().find_map(|path| {
-        let (key, _) = manifests.iter().find(|(_, manifest)| value_at(manifest, path).is_some())?;
+        let (key, _) = manifests
+            .iter()
+            .find(|(_, manifest)| value_at(manifest, path).is_some())?;
         Some((context.subject("EnvoyProxy", key), path.as_str()))
     })
 }
@@ -93,13 +123,19 @@ const fn advice(reason: FailureReason) -> &'static str {
 
 /// The command that shows more about `pod`.
 fn command(reason: FailureReason, pod: &FailingPod) -> ShellCommand {
-    let FailingPod { namespace, name, container } = pod;
+    let FailingPod {
+        namespace,
+        name,
+        container,
+    } = pod;
     match container.as_ref().filter(|_| reason == FailureReason::CrashLoop) {
         Some(container) => ShellCommand::new("kubectl logs")
             .argument(name)
             .namespace(namespace)
             .option("-c", container)
             .words("--previous"),
-        None => ShellCommand::new("kubectl describe pod").argument(name).namespace(namespace),
+        None => ShellCommand::new("kubectl describe pod")
+            .argument(name)
+            .namespace(namespace),
     }
 }

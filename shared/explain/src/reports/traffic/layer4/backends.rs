@@ -23,7 +23,10 @@ impl<'f> Destination<'f> {
             return Self::default();
         };
         let shared = listener.clusters.iter().filter_map(|cluster| cluster.setting.as_ref());
-        let own = route.destination().into_iter().flat_map(|destination| &destination.settings);
+        let own = route
+            .destination()
+            .into_iter()
+            .flat_map(|destination| &destination.settings);
         Self {
             clusters: route.destination().and_then(only_cluster).into_iter().collect(),
             settings: own.chain(shared).collect(),
@@ -32,7 +35,13 @@ impl<'f> Destination<'f> {
 
     /// The backend that has one of `endpoints`, or the only one.
     pub(super) fn backend(&self, context: &ExplainContext<'_>, endpoints: &[String]) -> Option<RuleBackend<'f>> {
-        let found = self.settings.iter().find(|it| addresses(it).any(|address| endpoints.contains(&address)));
-        RuleBackend::of(context, found.or(self.settings.first().filter(|_| self.settings.len() == 1))?)
+        let found = self
+            .settings
+            .iter()
+            .find(|it| addresses(it).any(|address| endpoints.contains(&address)));
+        RuleBackend::of(
+            context,
+            found.or(self.settings.first().filter(|_| self.settings.len() == 1))?,
+        )
     }
 }

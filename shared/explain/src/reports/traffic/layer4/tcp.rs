@@ -28,7 +28,11 @@ pub(crate) fn with_probes<'c>(context: &ExplainContext<'_>, connections: &'c Rul
     let mut connections = Cow::Borrowed(connections);
     if connections.others.iter().any(is_resumed) {
         let connections = connections.to_mut();
-        connections.succeeded += connections.others.extract_if(.., |it| is_resumed(it)).map(|it| it.count).sum::<u64>();
+        connections.succeeded += connections
+            .others
+            .extract_if(.., |it| is_resumed(it))
+            .map(|it| it.count)
+            .sum::<u64>();
         connections.streak.length = 0;
     }
     connections
@@ -56,20 +60,40 @@ pub(in crate::reports::traffic) fn rule_findings(
     let subject = context.subject(route.kind.kind(), &route.key);
     let rule_finding = |finding: Finding, backend| {
         let stops_rule = finding.severity == Severity::Error;
-        RuleFinding { ir_key: Arc::clone(ir_key), rule: 0, backend, status: Some(0), stops_rule, finding }
+        RuleFinding {
+            ir_key: Arc::clone(ir_key),
+            rule: 0,
+            backend,
+            status: Some(0),
+            stops_rule,
+            finding,
+        }
     };
     // A connection is only logged when it ends, so the endpoints' counters have to show those that are open.
     let admins = context.admin_facts(ir_key);
     let is_refusing = admins.is_empty()
-        || admins
-            .iter()
-            .any(|admin| destination.clusters.iter().any(|it| failing_endpoints(admin, it).next().is_some()));
+        || admins.iter().any(|admin| {
+            destination
+                .clusters
+                .iter()
+                .any(|it| failing_endpoints(admin, it).next().is_some())
+        });
     let mut found = Vec::new();
-    if let Some(outage) = connections.outage.as_ref().filter(|it| is_refusing || it.cause() != Cause::Connect) {
-        found.push(rule_finding(history::not_recovered(subject.clone(), UNIT, outage), None));
+    if let Some(outage) = connections
+        .outage
+        .as_ref()
+        .filter(|it| is_refusing || it.cause() != Cause::Connect)
+    {
+        found.push(rule_finding(
+            history::not_recovered(subject.clone(), UNIT, outage),
+            None,
+        ));
     }
     let (health, serves_none) = (connections.health(), connections.serves_none());
-    let judged = connections.by_count().into_iter().filter(|it| it.cause().effect() != CauseEffect::Neutral);
+    let judged = connections
+        .by_count()
+        .into_iter()
+        .filter(|it| it.cause().effect() != CauseEffect::Neutral);
     for (rank, responses) in judged.enumerate() {
         let backend = destination.backend(context, &responses.endpoints);
         let (finding, is_proven) = finding_for_outcome(context, route, backend.as_ref(), responses);
@@ -84,9 +108,19 @@ pub(in crate::reports::traffic) fn rule_findings(
             _ => continue,
         };
         let share = stages::describe_share(UNIT, &connections, responses);
-        let cause =
-            format!("{}; {share} {}", finding.cause, if responses.failed { "failed" } else { "ended that way" });
-        let finding = stages::with_evidence(Finding { severity, cause, ..finding }, responses);
+        let cause = format!(
+            "{}; {share} {}",
+            finding.cause,
+            if responses.failed { "failed" } else { "ended that way" }
+        );
+        let finding = stages::with_evidence(
+            Finding {
+                severity,
+                cause,
+                ..finding
+            },
+            responses,
+        );
         let finding = history::with_last_change(finding, context, responses, || {
             let of_backend = backend.iter().map(|it| (it.object.kind.clone(), it.key()));
             of_backend.chain([(subject.kind.clone(), route.key.clone())]).collect()
@@ -112,9 +146,18 @@ fn finding_for_outcome(
     let finding = match responses.cause() {
         Cause::ShortReply if is_plain => {
             let finding = catalogue::WRONG_PROTOCOL
-                .found(object, format!("{name} doesn't speak TLS on this port, and the listener passes TLS through"))
+                .found(
+                    object,
+                    format!("{name} doesn't speak TLS on this port, and the listener passes TLS through"),
+                )
                 .fix("use the backend's TLS port, or end TLS at the listener");
-            return (backend.and_then(RuleBackend::address_path).into_iter().fold(finding, Finding::at), true);
+            return (
+                backend
+                    .and_then(RuleBackend::address_path)
+                    .into_iter()
+                    .fold(finding, Finding::at),
+                true,
+            );
         }
         Cause::ShortReply => with_fix(
             catalogue::NO_REPLY,
@@ -126,23 +169,40 @@ fn finding_for_outcome(
             .fix("this is intended if the protocol has no replies")
             .fix(catalogue::NO_REPLY.fix),
         Cause::Connect => backends::unreachable(context, (subject, "spec.rules[0].backendRefs"), backend, responses),
-        Cause::Tls => with_fix(catalogue::BACKEND_TLS_FAILS, object, format!("the TLS handshake with {name} fails")),
+        Cause::Tls => with_fix(
+            catalogue::BACKEND_TLS_FAILS,
+            object,
+            format!("the TLS handshake with {name} fails"),
+        ),
         Cause::NoHealthyUpstream => backend.and_then(backends::unresolved).unwrap_or_else(|| {
-            with_fix(catalogue::NO_HEALTHY_ENDPOINT, object, format!("Envoy has no healthy endpoint for {name}"))
+            with_fix(
+                catalogue::NO_HEALTHY_ENDPOINT,
+                object,
+                format!("Envoy has no healthy endpoint for {name}"),
+            )
         }),
         Cause::Overflow => catalogue::CIRCUIT_BREAKER
             .found(subject, "the circuit breaker is open: `maxConnections` is reached")
             .fix("scale the backend, or raise `spec.circuitBreaker.maxConnections` in a BackendTrafficPolicy"),
         Cause::IdleConnection => catalogue::NO_SUCCESS
-            .found(subject, "the idle timeout closes connections within a minute of their start")
+            .found(
+                subject,
+                "the idle timeout closes connections within a minute of their start",
+            )
             .fix("if clients pause for longer, raise `spec.timeout.tcp.idleTimeout` in the ClientTrafficPolicy"),
         Cause::Denied => catalogue::ALL_DENIED
-            .found(subject, "an authorization rule or the default action of its SecurityPolicy denies connections")
+            .found(
+                subject,
+                "an authorization rule or the default action of its SecurityPolicy denies connections",
+            )
             .fix("if that isn't intended, correct `spec.authorization` of the SecurityPolicy"),
         _ => with_fix(
             catalogue::NO_SUCCESS,
             subject,
-            format!("connections stop at the {} stage", stages::stop(responses).stage.label()),
+            format!(
+                "connections stop at the {} stage",
+                stages::stop(responses).stage.label()
+            ),
         ),
     };
     (finding, false)

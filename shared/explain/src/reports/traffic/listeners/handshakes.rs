@@ -47,10 +47,18 @@ pub(super) fn finding(
 ) -> Option<Finding> {
     let &(gateway, listener) = listeners.first()?;
     let parent = context.subject(listener.parent.kind.kind(), &listener.parent.key);
-    let index = gateway.listeners_of(&listener.parent).iter().position(|it| it.ir_name == listener.ir_name)?;
-    let name = format!("listener {}", list(listeners.iter().map(|(_, it)| it.listener.name.as_str()), "and"));
+    let index = gateway
+        .listeners_of(&listener.parent)
+        .iter()
+        .position(|it| it.ir_name == listener.ir_name)?;
+    let name = format!(
+        "listener {}",
+        list(listeners.iter().map(|(_, it)| it.listener.name.as_str()), "and")
+    );
     let own = |field: &str, cause: String| {
-        CONNECTIONS_FAIL.found(parent.clone(), cause).at(format!("spec.listeners[{index}]{field}"))
+        CONNECTIONS_FAIL
+            .found(parent.clone(), cause)
+            .at(format!("spec.listeners[{index}]{field}"))
     };
     // The field of the policy if there is one, and else the listener.
     let at = |path: &str, cause: String| match policy_with(context, listeners, path) {
@@ -64,15 +72,27 @@ pub(super) fn finding(
             finding => finding,
         }
     };
-    let hostnames = list(listeners.iter().filter_map(|(_, it)| it.listener.hostname.as_deref()), "or");
+    let hostnames = list(
+        listeners.iter().filter_map(|(_, it)| it.listener.hostname.as_deref()),
+        "or",
+    );
     Some(match cause {
         Cause::NoProxyHeader => {
             let cause = format!("{name} requires a PROXY protocol header");
             let policy = policy_with(context, listeners, "spec.proxyProtocol");
-            let optional = policy.iter().map(|it| Fix::set(it, "spec.proxyProtocol.optional", true));
-            at(if policy.is_some() { "spec.proxyProtocol" } else { "spec.enableProxyProtocol" }, cause)
-                .fix("enable the PROXY protocol on the load balancer")
-                .fixes(optional.map(|fix| fix.with("if clients connect directly")))
+            let optional = policy
+                .iter()
+                .map(|it| Fix::set(it, "spec.proxyProtocol.optional", true));
+            at(
+                if policy.is_some() {
+                    "spec.proxyProtocol"
+                } else {
+                    "spec.enableProxyProtocol"
+                },
+                cause,
+            )
+            .fix("enable the PROXY protocol on the load balancer")
+            .fixes(optional.map(|fix| fix.with("if clients connect directly")))
         }
         Cause::NoServerName if hostnames.is_empty() => {
             own("", format!("the Routes of {name} need a server name (SNI)"))
@@ -81,9 +101,12 @@ pub(super) fn finding(
         Cause::NoServerName => {
             let path = format!("spec.listeners[{index}].hostname");
             let remove = (listeners.len() == 1).then(|| Fix::remove(&parent, &path).with("if they can't"));
-            own(".hostname", format!("{name} only accepts TLS with the server name (SNI) {hostnames}"))
-                .fix("make clients and load balancers send the server name")
-                .fixes(remove)
+            own(
+                ".hostname",
+                format!("{name} only accepts TLS with the server name (SNI) {hostnames}"),
+            )
+            .fix("make clients and load balancers send the server name")
+            .fixes(remove)
         }
         Cause::UnknownServerName => {
             let cause = match hostnames.as_str() {
@@ -92,9 +115,12 @@ pub(super) fn finding(
             };
             own(".hostname", cause).fix("correct the hostname of the listener or its TLSRoute, or the clients' URL")
         }
-        Cause::NotTls => own(".protocol", format!("{name} expects TLS, and clients send something else"))
-            .fix("use https:// for this port; if a load balancer ends TLS, point it at an HTTP listener")
-            .fix("if the load balancer sends a PROXY header, set `spec.proxyProtocol` in a ClientTrafficPolicy"),
+        Cause::NotTls => own(
+            ".protocol",
+            format!("{name} expects TLS, and clients send something else"),
+        )
+        .fix("use https:// for this port; if a load balancer ends TLS, point it at an HTTP listener")
+        .fix("if the load balancer sends a PROXY header, set `spec.proxyProtocol` in a ClientTrafficPolicy"),
         Cause::NoClientCertificate => validation(format!("{name} requires a client certificate (`clientValidation`)"))
             .fix("give the clients a certificate from one of its CAs")
             .fix("if these clients should pass without one, make the validation optional or remove it"),
@@ -103,20 +129,30 @@ pub(super) fn finding(
         Cause::NoRequest if policy_with(context, listeners, ALPN).is_some() => with_certificate_hints(
             context,
             listener,
-            at(ALPN, format!("clients don't accept the ALPN protocols or the certificate of {name}"))
-                .fix(format!("add the clients' protocol to `{ALPN}`; gRPC needs h2")),
+            at(
+                ALPN,
+                format!("clients don't accept the ALPN protocols or the certificate of {name}"),
+            )
+            .fix(format!("add the clients' protocol to `{ALPN}`; gRPC needs h2")),
         ),
         Cause::CertificateRefused | Cause::NoRequest => with_certificate_hints(
             context,
             listener,
-            own(".tls.certificateRefs", format!("clients don't accept the certificate of {name}")),
+            own(
+                ".tls.certificateRefs",
+                format!("clients don't accept the certificate of {name}"),
+            ),
         ),
-        Cause::TlsParameters => {
-            at("spec.tls", format!("{name} and its clients share no TLS version, cipher or ALPN protocol"))
-                .fix("update the clients, or change the TLS settings in a ClientTrafficPolicy")
-        }
-        Cause::ConnectionLimit => at("spec.connection.connectionLimit", format!("{name} is at its connection limit"))
-            .fix("this may be intended; find out which clients keep so many connections open"),
+        Cause::TlsParameters => at(
+            "spec.tls",
+            format!("{name} and its clients share no TLS version, cipher or ALPN protocol"),
+        )
+        .fix("update the clients, or change the TLS settings in a ClientTrafficPolicy"),
+        Cause::ConnectionLimit => at(
+            "spec.connection.connectionLimit",
+            format!("{name} is at its connection limit"),
+        )
+        .fix("this may be intended; find out which clients keep so many connections open"),
         _ => own("", format!("connections to {name} end before their first request"))
             .fix("run `kubectl gateway trace URL --live` with a client's URL"),
     })
@@ -124,19 +160,38 @@ pub(super) fn finding(
 
 /// Adds to `finding` what may be wrong with the certificate of `listener`.
 fn with_certificate_hints(context: &ExplainContext<'_>, listener: &ListenerContext, finding: Finding) -> Finding {
-    let read = context.certificates_of(listener).find_map(|(key, pem)| Some((pem?, key)));
+    let read = context
+        .certificates_of(listener)
+        .find_map(|(key, pem)| Some((pem?, key)));
     let trust = "check that it is for the name that clients use, and that they trust its CA";
-    let Some((pem, key)) = read else { return finding.fix(trust) };
+    let Some((pem, key)) = read else {
+        return finding.fix(trust);
+    };
     let chain = in_pem(pem);
-    let Some(leaf) = chain.first() else { return finding.fix(trust) };
-    let finding = finding.fact("certificate", format!("for {}, issued by {}", list(&leaf.names, "and"), leaf.issuer));
+    let Some(leaf) = chain.first() else {
+        return finding.fix(trust);
+    };
+    let finding = finding.fact(
+        "certificate",
+        format!("for {}, issued by {}", list(&leaf.names, "and"), leaf.issuer),
+    );
     if is_self_signed(pem) {
-        return Finding { cause: format!("{}, which is self-signed", finding.cause), ..finding }.fix(trust);
+        return Finding {
+            cause: format!("{}, which is self-signed", finding.cause),
+            ..finding
+        }
+        .fix(trust);
     }
     if chain.len() > 1 {
         return finding.fix(trust);
     }
-    Finding { cause: format!("{}, and `tls.crt` lacks its issuer", finding.cause), ..finding }
-        .fix(format!("if {} is an intermediate CA, append its certificate to `tls.crt` of Secret {key}", leaf.issuer))
-        .fix(trust)
+    Finding {
+        cause: format!("{}, and `tls.crt` lacks its issuer", finding.cause),
+        ..finding
+    }
+    .fix(format!(
+        "if {} is an intermediate CA, append its certificate to `tls.crt` of Secret {key}",
+        leaf.issuer
+    ))
+    .fix(trust)
 }

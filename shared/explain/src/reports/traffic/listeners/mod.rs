@@ -32,7 +32,11 @@ const REJECTIONS: &[(&str, &str, &str)] = &[
         "spec.headers.withUnderscoresAction",
         "remove the underscores from the header names, or set `spec.headers.withUnderscoresAction` in a ClientTrafficPolicy",
     ),
-    ("low_version", "spec.http1.http10", "use HTTP/1.1, or set `spec.http1.http10` in a ClientTrafficPolicy"),
+    (
+        "low_version",
+        "spec.http1.http10",
+        "use HTTP/1.1, or set `spec.http1.http10` in a ClientTrafficPolicy",
+    ),
     (
         "path_normalization_failed",
         "spec.path.escapedSlashesAction",
@@ -63,22 +67,46 @@ struct ListenerCounts<'f> {
 pub(crate) fn all<'f>(context: &'f ExplainContext<'_>) -> &'f [ListenerTraffic] {
     context.listener_traffic.get_or_init(|| {
         let mut all: BTreeMap<(&Arc<str>, Vec<&str>), ListenerCounts<'_>> = BTreeMap::new();
-        for (id, requests) in context.live.and_then(|live| live.requests.as_ref()).into_iter().flatten() {
-            let Some(xds) = context.outcome.translation.xds.get(&id.ir_key).filter(|_| requests.total() > 0) else {
+        for (id, requests) in context
+            .live
+            .and_then(|live| live.requests.as_ref())
+            .into_iter()
+            .flatten()
+        {
+            let Some(xds) = context
+                .outcome
+                .translation
+                .xds
+                .get(&id.ir_key)
+                .filter(|_| requests.total() > 0)
+            else {
                 continue;
             };
             // An Envoy without token buckets doesn't log the port.
-            let unknown = id.rule.is_empty().then_some(ListenerId { counts_connections: false, port: 0, chain: "" });
-            let Some(listener) = ListenerId::parse(&id.rule).or(unknown) else { continue };
+            let unknown = id.rule.is_empty().then_some(ListenerId {
+                counts_connections: false,
+                port: 0,
+                chain: "",
+            });
+            let Some(listener) = ListenerId::parse(&id.rule).or(unknown) else {
+                continue;
+            };
             let cores = ir_listeners(xds, listener);
-            let counts = all.entry((&id.ir_key, cores.iter().map(|it| it.name.as_str()).collect())).or_default();
+            let counts = all
+                .entry((&id.ir_key, cores.iter().map(|it| it.name.as_str()).collect()))
+                .or_default();
             counts.listeners = cores;
-            let tally = if listener.counts_connections { &mut counts.connections } else { &mut counts.requests };
+            let tally = if listener.counts_connections {
+                &mut counts.connections
+            } else {
+                &mut counts.requests
+            };
             tally.merge(requests.clone());
         }
         let judged = all.iter().filter_map(|((ir_key, names), counts)| {
-            let near =
-                all.iter().filter(|((key, others), _)| key == ir_key && others.iter().any(|it| names.contains(it)));
+            let near = all
+                .iter()
+                .filter(|((key, others), _)| key == ir_key && others.iter().any(|it| names.contains(it)));
             evaluate(context, ir_key, counts, &near.map(|(_, it)| it).collect::<Vec<_>>())
         });
         judged.collect()
@@ -106,7 +134,11 @@ fn evaluate(
     let listeners: Vec<GatewayListener<'_>> = counts
         .listeners
         .iter()
-        .filter_map(|core| gateways.iter().find_map(|gateway| Some((&**gateway, gateway.listener(&core.name)?))))
+        .filter_map(|core| {
+            gateways
+                .iter()
+                .find_map(|gateway| Some((&**gateway, gateway.listener(&core.name)?)))
+        })
         .collect();
     let (port, xds) = (counts.listeners.first()?, context.outcome.translation.xds.get(ir_key)?);
     let name = list(listeners.iter().map(|(_, it)| it.listener.name.as_str()), "and");
@@ -118,7 +150,11 @@ fn evaluate(
     let accepted: u64 = near.iter().map(|it| it.connections.succeeded).sum();
     let mut findings = Vec::new();
     if connections.serves_none()
-        && is_at_least_percent(connections.unserved(), connections.unserved() + accepted + routed, NEARLY_ALL_PERCENT)
+        && is_at_least_percent(
+            connections.unserved(),
+            connections.unserved() + accepted + routed,
+            NEARLY_ALL_PERCENT,
+        )
     {
         for responses in main_causes(&connections) {
             let finding = handshakes::finding(context, &listeners, responses.cause());
@@ -134,8 +170,14 @@ fn evaluate(
     }
     findings.dedup_by(|a, b| (&a.code, &a.path) == (&b.code, &b.path));
 
-    let on_port =
-        ir_listeners(xds, ListenerId { counts_connections: true, port: u16::try_from(port.port).ok()?, chain: "" });
+    let on_port = ir_listeners(
+        xds,
+        ListenerId {
+            counts_connections: true,
+            port: u16::try_from(port.port).ok()?,
+            chain: "",
+        },
+    );
     let distributions = [("connection", &connections), ("request", requests)].into_iter();
     Some(ListenerTraffic {
         ir_key: Arc::clone(ir_key),
@@ -149,16 +191,26 @@ fn evaluate(
                 ]
             })
             .collect(),
-        envoy_names: on_port.iter().map(|it| it.name.clone()).chain([format!("tcp-{}", port.external_port)]).collect(),
+        envoy_names: on_port
+            .iter()
+            .map(|it| it.name.clone())
+            .chain([format!("tcp-{}", port.external_port)])
+            .collect(),
         reaches_routes: routed > 0,
-        distributions: distributions.filter_map(|(unit, it)| stages::distribution(&name, unit, it)).collect(),
+        distributions: distributions
+            .filter_map(|(unit, it)| stages::distribution(&name, unit, it))
+            .collect(),
         findings,
     })
 }
 
 /// The most frequent outcome, and others that are frequent too.
 fn main_causes(requests: &RuleRequests) -> impl Iterator<Item = &OutcomeGroup> {
-    let judged = requests.by_count().into_iter().filter(|it| it.cause().effect() != CauseEffect::Neutral).enumerate();
+    let judged = requests
+        .by_count()
+        .into_iter()
+        .filter(|it| it.cause().effect() != CauseEffect::Neutral)
+        .enumerate();
     judged
         .filter(|(rank, it)| *rank == 0 || is_at_least_percent(it.count, requests.unserved(), SECOND_CAUSE_PERCENT))
         .map(|(_, it)| it)
@@ -178,9 +230,16 @@ fn with_proxy_headers(
         let mut all = http.chain(xds.tcp.iter().map(|it| (&it.core, &it.proxy_protocol)));
         all.any(|(other, settings)| other.port == core.port && settings.as_ref().is_some_and(|it| !it.optional))
     });
-    let missing: u64 = context.admin_facts(ir_key).iter().map(|admin| admin.counters.missing_proxy_headers).sum();
+    let missing: u64 = context
+        .admin_facts(ir_key)
+        .iter()
+        .map(|admin| admin.counters.missing_proxy_headers)
+        .sum();
     // Only a connection without a header gets no filter chain.
-    let silent = connections.others.iter_mut().filter(|it| it.cause() == Cause::Silent && it.route.is_empty());
+    let silent = connections
+        .others
+        .iter_mut()
+        .filter(|it| it.cause() == Cause::Silent && it.route.is_empty());
     for responses in silent.filter(|it| is_required && missing >= it.count.min(MIN_STREAK as u64)) {
         responses.outcome.cause = Some(Cause::NoProxyHeader);
         if connections.streak.succeeded && connections.streak.last > responses.last {
@@ -223,7 +282,9 @@ fn unrouted(
         }
         _ => {
             let cause = format!("Envoy rejects the requests to listener {name} before it chooses a Route");
-            let row = REJECTIONS.iter().find(|(part, ..)| responses.outcome.details.contains(part));
+            let row = REJECTIONS
+                .iter()
+                .find(|(part, ..)| responses.outcome.details.contains(part));
             let Some(&(_, path, fix)) = row else {
                 let fix = "correct the clients' requests; Envoy's response code details say what is wrong with them";
                 return Some(NO_SUCCESS.found(parent, cause).fix(fix));
@@ -250,12 +311,21 @@ fn with_counts(
         stages::describe_share(unit, all, responses),
         stages::stop(responses).outcome
     );
-    let finding = stages::with_evidence(Finding { severity: Severity::Warning, cause, ..finding }, responses);
+    let finding = stages::with_evidence(
+        Finding {
+            severity: Severity::Warning,
+            cause,
+            ..finding
+        },
+        responses,
+    );
     history::with_last_change(finding, context, responses, || {
         let each = listeners.iter().flat_map(|listener| {
             let policy =
                 handshakes::policy(context, *listener).map(|it| (ClientTrafficPolicy.names().kind, it.id.key.clone()));
-            policy.into_iter().chain([(listener.1.parent.kind.kind(), listener.1.parent.key.clone())])
+            policy
+                .into_iter()
+                .chain([(listener.1.parent.kind.kind(), listener.1.parent.key.clone())])
         });
         each.map(|(kind, key)| (kind.to_owned(), key)).collect()
     })

@@ -31,7 +31,10 @@ pub(crate) fn too_large<'f>(
         let xds = context.outcome.translation.xds.get(&gateway.ir_key)?;
         let ir = xds.http.iter().find(|it| *it.core.name == *listener.ir_name)?;
         Some((
-            ir.headers.as_ref().and_then(|it| it.max_request_headers_kb).unwrap_or(DEFAULT_HEADER_LIMIT_KIB),
+            ir.headers
+                .as_ref()
+                .and_then(|it| it.max_request_headers_kb)
+                .unwrap_or(DEFAULT_HEADER_LIMIT_KIB),
             gateway,
             listener,
         ))
