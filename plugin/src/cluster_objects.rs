@@ -33,7 +33,8 @@ pub(crate) struct ReadScope {
 impl ReadScope {
     /// The Secrets and ConfigMaps that `configuration` refers to.
     pub(crate) fn by_configuration(Configuration { file, settings }: &Configuration) -> Self {
-        let (document, namespace) = (settings.with_extras(file), &settings.controller_namespace);
+        let document = settings.with_extras(file);
+        let namespace = &settings.controller_namespace;
         let named = |kind| {
             referenced_by_value(&document, namespace, kind)
                 .into_iter()
@@ -117,7 +118,8 @@ impl ClusterObjects {
         } else {
             ObjectKind::ALL
         };
-        let (mut tried, mut seen) = (BTreeSet::new(), 0);
+        let mut tried = BTreeSet::new();
+        let mut seen = 0;
         loop {
             stored
                 .objects
@@ -269,7 +271,8 @@ mod tests {
         let paths = Arc::new(Mutex::new(Vec::new()));
         let notes = Arc::clone(&paths);
         let cluster = with_handler(move |request| {
-            let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
+            let path = request.uri().path();
+            let query = request.uri().query().unwrap_or_default();
             notes.lock().unwrap().push(path.to_owned());
             let page = |name: &str, more: &str| {
                 let parents = json!({"parentRefs": [{"kind": "Gateway", "namespace": "infra", "name": "edge"}]});

@@ -296,7 +296,8 @@ mod tests {
 
     #[test]
     fn dashboard_secret_is_random_and_compared_in_full() {
-        let (one, other) = (secret().unwrap(), secret().unwrap());
+        let one = secret().unwrap();
+        let other = secret().unwrap();
         assert_eq!(one.len(), 24);
         assert!(
             constant_time_eq(&one, &one)

@@ -298,7 +298,8 @@ fn objects(
     let mut configurations = Vec::new();
     let mut sources = Sources::default();
     let mut passed_over = Vec::new();
-    let (mut errors, mut skipped) = (Vec::new(), Vec::new());
+    let mut errors = Vec::new();
+    let mut skipped = Vec::new();
     let mut places: BTreeMap<(String, ObjectKey), (String, usize)> = BTreeMap::new();
     let decoded = decode::files(
         files.iter().map(|file| (file.name.as_str(), file.text.as_str())),
@@ -331,7 +332,8 @@ fn objects(
         );
         for decoded in objects {
             let id = (decoded.object.kind().to_owned(), decoded.object.key());
-            let (line, place) = (decoded.line, format!("{name}:{}", decoded.line));
+            let line = decoded.line;
+            let place = format!("{name}:{}", decoded.line);
             if let Some((file, line)) = places.insert(id.clone(), (name.clone(), line)) {
                 passed_over.push(ManifestFinding::duplicate_definition(
                     file,

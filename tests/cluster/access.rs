@@ -13,7 +13,8 @@ use crate::kubectl::Kubectl;
 pub(crate) async fn namespace_user_sees_only_own_objects_and_cannot_install(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
-    let (mine, other) = ("team-a", "quickstart");
+    let mine = "team-a";
+    let other = "quickstart";
     cluster.deploy_serving_route(mine).await?;
     let (user, _kubeconfig) = namespace_user(&cluster, mine).await?;
 
@@ -104,7 +105,8 @@ pub(crate) async fn namespace_user_sees_only_own_objects_and_cannot_install(
         live.out
     );
     // A trace of another namespace's route shows only what any client would see, and `--live` is refused.
-    let (url, gateway) = (format!("http://{other}.example.com/"), format!("{other}/edge"));
+    let url = format!("http://{other}.example.com/");
+    let gateway = format!("{other}/edge");
     let theirs = user.output(&["gateway", "trace", &url, "--gateway", &gateway]).await?;
     ensure!(
         !theirs.out.contains("home") && !theirs.out.contains("echo"),

@@ -23,7 +23,9 @@ pub(crate) async fn offline_admission_matches_api_server_defaults_and_validation
 ) -> anyhow::Result<()> {
     cluster.create_namespace(NAMESPACE).await?;
     let client = Client::try_default().await?;
-    let (mut stored, mut refused, mut differences) = (0, 0, Vec::new());
+    let mut stored = 0;
+    let mut refused = 0;
+    let mut differences = Vec::new();
     for manifest in manifests()? {
         let theirs = create(&client, &manifest).await?;
         match theirs {

@@ -45,7 +45,8 @@ const COMMANDS: &[(&str, &str, bool)] = &[
 
 /// An administrator sees everything, and a user only their namespace. The same holds for their support bundles.
 pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    let (mine, other) = ("team-b", "team-c");
+    let mine = "team-b";
+    let other = "team-c";
     cluster.deploy_serving_route(mine).await?;
     cluster.deploy_serving_route(other).await?;
     let (user, _kubeconfig) = namespace_user(&cluster, mine).await?;

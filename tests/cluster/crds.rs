@@ -61,7 +61,8 @@ pub(crate) async fn delete_definitions(cluster: &Cluster) -> anyhow::Result<()> 
 /// The API server accepts our statuses with the standard channel of each supported version, also one of a listener that
 /// supports no kind.
 pub(crate) async fn statuses_are_accepted_by_every_supported_crd_version(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    let (kubectl, namespace) = (&cluster.kubectl, "quickstart");
+    let kubectl = &cluster.kubectl;
+    let namespace = "quickstart";
     let no_kinds = "{name: http, protocol: HTTP, port: 80}, {name: none, protocol: HTTP, port: 81, allowedRoutes: {kinds: [{kind: Other}]}}";
     let edge = gateway(namespace, "edge").replace("{name: http, protocol: HTTP, port: 80}", no_kinds);
     for version in ["1.2", "1.4", "1.6", "1.7"] {

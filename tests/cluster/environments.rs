@@ -72,8 +72,10 @@ pub(crate) async fn every_ip_family_of_the_node_is_served(cluster: Arc<Cluster>)
 
 /// An HTTP proxy that counts its tunnels.
 async fn http_proxy() -> anyhow::Result<(String, Arc<AtomicUsize>)> {
-    let (listener, tunnels) = (TcpListener::bind("127.0.0.1:0").await?, Arc::new(AtomicUsize::new(0)));
-    let (url, counted) = (format!("http://{}", listener.local_addr()?), Arc::clone(&tunnels));
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let tunnels = Arc::new(AtomicUsize::new(0));
+    let url = format!("http://{}", listener.local_addr()?);
+    let counted = Arc::clone(&tunnels);
     let tunnel = async |mut client: TcpStream| {
         let mut head = Vec::new();
         while !head.ends_with(b"\r\n\r\n") {
@@ -97,7 +99,8 @@ async fn http_proxy() -> anyhow::Result<(String, Arc<AtomicUsize>)> {
 pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forward(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
-    let (kubectl, folder) = (&cluster.kubectl, tempfile::tempdir()?);
+    let kubectl = &cluster.kubectl;
+    let folder = tempfile::tempdir()?;
     let usual: Value = serde_json::from_str(
         &kubectl
             .run(&["config", "view", "--raw", "--minify", "--flatten", "-o", "json"])
@@ -128,10 +131,8 @@ pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forwa
         .as_str()
         .context("no server")?
         .parse()?;
-    let (host, is_remote) = (
-        format!("{},", server.host().unwrap_or_default()),
-        server.host() != Some("127.0.0.1"),
-    );
+    let host = format!("{},", server.host().unwrap_or_default());
+    let is_remote = server.host() != Some("127.0.0.1");
     for (kubeconfig, variables, is_proxied) in [
         (&with_proxy, &[("NO_PROXY", &*host)][..], true),
         (
@@ -237,7 +238,8 @@ pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forwa
 pub(crate) async fn existing_service_account_and_kube_root_ca_can_be_referenced(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
-    let (kubectl, namespace) = (&cluster.kubectl, "own-objects");
+    let kubectl = &cluster.kubectl;
+    let namespace = "own-objects";
     kubectl
         .run(&["create", "serviceaccount", "cloud-identity", "-n", CONTROL_PLANE])
         .await?;

@@ -10,7 +10,9 @@ use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, echo, gateway,
 
 /// Gateways of a class with mergeGateways share one fleet, and each serves its routes.
 pub(crate) async fn merged_gateways_share_one_fleet(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    let (namespace, other, class_name) = ("merged", "merged-too", "merged");
+    let namespace = "merged";
+    let other = "merged-too";
+    let class_name = "merged";
     let proxy = envoy_proxy(class_name, "mergeGateways: true");
     let merged_class = class_with(class_name);
     let of_class = |namespace: &str, port: u16| {

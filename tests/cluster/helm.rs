@@ -20,7 +20,8 @@ pub(crate) async fn helm_install_upgrade_handover_and_uninstall_fail_no_request(
 ) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let file = |name: &str| folder.path().join(name).to_string_lossy().into_owned();
-    let (values, config) = (file("shared.json"), file("shared.yaml"));
+    let values = file("shared.json");
+    let config = file("shared.yaml");
     cluster.install(&[]).await?;
     export(&cluster, &values, &config).await?;
     let result = exercise(&cluster, &file("values.json"), &file("envoy-gateway.yaml")).await;
@@ -157,7 +158,8 @@ pub(crate) async fn packaged_chart_creates_missing_crds_and_changes_no_installed
 ) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let file = |name: &str| folder.path().join(name).to_string_lossy().into_owned();
-    let (values, config) = (file("shared.json"), file("shared.yaml"));
+    let values = file("shared.json");
+    let config = file("shared.yaml");
     export(&cluster, &values, &config).await?;
     let mut package = tokio::process::Command::new(gateway_tests::helm::chart().join("../../hack/package-chart.sh"));
     package

@@ -35,7 +35,8 @@ pub(crate) fn marked_cases() -> anyhow::Result<Vec<String>> {
 /// The cases share their namespaces and their Gateway, so that only one proxy starts. The last case removes them.
 pub(crate) async fn mistake_is_diagnosed_and_fixed(cluster: Arc<Cluster>, case: Case) -> anyhow::Result<()> {
     let Case { name, is_last } = case;
-    let (authority, own) = (TestCa::new(), cluster.own_address().await?);
+    let authority = TestCa::new();
+    let own = cluster.own_address().await?;
     let behind = CatalogueBackends::start(&authority).await;
     // Other tests use the catalogue's namespaces.
     let names = [

@@ -106,7 +106,8 @@ spec:
 /// Forwards a local port to the metrics port of each agent, until the processes are dropped.
 async fn forward_metrics(cluster: &Cluster) -> anyhow::Result<(Vec<SocketAddr>, Vec<Child>)> {
     cluster.agents_ready().await?;
-    let (mut addresses, mut forwards) = (Vec::new(), Vec::new());
+    let mut addresses = Vec::new();
+    let mut forwards = Vec::new();
     for (index, pod) in (0..).zip(cluster.agents().await?) {
         let port = ports::server(index);
         let words = [

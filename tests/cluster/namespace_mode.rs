@@ -37,7 +37,8 @@ pub(crate) async fn xds_accepts_only_the_proxys_own_token_in_gateway_namespace_m
     let pods = cluster.kubectl.list(&["pods", "-n", namespace, "-l", labels]).await?;
     let proxy = pods.first().context("no proxy runs beside its Gateway")?;
     let text = |at: &str| proxy.pointer(at).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let (pod, account) = (text("/metadata/name"), text("/spec/serviceAccountName"));
+    let pod = text("/metadata/name");
+    let account = text("/spec/serviceAccountName");
 
     let channel = control_plane(&cluster).await?;
     let own = token(&cluster, namespace, &account, Some(&pod)).await?;

@@ -70,7 +70,8 @@ fn steps(page: &str) -> Vec<Step<'_>> {
 /// Whether `printed` matches `expected`, ignoring the number of spaces.
 fn line_matches(expected: &str, printed: &str) -> bool {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let (printed, parts) = (words(printed), expected.split(WILDCARD).map(words).collect::<Vec<_>>());
+    let printed = words(printed);
+    let parts = expected.split(WILDCARD).map(words).collect::<Vec<_>>();
     let mut rest = printed.as_str();
     for (index, part) in parts.iter().enumerate() {
         let Some(at) = rest.find(part.as_str()).filter(|at| index > 0 || *at == 0) else {

@@ -89,8 +89,11 @@ fn namespace(name: &str, served: &str) -> Value {
 
 /// Starts the parts of the agent that a change passes through.
 fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> SnapshotCache {
-    let (stop, status_cache, metrics) = (CancellationToken::new(), StatusCache::default(), Metrics::default());
-    let (snapshots, config) = (SnapshotCache::new(), Arc::new(Config::default()));
+    let stop = CancellationToken::new();
+    let status_cache = StatusCache::default();
+    let metrics = Metrics::default();
+    let snapshots = SnapshotCache::new();
+    let config = Arc::new(Config::default());
     let settings = WatchSettings {
         file: Arc::default(),
         controller_namespace: "system".to_owned(),
@@ -102,7 +105,8 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> SnapshotCache {
         &Tasks::new(stop.clone()),
         stop.clone(),
     );
-    let ((translated, latest), (judge, verdicts)) = (watch::channel(None), mpsc::channel(1));
+    let (translated, latest) = watch::channel(None);
+    let (judge, verdicts) = mpsc::channel(1);
     let readers = TranslationOutputs {
         snapshots: snapshots.clone(),
         latest: translated,
@@ -179,7 +183,9 @@ async fn settle(description: &str, count: &AtomicUsize, least: usize) {
 
 /// By kind of change, the allocations and their bytes; and the size of the route configuration.
 async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize) {
-    let (server, received, ca) = (ApiServer::default(), Arc::default(), TestCa::new());
+    let server = ApiServer::default();
+    let received = Arc::default();
+    let ca = TestCa::new();
     let secret = || object(&certificates::secret("bench", "edge", &ca.certificate("example.com")));
     let frame = [
         object(BASE_OBJECTS[0]),
@@ -226,7 +232,8 @@ async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize)
             ("namespace label", "MODIFIED", namespace("team", "yes")),
         ];
         for (description, event, object) in changes {
-            let (before, sent) = (ALLOCATOR.stats(), received.load(Ordering::Relaxed));
+            let before = ALLOCATOR.stats();
+            let sent = received.load(Ordering::Relaxed);
             server.change(event, object);
             settle(description, &received, sent + 1).await;
             let used = ALLOCATOR.stats() - before;

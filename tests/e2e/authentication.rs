@@ -550,7 +550,8 @@ async fn jwt_providers_with_one_name_stay_separate_on_listeners_of_one_port() {
     let a = route_with_security_policy("a", &jwt_spec("https://other.example.com"));
     let b = route_with_security_policy("b", &jwt_spec("https://issuer.example.com"));
     let fixture = GatewayFixture::with_gateway(&two_listeners(), &[&a, &b]).await;
-    let (a, b) = ("a.example.com/", "b.example.com/");
+    let a = "a.example.com/";
+    let b = "b.example.com/";
     expect_statuses(
         &fixture,
         &[
@@ -631,7 +632,8 @@ async fn ext_auth_and_oidc_redirects_work_with_a_response_override() {
 
 #[tokio::test]
 async fn remote_jwks_over_tls_is_used_only_with_the_matching_ca() {
-    let (ours, theirs) = (TestCa::new(), TestCa::new());
+    let ours = TestCa::new();
+    let theirs = TestCa::new();
     let server = ours.certificate("login.example.com").server_config(None);
     let (address, accepting) = tls_terminator(provider(LOOPBACK).await.0, server).await;
     let _accepting = tokio::spawn(accepting);
@@ -673,7 +675,8 @@ spec: {credentialInjection: {overwrite: true, credential: {valueRef: {name: ours
     let rules = "  rules:
   - filters: [{type: ExtensionRef, extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: ours}}]
     backendRefs: [{name: cart, port: 80}]";
-    let (ours, route) = (secret("ours", "credential: Bearer ours"), http_route("checkout", rules));
+    let ours = secret("ours", "credential: Bearer ours");
+    let route = http_route("checkout", rules);
     let fixture = GatewayFixture::start(&[filter, &ours, &route]).await;
     let response = fixture.wait_for_success(&bearer("shop.example.com/", "theirs")).await;
     assert_eq!(response.seen_header("authorization").as_deref(), Some("Bearer ours"));
@@ -683,10 +686,8 @@ spec: {credentialInjection: {overwrite: true, credential: {valueRef: {name: ours
 async fn oidc_session_of_one_provider_is_rejected_by_a_policy_for_another() {
     let (provider, _) = provider(LOOPBACK).await;
     let own = oidc_spec(&format!("http://127.0.0.1:{provider}")) + "\n    cookieDomain: other.example.com";
-    let (own, other) = (
-        route_with_security_policy("own", &own),
-        route_with_security_policy("other", &oidc_spec("http://127.0.0.1:1")),
-    );
+    let own = route_with_security_policy("own", &own);
+    let other = route_with_security_policy("other", &oidc_spec("http://127.0.0.1:1"));
     let fixture = GatewayFixture::start(&[LOGIN_SECRETS, &own, &other]).await;
     let redirect = fixture.wait_for_success(&get("own.example.com/")).await;
     let location = redirect.header("location").unwrap();
@@ -700,10 +701,8 @@ async fn oidc_session_of_one_provider_is_rejected_by_a_policy_for_another() {
             .wait_for_success(&back.header("cookie", &cookies(&redirect)))
             .await,
     );
-    let (own, other) = (
-        cookie_suffix(&redirect),
-        cookie_suffix(&fixture.wait_for_success(&get("other.example.com/")).await),
-    );
+    let own = cookie_suffix(&redirect);
+    let other = cookie_suffix(&fixture.wait_for_success(&get("other.example.com/")).await);
     assert_ne!(own, other, "policies from files must not share cookie names");
     let stranger = get("other.example.com/")
         .header("cookie", &session.replace(&own, &other))

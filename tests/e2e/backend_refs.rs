@@ -65,7 +65,9 @@ async fn successes(port: u16, url: &str) -> usize {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn backends_at_one_address_each_use_their_own_certificate_check() {
-    let (ours, theirs, tcp) = (TestCa::new(), TestCa::new(), ports::TCP);
+    let ours = TestCa::new();
+    let theirs = TestCa::new();
+    let tcp = ports::TCP;
     let server = EchoBackend::start_tls("server", &theirs.certificate("green.internal"), None).await;
     let both = refs(&[("blue", 1), ("green", 3)]);
     let documents = [
@@ -113,7 +115,8 @@ async fn backends_at_one_address_each_use_their_own_certificate_check() {
 async fn backend_keeps_its_protocol_and_server_name_check_beside_a_different_one() {
     let ours = TestCa::new();
     let secure = EchoBackend::start_tls("secure", &ours.certificate("right.example.com"), None).await;
-    let (one, two) = (EchoBackend::start("one").await, EchoBackend::start("two").await);
+    let one = EchoBackend::start("one").await;
+    let two = EchoBackend::start("two").await;
     let unnamed = refs(&[("unnamed", 1), ("one", 1)]);
     let documents = [
         config_map("shop", "ours", &ours),
@@ -204,10 +207,8 @@ async fn weights_hold_and_no_request_fails_while_services_start_and_stop_sharing
 #[tokio::test]
 async fn udp_backends_at_one_address_keep_their_weights() {
     let udp = ports::UDP;
-    let (one, two) = (
-        l4_routes::start_udp_backend("one").await,
-        l4_routes::start_udp_backend("two").await,
-    );
+    let one = l4_routes::start_udp_backend("one").await;
+    let two = l4_routes::start_udp_backend("two").await;
     let documents = [
         backend("first", one, "").replace("protocol: TCP", "protocol: UDP"),
         backend("second", one, "").replace("protocol: TCP", "protocol: UDP"),
@@ -231,7 +232,8 @@ async fn udp_backends_at_one_address_keep_their_weights() {
 
 #[tokio::test]
 async fn grpc_health_check_closes_only_rules_with_an_http1_backend_and_envoy_rejects_nothing() {
-    let (calls, tcp) = (GrpcServices::start().await, ports::TCP);
+    let calls = GrpcServices::start().await;
+    let tcp = ports::TCP;
     let two = EchoBackend::start("two").await;
     let on_gateway = policy("BackendTrafficPolicy", "edge", GRPC_CHECK).replace("HTTPRoute", "Gateway");
     let of_service = "  extAuth: {http: {backendRefs: [{name: cart, port: 80}], \

@@ -30,10 +30,12 @@ fn vault_service_and_route(backend: &EchoBackend) -> [String; 2] {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn backend_tls_needs_a_matching_hostname_and_ca_and_fails_closed_without_ca() {
-    let (ours, theirs) = (TestCa::new(), TestCa::new());
+    let ours = TestCa::new();
+    let theirs = TestCa::new();
     let backend = EchoBackend::start_tls("vault", &ours.certificate("vault.internal"), None).await;
     let [service, route] = vault_service_and_route(&backend);
-    let (ours, theirs) = (config_map("shop", "ours", &ours), config_map("shop", "theirs", &theirs));
+    let ours = config_map("shop", "ours", &ours);
+    let theirs = config_map("shop", "theirs", &theirs);
     let fixture = GatewayFixture::start(&[&service, &ours, &theirs]).await;
     let request = get("shop.example.com/");
     let accepted =
@@ -168,7 +170,8 @@ async fn start_with_client_certificate(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn gateway_presents_its_client_certificate_to_a_mirror_backend() {
-    let (authority, port) = (TestCa::new(), ports::listener(0));
+    let authority = TestCa::new();
+    let port = ports::listener(0);
     let backend = EchoBackend::start_tls("vault", &authority.certificate("vault.internal"), Some(&authority)).await;
     let [service, _] = vault_service_and_route(&backend);
     let mirror = "{type: RequestMirror, requestMirror: {backendRef: {name: vault, port: 80}}}";
@@ -185,7 +188,8 @@ async fn gateway_presents_its_client_certificate_to_a_mirror_backend() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn terminating_tls_route_presents_the_client_certificate_to_its_backend() {
-    let (authority, port) = (TestCa::new(), ports::HTTPS);
+    let authority = TestCa::new();
+    let port = ports::HTTPS;
     let backend = EchoBackend::start_tls("vault", &authority.certificate("vault.internal"), Some(&authority)).await;
     let [service, _] = vault_service_and_route(&backend);
     let route = l4_routes::route(
@@ -202,7 +206,8 @@ async fn terminating_tls_route_presents_the_client_certificate_to_its_backend() 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn udp_route_with_backend_tls_serves_unencrypted_and_explain_says_so() {
-    let (port, backend_port) = (ports::UDP, l4_routes::start_udp_backend("vault").await);
+    let port = ports::UDP;
+    let backend_port = l4_routes::start_udp_backend("vault").await;
     let service = service("shop", "vault", &[("127.0.0.1", backend_port)]).replace("protocol: TCP", "protocol: UDP");
     let route = l4_routes::route("UDPRoute", "more", "", "{name: vault, port: 80}");
     let listener = format!("protocol: UDP, port: {port}");

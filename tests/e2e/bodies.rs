@@ -138,7 +138,8 @@ async fn traffic_policy_limits_compresses_and_overrides_bodies() {
 
 #[tokio::test]
 async fn explain_names_the_limit_that_requests_exceed() {
-    let (cart, port) = (EchoBackend::start("cart").await, ports::HTTP);
+    let cart = EchoBackend::start("cart").await;
+    let port = ports::HTTP;
     let documents = [
         GATEWAY.replace("port: 8080", &format!("port: {port}")),
         service("shop", "cart", &[("127.0.0.1", cart.port)]),

@@ -35,7 +35,8 @@ pub(crate) async fn start_with_client_policies<const N: usize>(
     documents: &[&str],
 ) -> (GatewayFixture, [u16; N]) {
     let ports = std::array::from_fn(|index| ports::listener(u16::try_from(index).expect("a few listeners")));
-    let (mut listeners, mut policies) = (String::from("  listeners:\n"), Vec::new());
+    let mut listeners = String::from("  listeners:\n");
+    let mut policies = Vec::new();
     for (index, (port, spec)) in ports.iter().zip(specs).enumerate() {
         let routes = "allowedRoutes: {namespaces: {from: All}}";
         listeners.push_str(&format!("  - {{name: l{index}, port: {port}, {listener}, {routes}}}\n"));
@@ -179,7 +180,8 @@ async fn client_ip_comes_from_xff_a_custom_header_or_proxy_protocol_as_configure
 
 #[tokio::test]
 async fn client_validation_admits_only_trusted_unrevoked_certificates() {
-    let (ours, theirs) = (TestCa::new(), TestCa::new());
+    let ours = TestCa::new();
+    let theirs = TestCa::new();
     let objects = referenced_objects(&ours, &["gone.example.com"]);
     let revoked = "crl: {refs: [{group: '', kind: ConfigMap, name: revoked, namespace: trust}]}";
     let strict = format!(
@@ -194,8 +196,10 @@ headers: {{xForwardedClientCert: {{mode: SanitizeSet, certDetailsToAdd: [DNS]}}}
     ];
     let (fixture, [strict, lenient, named, unknown]) = start_with_client_policies(HTTPS, specs, &[&objects]).await;
     let request = get(URL).header("x-forwarded-client-cert", "By=somebody");
-    let (ann, bob) = (ours.certificate("ann.example.com"), ours.certificate("bob.example.com"));
-    let (ann, bob) = (ours.client_with_certificate(&ann), ours.client_with_certificate(&bob));
+    let ann = ours.certificate("ann.example.com");
+    let bob = ours.certificate("bob.example.com");
+    let ann = ours.client_with_certificate(&ann);
+    let bob = ours.client_with_certificate(&bob);
     for (port, client) in [
         (strict, &ann),
         (lenient, &ann),
@@ -247,10 +251,8 @@ fn key_hash(pair: &CertAndKey) -> String {
 #[tokio::test]
 async fn spki_and_certificate_hashes_admit_only_the_pinned_client() {
     let authority = TestCa::new();
-    let (ann, bob) = (
-        authority.certificate("ann.example.com"),
-        authority.certificate("bob.example.com"),
-    );
+    let ann = authority.certificate("ann.example.com");
+    let bob = authority.certificate("bob.example.com");
     let hash = digest(&SHA256, pem::parse(&ann.certificate).unwrap().contents());
     let hash: String = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     let pinned = |pin| format!("tls: {{clientValidation: {{caCertificateRefs: [{{name: authority}}], {pin}}}}}");
@@ -261,11 +263,9 @@ async fn spki_and_certificate_hashes_admit_only_the_pinned_client() {
     .map(pinned);
     let objects = referenced_objects(&authority, &[]);
     let (_fixture, ports) = start_with_client_policies(HTTPS, specs.each_ref().map(String::as_str), &[&objects]).await;
-    let (request, ann, bob) = (
-        get(URL),
-        authority.client_with_certificate(&ann),
-        authority.client_with_certificate(&bob),
-    );
+    let request = get(URL);
+    let ann = authority.client_with_certificate(&ann);
+    let bob = authority.client_with_certificate(&bob);
     for port in ports {
         wait::until("the pinned client", async || {
             require_200(request.over_tls(port, ann.clone()).await)

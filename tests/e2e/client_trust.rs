@@ -111,7 +111,8 @@ async fn client_cannot_set_envoy_headers_or_the_request_id_with_any_detection() 
     for name in INTERNAL_HEADERS {
         request = request.header(name, "mine");
     }
-    let (appended, stranger) = (format!("{NAMED},{BALANCER}"), format!("{NAMED},{STRANGER}"));
+    let appended = format!("{NAMED},{BALANCER}");
+    let stranger = format!("{NAMED},{STRANGER}");
     for (case, port, peer, client, forwarded_for, proto) in [
         ("0 hops", no_hops, BALANCER, BALANCER, appended.as_str(), "http"),
         ("1 hop", one_hop, BALANCER, NAMED, &appended, "https"),

@@ -89,7 +89,8 @@ spec: {{parentRefs: [{{name: far}}], rules: [{{backendRefs: [{{name: cart, port:
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn backends_get_the_http_version_of_their_policy() {
-    let (authority, port) = (TestCa::new(), ports::HTTPS);
+    let authority = TestCa::new();
+    let port = ports::HTTPS;
     let documents = [
         config_map("shop", "ours", &authority),
         secret("shop", "vault", &authority.certificate("vault.internal")),
@@ -151,7 +152,8 @@ async fn health_checks_use_the_configured_protocol_and_authority() {
     let seen = Arc::new(Mutex::new(BTreeSet::new()));
     let noted = Arc::clone(&seen);
     let recorder = Router::new().fallback(move |request: Request| {
-        let (uri, version) = (request.uri(), request.version());
+        let uri = request.uri();
+        let version = request.version();
         let is_grpc = uri.path().starts_with("/grpc.health");
         let probed = if is_grpc {
             uri.host().unwrap_or_default()

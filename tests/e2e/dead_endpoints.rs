@@ -23,7 +23,8 @@ fn warming_verdict_and_finding(report: &Value) -> (String, String) {
 #[tokio::test]
 async fn explain_names_an_endpoint_that_refuses_connections_from_the_start_or_later() {
     let program = envoy::binary();
-    let (port, dead) = (ports::HTTP, ports::CLOSED);
+    let port = ports::HTTP;
+    let dead = ports::CLOSED;
     // What runs by itself can die at once, with all its connections.
     let cart_alone = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)

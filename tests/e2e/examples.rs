@@ -56,7 +56,8 @@ struct Example {
 
 impl Example {
     async fn start(gateway: &str, documents: &[String]) -> Self {
-        let (echo, port) = (EchoBackend::start("echo").await, ports::HTTP);
+        let echo = EchoBackend::start("echo").await;
+        let port = ports::HTTP;
         let base = [
             read("base/gateway.yaml"),
             read("base/echo.yaml"),
@@ -93,7 +94,8 @@ impl Example {
 
 #[tokio::test]
 async fn tls_is_terminated_and_http_is_redirected() {
-    let (port, ca) = (ports::HTTPS, TestCa::new());
+    let port = ports::HTTPS;
+    let ca = TestCa::new();
     let documents = [
         read("tls/gateway.yaml").replace("port: 443\n", &format!("port: {port}\n")),
         secret("default", "www-tls", &ca.certificate("www.example.com")),
@@ -123,10 +125,8 @@ async fn a_canary_gets_its_share_and_all_requests_with_the_header() {
         endpoints("default", "echo-canary", canary.port),
     ];
     let example = Example::start("default/demo", &documents).await;
-    let (plain, marked) = (
-        get("canary.example.com/"),
-        get("canary.example.com/").header("x-canary", "always"),
-    );
+    let plain = get("canary.example.com/");
+    let marked = get("canary.example.com/").header("x-canary", "always");
     example.until(&plain, 200).await;
     example.until(&marked, 200).await;
     for _ in 0..10 {
@@ -302,7 +302,8 @@ async fn a_503_is_retried_twice_and_a_500_is_not() {
 
 #[tokio::test]
 async fn multi_tenancy_example_limits_each_team_to_its_hostnames() {
-    let (a, b) = (EchoBackend::start("team-a").await, EchoBackend::start("team-b").await);
+    let a = EchoBackend::start("team-a").await;
+    let b = EchoBackend::start("team-b").await;
     let documents = [
         read("multi-tenancy/platform.yaml"),
         read("multi-tenancy/teams.yaml"),
@@ -334,7 +335,8 @@ fn plugin(words: &[&str], manifest: &str) -> (Exit, String) {
         OsString::from("-f"),
         OsString::from("-"),
     ]);
-    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let mut out = Vec::new();
+    let mut err = Vec::new();
     let exit = kubectl_gateway::run(
         words,
         &Environment::default(),
@@ -350,11 +352,10 @@ fn plugin(words: &[&str], manifest: &str) -> (Exit, String) {
 
 #[test]
 fn ci_example_passes_analyze_and_trace_and_fails_after_a_mistake() {
-    let (route, cases) = (read("checking-in-ci/route.yaml"), path("checking-in-ci/requests.yaml"));
-    let (analyze, trace) = (
-        ["analyze", "--fail-on", "warning"],
-        ["trace", "--cases", cases.to_str().unwrap()],
-    );
+    let route = read("checking-in-ci/route.yaml");
+    let cases = path("checking-in-ci/requests.yaml");
+    let analyze = ["analyze", "--fail-on", "warning"];
+    let trace = ["trace", "--cases", cases.to_str().unwrap()];
     for (words, from, to) in [
         (analyze, "port: 3000", "port: 8080"),
         (trace, "value: /cart", "value: /"),

@@ -214,7 +214,8 @@ async fn failing_virtual_host_hook_keeps_the_last_good_snapshot() {
     let server = ExtensionServer::start(LOCAL.into(), ServerMode::Modifies).await;
     let documents = [plain_route("checkout")];
     let fixture = start_with_config(&configuration(server.port(), "VirtualHost", false), &documents).await;
-    let (request, late) = (get("checkout.example.com/"), get("late.example.com/"));
+    let request = get("checkout.example.com/");
+    let late = get("late.example.com/");
     assert_eq!(
         fixture
             .wait_for_success(&request)
@@ -299,10 +300,8 @@ fn hosted_certificate(authority: &TestCa, namespace: &str, name: &str, secret: &
 
 #[tokio::test]
 async fn secret_hook_provides_a_listener_certificate_and_unresolved_listeners_fail_closed() {
-    let (server, authority) = (
-        ExtensionServer::start(LOCAL.into(), ServerMode::Modifies).await,
-        TestCa::new(),
-    );
+    let server = ExtensionServer::start(LOCAL.into(), ServerMode::Modifies).await;
+    let authority = TestCa::new();
     let gateway = https_gateway(&[
         ("good", "name: good"),
         ("refused", "name: refused"),
@@ -338,7 +337,8 @@ async fn secret_hook_provides_a_listener_certificate_and_unresolved_listeners_fa
     let call = |name: &str| format!("certificate infra/edge {name} {} {name}.example.com", fixture.port);
     assert_eq!(calls, ["good", "refused", "same"].map(call));
     let explained = async |kind, name| fixture.agent.explain(kind, "infra", name).await.to_string();
-    let (gateway, refused) = (explained("Gateway", "edge").await, explained("hosted", "refused").await);
+    let gateway = explained("Gateway", "edge").await;
+    let refused = explained("hosted", "refused").await;
     for text in [
         "Hosted infra/refused: NotIssued",
         "has the name one",
@@ -355,15 +355,14 @@ async fn secret_hook_provides_a_listener_certificate_and_unresolved_listeners_fa
 
 #[tokio::test]
 async fn listener_with_an_unreachable_fail_open_secret_hook_is_served_only_once_the_server_is_up() {
-    let (port, authority) = (ports::server(0), TestCa::new());
+    let port = ports::server(0);
+    let authority = TestCa::new();
     let documents = [
         hosted_certificate(&authority, "infra", "good", "one"),
         plain_route("good"),
     ];
-    let (configuration, gateway) = (
-        configuration(port, "Secret", true),
-        https_gateway(&[("good", "name: good")]),
-    );
+    let configuration = configuration(port, "Secret", true);
+    let gateway = https_gateway(&[("good", "name: good")]);
     let fixture = GatewayFixture::configured(&configuration, &gateway, &documents.each_ref().map(String::as_str)).await;
     let snapshot = wait::until("a snapshot", async || {
         fixture.agent.snapshots().get("infra/edge").ok_or("none")

@@ -89,10 +89,8 @@ spec:
 #[tokio::test]
 async fn registered_dynamic_module_runs_and_an_unregistered_one_fails_closed() {
     let folder = tempfile::tempdir().unwrap();
-    let (source, library) = (
-        concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/dynamic_module.c"),
-        folder.path().join("libmark.so"),
-    );
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/dynamic_module.c");
+    let library = folder.path().join("libmark.so");
     assert!(
         std::process::Command::new("cc")
             .args(["-shared", "-fPIC", source, "-o"])

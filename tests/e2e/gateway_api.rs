@@ -39,7 +39,8 @@ async fn expect_response(fixture: &GatewayFixture, request: &TestRequest, status
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn external_auth_filter_allows_or_denies_requests_over_http_and_grpc() {
-    let (grpc, authority) = (GrpcServices::start().await, TestCa::new());
+    let grpc = GrpcServices::start().await;
+    let authority = TestCa::new();
     let vault = EchoBackend::start_tls("vault", &authority.certificate("vault.internal"), None).await;
     let trust = format!(
         "
@@ -157,7 +158,8 @@ spec: {directResponse: {statusCode: 200}}";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn retries_can_be_disabled_and_sessions_stay_on_one_endpoint() {
-    let (one, other) = (EchoBackend::start("one").await, EchoBackend::start("other").await);
+    let one = EchoBackend::start("one").await;
+    let other = EchoBackend::start("other").await;
     let to_pair = "backendRefs: [{name: pair, port: 80}]";
     let fixture = GatewayFixture::start(&[
         &service("shop", "pair", &[("127.0.0.1", one.port), ("127.0.0.1", other.port)]),

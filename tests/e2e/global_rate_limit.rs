@@ -54,7 +54,8 @@ struct RedisSetup {
 /// Redis in each form that the file can say, all with the password `secret`; the Secret `redis` has what `tls` and `urlRef` name.
 async fn forms(folder: &Path) -> (String, Vec<RedisSetup>) {
     let authority = TestCa::new();
-    let (ours, theirs) = (authority.certificate("ratelimit"), authority.certificate("localhost"));
+    let ours = authority.certificate("ratelimit");
+    let theirs = authority.certificate("localhost");
     let [encrypted, member, bus, master, sentinel] = [1, 2, 3, 4, 5].map(ports::server);
     let own = authority.ca_pem();
     for (name, content) in [
@@ -168,7 +169,8 @@ async fn global_rate_limits_are_enforced_with_each_kind_of_redis_setup() {
     require_service();
     let program = envoy::binary();
     let cart = EchoBackend::start("cart").await;
-    let (port, redis_port) = (ports::HTTP, ports::server(0));
+    let port = ports::HTTP;
+    let redis_port = ports::server(0);
     let folder = tempfile::tempdir().unwrap();
     let (secret, forms) = forms(folder.path()).await;
     let documents = [
@@ -344,7 +346,8 @@ spec:
 async fn explain_reports_a_redis_outage_on_the_route_and_the_policy() {
     require_service();
     let cart = EchoBackend::start("cart").await;
-    let (port, folder) = (ports::HTTP, tempfile::tempdir().unwrap());
+    let port = ports::HTTP;
+    let folder = tempfile::tempdir().unwrap();
     let documents = [
         GATEWAY.replace("port: 8080", &format!("port: {port}")),
         service("shop", "cart", &[("127.0.0.1", cart.port)]),

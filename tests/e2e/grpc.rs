@@ -57,7 +57,8 @@ fn request_with_header(header: &str) -> ProcessingRequest {
 
 #[tokio::test]
 async fn grpc_route_forwards_calls_streams_and_trailers_and_mirrors_calls() {
-    let (calls, copies) = (GrpcServices::start().await, GrpcServices::start().await);
+    let calls = GrpcServices::start().await;
+    let copies = GrpcServices::start().await;
     let documents = [
         service("shop", "calls", &[("127.0.0.1", calls.port)]),
         service("shop", "copies", &[("127.0.0.1", copies.port)]),

@@ -109,7 +109,8 @@ async fn random_regexes_and_format_strings_cause_no_nack() {
         .map(|route| {
             let rules: String = (0..16)
                 .map(|rule| {
-                    let (format, expression) = (text(&mut dice, FORMAT_PIECES), text(&mut dice, EXPRESSIONS));
+                    let format = text(&mut dice, FORMAT_PIECES);
+                    let expression = text(&mut dice, EXPRESSIONS);
                     // Half of the rules have one odd value, so that it is its own doing what becomes of them.
                     let header = if rule % 2 == 0 { "\"a\"" } else { &format };
                     let expression = if rule % 2 == 0 { &expression } else { "\"a\"" };

@@ -73,9 +73,11 @@ async fn tcp_and_udp_routes_follow_weights_and_tls_routes_follow_the_tls_mode() 
 "
         ),
     );
-    let (ours, theirs) = (TestCa::new(), TestCa::new());
+    let ours = TestCa::new();
+    let theirs = TestCa::new();
     let vault = EchoBackend::start_tls("vault", &theirs.certificate("vault.example.com"), None).await;
-    let (one, two) = (start_udp_backend("one").await, start_udp_backend("two").await);
+    let one = start_udp_backend("one").await;
+    let two = start_udp_backend("two").await;
     let documents = [
         secret("infra", "web", &ours.certificate("shop.example.com")),
         service("shop", "vault", &[("127.0.0.1", vault.port)]),
@@ -113,7 +115,8 @@ async fn tcp_and_udp_routes_follow_weights_and_tls_routes_follow_the_tls_mode() 
     request
         .send_until(tcp, |response| response.status == 200, || fixture.envoy.log())
         .await;
-    let (mut over_tcp, mut over_udp) = (BTreeMap::new(), BTreeMap::new());
+    let mut over_tcp = BTreeMap::new();
+    let mut over_udp = BTreeMap::new();
     wait::until("datagrams", async || udp_response(udp).await).await;
     for _ in 0..200 {
         *over_tcp.entry(request.send(tcp).await.unwrap().backend()).or_insert(0) += 1;

@@ -70,7 +70,8 @@ async fn client_validation_of_a_gateway_policy_holds_against_a_tenant_policy() {
 
 /// Asserts that no policy of a tenant weakens the validation that `more` in the Gateway's spec, or its policy, requires.
 async fn assert_validation_holds(more: &str, gateway_policy: Option<String>) {
-    let (owner, tenant) = (TestCa::new(), TestCa::new());
+    let owner = TestCa::new();
+    let tenant = TestCa::new();
     let port = ports::HTTPS;
     let mut documents = vec![
         format!(

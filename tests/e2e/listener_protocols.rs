@@ -19,7 +19,8 @@ const GRPC_WEB: &str = "application/grpc-web+proto";
 
 #[tokio::test]
 async fn listener_refuses_an_http_version_that_its_alpn_list_omits() {
-    let (ca, server) = (TestCa::new(), Server::start(Behavior::always(Reply::Success)).await);
+    let ca = TestCa::new();
+    let server = Server::start(Behavior::always(Reply::Success)).await;
     let certificate = secret("infra", "shop", &ca.certificate("shop.example.com"));
     let backend = service("shop", "app", &[("127.0.0.1", server.port)]);
     let route = http_route(

@@ -51,7 +51,8 @@ spec:
 /// Envoy with a filter chain each.
 #[tokio::test]
 async fn listener_set_shares_an_https_port_with_the_gateway() {
-    let (port, authority) = (ports::HTTPS, TestCa::new());
+    let port = ports::HTTPS;
+    let authority = TestCa::new();
     let https = |name: &str| {
         format!(
             "- {{name: {name}, protocol: HTTPS, port: {port}, hostname: {name}.example.com, tls: {{certificateRefs: [{{name: \

@@ -71,7 +71,8 @@ async fn listeners_with_overlapping_hostnames_serve_every_host_without_a_nack() 
 
 #[tokio::test]
 async fn https_and_tls_listeners_with_duplicate_sni_matches_cause_no_nack() {
-    let (port, authority) = (ports::HTTPS, TestCa::new());
+    let port = ports::HTTPS;
+    let authority = TestCa::new();
     let gateway = gateway(&format!(
         "  - {{name: https, protocol: HTTPS, port: {port}, tls: {{certificateRefs: [{{name: web}}]}}, {ALL}}}
   - {{name: idle, protocol: TLS, port: {port}, hostname: '*.example.com', tls: {{mode: Passthrough}}, {ALL}}}
@@ -93,7 +94,8 @@ async fn https_and_tls_listeners_with_duplicate_sni_matches_cause_no_nack() {
 
 #[tokio::test]
 async fn terminating_tls_listener_with_a_tcp_route_negotiates_no_alpn() {
-    let (port, authority) = (ports::HTTPS, TestCa::new());
+    let port = ports::HTTPS;
+    let authority = TestCa::new();
     let gateway = gateway(&format!(
         "  - {{name: tls, protocol: TLS, port: {port}, tls: {{mode: Terminate, certificateRefs: [{{name: web}}]}}, {ALL}}}"
     ));
@@ -134,7 +136,8 @@ async fn over_http2(authority: &TestCa, port: u16, name: &str, host: &str) -> an
 
 #[tokio::test]
 async fn only_http2_requests_for_the_host_of_an_unprotected_listener_get_421() {
-    let (port, authority) = (ports::HTTPS, TestCa::new());
+    let port = ports::HTTPS;
+    let authority = TestCa::new();
     let rest = format!("protocol: HTTPS, port: {port}, tls: {{certificateRefs: [{{name: web}}]}}, {ALL}");
     let listeners = [("a", "a"), ("b", "b"), ("any", "*")].map(|(name, label)| {
         format!(
@@ -166,7 +169,8 @@ async fn only_http2_requests_for_the_host_of_an_unprotected_listener_get_421() {
 
 #[tokio::test]
 async fn listener_with_an_equal_preference_cipher_group_serves_tls() {
-    let (port, authority) = (ports::HTTPS, TestCa::new());
+    let port = ports::HTTPS;
+    let authority = TestCa::new();
     let listener =
         format!("  - {{name: tls, protocol: HTTPS, port: {port}, tls: {{certificateRefs: [{{name: web}}]}}, {ALL}}}");
     let policy = "

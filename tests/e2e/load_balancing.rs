@@ -119,13 +119,12 @@ async fn consistent_hash_keeps_a_client_on_one_backend_and_respects_weights() {
 async fn load_balancing_health_checks_and_fallbacks_select_the_expected_endpoints() {
     let authority = TestCa::new();
     let pair = authority.certificate("vault.internal");
-    let (proxied, proxied_tls) = (
-        EchoBackend::start_with_proxy_protocol("told", None).await,
-        EchoBackend::start_with_proxy_protocol("vault", Some(&pair)).await,
-    );
+    let proxied = EchoBackend::start_with_proxy_protocol("told", None).await;
+    let proxied_tls = EchoBackend::start_with_proxy_protocol("vault", Some(&pair)).await;
     let broken = start_failing_backend().await;
     let fixture = GatewayFixture::start(&[]).await;
-    let (cart, stock) = (fixture.cart.port, fixture.stock.port);
+    let cart = fixture.cart.port;
+    let stock = fixture.stock.port;
     let backend = |name: &str, port: u16, more: &str| {
         format!(
             "

@@ -26,10 +26,8 @@ use serde_json::json;
 
 /// Writes the SDS files of a proxy pod to `folder`, and returns their paths: CA, certificate and token.
 fn write_credentials(folder: &Path, authority: &TestCa) -> [String; 3] {
-    let (client, inline) = (
-        authority.certificate("envoy"),
-        |text: &str| json!({"inline_string": text}),
-    );
+    let client = authority.certificate("envoy");
+    let inline = |text: &str| json!({"inline_string": text});
     let certificate = json!({"certificate_chain": inline(&client.certificate), "private_key": inline(&client.key)});
     let trusted = json!({"trusted_ca": inline(&authority.ca_pem())});
     [
@@ -72,7 +70,9 @@ fn relocate(table: &mut XdsResources, folder: &Path, port: u16) {
 
 /// Runs an Envoy until the agent has accepted ten batches, and returns the number of TokenReviews.
 async fn reviews_for_ten_batches(program: &Path, gateway_namespace_mode: bool) -> usize {
-    let (port, admin, xds) = (ports::HTTP, ports::ENVOY_ADMIN, ports::XDS);
+    let port = ports::HTTP;
+    let admin = ports::ENVOY_ADMIN;
+    let xds = ports::XDS;
     let translated = Agent::start(&[&GATEWAY.replace("8080", &port.to_string())])
         .await
         .translated();
@@ -84,7 +84,8 @@ async fn reviews_for_ten_batches(program: &Path, gateway_namespace_mode: bool) -
     let outcome = pipeline::run(&translated.outcome.resources, &config, &mut pipeline::Cache::default());
     let mut table = XdsResources::clone(&outcome.snapshots.get("infra/edge").expect("a snapshot").table);
 
-    let (authority, folder) = (TestCa::new(), tempfile::tempdir().expect("a temporary directory"));
+    let authority = TestCa::new();
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let tls = authority
         .certificate("envoy-gateway")
         .server_config((!gateway_namespace_mode).then_some(&authority));

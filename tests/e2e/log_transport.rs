@@ -150,7 +150,9 @@ fn problems(host: &StandaloneAgent) -> String {
 /// Changes listeners and restarts the agent under traffic. `CHURN_ROUNDS` makes the run longer.
 async fn survives_listener_churn(program: &Path, seed: u64) {
     let rounds = std::env::var("CHURN_ROUNDS").map_or(10, |it| it.parse().expect("CHURN_ROUNDS is a number"));
-    let (cart, authority, mut dice) = (EchoBackend::start("cart").await, TestCa::new(), SeededRng::new(seed));
+    let cart = EchoBackend::start("cart").await;
+    let authority = TestCa::new();
+    let mut dice = SeededRng::new(seed);
     let ports @ [http, https, tcp, _] = [ports::HTTP, ports::HTTPS, ports::TCP, ports::UDP];
     let fixed = [
         service("shop", "cart", &[("127.0.0.1", cart.port)]),

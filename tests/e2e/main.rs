@@ -119,7 +119,8 @@ impl GatewayFixture {
     /// The same with `more` at the end of the agent's configuration.
     async fn configured(more: &str, gateway: &str, documents: &[&str]) -> Self {
         let program = envoy::binary();
-        let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
+        let cart = EchoBackend::start("cart").await;
+        let stock = EchoBackend::start("stock").await;
         let port = gateway_tests::ports::HTTP;
         let base = [
             gateway.replace("PORT", &port.to_string()),

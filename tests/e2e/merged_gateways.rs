@@ -40,8 +40,10 @@ metadata: {name: merged, namespace: infra}
 spec: {mergeGateways: true}
 ";
     let program = envoy::binary();
-    let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
-    let (shared, own) = (ports::listener(0), ports::listener(1));
+    let cart = EchoBackend::start("cart").await;
+    let stock = EchoBackend::start("stock").await;
+    let shared = ports::listener(0);
+    let own = ports::listener(1);
     let other = gateway("other", own, "*.example.org", "stock")
         .replace("name: edge", "name: own")
         .replace("name: home", "name: own");

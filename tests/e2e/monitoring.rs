@@ -37,7 +37,8 @@ async fn promtool_accepts_the_rules_and_their_tests_pass() {
 #[test]
 fn every_alert_is_tested_and_documented() {
     let read = |file: &str| std::fs::read_to_string(shipped().join(file)).unwrap();
-    let (rules, tests) = (read("alerts.yaml"), read("alerts.test.yaml"));
+    let rules = read("alerts.yaml");
+    let tests = read("alerts.test.yaml");
     let page = read("../../docs/operating/monitoring.md");
     let alerts: Vec<&str> = rules
         .lines()
@@ -114,7 +115,8 @@ async fn a_listener_certificate_alerts_before_and_after_it_expires() {
         .replace("port: 8080", "port: PORT")
         .replace("  listeners:", &listener);
     let route = http_route("shop", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let (fixture, authority) = (GatewayFixture::with_gateway(&gateway, &[&route]).await, TestCa::new());
+    let fixture = GatewayFixture::with_gateway(&gateway, &[&route]).await;
+    let authority = TestCa::new();
     let prometheus = Prometheus::start(&[fixture.agent.metrics()]).unwrap();
 
     let expiry = SystemTime::UNIX_EPOCH.elapsed().unwrap() + Duration::from_hours(72);

@@ -43,7 +43,8 @@ pub(crate) async fn ensure_finding_on_route_and_policy(
 
 #[tokio::test]
 async fn explain_reports_an_oidc_token_endpoint_outage_on_the_route_and_the_policy() {
-    let (port, issuer) = (ports::HTTP, format!("http://127.0.0.1:{}", ports::CLOSED));
+    let port = ports::HTTP;
+    let issuer = format!("http://127.0.0.1:{}", ports::CLOSED);
     let token_endpoint = format!("{issuer}/token");
     let login = format!(
         "  oidc:

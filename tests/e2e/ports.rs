@@ -112,7 +112,8 @@ async fn listeners_that_swap_ports_cause_no_nack() {
         http_route(name, &to).replace("namespace: infra", &format!("namespace: infra, sectionName: {name}"))
     };
     let fixture = GatewayFixture::with_gateway(class, &[&route("a", "cart"), &route("b", "stock")]).await;
-    let (first, second) = (ports::listener(0), ports::listener(1));
+    let first = ports::listener(0);
+    let second = ports::listener(1);
     for [a, b] in [[first, second], [second, first], [first, second]] {
         let gateway = format!(
             "

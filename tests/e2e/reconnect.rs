@@ -131,12 +131,10 @@ async fn wait_until_acked(server: &TestXdsServer) -> NodeDelivery {
 #[tokio::test]
 async fn clusters_changed_during_a_disconnect_get_their_endpoints_again_and_finish_warming() {
     let program = envoy::binary();
-    let (cart, authority, port, xds) = (
-        EchoBackend::start("cart").await,
-        TestCa::new(),
-        ports::HTTPS,
-        ports::XDS,
-    );
+    let cart = EchoBackend::start("cart").await;
+    let authority = TestCa::new();
+    let port = ports::HTTPS;
+    let xds = ports::XDS;
     let tls = "protocol: HTTPS, hostname: shop.example.com, tls: {certificateRefs: [{name: shop}]}";
     let gateway = GATEWAY
         .replace("protocol: HTTP", tls)
@@ -234,7 +232,9 @@ async fn proxy_with_the_backoff_of_a_cluster_retries_more_often_than_by_default_
 #[tokio::test]
 async fn xds_streams_end_at_max_connection_age_without_failing_requests() {
     let program = envoy::binary();
-    let (cart, port, xds) = (EchoBackend::start("cart").await, ports::HTTP, ports::XDS);
+    let cart = EchoBackend::start("cart").await;
+    let port = ports::HTTP;
+    let xds = ports::XDS;
     let table = translate_to_xds(&[
         &GATEWAY.replace("port: 8080", &format!("port: {port}")),
         &service("shop", "cart", &[("127.0.0.1", cart.port)]),
@@ -310,8 +310,11 @@ fn with_secret_timeout(table: &XdsResources, timeout: Option<WireDuration>) -> X
 
 #[tokio::test]
 async fn patch_that_names_a_missing_secret_closes_only_its_listener_after_the_timeout() {
-    let (cart, authority, xds) = (EchoBackend::start("cart").await, TestCa::new(), ports::XDS);
-    let (plain, secure) = (ports::HTTP, ports::HTTPS);
+    let cart = EchoBackend::start("cart").await;
+    let authority = TestCa::new();
+    let xds = ports::XDS;
+    let plain = ports::HTTP;
+    let secure = ports::HTTPS;
     let gateway = format!(
         "apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
@@ -387,12 +390,10 @@ spec:
 /// Versions of Envoy Gateway differ in this timeout, so a take-over, or the way back, changes it under running proxies.
 #[tokio::test]
 async fn tls_keeps_serving_when_the_next_xds_server_changes_the_sds_fetch_timeout() {
-    let (cart, authority, port, xds) = (
-        EchoBackend::start("cart").await,
-        TestCa::new(),
-        ports::HTTPS,
-        ports::XDS,
-    );
+    let cart = EchoBackend::start("cart").await;
+    let authority = TestCa::new();
+    let port = ports::HTTPS;
+    let xds = ports::XDS;
     let tls = "protocol: HTTPS, hostname: shop.example.com, tls: {certificateRefs: [{name: shop}]}";
     let table = translate_to_xds(&[
         &GATEWAY

@@ -75,7 +75,8 @@ async fn send(method: &str, url: &str, kind: &str, body: Vec<u8>) -> anyhow::Res
 async fn push(port: u16, module: &[u8]) -> anyhow::Result<()> {
     let base = format!("http://127.0.0.1:{port}/v2/filters/guard");
     let blob = async |kind: &str, content: Vec<u8>| {
-        let (digest, size) = (format!("sha256:{}", sha256(&content)), content.len());
+        let digest = format!("sha256:{}", sha256(&content));
+        let size = content.len();
         let upload = send("POST", &format!("{base}/blobs/uploads/"), "text/plain", Vec::new()).await?;
         send(
             "PUT",
@@ -105,7 +106,8 @@ async fn push(port: u16, module: &[u8]) -> anyhow::Result<()> {
 
 #[tokio::test]
 async fn wasm_image_from_a_real_registry_runs_and_pull_errors_are_in_the_status() {
-    let (root, port) = (tempfile::tempdir().unwrap(), ports::server(0));
+    let root = tempfile::tempdir().unwrap();
+    let port = ports::server(0);
     let _registry = start_registry(root.path(), port)
         .await
         .expect("docker-registry runs; hack/get-debian.sh docker-registry installs it");

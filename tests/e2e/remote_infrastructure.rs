@@ -85,7 +85,8 @@ impl EnvoyGatewayRemoteInfrastructureProvider for Provider {
         &self,
         request: Request<CreateOrUpdateProxyInfraRequest>,
     ) -> Result<Response<CreateOrUpdateProxyInfraResponse>, Status> {
-        let (fleet, mut state) = (fleet(request.into_inner().infra), self.state());
+        let fleet = fleet(request.into_inner().infra);
+        let mut state = self.state();
         if state.refuses {
             return Err(Status::resource_exhausted("no quota"));
         }
@@ -100,7 +101,8 @@ impl EnvoyGatewayRemoteInfrastructureProvider for Provider {
         &self,
         request: Request<DeleteProxyInfraRequest>,
     ) -> Result<Response<DeleteProxyInfraResponse>, Status> {
-        let (fleet, mut state) = (fleet(request.into_inner().infra), self.state());
+        let fleet = fleet(request.into_inner().infra);
+        let mut state = self.state();
         state.calls.push(format!("delete {}", fleet.name));
         state.fleets.remove(&fleet.name);
         Ok(Response::new(DeleteProxyInfraResponse {}))
@@ -149,8 +151,10 @@ async fn verdict_with(agent: &Agent, text: &str) -> Value {
 
 #[tokio::test]
 async fn remote_provider_creates_updates_and_deletes_proxies_after_an_outage() {
-    let (cart, provider_port) = (EchoBackend::start("cart").await, ports::server(0));
-    let (first, second) = (ports::listener(0), ports::listener(1));
+    let cart = EchoBackend::start("cart").await;
+    let provider_port = ports::server(0);
+    let first = ports::listener(0);
+    let second = ports::listener(1);
     let gateway = |port: u16| GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let agent = agent(provider_port, "retry: {maxAttempts: 1}", &[&gateway(first)]).await;
     assert_eq!(verdict_with(&agent, FAILED).await, "no");

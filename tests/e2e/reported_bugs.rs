@@ -25,7 +25,8 @@ async fn listener() -> (TcpListener, u16) {
 
 #[tokio::test]
 async fn a_rule_retries_after_a_reset_unless_the_request_may_have_had_an_effect() {
-    let ((listener, port), tries) = (listener().await, Arc::new(AtomicUsize::new(0)));
+    let (listener, port) = listener().await;
+    let tries = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&tries);
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
@@ -113,7 +114,8 @@ async fn a_backend_that_only_speaks_http2_passes_its_health_check() {
 
 #[tokio::test]
 async fn each_route_has_its_own_order_and_options_of_compressors() {
-    let (gzip, brotli) = ("{type: Gzip, gzip: {}}", "{type: Brotli, brotli: {}}");
+    let gzip = "{type: Gzip, gzip: {}}";
+    let brotli = "{type: Brotli, brotli: {}}";
     let compressed =
         |name, list: &str| route_with_policy("BackendTrafficPolicy", name, &format!("  compressor: [{list}]"));
     let documents = [
@@ -142,10 +144,8 @@ async fn all_address_selectors_of_a_rate_limit_rule_must_match() {
             &format!("  rateLimit: {{local: {{rules: [{rule}]}}}}"),
         )
     };
-    let (each, not_eight) = (
-        "{sourceCIDR: {type: Distinct, value: 127.0.0.0/24}}",
-        "{sourceCIDR: {value: 127.0.0.8/32, invert: true}}",
-    );
+    let each = "{sourceCIDR: {type: Distinct, value: 127.0.0.0/24}}";
+    let not_eight = "{sourceCIDR: {value: 127.0.0.8/32, invert: true}}";
     let documents = [
         limited("a", &format!("{each}, {not_eight}")),
         limited("b", &format!("{not_eight}, {each}")),
@@ -189,7 +189,8 @@ spec: {{fallback: true, endpoints: [{{ip: {{address: 127.0.0.1, port: {}}}}}]}}"
     let port = ports::HTTP;
     let gateway = gateway_tests::manifests::GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let documents = [gateway, backend, service("shop", "idle", &[]), http_route("a", refs)];
-    let (agent, envoy) = (env!("CARGO_BIN_EXE_agent_under_test"), gateway_tests::envoy::binary());
+    let agent = env!("CARGO_BIN_EXE_agent_under_test");
+    let envoy = gateway_tests::envoy::binary();
     let host = gateway_tests::host::StandaloneAgent::start(agent, &envoy, &documents.each_ref().map(String::as_str));
     get("a/")
         .send_until(port, |response| response.status == 200, || host.log())

@@ -63,7 +63,8 @@ pub(crate) async fn wait_past_the_removal_delay(host: &StandaloneAgent) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killing_and_restarting_the_agent_loses_no_request() {
     let program = envoy::binary();
-    let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
+    let cart = EchoBackend::start("cart").await;
+    let stock = EchoBackend::start("stock").await;
     let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let services = [
@@ -178,7 +179,8 @@ spec:
     host.write("checkout.yaml", &[&route_to("cart")]);
     host.write("guarded.yaml", &[&guarded]);
     host.write("policy.yaml", &[policy]);
-    let (open, closed) = (get("x/"), get("guarded.example.com/"));
+    let open = get("x/");
+    let closed = get("guarded.example.com/");
     open.send_until(port, |response| response.status == 200, || host.log())
         .await;
     closed
@@ -187,7 +189,8 @@ spec:
     host.kill_agent();
     host.write("policy.yaml", &[&policy.replace("Deny}", "Deny")]);
     host.write("checkout.yaml", &[&route_to("cart").replace("]}]", "]")]);
-    let (open_load, closed_load) = (Load::start(1, port, &open), Load::start(1, port, &closed));
+    let open_load = Load::start(1, port, &open);
+    let closed_load = Load::start(1, port, &closed);
     host.start_agent();
     wait::until("that the agent has read the files", async || {
         let report = host
@@ -216,7 +219,8 @@ spec:
         .await;
     assert_eq!(closed.send(port).await.unwrap().status, 403);
     assert_eq!(open.send(port).await.unwrap().status, 200);
-    let (open, closed) = (open_load.stop().await, closed_load.stop().await);
+    let open = open_load.stop().await;
+    let closed = closed_load.stop().await;
     assert!(open.total() > 0 && open.failed.is_empty(), "{open:?}");
     assert!(
         closed.succeeded.is_empty() && closed.failed.iter().all(|failure| failure.starts_with("403")),

@@ -337,7 +337,9 @@ async fn transcoded_response_is_compressed_like_any_other() {
 
 #[tokio::test]
 async fn broken_rule_takes_only_the_requests_that_its_filters_match() {
-    let (beta, gamma, gone) = (filter_ref("beta"), filter_ref("gamma"), filter_ref("gone"));
+    let beta = filter_ref("beta");
+    let gamma = filter_ref("gamma");
+    let gone = filter_ref("gone");
     let rules = [
         ("before", format!("filters: [{gone}, {beta}]")),
         ("after", format!("filters: [{beta}, {gone}]")),

@@ -93,10 +93,8 @@ async fn requests_are_split_by_backend_weight() {
             Some(200)
         );
     }
-    let (cart, stock) = (
-        fixture.cart.request_count() - before.0,
-        fixture.stock.request_count() - before.1,
-    );
+    let cart = fixture.cart.request_count() - before.0;
+    let stock = fixture.stock.request_count() - before.1;
     assert_eq!(cart + stock, 500);
     // 100 are expected of `stock`, with a standard deviation of 9.
     assert!((50..=150).contains(&stock), "cart {cart}, stock {stock}");

@@ -30,7 +30,8 @@ struct DnsFixture {
 
 impl DnsFixture {
     async fn start(more: &[&str]) -> Self {
-        let (cart, port) = (EchoBackend::start("cart").await, ports::HTTP);
+        let cart = EchoBackend::start("cart").await;
+        let port = ports::HTTP;
         let dns = Arc::new(UdpSocket::bind("127.0.0.1:0").await.expect("loopback has a free port"));
         let resolver = format!(
             "{{name: envoy.network.dns_resolver.cares, typed_config: {{

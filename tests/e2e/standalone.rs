@@ -41,7 +41,8 @@ async fn wait_for_log(host: &StandaloneAgent, text: &str, times: usize) {
 async fn partial_or_broken_files_and_a_deleted_gateway_class_lose_no_request() {
     const TAKEN_OVER: &str = "adopting a running Envoy process";
     let program = envoy::binary();
-    let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
+    let cart = EchoBackend::start("cart").await;
+    let stock = EchoBackend::start("stock").await;
     let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let services = [

@@ -192,7 +192,8 @@ async fn assert_metrics_and_traces_arrive(protocol: &'static str) {
         let is_it = |span: &Span| span.trace_id == translate.trace_id && span.name == name;
         wait::until(name, async || collector.spans().into_iter().find(is_it).ok_or(protocol)).await
     };
-    let (change, publish) = (of_trace("change").await, of_trace("xds.publish").await);
+    let change = of_trace("change").await;
+    let publish = of_trace("xds.publish").await;
     assert!(change.parent_span_id.is_empty());
     assert_eq!(
         [&translate.parent_span_id, &publish.parent_span_id],
@@ -270,7 +271,8 @@ async fn a_collector_that_never_responds_blocks_neither_changes_nor_the_stop() {
         mute.local_addr().unwrap().port(),
         "exportInterval: 20ms, exportTimeout: 1h",
     );
-    let (cart, port) = (EchoBackend::start("cart").await, ports::HTTP);
+    let cart = EchoBackend::start("cart").await;
+    let port = ports::HTTP;
     let objects = [
         GATEWAY.replace("port: 8080", &format!("port: {port}")),
         service("shop", "cart", &[("127.0.0.1", cart.port)]),

@@ -87,7 +87,8 @@ async fn envoy_skips_the_settings_that_the_warnings_name() {
 
 #[tokio::test]
 async fn explain_reports_a_retry_that_a_large_body_prevents() {
-    let (cart, port) = (EchoBackend::start("cart").await, ports::HTTP);
+    let cart = EchoBackend::start("cart").await;
+    let port = ports::HTTP;
     let retry = "  retry: {numRetries: 1}";
     let documents = [
         GATEWAY.replace("port: 8080", &format!("port: {port}")),

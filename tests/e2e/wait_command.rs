@@ -27,7 +27,8 @@ struct Standalone {
 
 impl Standalone {
     async fn start() -> Self {
-        let (backend, port) = (EchoBackend::start("cart").await, ports::HTTP);
+        let backend = EchoBackend::start("cart").await;
+        let port = ports::HTTP;
         let objects = [
             GATEWAY.replace("port: 8080", &format!("port: {port}")),
             service("shop", "cart", &[("127.0.0.1", backend.port)]),
@@ -53,7 +54,8 @@ impl Standalone {
         let args = format!("kubectl-gateway {command} -n shop --agent {}", self.host.api());
         let args = args.split(' ').map(OsString::from).collect();
         let task = tokio::task::spawn_blocking(move || {
-            let (mut out, mut err) = (Vec::new(), Vec::new());
+            let mut out = Vec::new();
+            let mut err = Vec::new();
             let exit = kubectl_gateway::run(args, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
             (exit, String::from_utf8_lossy(&[out, err].concat()).into_owned())
         });

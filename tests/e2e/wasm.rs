@@ -43,7 +43,8 @@ async fn expect_refusal(fixture: &GatewayFixture, name: &str, cause: &str) {
 #[tokio::test]
 async fn wasm_route_fails_closed_until_the_download_and_then_survives_a_server_outage() {
     let source = WasmServer::start().await;
-    let (first, second) = (header_module("first"), header_module("second"));
+    let first = header_module("first");
+    let second = header_module("second");
     source.put("/first.wasm", first.clone());
     source.put("/second.wasm", second);
     source.set_down(true);

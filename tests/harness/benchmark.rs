@@ -25,7 +25,9 @@ pub fn service(index: usize) -> String {
 
 /// Its two endpoints, one of which is another in each `round`.
 pub fn endpoint_slice(index: usize, round: usize) -> String {
-    let (a, b, c) = (index / 65_536 % 256, index / 256 % 256, index % 256);
+    let a = index / 65_536 % 256;
+    let b = index / 256 % 256;
+    let c = index % 256;
     let last = round % 250;
     format!(
         r#"{{"apiVersion":"discovery.k8s.io/v1","kind":"EndpointSlice","metadata":{{"name":"s{index}-1","namespace":"bench","labels":{{"kubernetes.io/service-name":"s{index}"}}}},"addressType":"IPv4","ports":[{{"name":"http","port":3000,"protocol":"TCP"}}],"endpoints":[{{"addresses":["10.{a}.{b}.{c}"],"conditions":{{"ready":true}}}},{{"addresses":["11.{b}.{c}.{last}"],"conditions":{{"ready":true}}}}]}}"#

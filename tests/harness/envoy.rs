@@ -79,7 +79,8 @@ impl Envoy {
     /// When it can't be started.
     pub fn start_in_zone(program: &Path, ir_key: &str, xds: SocketAddr, zone: &str) -> Self {
         let options = BootstrapOptions::standalone(xds.ip().to_string(), xds.port());
-        let (local_cluster, zone) = (Some(ir_key.to_owned()), Some(zone.to_owned()));
+        let local_cluster = Some(ir_key.to_owned());
+        let zone = Some(zone.to_owned());
         Self::spawn(
             Command::new(program),
             ir_key,

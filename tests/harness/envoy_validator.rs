@@ -60,7 +60,8 @@ impl EnvoyValidator {
         let socket = tempfile::tempdir().expect("a temporary directory");
         let connections =
             UnixListenerStream::new(private_files::listen(&socket.path().join(SOCKET)).expect("a socket"));
-        let (cache, ledger) = (SnapshotCache::new(), Ledger::new());
+        let cache = SnapshotCache::new();
+        let ledger = Ledger::new();
         let metrics = XdsMetrics::new(&mut Registry::default());
         let server = XdsServer::new(cache.clone(), ledger.clone(), metrics, XdsOptions::default());
         tokio::spawn(async move { server.serve_connections(connections, std::future::pending()).await });

@@ -317,7 +317,8 @@ impl EnvoyGatewayExtension for Service {
                 lb_endpoints: vec![endpoint],
                 ..LocalityLbEndpoints::default()
             };
-            let (cluster_name, endpoints) = (cluster.name.clone(), vec![locality]);
+            let cluster_name = cluster.name.clone();
+            let endpoints = vec![locality];
             cluster.load_assignment = Some(ClusterLoadAssignment {
                 cluster_name,
                 endpoints,

@@ -47,7 +47,8 @@ pub async fn stat(state: &Path, name: &str) -> anyhow::Result<u64> {
 /// # Errors
 /// When no Envoy responds.
 pub async fn get(state: &Path, path: &str) -> anyhow::Result<String> {
-    let (mut stream, mut response) = (connect(state).await?, Vec::new());
+    let mut stream = connect(state).await?;
+    let mut response = Vec::new();
     stream
         .write_all(format!("GET {path} HTTP/1.1\r\nhost: admin\r\n\r\n").as_bytes())
         .await?;

@@ -33,7 +33,8 @@ impl TestXdsServer {
     /// When the address is in use.
     pub async fn start(address: SocketAddr, table: XdsResources, options: XdsOptions) -> Self {
         let listener = TcpListener::bind(address).await.expect("the address is free");
-        let (cache, ledger) = (SnapshotCache::new(), Ledger::new());
+        let cache = SnapshotCache::new();
+        let ledger = Ledger::new();
         let server = XdsServer::new(
             cache.clone(),
             ledger.clone(),

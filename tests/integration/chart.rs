@@ -133,7 +133,8 @@ fn comparable(objects: &[Value]) -> BTreeMap<String, Value> {
 
 #[track_caller]
 fn assert_same(case: &str, of_chart: &[Value], of_install: &[Value]) {
-    let (of_chart, of_install) = (comparable(of_chart), comparable(of_install));
+    let of_chart = comparable(of_chart);
+    let of_install = comparable(of_install);
     assert_eq!(
         Vec::from_iter(of_chart.keys()),
         Vec::from_iter(of_install.keys()),
@@ -166,7 +167,8 @@ fn chart_and_install_render_the_same_objects_also_from_stored_values() {
             .as_str()
             .filter(|name| !name.is_empty())
             .unwrap_or(NAMESPACE);
-        let (of_chart, of_install) = (template(&values), installed(&values, namespace, None));
+        let of_chart = template(&values);
+        let of_install = installed(&values, namespace, None);
         assert_same(&case, &of_chart, &of_install);
         let has_namespace = |objects: &[Value]| objects.iter().any(|object| object["kind"] == "Namespace");
         assert_eq!(has_namespace(&of_chart), values["createNamespace"] == true, "{case}");
@@ -341,7 +343,8 @@ fn packaged_chart_without_a_cluster_renders_its_image_and_no_gateway_api_crd() {
 #[test]
 fn chart_as_a_dependency_accepts_the_parents_keys_and_has_its_alias_in_the_selector() {
     let selector = |alias: Option<&str>, enabled: bool| {
-        let (parent, name) = (tempfile::tempdir().unwrap(), alias.unwrap_or("gateway-agent"));
+        let parent = tempfile::tempdir().unwrap();
+        let name = alias.unwrap_or("gateway-agent");
         let condition = format!("{name}.enabled");
         let dependency = json!({"name": "gateway-agent", "version": "*", "alias": alias, "condition": condition});
         let chart = json!({"apiVersion": "v2", "name": "platform", "version": "1.0.0", "dependencies": [dependency]});
@@ -445,10 +448,8 @@ fn ignored_key_is_refused_and_image_takes_precedence_over_a_registry_mirror() {
     let image = |values: Value| {
         of_kind(&template(&values), "Deployment")["spec"]["template"]["spec"]["containers"][0]["image"].clone()
     };
-    let (global, own) = (
-        json!({"imageRegistry": "mirror.example.com"}),
-        "registry.example.com/gateway-agent:v1",
-    );
+    let global = json!({"imageRegistry": "mirror.example.com"});
+    let own = "registry.example.com/gateway-agent:v1";
     assert!(
         image(json!({"global": global}))
             .as_str()

@@ -31,7 +31,8 @@ fn run_in(environment: &Environment, arguments: &[&str], mut stdin: impl Read) -
         .chain(arguments)
         .map(OsString::from)
         .collect();
-    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let mut out = Vec::new();
+    let mut err = Vec::new();
     let exit = kubectl_gateway::run(arguments, environment, &mut stdin, &mut out, &mut err);
     let text = |bytes| String::from_utf8(bytes).expect("the plugin writes UTF-8");
     (exit, text(out), text(err))

@@ -51,7 +51,8 @@ async fn start() -> TestServer {
 async fn start_with(options: XdsOptions) -> TestServer {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let (cache, ledger) = (SnapshotCache::new(), Ledger::new());
+    let cache = SnapshotCache::new();
+    let ledger = Ledger::new();
     let mut registry = prometheus_client::registry::Registry::default();
     let metrics = XdsMetrics::new(&mut registry);
     let server = XdsServer::new(cache.clone(), ledger.clone(), metrics, options);

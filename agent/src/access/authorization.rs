@@ -75,7 +75,8 @@ impl RbacPermission {
     /// To read all objects of the same resource, in one namespace or (where it is empty) in all.
     #[must_use]
     pub fn list_in(&self, namespace: &str) -> Self {
-        let (group, resource) = (self.group.clone(), self.resource.clone());
+        let group = self.group.clone();
+        let resource = self.resource.clone();
         Self {
             verb: "list",
             group,
@@ -100,7 +101,8 @@ impl RbacPermission {
 
     /// To read all objects of a resource (API group and plural), in one namespace or (where it is empty) in all.
     pub fn list_of((group, resource): (&'static str, &'static str), namespace: &str) -> Self {
-        let (group, resource) = (group.into(), resource.into());
+        let group = group.into();
+        let resource = resource.into();
         Self {
             verb: "list",
             group,
@@ -177,7 +179,8 @@ impl Authorizer {
             let client = client.clone();
             Box::pin(async move {
                 let reviews: Api<SubjectAccessReview> = Api::all(client);
-                let (params, review) = (PostParams::default(), access_review(caller, permission));
+                let params = PostParams::default();
+                let review = access_review(caller, permission);
                 match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
                     Ok(Ok(answer)) => Ok(answer.status.is_some_and(|status| status.allowed)),
                     Ok(Err(error)) => Err(error.to_string()),
@@ -336,10 +339,8 @@ mod tests {
             user: "mallory".into(),
             ..eve()
         };
-        let (own, other) = (
-            RbacPermission::list(ExplainKind::Route(RouteKind::Http), "shop"),
-            RbacPermission::list(ExplainKind::Route(RouteKind::Http), "bank"),
-        );
+        let own = RbacPermission::list(ExplainKind::Route(RouteKind::Http), "shop");
+        let other = RbacPermission::list(ExplainKind::Route(RouteKind::Http), "bank");
         for _ in 0..2 {
             assert!(authorizer.is_allowed(&eve(), &own).await.unwrap());
             assert!(!authorizer.is_allowed(&eve(), &other).await.unwrap());

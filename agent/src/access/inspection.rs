@@ -131,7 +131,9 @@ mod tests {
     use super::*;
 
     fn subject(kind: &str, namespace: &str, name: &str) -> ReportedObject {
-        let (kind, namespace, name) = (kind.to_owned(), namespace.to_owned(), name.to_owned());
+        let kind = kind.to_owned();
+        let namespace = namespace.to_owned();
+        let name = name.to_owned();
         ReportedObject {
             kind,
             namespace,
@@ -149,10 +151,8 @@ mod tests {
             route,
             counts: Counts::default(),
         };
-        let (cart, vault) = (
-            subject("HTTPRoute", "shop", "cart"),
-            subject("HTTPRoute", "bank", "vault"),
-        );
+        let cart = subject("HTTPRoute", "shop", "cart");
+        let vault = subject("HTTPRoute", "bank", "vault");
         let all = vec![
             series(subject("Gateway", "infra", "edge"), None),
             series(subject("Service", "bank", "cart"), Some(cart.clone())),

@@ -230,11 +230,9 @@ mod tests {
     async fn unsafe_method_or_forwarded_header_needs_update_on_the_route() {
         const GET: &str = "get httproutes.gateway.networking.k8s.io cart in namespace shop";
         const UPDATE: &str = "update httproutes.gateway.networking.k8s.io cart in namespace shop";
-        let (reader, owner, nobody) = (
-            Requester::with_permissions(&[GET]),
-            Requester::with_permissions(&[GET, UPDATE]),
-            Requester::with_permissions(&[]),
-        );
+        let reader = Requester::with_permissions(&[GET]);
+        let owner = Requester::with_permissions(&[GET, UPDATE]);
+        let nobody = Requester::with_permissions(&[]);
         let mut trace = sample_trace();
         assert!(may_send(&trace, &reader).await.is_ok() && may_send(&trace, &nobody).await.is_err());
         trace.request.headers = vec![("x-forwarded-for".to_owned(), "10.0.0.1".to_owned())];

@@ -253,7 +253,8 @@ mod tests {
     #[test]
     fn rotation_keeps_mutual_trust_between_consecutive_steps() {
         let now = now();
-        let (old, new) = (fresh(now), fresh(now));
+        let old = fresh(now);
+        let new = fresh(now);
         let mut existing = ExistingCertificates::default();
         let step = plan(&existing, &old, false, now).steps.remove(0);
         apply(&mut existing, &step);
@@ -290,7 +291,9 @@ mod tests {
     #[test]
     fn rotation_after_interrupted_one_drops_the_unused_ca() {
         let now = now();
-        let (old, broken_off, new) = (fresh(now), fresh(now), fresh(now));
+        let old = fresh(now);
+        let broken_off = fresh(now);
+        let new = fresh(now);
         let mut existing = ExistingCertificates::default();
         let step = plan(&existing, &old, false, now).steps.remove(0);
         apply(&mut existing, &step);
@@ -316,10 +319,8 @@ mod tests {
         let repaired = plan(&existing, &fresh(now), false, now);
         assert_eq!(repaired.steps.len(), 1);
         apply(&mut existing, &repaired.steps[0]);
-        let (limit, kept) = (
-            &existing.certificates[&CertificateOwner::RateLimit],
-            &existing.certificates[&CertificateOwner::Server],
-        );
+        let limit = &existing.certificates[&CertificateOwner::RateLimit];
+        let kept = &existing.certificates[&CertificateOwner::Server];
         assert!(trusts(limit, kept, now) && trusts(kept, limit, now));
         assert_eq!(kept.certificate, server);
     }

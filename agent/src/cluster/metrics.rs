@@ -103,7 +103,9 @@ where
     }
 
     fn call(&mut self, request: Request<In>) -> Self::Future {
-        let (metrics, method, started) = (self.metrics.clone(), request.method().clone(), Instant::now());
+        let metrics = self.metrics.clone();
+        let method = request.method().clone();
+        let started = Instant::now();
         let response = self.service.call(request);
         Box::pin(async move {
             let response = response.await;

@@ -327,7 +327,8 @@ mod tests {
             .unwrap_err()
             .to_string();
         assert!(error.contains("no response within 0.05 s"), "{error}");
-        let (host, text) = (mute.local_addr().unwrap(), metrics.encode());
+        let host = mute.local_addr().unwrap();
+        let text = metrics.encode();
         let line = format!(r#"rest_client_requests_total{{code="<error>",host="{host}",method="GET"}} 1"#);
         assert!(text.contains(&line), "{text}");
     }
@@ -335,7 +336,8 @@ mod tests {
     #[tokio::test]
     async fn api_server_503_is_returned_without_retry_and_is_counted() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (host, metrics) = (listener.local_addr().unwrap(), Metrics::default());
+        let host = listener.local_addr().unwrap();
+        let metrics = Metrics::default();
         let url = format!("http://{host}").parse().unwrap();
         let asked = Arc::new(AtomicUsize::new(0));
         let count = Arc::clone(&asked);

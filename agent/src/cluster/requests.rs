@@ -31,7 +31,8 @@ pub(crate) async fn review_token(
         spec,
         status: None,
     };
-    let (reviews, params) = (Api::<TokenReview>::all(client), PostParams::default());
+    let reviews = Api::<TokenReview>::all(client);
+    let params = PostParams::default();
     match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
         Ok(response) => response.map(|review| review.status).map_err(|error| error.to_string()),
         Err(_) => Err(format!("timed out after {} s", REVIEW_TIMEOUT.as_secs())),

@@ -109,7 +109,8 @@ mod tests {
 
     #[test]
     fn watch_backoff_stays_within_three_seconds_and_resets_when_idle() {
-        let (mut retries, mut now) = (RetryBackoff::default(), Instant::now());
+        let mut retries = RetryBackoff::default();
+        let mut now = Instant::now();
         for _ in 0..100 {
             let wait = retries.wait(now);
             assert!(wait <= MAX_BACKOFF + MAX_BACKOFF / 2, "{wait:?}");

@@ -139,7 +139,8 @@ fn table(name: &str, courses: &[(&TrafficPoint, TimeSeries<'_>)]) -> Markup {
 fn line(place: &TrafficPoint, course: &TimeSeries<'_>) -> Markup {
     let now = course.steps.last().copied().flatten();
     let latency = course.steps.iter().rev().flatten().find_map(|flow| flow.latency);
-    let (count, errors) = (course.sum(|flow| flow.count), course.sum(|flow| flow.errors));
+    let count = course.sum(|flow| flow.count);
+    let errors = course.sum(|flow| flow.errors);
     let unit = match course.unit {
         Unit::Requests => "requests",
         Unit::Connections => "connections",
@@ -179,8 +180,10 @@ fn chart(course: &TimeSeries<'_>, words: &str) -> String {
         let Some(flow) = flow.filter(|flow| flow.count > 0) else {
             continue;
         };
-        let (all, bad) = (height(flow.count), height(flow.errors));
-        let (x, bar) = (index * width, width - 1);
+        let all = height(flow.count);
+        let bad = height(flow.errors);
+        let x = index * width;
+        let bar = width - 1;
         // Writing into a String never fails.
         let _ = write!(
             text,

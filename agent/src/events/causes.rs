@@ -83,7 +83,8 @@ pub(super) fn of_objects(outcome: &PipelineOutput) -> BTreeSet<EventCause> {
 pub(super) fn of_rollouts(live: &LiveFleets) -> impl Iterator<Item = EventCause> {
     live.iter().filter_map(|(key, fleet)| {
         let failure = fleet.rollout.as_ref()?;
-        let (is_stuck, text) = (failure.stuck.is_some(), failure.to_string().into());
+        let is_stuck = failure.stuck.is_some();
+        let text = failure.to_string().into();
         Some(EventCause::Rollout {
             ir_key: Arc::clone(key),
             is_stuck,
@@ -428,7 +429,8 @@ spec:
 
     #[test]
     fn lasting_problem_is_repeated_every_50_minutes() {
-        let (mut throttle, start) = (EventThrottle::default(), Instant::now());
+        let mut throttle = EventThrottle::default();
+        let start = Instant::now();
         assert_eq!(throttle.take_due(all(&["a"]), start), [held_back("a")]);
         let mut times = 0;
         for minute in 1..=100 {
@@ -441,7 +443,8 @@ spec:
 
     #[test]
     fn recurring_problem_is_reported_again_only_after_ten_minutes_away() {
-        let (mut throttle, start) = (EventThrottle::default(), Instant::now());
+        let mut throttle = EventThrottle::default();
+        let start = Instant::now();
         throttle.take_due(all(&["a"]), start);
         throttle.take_due(all(&[]), start + Duration::from_mins(1));
         assert!(
@@ -455,7 +458,8 @@ spec:
 
     #[test]
     fn events_over_the_rate_limit_wait_for_the_next_window() {
-        let (mut throttle, start) = (EventThrottle::default(), Instant::now());
+        let mut throttle = EventThrottle::default();
+        let start = Instant::now();
         let many: Vec<String> = (0..30).map(|n| n.to_string()).collect();
         let many: BTreeSet<EventCause> = many.iter().map(|text| held_back(text)).collect();
         assert_eq!(throttle.take_due(many.clone(), start).len(), EVENTS_PER_WINDOW);

@@ -80,7 +80,8 @@ impl EventWriter {
         let mut throttle = EventThrottle::default();
         let mut failed = false;
         let mut of_objects: Option<(Arc<PublishedTranslation>, BTreeSet<EventCause>)> = None;
-        let (mut uncounted, mut last_checked) = (None, Instant::now());
+        let mut uncounted = None;
+        let mut last_checked = Instant::now();
         while stop.run_until_cancelled(tokio::time::sleep(PERIOD)).await.is_some() {
             let Some(translated) = latest.borrow().clone() else {
                 continue;

@@ -51,7 +51,8 @@ impl EvidenceSources {
             has_failures = true;
             let reachable = self.reachable(outcome, ir_key).await.unwrap_or_default();
             if let Some((name, proxy)) = reachable.into_iter().find(|(name, _)| name == node) {
-                let (lines, now) = (last_lines(name, proxy).await, SystemTime::now());
+                let lines = last_lines(name, proxy).await;
+                let now = SystemTime::now();
                 let errors = lines
                     .iter()
                     .rev()
@@ -93,10 +94,8 @@ async fn last_lines(name: String, proxy: ReachableProxy<'_>) -> Vec<String> {
 fn script_error(line: &str, now: SystemTime) -> Option<ScriptError> {
     let (head, rest) = line.split_once("script log: [string \"")?;
     let (number, message) = rest.split_once("\"]:")?.1.split_once(": ")?;
-    let (message, age) = (
-        message.chars().take(MAX_MESSAGE_CHARS).collect(),
-        least_age(head, now).unwrap_or_default(),
-    );
+    let message = message.chars().take(MAX_MESSAGE_CHARS).collect();
+    let age = least_age(head, now).unwrap_or_default();
     Some(ScriptError {
         line: number.parse().ok()?,
         message,

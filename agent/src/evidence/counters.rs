@@ -261,7 +261,8 @@ mod tests {
 
     #[test]
     fn counter_period_tracks_outage_idle_time_and_recovery() {
-        let (mut memory, start) = (CounterHistory::default(), Instant::now());
+        let mut memory = CounterHistory::default();
+        let start = Instant::now();
         let mut after = |seconds, totals| {
             let period = memory.period(1, totals, Some(7), start + Duration::from_secs(seconds));
             ([period.attempts, period.errors, period.replies], period.is_recent)
@@ -274,7 +275,8 @@ mod tests {
 
     #[test]
     fn errors_at_replaced_endpoints_are_not_recent() {
-        let (mut memory, now) = (CounterHistory::default(), Instant::now());
+        let mut memory = CounterHistory::default();
+        let now = Instant::now();
         assert!(memory.period(1, [9, 9, 0], Some(7), now).is_recent);
         assert!(!memory.period(1, [12, 12, 0], Some(8), now).is_recent);
     }

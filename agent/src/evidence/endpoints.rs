@@ -275,7 +275,8 @@ mod tests {
 
     #[test]
     fn endpoint_history_evicts_excess_and_expired_entries() {
-        let (mut memory, now) = (EndpointHistory::default(), Instant::now());
+        let mut memory = EndpointHistory::default();
+        let now = Instant::now();
         for index in 0..MAX_ENTRIES + 10 {
             let at = now + Duration::from_nanos(u64::try_from(index).unwrap());
             memory.diagnose(("proxy", "cart", &index.to_string()), EndpointCounters::default(), at);

@@ -172,15 +172,14 @@ mod tests {
     ) -> (Result<AdminFacts, String>, Vec<String>) {
         let (ours, mut envoy) = tokio::io::duplex(4096);
         let served = tokio::spawn(async move {
-            let (mut seen, mut buffer) = (Vec::new(), vec![0; 8192]);
+            let mut seen = Vec::new();
+            let mut buffer = vec![0; 8192];
             for answer in answers {
                 let read = envoy.read(&mut buffer).await.unwrap();
                 let text = String::from_utf8_lossy(&buffer[..read]).into_owned();
                 seen.push(text.split(' ').nth(1).unwrap_or_default().to_owned());
-                let (body, head) = (
-                    answer.as_str().map_or_else(|| answer.to_string(), str::to_owned),
-                    "HTTP/1.1 200 OK\r\ncontent-length:",
-                );
+                let body = answer.as_str().map_or_else(|| answer.to_string(), str::to_owned);
+                let head = "HTTP/1.1 200 OK\r\ncontent-length:";
                 envoy
                     .write_all(format!("{head} {}\r\n\r\n{body}", body.len()).as_bytes())
                     .await

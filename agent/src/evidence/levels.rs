@@ -75,7 +75,9 @@ impl LogLevelOverrides {
         selector: ProxySelector,
         after: Duration,
     ) {
-        let (stop, pending, target) = (self.stop.clone(), Arc::clone(&self.pending), selector.clone());
+        let stop = self.stop.clone();
+        let pending = Arc::clone(&self.pending);
+        let target = selector.clone();
         let task = self.tasks.spawn(async move {
             tokio::select! {
                 () = tokio::time::sleep(after) => {}

@@ -239,7 +239,10 @@ impl EvidenceSources {
             .iter()
             .filter_map(|(key, made)| Some((key, made, concern.get(key)?)));
         let fleets = concerned.map(|(key, snapshot, clusters)| {
-            let (all, gaps, ready, host) = (&all, &gaps, ready.get(&**key), host.as_ref());
+            let all = &all;
+            let gaps = &gaps;
+            let ready = ready.get(&**key);
+            let host = host.as_ref();
             async move {
                 let of_fleet = all
                     .iter()

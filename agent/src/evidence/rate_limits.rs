@@ -24,7 +24,8 @@ impl RateLimitStatus {
             fail_closed,
             peers,
         } = self;
-        let (mut connected, mut is_complete) = (connections.count(), true);
+        let mut connected = connections.count();
+        let mut is_complete = true;
         if connected == 0
             && let Some(peers) = peers
         {

@@ -150,7 +150,8 @@ impl EvidenceSources {
                 .unwrap_or_else(|_| Err(format!("Envoy did not respond within {} s", QUERY_TIMEOUT.as_secs())));
             (name, answer)
         });
-        let (mut responses, mut silent) = (Vec::new(), Vec::new());
+        let mut responses = Vec::new();
+        let mut silent = Vec::new();
         for (proxy, answer) in join_all(asked).await {
             match answer {
                 Ok(answer) => responses.push((proxy, answer)),
@@ -398,7 +399,8 @@ mod tests {
     #[test]
     fn versions_identify_resources_only_if_all_are_served() {
         let cart = Arc::new(gateway_shared::xds::table::Resource::new("cart", "content"));
-        let (mut served, version) = (ResourcesOfType::default(), cart.version_info());
+        let mut served = ResourcesOfType::default();
+        let version = cart.version_info();
         served.insert(cart);
         let names = |versions: &[&str]| {
             let configs: Vec<Value> = versions

@@ -87,7 +87,8 @@ impl EvidenceSources {
             };
             let asked = proxies.into_iter().map(|(name, proxy)| {
                 let open = counting.open.remove(&(Arc::clone(ir_key), name.clone()));
-                let (snapshot, names) = (&snapshot, &names);
+                let snapshot = &snapshot;
+                let names = &names;
                 async move {
                     let _room = self.permits.acquire().await;
                     let asked = fetch_stats(&proxy, open, clusters, snapshot, names);
@@ -146,7 +147,9 @@ impl EvidenceSources {
                 _ => true,
             };
             if let Some((route, _)) = RuleId::parse(&id.rule).filter(|_| is_meant) {
-                let (total, refused, failed) = (requests.rejected, requests.rejected, requests.failed_below_400);
+                let total = requests.rejected;
+                let refused = requests.rejected;
+                let failed = requests.failed_below_400;
                 routes.entry(route).or_default().add(&Counts {
                     total,
                     refused,

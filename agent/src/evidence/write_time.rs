@@ -67,7 +67,8 @@ impl WriteTimeSource {
             translation,
             snapshots: _,
         } = outcome;
-        let (held, served) = (HeldFleets::new(), outcome.xds_build_report());
+        let held = HeldFleets::new();
+        let served = outcome.xds_build_report();
         let statuses = Statuses {
             resources,
             config,

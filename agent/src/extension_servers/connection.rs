@@ -91,7 +91,8 @@ impl GrpcClient {
         };
         let address = address.clone();
         let connect = move |_: Uri| {
-            let (address, tls) = (address.clone(), tls.clone());
+            let address = address.clone();
+            let tls = tls.clone();
             async move { open_stream(&address, tls).await.map(TokioIo::new) }
         };
         let endpoint = Endpoint::from_shared(origin)?.connect_timeout(CONNECT_TIMEOUT);

@@ -162,7 +162,9 @@ pub async fn run(
             };
             known.due = None;
             server.in_flight += 1;
-            let (id, question, connection) = (*id, Arc::clone(&known.question), server.connection.clone());
+            let id = *id;
+            let question = Arc::clone(&known.question);
+            let connection = server.connection.clone();
             in_flight.push(async move { (id, Arc::clone(&question), call_server(connection, question).await) });
         }
         let is_complete = known.values().all(|known| known.answer.is_some());

@@ -154,7 +154,8 @@ impl Service<Name> for Resolver {
     }
 
     fn call(&mut self, name: Name) -> Self::Future {
-        let (found, reaches) = (self.system.call(name), self.reaches.clone());
+        let found = self.system.call(name);
+        let reaches = self.reaches.clone();
         Box::pin(async move {
             let found: Vec<SocketAddr> = found.await?.collect();
             let checked: Result<(), String> = found.iter().try_for_each(|address| check(&reaches, address.ip()));

@@ -145,7 +145,8 @@ impl FetchClient {
         headers: &HeaderMap,
         reaches: &[AllowedAddresses],
     ) -> Result<Response<Incoming>, FetchError> {
-        let (scheme, host) = (uri.scheme_str().unwrap_or_default(), uri.host().unwrap_or_default());
+        let scheme = uri.scheme_str().unwrap_or_default();
+        let host = uri.host().unwrap_or_default();
         // An IP literal bypasses the resolver, so it is checked here.
         let literal = host.trim_matches(['[', ']']).parse::<IpAddr>().ok();
         literal
@@ -193,10 +194,8 @@ async fn check_proxied(host: &str, reaches: &[AllowedAddresses]) -> Result<(), S
 
 /// The target of a redirect from `uri`. Only content that is verified by its digest may leave TLS.
 fn redirected(uri: &Uri, location: &str, is_verified: bool) -> Result<Uri, FetchError> {
-    let (scheme, authority) = (
-        uri.scheme_str().unwrap_or_default(),
-        uri.authority().map_or("", |it| it.as_str()),
-    );
+    let scheme = uri.scheme_str().unwrap_or_default();
+    let authority = uri.authority().map_or("", |it| it.as_str());
     let whole = match location {
         path if path.starts_with("//") => format!("{scheme}:{path}"),
         path if path.starts_with('/') => format!("{scheme}://{authority}{path}"),
@@ -261,12 +260,14 @@ pub(super) async fn save(response: Response<Incoming>, file: std::fs::File, limi
     let too_large = || FetchError::Permanent(format!("the download is larger than {} MiB", limit / 1024 / 1024));
     let cant_write =
         |error: io::Error| FetchError::Transient(format!("the agent can't write the download to disk: {error}"));
-    let (mut body, mut file) = (response.into_body(), tokio::fs::File::from_std(file));
+    let mut body = response.into_body();
+    let mut file = tokio::fs::File::from_std(file);
     // If the declared length is too large, fail without reading the body.
     if body.size_hint().lower() > limit {
         return Err(too_large());
     }
-    let (mut digest, mut length) = (Context::new(&SHA256), 0_u64);
+    let mut digest = Context::new(&SHA256);
+    let mut length = 0_u64;
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| FetchError::Transient(format!("can't read the response: {error}")))?;
         let Ok(data) = frame.into_data() else { continue };

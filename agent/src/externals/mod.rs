@@ -219,7 +219,8 @@ fn sync_requests<Q: FetchRequest>(
 
 /// Logs the result of a fetch: every failure, but a success only if there was no good result before.
 fn log_result<Q: FetchRequest>(question: &Q, error: Option<String>, was_good: bool, known: &FetchState<Q::Found>) {
-    let (kind, url) = (Q::KIND, question.url());
+    let kind = Q::KIND;
+    let url = question.url();
     let Some(error) = error else {
         if !was_good {
             info!(kind, url, "fetched an external dependency of a policy");
@@ -319,7 +320,8 @@ mod tests {
 
     #[test]
     fn retry_after_postpones_the_next_fetch() {
-        let (now, wait) = (Instant::now(), Duration::from_secs(90));
+        let now = Instant::now();
+        let wait = Duration::from_secs(90);
         let mut known = FetchState::<()>::new(None, now);
         known.record(Err(FetchError::Throttled("429".to_owned(), wait)), now);
         assert_eq!(known.due, Some(now + wait));

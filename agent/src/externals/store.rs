@@ -215,7 +215,8 @@ mod tests {
             capacity: 8,
             ..ModuleStore::open(folder.path()).unwrap()
         };
-        let (old, new) = (keep(&store, "old!").unwrap(), keep(&store, "new!").unwrap());
+        let old = keep(&store, "old!").unwrap();
+        let new = keep(&store, "new!").unwrap();
         assert!(keep(&store, "more").unwrap_err().to_string().contains("modules in use"));
         let long_ago = SystemTime::now() - 2 * IN_USE;
         File::options()

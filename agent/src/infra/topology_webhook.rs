@@ -61,7 +61,9 @@ impl TopologyWebhook {
             let help = "Pod binding requests handled by the topology webhook";
             registry.register("topology_injector_webhook_events", help, events.clone());
         });
-        let (webhook, tracker, stop) = (Self { client, events }, tasks.clone(), stop.clone());
+        let webhook = Self { client, events };
+        let tracker = tasks.clone();
+        let stop = stop.clone();
         tasks.spawn(async move {
             if let Err(error) = webhook.serve(certificates, &tracker, stop).await {
                 tracing::warn!("the topology webhook is not running, so proxies don't know their zone: {error:#}");

@@ -200,7 +200,8 @@ mod tests {
 
     #[test]
     fn a_lease_is_taken_when_it_has_not_changed_for_its_duration_by_our_clock() {
-        let (mut elector, start) = (Elector::new("b", DURATION), Instant::now());
+        let mut elector = Elector::new("b", DURATION);
+        let start = Instant::now();
         let after = |seconds| start + Duration::from_secs(seconds);
         // The holder's clock is hours behind, which doesn't expire the lease.
         assert_eq!(
@@ -232,7 +233,8 @@ mod tests {
 
     #[test]
     fn lease_expiry_uses_the_duration_in_the_holders_record() {
-        let (mut elector, start) = (Elector::new("b", DURATION), Instant::now());
+        let mut elector = Elector::new("b", DURATION);
+        let start = Instant::now();
         let long = LeaseRecord {
             seconds: 60,
             ..record("a", 0, 0)

@@ -100,7 +100,8 @@ impl<'s> Components<'s> {
             None => None,
         };
         let module_server = Some(local_address_of(modules.local_addr()?)).filter(|_| settings.certificates.is_none());
-        let (stop, (translated, latest)) = (CancellationToken::new(), watch::channel(None));
+        let stop = CancellationToken::new();
+        let (translated, latest) = watch::channel(None);
         // If the start fails, the tasks that already run must end: after a reload, the process continues.
         let failed = stop.clone().drop_guard();
         // Other proxies may have a bootstrap without the cluster that the log is sent through.
@@ -225,7 +226,8 @@ impl<'s> Components<'s> {
     }
 
     fn xds_options(&self, transport: &Transport) -> XdsOptions {
-        let (settings, defaults) = (self.settings, XdsOptions::default());
+        let settings = self.settings;
+        let defaults = XdsOptions::default();
         let by_token = transport.proxies() == Some(ProxyCredentials::ServiceAccountToken);
         let authentication = self.client.clone().filter(|_| by_token).map(|client| {
             let latest = self.latest.clone();
@@ -253,7 +255,8 @@ impl<'s> Components<'s> {
 
     /// The other agents of this control plane; `None` outside a cluster, or without certificates to authenticate them.
     fn peers(&self) -> Option<Peers> {
-        let (client, cluster) = (self.client.clone()?, self.settings.cluster.as_ref()?);
+        let client = self.client.clone()?;
+        let cluster = self.settings.cluster.as_ref()?;
         let namespace = self.config.controller_namespace.clone();
         Some(Peers::new(
             client,
@@ -321,7 +324,9 @@ impl<'s> Components<'s> {
         rate_limits: Option<RateLimitStatus>,
         remote: Option<RemoteStatus>,
     ) -> Option<ClusterHandles> {
-        let (config, latest, ledger) = (Arc::clone(&self.config), self.latest.clone(), self.ledger.clone());
+        let config = Arc::clone(&self.config);
+        let latest = self.latest.clone();
+        let ledger = self.ledger.clone();
         // Without a cluster there are no Events, but the log and the metric still report these routes.
         let unprotected = UnprotectedRoutes::start(latest.clone(), &self.metrics, &self.tasks);
         let feed = ClusterInputs {
@@ -543,7 +548,8 @@ impl<'s> Components<'s> {
             .as_ref()
             .map(|host| LastValidFiles::new(host.state_dir.join(LAST_READ)))
             .unwrap_or_default();
-        let (extension_kinds, scans) = (self.config.extension_kinds(), self.scans.clone());
+        let extension_kinds = self.config.extension_kinds();
+        let scans = self.scans.clone();
         provider::file::start(
             settings.files.clone(),
             extension_kinds,

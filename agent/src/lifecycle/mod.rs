@@ -131,7 +131,8 @@ impl Agent {
             "configuration changed ({}): restarting the agent's components; Envoy keeps running",
             differences.join(", ")
         );
-        let (before, log_level) = (self.settings.clone(), self.log_level.clone());
+        let before = self.settings.clone();
+        let log_level = self.log_level.clone();
         self.detach().await;
         match Self::start(newer, guard_program.clone(), log_level.clone()).await {
             Ok(agent) => Ok(agent),

@@ -46,7 +46,8 @@ pub(super) async fn run(ledger: Ledger, peers: Option<Peers>, sender: watch::Sen
     let track = async {
         let mut sightings = Sightings::default();
         loop {
-            let (now, remote) = (Instant::now(), elsewhere.borrow_and_update().clone());
+            let now = Instant::now();
+            let remote = elsewhere.borrow_and_update().clone();
             let older = sightings.update(ledger.older_envoys().into_iter().chain(remote), now + linger, now);
             if **sender.borrow() != older {
                 sender.send_replace(Arc::new(older));
@@ -91,7 +92,8 @@ mod tests {
 
     #[test]
     fn older_proxy_counts_until_five_seconds_after_disconnect() {
-        let (mut sightings, start) = (Sightings::default(), Instant::now());
+        let mut sightings = Sightings::default();
+        let start = Instant::now();
         let old: Sighting = ("infra/edge".into(), EnvoyVersion::OLDEST);
         let mut counts_at = |seconds, is_connected: bool| {
             let now = start + Duration::from_secs(seconds);

@@ -53,7 +53,8 @@ impl Tasks {
     }
 
     fn report_early_end(&self, name: &'static str, running: JoinHandle<()>) {
-        let (stop, broken) = (self.stop.clone(), Arc::clone(&self.failure));
+        let stop = self.stop.clone();
+        let broken = Arc::clone(&self.failure);
         self.spawn(async move {
             let ended = running.await;
             if stop.is_cancelled() {

@@ -222,7 +222,8 @@ impl Inspect for InspectService {
         let translated = self.explain_service.translated().await?;
         let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
         let fleets = self.fleets(&translated, &gateway, &selector, &requester).await?;
-        let (evidence, translated) = (&self.explain_service.evidence, &translated);
+        let evidence = &self.explain_service.evidence;
+        let translated = &translated;
         let mut queries = Vec::new();
         for (ir_key, &kind) in fleets.iter().flat_map(|ir_key| std::iter::repeat(ir_key).zip(&kinds)) {
             let Some(snapshot) = evidence.cache.get(ir_key) else {
@@ -248,7 +249,8 @@ impl Inspect for InspectService {
             });
         }
         // Query concurrently, so that the timeouts of unresponsive proxies don't add up.
-        let (mut items, mut unknown) = (Vec::new(), Vec::new());
+        let mut items = Vec::new();
+        let mut unknown = Vec::new();
         for (found, silent) in join_all(queries).await {
             items.extend(found);
             unknown.extend(silent);
@@ -323,7 +325,8 @@ impl Inspect for InspectService {
             }
             None => self.fleets(&translated, "", "", &requester).await?,
         };
-        let (mut pods, mut files) = (Vec::new(), Vec::new());
+        let mut pods = Vec::new();
+        let mut files = Vec::new();
         for ir_key in &fleets {
             match self.explain_service.evidence.pods_of(&translated.outcome, ir_key) {
                 Some(of_fleet) => pods.push(Ok(LogsResponse {
@@ -370,7 +373,8 @@ impl Inspect for InspectService {
         let translated = self.explain_service.translated().await?;
         let is_change = reset || !levels.is_empty();
         let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
-        let (mut items, mut unknown) = (Vec::new(), Vec::new());
+        let mut items = Vec::new();
+        let mut unknown = Vec::new();
         for ir_key in self.fleets(&translated, &gateway, "", &requester).await? {
             if is_change {
                 // Merged Gateways share their proxies, and so their log levels.

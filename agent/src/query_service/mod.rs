@@ -31,7 +31,8 @@ use inspect_service::InspectService;
 
 /// Serves the agent's own user over a Unix socket until `stop`.
 pub fn serve_socket(service: ExplainService, listener: UnixListener, tasks: &Tasks, stop: &CancellationToken) {
-    let (connections, ended) = (UnixListenerStream::new(listener), stop.clone().cancelled_owned());
+    let connections = UnixListenerStream::new(listener);
+    let ended = stop.clone().cancelled_owned();
     let server = Server::builder().add_routes(routes(service, tasks, stop));
     tasks.spawn(async move { report(grpc::serve(server, connections, ended).await) });
 }

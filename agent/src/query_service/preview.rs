@@ -81,7 +81,8 @@ impl Previewer {
             .acquire()
             .await
             .map_err(|_| Status::unavailable("the agent is stopping"))?;
-        let (config, cache) = (Arc::clone(&self.config), self.cache.clone());
+        let config = Arc::clone(&self.config);
+        let cache = self.cache.clone();
         let made =
             tokio::task::spawn_blocking(move || preview_with(cache.copy(), &before, &objects, &config, &nameable))
                 .await;

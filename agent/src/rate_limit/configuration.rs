@@ -90,10 +90,8 @@ pub async fn follow(mut latest: LatestTranslation, sender: watch::Sender<Option<
         let Some(translated) = translated.filter(|translated| translated.loaded.complete) else {
             continue;
         };
-        let (translation, previous) = (
-            &translated.outcome.translation,
-            previous.replace(Arc::clone(&translated.outcome)),
-        );
+        let translation = &translated.outcome.translation;
+        let previous = previous.replace(Arc::clone(&translated.outcome));
         if previous.is_some_and(|previous| !limits_may_differ(&previous.translation, translation)) {
             continue;
         }

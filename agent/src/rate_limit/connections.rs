@@ -89,7 +89,8 @@ mod tests {
     fn open_connections_are_counted_and_an_ack_clears_the_nack() {
         let connections = RateLimitConnections::default();
         assert!(connections.reconnect_grace().is_some(), "the agent has just started");
-        let (first, second) = (connections.opened(), connections.opened());
+        let first = connections.opened();
+        let second = connections.opened();
         second.record_reply(Some("a domain comes twice"));
         assert_eq!(
             (connections.count(), connections.last_nack().as_deref()),

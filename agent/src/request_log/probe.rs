@@ -80,7 +80,8 @@ async fn health_check(address: SocketAddr, HealthRequest { host, path }: &Health
 /// The first bytes of the response to `request`; `None` if there are none in time.
 async fn exchange(address: SocketAddr, request: &[u8]) -> Option<std::io::Result<[u8; 12]>> {
     let exchange = async {
-        let (mut stream, mut response) = (TcpStream::connect(address).await?, [0; 12]);
+        let mut stream = TcpStream::connect(address).await?;
+        let mut response = [0; 12];
         stream.write_all(request).await?;
         // An HTTP/2 server may send nothing but a frame of nine bytes.
         let (head, rest) = response.split_at_mut(9);

@@ -123,7 +123,9 @@ mod tests {
 
     /// The estimate and the factor for 1,000 requests of which every `step`th is logged.
     fn estimated(step: usize) -> (u64, u64) {
-        let (mut sampling, mut window, at) = (Sampling::default(), Window::default(), 100_000);
+        let mut sampling = Sampling::default();
+        let mut window = Window::default();
+        let at = 100_000;
         (0..1000)
             .step_by(SAMPLE_ONE_IN as usize)
             .for_each(|request| sampling.sampled(request + 1, LogClass::Success, at, at));

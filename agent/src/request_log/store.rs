@@ -210,7 +210,8 @@ impl FleetTraffic {
             details,
             ..RequestLogLine::default()
         };
-        let (class, cause) = (LogClass::of_connection(connection), Cause::at_listener(connection));
+        let class = LogClass::of_connection(connection);
+        let cause = Cause::at_listener(connection);
         let event = FinishedRequest {
             line: RequestLogLine {
                 reason: connection.downstream_reason,
@@ -347,7 +348,8 @@ impl RequestLog {
         let Some((ir_key, _)) = outcome.translation.fleets.get_key_value(&node.ir_key) else {
             return;
         };
-        let (now, changed) = (self.milliseconds(now), self.milliseconds(translated.at));
+        let now = self.milliseconds(now);
+        let changed = self.milliseconds(translated.at);
         let end = |(start, entry): &(u64, LogEntry<'_>)| {
             (start / 1_000_000).saturating_add(entry.milliseconds()).cast_signed()
         };
@@ -371,20 +373,16 @@ impl RequestLog {
             now,
         );
 
-        let (fleet, current) = (
-            state.fleets.entry(Arc::clone(ir_key)).or_default(),
-            FleetTranslation {
-                outcome,
-                ir_key,
-                changed,
-                now,
-            },
-        );
+        let fleet = state.fleets.entry(Arc::clone(ir_key)).or_default();
+        let current = FleetTranslation {
+            outcome,
+            ir_key,
+            changed,
+            now,
+        };
         for record @ (start, entry) in entries {
-            let (at, class) = (
-                u64::try_from(end(record).saturating_add(*offset)).unwrap_or_default(),
-                entry.class(),
-            );
+            let at = u64::try_from(end(record).saturating_add(*offset)).unwrap_or_default();
+            let class = entry.class();
             let fingerprint = xxh3_64_with_seed(node.id.as_bytes(), *start ^ class as u64);
             if is_sample {
                 fleet.sampling.sampled(fingerprint, class, at, now);
@@ -437,7 +435,8 @@ impl RequestLog {
         let Some(translated) = self.latest.borrow().clone() else {
             return found;
         };
-        let (now, changed) = (self.milliseconds(asked), self.milliseconds(translated.at));
+        let now = self.milliseconds(asked);
+        let changed = self.milliseconds(translated.at);
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         for ir_key in &scope.fleets {
             let Some(FleetTraffic {

@@ -336,7 +336,8 @@ impl Tally {
 
     /// The window that ends with the last request.
     fn window_counts(&self, sampling: &Sampling, now: u64) -> RuleRequests {
-        let (end, ago) = (self.last, |time: u64| now.saturating_sub(time));
+        let end = self.last;
+        let ago = |time: u64| now.saturating_sub(time);
         let estimate = |window: &Window, class: LogClass| sampling.estimate(window, class, end);
         let others = self
             .others
@@ -390,7 +391,8 @@ impl Tally {
 
 /// `responses` with `count`, and with ages as of `now` for its times.
 fn aged(responses: &OutcomeGroup, count: u64, now: u64) -> OutcomeGroup {
-    let (first, last) = (now.saturating_sub(responses.first), now.saturating_sub(responses.last));
+    let first = now.saturating_sub(responses.first);
+    let last = now.saturating_sub(responses.last);
     OutcomeGroup {
         count,
         first,

@@ -103,7 +103,9 @@ impl StatusWriter {
                 && work.len() < MAX_CONCURRENT_WRITES
                 && let Some(subject) = queue.next(Instant::now())
             {
-                let (updater, inputs, object) = (updater.clone(), Arc::clone(inputs), subject.clone());
+                let updater = updater.clone();
+                let inputs = Arc::clone(inputs);
+                let object = subject.clone();
                 let trace = causes.remove(&subject).unwrap_or_default();
                 let task = work.spawn(async move { updater.update(&object, &inputs, &trace).await });
                 in_progress.insert(task.id(), subject);

@@ -80,7 +80,8 @@ impl StatusUpdater {
     }
 
     async fn status(&self, subject: &StatusSubject, inputs: &Arc<StatusInputs>) -> Result<UpdateResult, StatusError> {
-        let (kind, claim) = (subject.kind.names().kind, subject.kind.ownership());
+        let kind = subject.kind.names().kind;
+        let claim = subject.kind.ownership();
         let controller = &inputs.config.controller_name;
         let mut known = self.status_cache.get(kind, &subject.key).map(|seen| {
             let status = seen.status();

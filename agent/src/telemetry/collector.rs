@@ -88,7 +88,8 @@ impl Collector {
     pub(super) async fn export(&mut self, request: impl Message) {
         let sent = tokio::time::timeout(self.sink.timeout, self.send(request.encode_to_vec().into())).await;
         let sent = sent.unwrap_or_else(|_| Err(format!("no response within {:?}", self.sink.timeout)));
-        let (collector, signal) = (self.sink.authority(), self.signal.name());
+        let collector = self.sink.authority();
+        let signal = self.signal.name();
         match &sent {
             Ok(()) if self.failing => info!(collector, "the export of OpenTelemetry {signal} recovered"),
             Ok(()) => {}

@@ -32,7 +32,8 @@ pub(super) async fn export(metrics: Metrics, resource: Resource, mut collector: 
         name: env!("CARGO_PKG_NAME").to_owned(),
         ..InstrumentationScope::default()
     };
-    let (start, mut ticks) = (unix_nanos(), collector.ticks());
+    let start = unix_nanos();
+    let mut ticks = collector.ticks();
     loop {
         let is_last = stop.run_until_cancelled(ticks.tick()).await.is_none();
         let metrics = convert(&metrics.encode(), start, unix_nanos());
@@ -68,7 +69,9 @@ fn unix_nanos() -> u64 {
 /// The metrics in OpenMetrics `text` that have samples. They were counted from `start` to `now`.
 fn convert(text: &str, start: u64, now: u64) -> Vec<Metric> {
     let mut metrics: Vec<Metric> = Vec::new();
-    let (mut help, mut kind, mut is_new) = ("", "", true);
+    let mut help = "";
+    let mut kind = "";
+    let mut is_new = true;
     for line in text.lines() {
         if let Some((_, text)) = line.strip_prefix("# HELP ").and_then(|rest| rest.split_once(' ')) {
             help = text;
@@ -174,7 +177,8 @@ impl<'t> Sample<'t> {
             .map(|at| self.labels.remove(at).1);
         let attributes = attributes(self.labels);
         if points.last().is_none_or(|point| point.attributes != attributes) {
-            let (start_time_unix_nano, time_unix_nano) = (start, now);
+            let start_time_unix_nano = start;
+            let time_unix_nano = now;
             points.push(HistogramDataPoint {
                 attributes,
                 start_time_unix_nano,
@@ -202,7 +206,8 @@ impl<'t> Sample<'t> {
 
 /// Splits `text` at the closing quote of a label value, and resolves the value's escapes.
 fn unquoted(text: &str) -> Option<(String, &str)> {
-    let (mut value, mut rest) = (String::new(), text.chars());
+    let mut value = String::new();
+    let mut rest = text.chars();
     loop {
         match rest.next()? {
             '"' => return Some((value, rest.as_str())),
@@ -252,7 +257,8 @@ mod tests {
         for (kind, seconds) in [("a", 0.5), ("a", 0.5), ("a", 1.5), ("a", 9.0), ("b", 2.0)] {
             took.get_or_create(&vec![("kind", kind)]).observe(seconds);
         }
-        let (mut registry, mut text) = (Registry::default(), String::new());
+        let mut registry = Registry::default();
+        let mut text = String::new();
         registry.register("calls", "Calls made", calls);
         registry.register("unused", "No samples", unused);
         registry.register("load", "Load", load);

@@ -62,7 +62,8 @@ pub(super) async fn export(
     stop: CancellationToken,
 ) {
     let resource = ResourceAttributesWithSchema::from(&resource);
-    let (mut batch, mut ticks) = (Vec::new(), collector.ticks());
+    let mut batch = Vec::new();
+    let mut ticks = collector.ticks();
     loop {
         tokio::select! {
             biased;

@@ -69,7 +69,9 @@ where
                 oldest.abort();
                 failed();
             }
-            let (opening, ready, failed) = (open(stream, address), ready.clone(), failed.clone());
+            let opening = open(stream, address);
+            let ready = ready.clone();
+            let failed = failed.clone();
             let task = spawn(async move {
                 let opened = tokio::time::timeout(HANDSHAKE_TIMEOUT, opening).await;
                 let opened =

@@ -200,7 +200,8 @@ pub(crate) fn load_and_watch_observed(
                 () = stop.cancelled() => return,
                 () = clock.sleep(POLL_INTERVAL) => {}
             }
-            let (from, current_policy) = (directory.clone(), policy.borrow().clone());
+            let from = directory.clone();
+            let current_policy = policy.borrow().clone();
             let Ok(read) = tokio::task::spawn_blocking(move || TlsFiles::read(&from)).await else {
                 continue;
             };

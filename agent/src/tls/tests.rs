@@ -110,7 +110,8 @@ async fn poll_files(time: &ManualClock) {
 
 #[tokio::test]
 async fn mtls_accepts_only_our_ca_and_an_idle_client_blocks_no_other() {
-    let (ours, foreign) = (fresh(), fresh());
+    let ours = fresh();
+    let foreign = fresh();
     let directory = tempfile::tempdir().unwrap();
     write(directory.path(), &ours.server, &ours.ca_certificate);
     let stop = CancellationToken::new();
@@ -152,7 +153,8 @@ async fn oldest_pending_handshake_is_dropped_for_a_new_client() {
 
 #[tokio::test]
 async fn optional_client_certificate_may_be_absent_but_not_untrusted() {
-    let (ours, callers) = (fresh(), fresh());
+    let ours = fresh();
+    let callers = fresh();
     let directory = tempfile::tempdir().unwrap();
     write(directory.path(), &ours.server, &ours.ca_certificate);
     let stop = CancellationToken::new();
@@ -177,7 +179,8 @@ async fn optional_client_certificate_may_be_absent_but_not_untrusted() {
 
 #[tokio::test]
 async fn changed_certificate_files_are_reloaded_unless_invalid() {
-    let (old, new) = (fresh(), fresh());
+    let old = fresh();
+    let new = fresh();
     let directory = tempfile::tempdir().unwrap();
     write(directory.path(), &old.server, &old.ca_certificate);
     let stop = CancellationToken::new();

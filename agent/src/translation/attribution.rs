@@ -265,7 +265,8 @@ fn find_suspects(
     let Some((acked, new)) = acked.zip(history.get(first)) else {
         return Vec::new();
     };
-    let (old, new) = (&acked.resources, &new.resources);
+    let old = &acked.resources;
+    let new = &new.resources;
     let policies = old.changed_policies(new);
     let changed = old
         .changed_objects(new)

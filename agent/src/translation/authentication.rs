@@ -134,10 +134,8 @@ impl AuthenticationHistory {
     /// unless the listeners have changed.
     pub(super) fn update(&mut self, outcome: &PipelineOutput) -> Vec<UnprotectedRoute> {
         let routes = &outcome.translation.routes;
-        let (before, listeners) = (
-            std::mem::replace(&mut self.routes, routes.clone()),
-            listeners(&outcome.translation),
-        );
+        let before = std::mem::replace(&mut self.routes, routes.clone());
+        let listeners = listeners(&outcome.translation);
         let mut changed = BTreeSet::new();
         for item in before.diff(routes) {
             match item {
@@ -354,7 +352,8 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
 
     /// Translates each state in turn. Returns the index of each state that causes a report, with the message.
     fn reports(states: &[&[&str]]) -> Vec<(usize, String)> {
-        let (mut history, mut cache) = (AuthenticationHistory::default(), pipeline::Cache::default());
+        let mut history = AuthenticationHistory::default();
+        let mut cache = pipeline::Cache::default();
         let mut found = Vec::new();
         for (index, documents) in states.iter().enumerate() {
             let objects = decode::manifests("test", &[&[BASE], *documents].concat().join("\n---\n")).objects;
@@ -376,7 +375,9 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
 
     #[test]
     fn route_is_reported_once_when_its_policy_is_deleted_retargeted_or_weakened() {
-        let (cart, keys, jwt) = (route(&["a", "b"]), policy(ON_ROUTE, API_KEY), policy(ON_ROUTE, JWT));
+        let cart = route(&["a", "b"]);
+        let keys = policy(ON_ROUTE, API_KEY);
+        let jwt = policy(ON_ROUTE, JWT);
         let open: &[&str] = &[GATEWAY, &cart];
         let text = "on listener shop/edge/http. It required spec.apiKeyAuth of a SecurityPolicy";
         assert_reported_once(&[open, &[GATEWAY, &cart, &keys], open, open], 2, text);
@@ -398,7 +399,8 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
 
     #[test]
     fn route_that_fails_closed_or_is_detached_is_reported_when_it_serves_again() {
-        let (cart, keys) = (route(&["a"]), policy(ON_ROUTE, API_KEY));
+        let cart = route(&["a"]);
+        let keys = policy(ON_ROUTE, API_KEY);
         let broken = keys.replace("{name: keys}", "{name: missing}");
         let (protected, open): (&[&str], &[&str]) = (&[GATEWAY, &cart, &keys], &[GATEWAY, &cart]);
         assert_reported_once(&[protected, &[GATEWAY, &cart, &broken], open], 2, "spec.apiKeyAuth");

@@ -240,7 +240,8 @@ mod tests {
 
     #[test]
     fn journal_keeps_three_changes_with_their_publications() {
-        let (journal, fleet) = (Journal::default(), Arc::from("infra/edge"));
+        let journal = Journal::default();
+        let fleet = Arc::from("infra/edge");
         let edge = |generation| gateways([("edge".to_owned(), generation)]);
         let key = ObjectKey::new("infra", "edge");
         let mut table = XdsResources::default();

@@ -25,7 +25,8 @@ struct EarliestExpiry {
 
 impl EarliestExpiry {
     fn of(frame: &Arc<Xds>) -> Self {
-        let (http, tcp) = (frame.http.iter().map(|it| &it.tls), frame.tcp.iter().map(|it| &it.tls));
+        let http = frame.http.iter().map(|it| &it.tls);
+        let tcp = frame.tcp.iter().map(|it| &it.tls);
         let certificates = http.chain(tcp).flatten().flat_map(|tls| &tls.certificates);
         let found = certificates
             .filter_map(|it| Some((first_expiry(it.certificate.as_slice())?, &it.name)))
@@ -54,7 +55,8 @@ pub(crate) fn register(
             .is_none_or(|translated| !Arc::ptr_eq(&translated.loaded, &loaded))
     });
 
-    let (translated, known) = (latest.clone(), Mutex::new(BTreeMap::new()));
+    let translated = latest.clone();
+    let known = Mutex::new(BTreeMap::new());
     let help = "Unix time at which the first certificate of a fleet's listeners expires";
     metrics.sample(
         "gateway_listener_certificate_expiry_timestamp_seconds",
@@ -131,7 +133,8 @@ mod tests {
     #[test]
     fn the_depth_is_1_until_the_latest_objects_are_translated() {
         let metrics = Metrics::default();
-        let ((provide, objects), (publish, latest)) = (watch::channel(None), watch::channel(None));
+        let (provide, objects) = watch::channel(None);
+        let (publish, latest) = watch::channel(None);
         register(&metrics, objects, &latest);
         let depth = || {
             let text = metrics.encode();

@@ -156,7 +156,8 @@ pub async fn run(
     outputs: TranslationOutputs,
     stop: CancellationToken,
 ) {
-    let (mut retained, mut quarantine) = (RetainedProxies::default(), Quarantine::default());
+    let mut retained = RetainedProxies::default();
+    let mut quarantine = Quarantine::default();
     quarantine.restore(&known.borrow_and_update());
     let mut seen = SystemTime::now();
     let mut trigger = "objects";
@@ -164,7 +165,9 @@ pub async fn run(
     loop {
         let loaded = objects.borrow_and_update().clone();
         let configured = Arc::clone(&config);
-        let (mut holds_for, mut cooldown, mut replaced) = (MAX_INTERVAL, Duration::ZERO, Vec::new());
+        let mut holds_for = MAX_INTERVAL;
+        let mut cooldown = Duration::ZERO;
+        let mut replaced = Vec::new();
         if let Some(loaded) = loaded {
             outputs
                 .metrics
@@ -331,7 +334,8 @@ fn publish(
         if outcome.translation.keeps_current_config(key) || !snapshot.open.is_empty() {
             continue;
         }
-        let (before, publishing) = (outputs.snapshots.get(key), Instant::now());
+        let before = outputs.snapshots.get(key);
+        let publishing = Instant::now();
         match outputs
             .snapshots
             .publish_for(Some(outcome.envoy_version(key)), key, Arc::clone(&snapshot.table), now)
@@ -432,7 +436,8 @@ mod tests {
     fn test_outputs() -> TranslationOutputs {
         let metrics = Metrics::default();
         let xds_metrics = metrics.with_registry(XdsMetrics::new);
-        let (snapshots, latest) = (SnapshotCache::new(), watch::channel(None).0);
+        let snapshots = SnapshotCache::new();
+        let latest = watch::channel(None).0;
         TranslationOutputs {
             snapshots,
             latest,
@@ -448,7 +453,8 @@ mod tests {
     #[test]
     fn fleets_keep_their_snapshots_while_the_parameters_of_their_class_are_missing() {
         for (spec, key) in [(json!({"mergeGateways": true}), "eg"), (json!({}), "n/g")] {
-            let (outputs, mut cache) = (test_outputs(), pipeline::Cache::default());
+            let outputs = test_outputs();
+            let mut cache = pipeline::Cache::default();
             let published = |outcome| {
                 publish(
                     outcome,
@@ -496,7 +502,8 @@ mod tests {
 
     #[tokio::test]
     async fn the_next_translation_waits_for_a_connected_proxy_but_not_for_ever() {
-        let (snapshots, keys) = (SnapshotCache::new(), [Arc::<str>::from("a")]);
+        let snapshots = SnapshotCache::new();
+        let keys = [Arc::<str>::from("a")];
         snapshots.publish(&keys[0], Arc::default(), SystemTime::now());
         let time = ManualClock::new();
         let clock = time.clock();

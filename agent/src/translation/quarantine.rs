@@ -53,7 +53,9 @@ impl Suspect {
 
     /// The message that the fleet is served the object's previous version, for kinds whose status can't report it.
     fn rollback_message(&self) -> String {
-        let (kind, key, words) = (self.kind.names().kind, &self.key, &self.refusal.message);
+        let kind = self.kind.names().kind;
+        let key = &self.key;
+        let words = &self.refusal.message;
         format!("still serving the previous version of {kind} {key}: {words}")
     }
 }
@@ -98,7 +100,8 @@ impl Quarantine {
         if self.held.get(&place).is_some_and(|held| held.spec == *spec) {
             "spec".clone_into(&mut refusal.path);
         }
-        let (kind, AdmissionError { path, message }) = (kind.names().kind, refusal);
+        let kind = kind.names().kind;
+        let AdmissionError { path, message } = refusal;
         warn!(%ir_key, kind, %key, path, message, "Envoy rejected this object: it is quarantined until it changes");
         self.held.insert(place, suspect);
     }

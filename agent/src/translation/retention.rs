@@ -104,11 +104,9 @@ mod tests {
 
     /// Translates each set of objects in turn, and returns the last output.
     fn translate_in_turn(steps: Vec<Vec<AnyObject>>, config: &Config) -> PipelineOutput {
-        let (mut held, mut cache, mut outcome) = (
-            RetainedProxies::default(),
-            pipeline::Cache::default(),
-            PipelineOutput::default(),
-        );
+        let mut held = RetainedProxies::default();
+        let mut cache = pipeline::Cache::default();
+        let mut outcome = PipelineOutput::default();
         for objects in steps {
             let mut resources: Resources = objects.into_iter().collect();
             held.restore(&mut resources);

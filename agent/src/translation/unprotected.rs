@@ -24,7 +24,8 @@ pub struct UnprotectedRoutes(Arc<Mutex<VecDeque<(Instant, UnprotectedRoute)>>>);
 impl UnprotectedRoutes {
     /// Starts comparing each translation with the earlier ones, as one of `tasks`.
     pub fn start(latest: LatestTranslation, metrics: &Metrics, tasks: &Tasks) -> Self {
-        let (routes, count) = (Self::default(), Counter::default());
+        let routes = Self::default();
+        let count = Counter::default();
         let help = "Times that a route stopped requiring authentication";
         metrics
             .with_registry(|registry| registry.register("gateway_route_authentication_removed", help, count.clone()));

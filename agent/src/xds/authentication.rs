@@ -190,7 +190,8 @@ pub fn admit(bearer: &TokenIdentity, node: &NodeIdentity, fleet: Option<&FleetAc
     if owns {
         return Ok(());
     }
-    let (namespace, account) = (namespace.clone(), account.clone());
+    let namespace = namespace.clone();
+    let account = account.clone();
     Err(TokenError::OtherFleet {
         namespace,
         account,
@@ -245,7 +246,8 @@ impl ProxyAuthenticator {
     /// Verifies tokens for `audience` with the API server's TokenReview API.
     pub fn by_api_server(client: Client, audience: String, fleets: Arc<FleetAccounts>) -> Self {
         let review = move |token: String| -> BoxedFuture<Result<Result<TokenIdentity, TokenError>, String>> {
-            let (client, audience) = (client.clone(), audience.clone());
+            let client = client.clone();
+            let audience = audience.clone();
             Box::pin(async move {
                 let status = review_token(client, token, Some(audience.clone())).await?;
                 Ok(token_identity(status, &audience))
@@ -299,7 +301,8 @@ impl ProxyAuthenticator {
 
     /// Reviews `token` in a task, so that the result is cached even if the proxy's call times out first.
     fn start_review(&self, token: &str) -> Pending<TokenIdentity, Status> {
-        let (review, (result, pending)) = ((self.review)(token.to_owned()), watch::channel(None));
+        let review = (self.review)(token.to_owned());
+        let (result, pending) = watch::channel(None);
         tokio::spawn(async move {
             let answer = review.await.map_err(|why| unverified(&why));
             result.send_replace(Some(answer.and_then(|answer| answer.map_err(unauthenticated))));
@@ -465,15 +468,18 @@ mod tests {
         let rejected = TokenError::Invalid("expired".into());
         for result in [Ok(Ok(bearer)), Ok(Err(rejected)), Err("connection refused".to_owned())] {
             let is_accepted = matches!(result, Ok(Ok(_)));
-            let (reviews, (respond, responds)) = (Arc::new(Mutex::new(0)), watch::channel(false));
+            let reviews = Arc::new(Mutex::new(0));
+            let (respond, responds) = watch::channel(false);
             let count = Arc::clone(&reviews);
             let review = move |_: String| -> BoxedFuture<Result<Result<TokenIdentity, TokenError>, String>> {
                 *count.lock().unwrap() += 1;
-                let (result, mut responds) = (result.clone(), responds.clone());
+                let result = result.clone();
+                let mut responds = responds.clone();
                 Box::pin(async move { responds.wait_for(|it| *it).await.map(|_| result).unwrap() })
             };
             let authentication = ProxyAuthenticator::new(Arc::new(review), Arc::new(|_: &str| None));
-            let (token, edge) = (authorization_header("token"), node("edge-1", "shop/edge"));
+            let token = authorization_header("token");
+            let edge = node("edge-1", "shop/edge");
             let batch = || authentication.check_log(&token, &edge);
             // The proxy gives up on its first batch, and sends more while the review runs.
             assert!(futures::FutureExt::now_or_never(batch()).is_none());

@@ -263,11 +263,9 @@ mod tests {
 
     #[test]
     fn unchanged_snapshot_keeps_its_oldest_envoy_version() {
-        let (cache, old, new) = (
-            SnapshotCache::new(),
-            Some(EnvoyVersion::OLDEST),
-            Some(EnvoyVersion::DEFAULT),
-        );
+        let cache = SnapshotCache::new();
+        let old = Some(EnvoyVersion::OLDEST);
+        let new = Some(EnvoyVersion::DEFAULT);
         cache.publish_for(new, &key(), table(b"1"), AT);
         let mut follower = cache.follow(&key());
         let mut publish = |envoy, body| {

@@ -335,8 +335,10 @@ mod tests {
 
     #[test]
     fn a_stream_is_rejecting_until_its_nack_is_resolved() {
-        let (ledger, at) = (Ledger::new(), SystemTime::UNIX_EPOCH);
-        let (stream, _other) = (ledger.connect(node("a"), true, at), ledger.connect(node("b"), true, at));
+        let ledger = Ledger::new();
+        let at = SystemTime::UNIX_EPOCH;
+        let stream = ledger.connect(node("a"), true, at);
+        let _other = ledger.connect(node("b"), true, at);
         let rejection = NackedResponse {
             version: "1".into(),
             text: "no".into(),

@@ -130,14 +130,13 @@ impl XdsServer {
 
     /// A streaming method: each call becomes a task that drives one state machine.
     fn method<R: session::Request>(&self, only: Option<ResourceType>) -> MethodRouter {
-        let (shared, limit) = (self.shared.clone(), self.options.max_receive_bytes);
+        let shared = self.shared.clone();
+        let limit = self.options.max_receive_bytes;
         post(move |request: axum::extract::Request| async move {
             let (sender, receiver) = mpsc::channel(RESPONSES_AHEAD);
             let (head, body) = request.into_parts();
-            let (metadata, requests) = (
-                MetadataMap::from_headers(head.headers),
-                grpc::requests::<R>(body, limit),
-            );
+            let metadata = MetadataMap::from_headers(head.headers);
+            let requests = grpc::requests::<R>(body, limit);
             // The task ends with the stream: it watches both directions.
             spawn(session::serve(shared, only, metadata, requests, sender));
             grpc::response(receiver)

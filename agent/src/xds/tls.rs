@@ -55,7 +55,8 @@ pub enum ProxyCredentials {
 
 /// Serves Envoys of this host over a socket until `stop`.
 pub fn serve_socket(server: XdsServer, listener: UnixListener, tasks: &Tasks, stop: &CancellationToken) {
-    let (connections, ended) = (UnixListenerStream::new(listener), stop.clone().cancelled_owned());
+    let connections = UnixListenerStream::new(listener);
+    let ended = stop.clone().cancelled_owned();
     tasks.spawn_essential(SERVER, async move {
         report(server.serve_connections(connections, ended).await)
     });
@@ -85,7 +86,8 @@ pub fn serve(
                 ProxyCredentials::ClientCertificate => ClientCertPolicy::Required,
                 ProxyCredentials::ServiceAccountToken => ClientCertPolicy::NotRequested,
             };
-            let (peers, of_certificates) = (watch::channel(peers).1, metrics.certificates.clone());
+            let peers = watch::channel(peers).1;
+            let of_certificates = metrics.certificates.clone();
             let observe = move |loaded: Option<&TlsFiles>| of_certificates.loaded(loaded);
             let (current, refresh) =
                 load_and_watch_observed(certificates, peers, Clock::System, stop.clone(), observe)?;

@@ -89,7 +89,8 @@ mod tests {
 
     #[test]
     fn a_result_is_used_until_its_lifetime_ends() {
-        let (mut cache, now) = (TokenCache::default(), Instant::now());
+        let mut cache = TokenCache::default();
+        let now = Instant::now();
         let times = [now, now + LONGEST_USE / 2, now + LONGEST_USE];
         assert_eq!(
             times.map(|time| starts_review(&mut cache, "good", time)),
@@ -99,7 +100,8 @@ mod tests {
 
     #[test]
     fn a_full_cache_keeps_accepted_tokens_and_takes_new_ones() {
-        let (mut cache, now) = (TokenCache::default(), Instant::now());
+        let mut cache = TokenCache::default();
+        let now = Instant::now();
         assert!(starts_review(&mut cache, "good-old", now));
         let later = now + Duration::from_secs(1);
         for index in 0..2 * CAPACITY {

@@ -86,7 +86,8 @@ impl BundleContents {
             documents,
             mut missing,
         } = self;
-        let (mut texts, placeholders) = (BundleFiles::new(), &mut Placeholders::default());
+        let mut texts = BundleFiles::new();
+        let placeholders = &mut Placeholders::default();
         let in_clear = from_files.unwrap_or_else(|| decoded(objects.iter().map(|(kind, it)| (*kind, it))).collect());
         let before = object_states(in_clear, configuration.as_ref(), namespace, at);
 

@@ -269,11 +269,10 @@ impl SupportBundle {
 
     /// The proxies that are known to have nothing to do with `target`.
     fn unrelated_proxies(&self, target: &Target) -> Result<BTreeSet<String>, Failure> {
-        let (outcome, sources) = (self.require_objects()?, Sources::default());
-        let (kind, key) = (
-            parse_type_and_name(&target.kind, None).0,
-            ObjectKey::new(&target.namespace, target.name()),
-        );
+        let outcome = self.require_objects()?;
+        let sources = Sources::default();
+        let kind = parse_type_and_name(&target.kind, None).0;
+        let key = ObjectKey::new(&target.namespace, target.name());
         outcome
             .resources
             .get(kind.kind(), &key)

@@ -93,7 +93,8 @@ mod tests {
 
     #[test]
     fn entries_larger_than_the_header_limit_are_read_or_skipped() {
-        let (mut archive, large) = (tar::Builder::new(Vec::new()), "a".repeat(2 << 20));
+        let mut archive = tar::Builder::new(Vec::new());
+        let large = "a".repeat(2 << 20);
         for (kind, name) in [(EntryType::Continuous, "b/skipped"), (EntryType::Regular, "b/read")] {
             archive
                 .append_data(&mut header(kind, 2 << 20), name, large.as_bytes())

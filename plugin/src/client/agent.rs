@@ -95,13 +95,11 @@ impl Queries for RunningAgent<'_> {
     ) -> Result<StatusList, Failure> {
         let meanwhile = &RefCell::new(meanwhile);
         let response = self.call(|mut client| async move {
-            let (mut other, at_once) = (
-                client.clone(),
-                StatusRequest {
-                    at_once: true,
-                    ..request.clone()
-                },
-            );
+            let mut other = client.clone();
+            let at_once = StatusRequest {
+                at_once: true,
+                ..request.clone()
+            };
             let early = async {
                 tokio::time::sleep(PARTIAL_RESPONSE_DELAY).await;
                 if let Some(list) = other

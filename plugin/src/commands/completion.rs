@@ -220,7 +220,8 @@ fn names(before: &[String], listed: &NameSource) -> Vec<String> {
             .await
     });
     let name = |object: PartialObjectMeta<DynamicObject>| {
-        let (namespace, name) = (object.metadata.namespace.unwrap_or_default(), object.metadata.name?);
+        let namespace = object.metadata.namespace.unwrap_or_default();
+        let name = object.metadata.name?;
         Some(if matches!(listed, NameSource::Gateways) {
             format!("{namespace}/{name}")
         } else {

@@ -156,7 +156,8 @@ mod tests {
             generation: changes.first().map_or(Some(7), |change| change.generation),
             origin: None,
         };
-        let (api_version, kind) = ("v".to_owned(), "Journey".to_owned());
+        let api_version = "v".to_owned();
+        let kind = "Journey".to_owned();
         Baseline::new(&Journey {
             api_version,
             kind,

@@ -62,7 +62,9 @@ pub fn run(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         );
     };
     let filter = filter(object, scope, Some(&client))?;
-    let (request, style, wide) = (request(&filter, scope), printer.style, *output == Format::Wide);
+    let request = request(&filter, scope);
+    let style = printer.style;
+    let wide = *output == Format::Wide;
     // The rows already printed from the partial response.
     let mut shown: Option<Vec<StatusRow>> = None;
     let mut meanwhile = |early: StatusList| {
@@ -239,7 +241,8 @@ fn print(
     format: Format,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
-    let (style, wide) = (printer.style, format == Format::Wide);
+    let style = printer.style;
+    let wide = format == Format::Wide;
     match (format, shown) {
         (Format::Table | Format::Wide, None) => printer.data(&table(list, &style, wide)),
         (Format::Table | Format::Wide, Some(shown)) => printer.data(&remaining_rows(shown, list, &style, wide)),

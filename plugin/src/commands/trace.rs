@@ -75,7 +75,8 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
         gateway_shared::yaml::file::<Vec<TraceCase>>(&file.text)
             .map_err(|error| Failure::new(Exit::BadInput, format!("{}: {error}", file.name)))
     });
-    let (cases, gateway) = (cases.transpose()?, gateway.as_ref());
+    let cases = cases.transpose()?;
+    let gateway = gateway.as_ref();
     let request = cases.is_none().then(|| request_of(args)).transpose()?;
     let tls = client_tls(&args.connection, reader)?;
     let answer = |source: &TraceSource<'_>, printer: &mut Printer<'_>| match &request {

@@ -82,7 +82,8 @@ pub async fn save(
         data: Some(BTreeMap::from([(KEY.to_owned(), ByteString(text))])),
         ..Secret::default()
     };
-    let (api, params) = (api(cluster, namespace), PostParams::default());
+    let api = api(cluster, namespace);
+    let params = PostParams::default();
     let what = "back up the existing objects in a Secret";
     match earlier {
         Some(_) => cluster
@@ -194,7 +195,8 @@ mod tests {
             });
             InstallObject::new(InstallStep::Agent, kind, content)
         };
-        let (deployment, service) = (InstallKind::Deployment, InstallKind::Service);
+        let deployment = InstallKind::Deployment;
+        let service = InstallKind::Service;
         let earlier = [object(deployment, 1, "Helm"), object(service, 1, "Helm")];
         let mut facts = ClusterState::default();
         for existing in [object(deployment, 2, "Helm"), object(service, 2, MANAGER)] {

@@ -308,7 +308,8 @@ mod tests {
         let host = listener.local_addr().unwrap();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let (mut stream, mut request) = (BufStream::new(stream), String::new());
+                let mut stream = BufStream::new(stream);
+                let mut request = String::new();
                 while !request.ends_with("\r\n\r\n") && stream.read_line(&mut request).await.unwrap() > 0 {}
                 let answer = match request.split(' ').nth(1) {
                     Some("/latest") => "302 Found\r\nlocation: /v1?raw\r\ncontent-length: 0\r\n\r\n",

@@ -110,7 +110,8 @@ fn resource(kind: ObjectKind, version: &str) -> ApiResource {
     } else {
         format!("{group}/{version}")
     };
-    let (group, version) = (group.to_owned(), version.to_owned());
+    let group = group.to_owned();
+    let version = version.to_owned();
     ApiResource {
         group,
         version,

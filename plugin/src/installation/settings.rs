@@ -110,7 +110,8 @@ fn flags(settings: &InstallFlags) -> Values {
             .map(|(resource, amount)| (resource.clone(), Quantity(amount.clone())));
         (!list.is_empty()).then(|| amounts.collect::<BTreeMap<_, _>>())
     };
-    let (requests, limits) = (amounts(&settings.requests), amounts(&settings.limits));
+    let requests = amounts(&settings.requests);
+    let limits = amounts(&settings.limits);
     let resources = (requests.is_some() || limits.is_some()).then(|| ResourceRequirements {
         requests,
         limits,

@@ -111,7 +111,9 @@ pub fn sarif(preview: &Preview) -> Log {
         };
         if rules.iter().all(|rule| rule.id != finding.code) {
             let text = |text: &str| Text { text: text.to_owned() };
-            let (short_description, full_description, help) = (text(title), text(cause), text(fix));
+            let short_description = text(title);
+            let full_description = text(cause);
+            let help = text(fix);
             rules.push(Rule {
                 id: finding.code.clone(),
                 short_description,

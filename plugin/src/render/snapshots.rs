@@ -32,13 +32,11 @@ pub(crate) fn check(name: &str, draw: impl Fn(&Style) -> String) {
 /// # Panics
 /// When it differs.
 pub(crate) fn check_wide(name: &str, draw: impl Fn(&Style) -> String) {
-    let (plain, painted) = (
-        draw(&TERMINAL),
-        output(&draw(&Style {
-            color: true,
-            ..TERMINAL
-        })),
-    );
+    let plain = draw(&TERMINAL);
+    let painted = output(&draw(&Style {
+        color: true,
+        ..TERMINAL
+    }));
     assert_eq!(
         plain.lines().count(),
         painted.lines().count(),
@@ -56,10 +54,8 @@ pub(crate) fn check_wide(name: &str, draw: impl Fn(&Style) -> String) {
 /// # Panics
 /// When it differs.
 pub(crate) fn documents(name: &str, value: &impl serde::Serialize) {
-    let (json, yaml) = (
-        serde_json::to_string_pretty(value).unwrap(),
-        super::yaml::yaml(value).unwrap(),
-    );
+    let json = serde_json::to_string_pretty(value).unwrap();
+    let yaml = super::yaml::yaml(value).unwrap();
     assert_matches_file(&format!("documents/{name}"), &format!("{json}\n---\n{yaml}"));
 }
 

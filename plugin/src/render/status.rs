@@ -267,10 +267,8 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
         early.items[1..]
             .iter_mut()
             .for_each(|row| row.state = ObjectState::Unknown);
-        let (first, rest) = (
-            early_rows(&early, &STYLE, false),
-            remaining_rows(&early.items[..1], &list(), &STYLE, false),
-        );
+        let first = early_rows(&early, &STYLE, false);
+        let rest = remaining_rows(&early.items[..1], &list(), &STYLE, false);
         assert_eq!(first.lines().count(), 2, "{first}");
         assert_eq!(first + &rest, table(&list(), &STYLE, false));
     }

@@ -27,7 +27,8 @@ pub fn width(text: &str) -> usize {
 /// is never broken.
 pub fn wrap(text: &str, columns: usize) -> Vec<String> {
     let text = escape::line(text.trim_end_matches('\n'));
-    let (mut lines, mut line) = (Vec::new(), String::new());
+    let mut lines = Vec::new();
+    let mut line = String::new();
     let mut rest = text.trim_start_matches(' ');
     while let Some((word, after)) = rest
         .split_at_checked(unbroken_length(rest))

@@ -462,10 +462,8 @@ mod tests {
 
     #[test]
     fn trace_cases_output_matches_snapshot() {
-        let (found, wrong) = (
-            trace_with(&json!({})),
-            ["expected status 301, got what shop/web answers".to_owned()],
-        );
+        let found = trace_with(&json!({}));
+        let wrong = ["expected status 301, got what shop/web answers".to_owned()];
         check("cases", |style| {
             case("the cart", &found, &[], style) + &case("GET http://h/", &found, &wrong, style)
         });

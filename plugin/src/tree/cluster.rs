@@ -209,7 +209,9 @@ impl TreeCluster {
                 .map(|(it, text)| (it.file.name.as_str(), &**text)),
             as_stored,
         );
-        let (mut incidental, mut unchecked, mut syntax_errors) = (DecodedFile::default(), Vec::new(), 0);
+        let mut incidental = DecodedFile::default();
+        let mut unchecked = Vec::new();
+        let mut syntax_errors = 0;
         for ((document, text), mut decoded) in documents.into_iter().zip(&texts).zip(all) {
             let is_verbatim = matches!(text, std::borrow::Cow::Borrowed(_));
             if !decoded.errors.is_empty() && !document.is_named && document.is_template() {
@@ -283,7 +285,8 @@ impl TreeCluster {
         if let Some(moved) = namespace.and_then(|namespace| with_default_namespace(&decoded.object, namespace)) {
             decoded.object = moved;
         }
-        let (id, place) = (identity(&decoded.object), document.location(""));
+        let id = identity(&decoded.object);
+        let place = document.location("");
         if let Some(earlier) = self.documents.insert(id.clone(), document.clone()) {
             let (file, line) = earlier.file_and_line("");
             let is_harmless = !document.is_named

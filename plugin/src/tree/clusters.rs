@@ -159,7 +159,8 @@ pub(super) fn clusters(parts: &[Part], budget: &RenderBudget) -> Vec<ClusterCont
         destinations.insert("");
     }
     let unnamed = String::new();
-    let (mut clusters, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut clusters = Vec::new();
+    let mut seen = BTreeSet::new();
     for name in rivals.keys().chain(rivals.is_empty().then_some(&unnamed)) {
         let chosen = companions(name, &rivals);
         // A path can have several alternatives, as `clusters/edge/overlays/staging` has.

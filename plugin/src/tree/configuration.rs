@@ -40,7 +40,8 @@ pub(super) fn find(content: &Content) -> Result<FoundConfiguration, Failure> {
         [] => {}
         [only] => return of_object(only),
         [first, second, ..] => {
-            let (first, second) = (first.location(""), second.location(""));
+            let first = first.location("");
+            let second = second.location("");
             let message =
                 format!("{second}: found a second EnvoyGateway (the first is at {first}), but only one is allowed");
             return Err(Failure::new(Exit::BadInput, message).hint("remove one, or choose one: --config FILE"));

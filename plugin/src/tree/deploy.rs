@@ -142,8 +142,10 @@ impl Deployer<'_> {
     /// Renders `first`, and all that it deploys.
     pub(super) fn deploy(&mut self, first: Source) -> Deployed {
         let budget = &*self.repository.files.budget;
-        let (mut deployed, mut followed) = (Deployed::new(), BTreeSet::new());
-        let (mut queue, mut releases) = (vec![first], Vec::<(String, Document)>::new());
+        let mut deployed = Deployed::new();
+        let mut followed = BTreeSet::new();
+        let mut queue = vec![first];
+        let mut releases = Vec::<(String, Document)>::new();
         for _ in 0..MAX_DEPTH {
             // A HelmRelease comes last, because its source and its values may be deployed by any Kustomization.
             if queue.is_empty() {

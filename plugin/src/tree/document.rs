@@ -310,7 +310,9 @@ impl Document {
 
     /// The object as reports name it.
     pub(crate) fn reported(&self) -> ReportedObject {
-        let (kind, namespace, name) = (self.kind.clone(), self.namespace().to_owned(), self.name().to_owned());
+        let kind = self.kind.clone();
+        let namespace = self.namespace().to_owned();
+        let name = self.name().to_owned();
         ReportedObject {
             kind,
             namespace,

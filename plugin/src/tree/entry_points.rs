@@ -94,7 +94,8 @@ impl<'t> Graph<'t> {
 
     /// `start` and all that it leads to.
     fn reach<'g>(&'g self, start: &'g PathBuf) -> BTreeSet<&'g PathBuf> {
-        let (mut seen, mut open) = (BTreeSet::from([start]), vec![start]);
+        let mut seen = BTreeSet::from([start]);
+        let mut open = vec![start];
         while let Some(node) = open.pop() {
             if self.files.budget.is_spent() {
                 break;
@@ -152,7 +153,9 @@ impl<'t> Graph<'t> {
                 directory: Some(root.to_path_buf()),
                 ..Chart::default()
             };
-            let (namespace, values, inputs) = (String::new(), json!({}), Vec::new());
+            let namespace = String::new();
+            let values = json!({});
+            let inputs = Vec::new();
             Target::Chart(Box::new(Release {
                 name,
                 namespace,
@@ -256,7 +259,8 @@ impl Rendered {
 
 /// Renders all entry points of a tree. The last part has what nothing deploys.
 pub(super) fn render(deployer: &mut Deployer<'_>) -> Vec<Part> {
-    let (graph, mut rendered) = (Graph::new(deployer.repository), Rendered::default());
+    let graph = Graph::new(deployer.repository);
+    let mut rendered = Rendered::default();
     let (gitops, plain): (Vec<_>, Vec<_>) = graph
         .roots()
         .into_iter()

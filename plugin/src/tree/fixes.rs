@@ -162,7 +162,8 @@ fn obstacle(document: &Document, patch: &Patch) -> Option<String> {
             document.location("")
         ));
     }
-    let (written, rendered) = (document.source()?, document.rendered.as_deref()?);
+    let written = document.source()?;
+    let rendered = document.rendered.as_deref()?;
     let mut pointers = patch
         .operations
         .iter()

@@ -100,7 +100,8 @@ fn write_tree(git: impl Fn() -> Command, tree: &str, target: &Path, budget: &Ren
     let (Some(mut requests), Some(responses)) = (reader.stdin.take(), reader.stdout.take()) else {
         return Ok(());
     };
-    let (mut responses, mut links) = (BufReader::new(responses), Vec::new());
+    let mut responses = BufReader::new(responses);
+    let mut links = Vec::new();
     let mut total = 0;
     let mut exceeded = None;
     for entry in String::from_utf8_lossy(&listing).split('\0') {
@@ -127,7 +128,8 @@ fn write_tree(git: impl Fn() -> Command, tree: &str, target: &Path, budget: &Ren
             continue;
         }
         writeln!(requests, "{object}")?;
-        let (mut header, mut bytes) = (String::new(), Vec::new());
+        let mut header = String::new();
+        let mut bytes = Vec::new();
         responses.read_line(&mut header)?;
         // A partial clone lacks some objects.
         let Some(size) = header.split_whitespace().nth(2).and_then(|it| it.parse::<u64>().ok()) else {

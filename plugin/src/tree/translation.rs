@@ -78,7 +78,9 @@ impl<'a> TreeInput<'a> {
         root: Option<&Path>,
         reader: &mut Reader<'_>,
     ) -> Result<Tree, Failure> {
-        let (flags, namespace, configuration) = (self.flags, self.namespace, self.configuration.as_ref());
+        let flags = self.flags;
+        let namespace = self.namespace;
+        let configuration = self.configuration.as_ref();
         Tree::read(
             TreeRequest {
                 files,
@@ -98,8 +100,10 @@ impl<'a> TreeInput<'a> {
         edited: &BTreeMap<PathBuf, String>,
         reader: &mut Reader<'_>,
     ) -> Result<Tree, Failure> {
-        let (files, flags, namespace, configuration) =
-            (self.files, self.flags, self.namespace, self.configuration.as_ref());
+        let files = self.files;
+        let flags = self.flags;
+        let namespace = self.namespace;
+        let configuration = self.configuration.as_ref();
         Tree::read(
             TreeRequest {
                 files,

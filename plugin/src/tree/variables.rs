@@ -155,7 +155,8 @@ impl Substitution<'_> {
     }
 
     fn text(&mut self, written: &str, path: &str, depth: usize) -> String {
-        let (mut result, mut rest) = (String::new(), written);
+        let mut result = String::new();
+        let mut rest = written;
         while let Some((before, after)) = rest.split_once("${") {
             if self.budget.is_spent() {
                 break;
@@ -249,14 +250,12 @@ impl Variables {
         if !may_have_any || document.kind == "CustomResourceDefinition" || is_off("annotations") || is_off("labels") {
             return document;
         }
-        let (mut value, mut substitution) = (
-            document.value().clone(),
-            Substitution {
-                variables: self,
-                budget,
-                unknown: Vec::new(),
-            },
-        );
+        let mut value = document.value().clone();
+        let mut substitution = Substitution {
+            variables: self,
+            budget,
+            unknown: Vec::new(),
+        };
         substitution.value(&mut value, "");
         if value == *document.value() || budget.is_spent() {
             return document;

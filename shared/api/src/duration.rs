@@ -164,7 +164,9 @@ impl fmt::Display for Duration {
             f.write_str("-")?;
         }
         let nanos = self.0.unsigned_abs();
-        let (second, minute, hour) = (SECOND.unsigned_abs(), MINUTE.unsigned_abs(), HOUR.unsigned_abs());
+        let second = SECOND.unsigned_abs();
+        let minute = MINUTE.unsigned_abs();
+        let hour = HOUR.unsigned_abs();
         if nanos < second {
             return match nanos {
                 n if n < 1_000 => write!(f, "{n}ns"),
@@ -172,7 +174,8 @@ impl fmt::Display for Duration {
                 n => write!(f, "{}ms", decimal(n, 6)),
             };
         }
-        let (hours, minutes) = (nanos / hour, nanos % hour / minute);
+        let hours = nanos / hour;
+        let minutes = nanos % hour / minute;
         if hours > 0 {
             write!(f, "{hours}h")?;
         }
@@ -186,7 +189,8 @@ impl fmt::Display for Duration {
 /// `value` divided by 10^`places`, without trailing zeros.
 fn decimal(value: u64, places: u32) -> String {
     let scale = 10_u64.pow(places);
-    let (whole, fraction) = (value / scale, value % scale);
+    let whole = value / scale;
+    let fraction = value % scale;
     if fraction == 0 {
         return whole.to_string();
     }

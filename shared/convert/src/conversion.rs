@@ -36,7 +36,8 @@ pub fn convert(input: &Input, options: &Options) -> Result<Conversion, Selection
         .values()
         .flatten()
         .for_each(|ingress| objects.reserve_name(&ingress.key));
-    let (mut gateways, mut probes) = (Vec::new(), Vec::new());
+    let mut gateways = Vec::new();
+    let mut probes = Vec::new();
     for (class, ingresses) in &classes {
         let controller = Controller::read(input.controller_config(class, options)?, &mut summary);
         let configure = |ingress| ConfiguredIngress::read(ingress, input, &controller, options);

@@ -75,7 +75,9 @@ impl Input {
     /// The object and the field that is invalid.
     pub fn add(&mut self, mut object: Value, namespace: &str) -> Result<(), String> {
         let text = |pointer| text_at(&object, pointer).to_owned();
-        let (version, kind, own_namespace) = (text("/apiVersion"), text("/kind"), text("/metadata/namespace"));
+        let version = text("/apiVersion");
+        let kind = text("/kind");
+        let own_namespace = text("/metadata/namespace");
         let key = ObjectKey::new(
             if own_namespace.is_empty() {
                 namespace

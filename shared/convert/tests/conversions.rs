@@ -700,7 +700,8 @@ fn odd_value_in_a_directive_or_a_url_gives_valid_manifests() {
 fn prove_odd_values(group: &[(&str, &str)], which: usize, template: &str) {
     // Each value has its own host, so that one conversion checks them all.
     let objects = ODD_VALUES.iter().enumerate().flat_map(|(index, value)| {
-        let (path, value) = (format!("h{index}.example.com/a"), template.replace("VALUE", value));
+        let path = format!("h{index}.example.com/a");
+        let value = template.replace("VALUE", value);
         let mut annotations = group.to_vec();
         annotations[which].1 = &value;
         let main = group

@@ -79,7 +79,8 @@ where
             misfit.message()
         ))
     })?;
-    let (before, after) = (object.metadata(), patched.metadata());
+    let before = object.metadata();
+    let after = patched.metadata();
     if after.namespace != before.namespace {
         let here = before.namespace.as_deref().unwrap_or_default();
         return Err(patch.fault(format!("a patch can't move the {} out of namespace {here}", T::KIND)));

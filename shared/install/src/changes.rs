@@ -68,7 +68,8 @@ fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<FieldChang
             }
         }
         (Value::Array(old), Value::Array(new)) if all_have_names(old) && all_have_names(new) => {
-            let (mut was, mut will) = (by_name(old), by_name(new));
+            let mut was = by_name(old);
+            let mut will = by_name(new);
             // A repeated name was already removed from both maps, so it yields no change.
             for name in old.iter().chain(new).filter_map(name) {
                 let [old, new] = [&mut was, &mut will].map(|items| items.remove(name).unwrap_or(&Value::Null));

@@ -47,7 +47,8 @@ pub(super) fn metadata(options: &InstallOptions, name: &str) -> Value {
 
 /// The name prefix of cluster-scoped objects, as the chart computes it.
 pub(super) fn full_name(options: &InstallOptions) -> String {
-    let (instance, name) = (&options.instance, name(options));
+    let instance = &options.instance;
+    let name = name(options);
     match options.values.chart.text("fullnameOverride") {
         Some(full_name) => shortened(full_name),
         None if instance.contains(name) => shortened(instance),

@@ -274,7 +274,9 @@ fn autoscaled_deployment_omits_replicas_and_rejects_the_value() {
 fn restricted_platform_values_omit_fixed_user_and_broad_bindings() {
     let text = |values: Values| {
         let config = ConfigFile::default().with_own_keys(&values);
-        let (namespace, instance, version) = ("gw".to_owned(), "eg".to_owned(), "v1".to_owned());
+        let namespace = "gw".to_owned();
+        let instance = "eg".to_owned();
+        let version = "v1".to_owned();
         let objects = render(&InstallOptions {
             namespace,
             instance,

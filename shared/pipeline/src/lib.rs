@@ -217,7 +217,8 @@ impl FleetCache {
             questions: Arc::default(),
             open: Arc::from([]),
         };
-        let (xds, extensions) = (xds::XdsBuildCache::default(), ExtensionHookState::default());
+        let xds = xds::XdsBuildCache::default();
+        let extensions = ExtensionHookState::default();
         Self {
             ir: Arc::default(),
             xds,
@@ -326,7 +327,9 @@ mod tests {
     fn slow_extension_server_finishes_its_draft_before_newer_changes_are_sent() {
         let hooks = json!({"xdsTranslator": {"post": ["VirtualHost"]}});
         let file: EnvoyGateway = serde_json::from_value(json!({"extensionManager": {"hooks": hooks}})).unwrap();
-        let (config, mut cache, mut responses) = (Config::new(&file), Cache::default(), HookResponses::new());
+        let config = Config::new(&file);
+        let mut cache = Cache::default();
+        let mut responses = HookResponses::new();
         let served = |output: &PipelineOutput| {
             let snapshot = &output.snapshots["n/g"];
             let routes = snapshot.table.of(ResourceType::Route).iter().next().unwrap();
@@ -381,11 +384,9 @@ mod tests {
     fn invalid_ir_keeps_snapshot_held_back_after_new_hook_responses() {
         let hooks = json!({"xdsTranslator": {"post": ["VirtualHost"]}});
         let file: EnvoyGateway = serde_json::from_value(json!({"extensionManager": {"hooks": hooks}})).unwrap();
-        let (options, mut cache, key) = (
-            xds::XdsBuildOptions::from(&Config::new(&file)),
-            Cache::default(),
-            Arc::from("n/g"),
-        );
+        let options = xds::XdsBuildOptions::from(&Config::new(&file));
+        let mut cache = Cache::default();
+        let key = Arc::from("n/g");
         let nameless = Arc::new(serde_json::from_value(json!({"http": [{"port": 80}]})).unwrap());
         for ir in [&Arc::default(), &nameless, &nameless] {
             update_snapshot(&key, ir, &options, &Arc::default(), &mut cache);

@@ -102,7 +102,8 @@ mod tests {
             let workload = json!({"envoyDaemonSet": {"container": {"image": image}}});
             let spec = json!({"provider": {"type": "Kubernetes", "kubernetes": workload}});
             let proxy: EnvoyProxy = serde_json::from_value(json!({"metadata": {"name": "p"}, "spec": spec})).unwrap();
-            let (older, config) = (proxies.iter().copied().collect::<OlderProxies>(), Config::default());
+            let older = proxies.iter().copied().collect::<OlderProxies>();
+            let config = Config::default();
             older.fleet_version(&Config { host_envoy, ..config }, Some(&gateway()), Some(&proxy), drop)
         };
         assert_eq!(version(None, "envoy:dev", &[("infra/other", OLD)]), NEW);
@@ -127,7 +128,8 @@ mod tests {
             resources.set_older_proxies(Arc::new(proxies.iter().copied().collect()));
             resources
         };
-        let (none, one) = (with(&[("infra/edge", NEW)]), with(&[("infra/edge", OLD)]));
+        let none = with(&[("infra/edge", NEW)]);
+        let one = with(&[("infra/edge", OLD)]);
         assert!(Resources::default().changed_lookups(&none).is_empty());
         assert!(
             one.changed_lookups(&with(&[("infra/edge", OLD), ("infra/edge", NEW), ("infra/edge", OLD)]))

@@ -266,7 +266,8 @@ mod tests {
     #[test]
     fn previous_wasm_module_is_used_until_the_new_fetch_has_a_result() {
         let source = |url: &str| {
-            let (extension, ca_certificates) = ("p/wasm/0".into(), "".into());
+            let extension = "p/wasm/0".into();
+            let ca_certificates = "".into();
             Arc::new(ModuleSource {
                 extension,
                 url: url.into(),
@@ -289,7 +290,8 @@ mod tests {
 
     #[test]
     fn unfetched_oidc_issuer_is_reported_missing() {
-        let (fetched, unfetched) = (issuer(""), issuer("own"));
+        let fetched = issuer("");
+        let unfetched = issuer("own");
         let externals = Externals {
             issuers: [(Arc::clone(&fetched), Err("down".into()))].into(),
             ..Externals::default()

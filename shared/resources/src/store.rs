@@ -381,7 +381,8 @@ mod tests {
 
     #[test]
     fn relabeled_endpoint_slice_is_removed_from_its_old_service() {
-        let (cart, till) = (ObjectKey::new("shop", "cart"), ObjectKey::new("shop", "till"));
+        let cart = ObjectKey::new("shop", "cart");
+        let till = ObjectKey::new("shop", "till");
         let mut resources = Resources::default();
         resources.insert(slice("cart"));
         resources.insert(slice("till"));

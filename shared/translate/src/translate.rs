@@ -383,7 +383,8 @@ fn assemble(
         .external_reads()
         .chain(cache.routes.external_reads())
         .collect();
-    let (routes, policies) = (last.routes.clone(), last.policies.clone());
+    let routes = last.routes.clone();
+    let policies = last.policies.clone();
     Translation {
         classes,
         fleets,

@@ -115,7 +115,8 @@ impl DraftXds {
             problems,
             strict_route_configs,
         } = self;
-        let (mut table, mut patched) = (table.clone(), Vec::new());
+        let mut table = table.clone();
+        let mut patched = Vec::new();
         let patch = |table: &mut XdsResources| patched = patches::apply(&ir.envoy_patch_policies, table);
         let mut heard = extension_hooks::apply(ir, options, responses, validation_cache, &mut table, patch);
         let mut additions = ListenerAdditions::default();

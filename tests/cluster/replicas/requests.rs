@@ -34,8 +34,10 @@ const FINDINGS: [(&str, &str); 6] = [
 ];
 
 pub(crate) async fn failures_at_any_proxy_are_shown(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    let (authority, own) = (TestCa::new(), cluster.own_address().await?);
-    let (good, also_good) = (backend(own, StatusCode::OK).await?, backend(own, StatusCode::OK).await?);
+    let authority = TestCa::new();
+    let own = cluster.own_address().await?;
+    let good = backend(own, StatusCode::OK).await?;
+    let also_good = backend(own, StatusCode::OK).await?;
     let failing = backend(own, StatusCode::INTERNAL_SERVER_ERROR).await?;
     let rewrite = "[{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /}}}]";
     let objects = [
@@ -68,10 +70,8 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
         scene.apply_and_wait(&objects, 0, "").await?;
         send(scene.address.ip(), own, &authority).await?;
         // Each replica has a part of the requests, and either one answers.
-        let (all, endpoint) = (
-            format!("{REQUESTS} requests"),
-            SocketAddr::new(own, failing).to_string(),
-        );
+        let all = format!("{REQUESTS} requests");
+        let endpoint = SocketAddr::new(own, failing).to_string();
         for _ in 0..3 {
             tokio::try_join!(
                 scene.expect(0, "explain httproute/rewritten", &all),

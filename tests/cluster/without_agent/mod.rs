@@ -79,7 +79,8 @@ fn verdicts(report: &Report) -> Vec<Verdict> {
 
 /// It serves for those who may port-forward to its proxy, and is unknown for the others.
 async fn route_is_serving_only_with_port_forward_permission(cluster: &Cluster) -> anyhow::Result<()> {
-    let (admin, (user, _kubeconfig)) = (&cluster.kubectl, namespace_user(cluster, SERVING_NAMESPACE).await?);
+    let admin = &cluster.kubectl;
+    let (user, _kubeconfig) = namespace_user(cluster, SERVING_NAMESPACE).await?;
     let explain = format!("explain httproute/home -n {SERVING_NAMESPACE} -o json");
     let printed = gateway(admin, &explain).await?;
     let answer = report(&printed)?;
@@ -126,10 +127,8 @@ async fn route_is_serving_only_with_port_forward_permission(cluster: &Cluster) -
             "--resource=pods",
         ])
         .await?;
-    let (role, account) = (
-        format!("--role={SERVING_NAMESPACE}"),
-        format!("--serviceaccount={SERVING_NAMESPACE}:developer"),
-    );
+    let role = format!("--role={SERVING_NAMESPACE}");
+    let account = format!("--serviceaccount={SERVING_NAMESPACE}:developer");
     admin
         .run(&[
             "create",

@@ -79,10 +79,8 @@ fn generate_host(rng: &mut SeededRng) -> Vec<Generated> {
             .iter()
             .any(|it| it.path.trim_end_matches('/') == path.trim_end_matches('/'))
         {
-            let (is_exact, annotation) = (
-                path != "/" && rng.below(4) == 0,
-                annotations[rng.below(annotations.len())],
-            );
+            let is_exact = path != "/" && rng.below(4) == 0;
+            let annotation = annotations[rng.below(annotations.len())];
             ingresses.push(Generated {
                 path,
                 is_exact,
@@ -210,10 +208,8 @@ async fn prediction_equals_nginx_and_envoy_differs_only_as_reported() {
         .iter()
         .zip(&ports)
         .map(|(name, port)| service("default", name, &[("127.0.0.1", *port)]));
-    let (nginx, gateway) = (
-        Nginx::start(ports::server(1), &servers).await,
-        ConvertedGateway::start(&ingresses, &services.collect::<Vec<_>>().join("---")),
-    );
+    let nginx = Nginx::start(ports::server(1), &servers).await;
+    let gateway = ConvertedGateway::start(&ingresses, &services.collect::<Vec<_>>().join("---"));
     let conversion = conversion_of(&ingresses);
     let proof = prove(&conversion, &stand_in_certificate());
     assert!(
@@ -227,17 +223,16 @@ async fn prediction_equals_nginx_and_envoy_differs_only_as_reported() {
     })
     .await;
 
-    let (mut wrong, mut compared) = (Vec::new(), 0);
+    let mut wrong = Vec::new();
+    let mut compared = 0;
     // Requests come from this host, which no list names.
     for probe in conversion
         .probes
         .iter()
         .filter(|it| it.request.from.is_none_or(|from| !from.to_string().starts_with("10.")))
     {
-        let (request, predicted) = (
-            get(&format!("{}{}", probe.request.host, probe.request.target)),
-            &probe.prediction.outcome,
-        );
+        let request = get(&format!("{}{}", probe.request.host, probe.request.target));
+        let predicted = &probe.prediction.outcome;
         if *predicted == Outcome::Closed {
             continue;
         }
@@ -271,7 +266,8 @@ async fn compare_lists_only_the_requests_that_the_gateways_answer_differently() 
         annotation: PLAIN_ANNOTATIONS[0],
         service: 0,
     }];
-    let (ingress, not_found) = (manifests(0, &served), Nginx::start(ports::server(0), "").await);
+    let ingress = manifests(0, &served);
+    let not_found = Nginx::start(ports::server(0), "").await;
     let server = server(0, &served, &[backend.port, 0, 0, not_found.port]);
     let gateway = ConvertedGateway::start(&ingress, &service("default", "red", &[("127.0.0.1", backend.port)]));
     get("h0.example.com/a")

@@ -24,7 +24,8 @@ impl ConvertedGateway {
     fn start(ingresses: &str, others: &str) -> Self {
         let (_, manifests, summary) = plugin(&["convert", "-f", "-"], &format!("{ingresses}\n---\n{others}"));
         assert!(!manifests.is_empty(), "{summary}");
-        let (http, https) = (ports::HTTP, ports::HTTPS);
+        let http = ports::HTTP;
+        let https = ports::HTTPS;
         let manifests = manifests
             .replace("HTTP\n    port: 80\n", &format!("HTTP\n    port: {http}\n"))
             .replace("HTTPS\n    port: 443\n", &format!("HTTPS\n    port: {https}\n"));

@@ -66,7 +66,8 @@ async fn start_authorizer() -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does() {
-    let (ca, backend) = (TestCa::new(), EchoBackend::start("app").await);
+    let ca = TestCa::new();
+    let backend = EchoBackend::start("app").await;
     let forward_auth = [
         "auth-url: http://auth.sso.svc.cluster.local/check",
         "auth-signin: https://login.example.com/start?app=a%20b",

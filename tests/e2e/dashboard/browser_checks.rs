@@ -141,7 +141,8 @@ fn assert_accessible(browser: &mut Browser, page: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn dashboard_pages_are_accessible_at_two_widths_in_light_and_dark_mode() {
-    let (browser, envoy) = (browser::binary(), envoy::binary());
+    let browser = browser::binary();
+    let envoy = envoy::binary();
     let backend = EchoBackend::start("shop").await;
     let (host, port) = start_shop(&envoy, &backend).await;
     let (own, path) = start_dashboard(&host.api());

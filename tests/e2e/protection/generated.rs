@@ -175,7 +175,8 @@ impl Scenario {
 
 /// Whether the backend got a request that a lenient server takes for [`ADMIN`] and a path below `/admin`.
 fn reached_the_protected_page(response: &TestResponse) -> bool {
-    let (host, path) = (response.echoed("host"), response.echoed("path"));
+    let host = response.echoed("host");
+    let path = response.echoed("path");
     let (Some(host), Some(path)) = (host.as_str(), path.as_str()) else {
         return false;
     };

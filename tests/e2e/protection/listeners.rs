@@ -133,9 +133,11 @@ async fn host_of_a_listener_whose_policy_fails_closed_gets_421() {
 #[tokio::test]
 async fn host_of_a_listener_with_a_policy_and_no_route_gets_421() {
     let mut site = Site::new();
-    let (https, http) = (ports::listener(0), ports::listener(1));
+    let https = ports::listener(0);
+    let http = ports::listener(1);
     for (port, certificate) in [(https, Some("wildcard")), (http, None)] {
-        let (wide, admin) = (format!("wide-{port}"), format!("admin-{port}"));
+        let wide = format!("wide-{port}");
+        let admin = format!("admin-{port}");
         site.listener(&wide, port, "*.example.com", certificate);
         site.route(&wide, &wide, "", "/");
         site.listener(&admin, port, ADMIN, certificate);

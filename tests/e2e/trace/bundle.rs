@@ -97,7 +97,8 @@ async fn create_redacted_bundle(host: &StandaloneAgent, path: &str, flags: &str)
 #[tokio::test]
 async fn credentials_stay_out_of_bundles_and_of_the_log() {
     let program = envoy::binary();
-    let (echo, port) = (EchoBackend::start("echo").await, ports::HTTP);
+    let echo = EchoBackend::start("echo").await;
+    let port = ports::HTTP;
     let manifests =
         base_manifests_with_services(port, [("echo", echo.port), ("other", echo.port)]) + &objects(echo.port);
     let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);

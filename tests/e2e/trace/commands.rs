@@ -22,7 +22,8 @@ pub(crate) async fn run_plugin(api: String, args: &str) -> (Exit, String) {
         .map(OsString::from)
         .collect();
     let task = tokio::task::spawn_blocking(move || {
-        let (mut out, mut err) = (Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut err = Vec::new();
         let exit = kubectl_gateway::run(args, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
         out.append(&mut err);
         (exit, String::from_utf8_lossy(&out).into_owned())
@@ -60,7 +61,8 @@ spec:
 #[tokio::test]
 async fn wait_proxies_and_trace_follow_work_against_a_standalone_agent() {
     let program = envoy::binary();
-    let (echo, port) = (EchoBackend::start("echo").await, ports::HTTP);
+    let echo = EchoBackend::start("echo").await;
+    let port = ports::HTTP;
     let host = StandaloneAgent::start(
         AGENT,
         &program,
@@ -172,10 +174,8 @@ async fn diff_analyze_and_trace_work_against_an_agent_and_its_support_bundle() {
 
     let of_both = ["status", "explain httproute/home -n n --all", "proxies"];
     for args in of_both {
-        let (live, recorded) = (
-            run_plugin(agent.api(), args).await,
-            run_plugin(agent.api(), &format!("{args} --from {}", path("b.tar.gz"))).await,
-        );
+        let live = run_plugin(agent.api(), args).await;
+        let recorded = run_plugin(agent.api(), &format!("{args} --from {}", path("b.tar.gz"))).await;
         // The agent is in no namespace, and counts seconds.
         assert_eq!(
             (live.0, live.1.lines().count()),

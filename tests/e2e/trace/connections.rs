@@ -10,7 +10,8 @@ use super::fixture::{HTTP, HTTPS, TO_APP, TraceFixture, app, policy, route};
 #[tokio::test]
 async fn live_grpc_call_is_valid_and_shows_its_status() {
     let mut server = Server::start(Behavior::always(Reply::Success)).await;
-    let (route, app) = (route("GRPCRoute", &[TO_APP]), app(&[server.port]));
+    let route = route("GRPCRoute", &[TO_APP]);
+    let app = app(&[server.port]);
     let fixture = TraceFixture::start(HTTP, &[&route, &app]);
     let typed = [
         "POST",
@@ -87,7 +88,8 @@ async fn live_websocket_handshake_succeeds_with_101() {
 #[tokio::test]
 async fn proxy_header_is_shown_as_required_and_sent_with_its_client_address() {
     let server = Server::start(Behavior::always(Reply::Success)).await;
-    let (route, app) = (route("HTTPRoute", &[TO_APP]), app(&[server.port]));
+    let route = route("HTTPRoute", &[TO_APP]);
+    let app = app(&[server.port]);
     let allowed =
         "authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientCIDRs: [203.0.113.0/24]}}]}";
     let required = policy("ClientTrafficPolicy", "proxyProtocol: {}");

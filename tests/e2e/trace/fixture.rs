@@ -86,14 +86,12 @@ spec: {{gatewayClassName: eg, {settings}listeners: [{{name: web, port: PORT, {li
             .collect();
         let run = tokio::task::spawn_blocking(move || {
             let variables = [("LANG".to_owned(), "C.UTF-8".to_owned())].into();
-            let (environment, mut out, mut err) = (
-                Environment {
-                    variables,
-                    ..Environment::default()
-                },
-                Vec::new(),
-                Vec::new(),
-            );
+            let environment = Environment {
+                variables,
+                ..Environment::default()
+            };
+            let mut out = Vec::new();
+            let mut err = Vec::new();
             let exit = kubectl_gateway::run(args, &environment, &mut std::io::empty(), &mut out, &mut err);
             (
                 exit,

@@ -119,15 +119,13 @@ fn random_security_policy(rng: &mut SeededRng) -> String {
         format!("jwt: {{providers: [{{name: login, {more}localJWKS: {{type: Inline, inline: '{JWKS}'}}}}]}}")
     };
     let mut rule = || {
-        let (action, condition) = (
-            rng.pick(&["Allow", "Deny"]),
-            rng.pick(&[
-                "principal: {clientCIDRs: [127.0.0.2/32]}",
-                "principal: {clientCIDRs: [203.0.113.0/24, 10.0.0.0/8]}",
-                "principal: {clientCIDRs: [0.0.0.0/0]}, operation: {methods: [POST, PUT]}",
-                "principal: {clientCIDRs: [0.0.0.0/0]}, operation: {path: {value: /a}}",
-            ]),
-        );
+        let action = rng.pick(&["Allow", "Deny"]);
+        let condition = rng.pick(&[
+            "principal: {clientCIDRs: [127.0.0.2/32]}",
+            "principal: {clientCIDRs: [203.0.113.0/24, 10.0.0.0/8]}",
+            "principal: {clientCIDRs: [0.0.0.0/0]}, operation: {methods: [POST, PUT]}",
+            "principal: {clientCIDRs: [0.0.0.0/0]}, operation: {path: {value: /a}}",
+        ]);
         format!("{{action: {action}, {condition}}}")
     };
     let rules = format!("rules: [{}, {}]", rule(), rule());

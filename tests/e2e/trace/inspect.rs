@@ -48,8 +48,11 @@ fn flow<'v>(traffic: &'v Value, list: &str, kind: &str, name: &str) -> &'v Value
 #[tokio::test]
 async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     let program = envoy::binary();
-    let (echo, dead, authority) = (EchoBackend::start("echo").await, ports::CLOSED, TestCa::new());
-    let (port, secure) = (ports::HTTP, ports::HTTPS);
+    let echo = EchoBackend::start("echo").await;
+    let dead = ports::CLOSED;
+    let authority = TestCa::new();
+    let port = ports::HTTP;
+    let secure = ports::HTTPS;
     let plain = format!("{{name: web, port: {port}, protocol: HTTP}}");
     let tls = format!("{{name: tls, port: {secure}, protocol: HTTPS, tls: {{certificateRefs: [{{name: any}}]}}}}");
     let manifests = base_manifests_with_services(port, [("echo", echo.port), ("other", dead)])

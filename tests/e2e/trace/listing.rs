@@ -221,7 +221,8 @@ async fn status_watch_prints_only_changed_objects() {
         "kubectl-gateway status httproute -n n -w -o name --agent {}",
         agent.api()
     );
-    let (args, (pipe, lines)) = (args.split(' ').map(Into::into).collect(), mpsc::channel());
+    let args = args.split(' ').map(Into::into).collect();
+    let (pipe, lines) = mpsc::channel();
     let watching = std::thread::spawn(move || {
         kubectl_gateway::run(
             args,

@@ -65,8 +65,11 @@ spec:
 #[tokio::test]
 async fn live_trace_reports_status_response_flags_endpoint_and_certificate() {
     let program = envoy::binary();
-    let (echo, dead, authority) = (EchoBackend::start("echo").await, ports::CLOSED, TestCa::new());
-    let (port, secure) = (ports::HTTP, ports::HTTPS);
+    let echo = EchoBackend::start("echo").await;
+    let dead = ports::CLOSED;
+    let authority = TestCa::new();
+    let port = ports::HTTP;
+    let secure = ports::HTTPS;
     let plain = format!("{{name: web, port: {port}, protocol: HTTP}}");
     let tls = format!("{{name: tls, port: {secure}, protocol: HTTPS, tls: {{certificateRefs: [{{name: any}}]}}}}");
     let forwarding = ports::TCP;

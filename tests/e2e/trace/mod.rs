@@ -229,18 +229,18 @@ async fn trace_predicts_what_envoy_does_for_generated_tables_45_to_59() {
 /// Serves the generated tables of these `numbers` one after the other, and compares each response with its trace.
 async fn assert_predictions_for_tables(numbers: Range<usize>) {
     let program = envoy::binary();
-    let (echo, other) = (EchoBackend::start("echo").await, EchoBackend::start("other").await);
-    let (ports, authority) = (
-        Ports {
-            plain: ports::HTTP,
-            secure: ports::HTTPS,
-        },
-        TestCa::new(),
-    );
+    let echo = EchoBackend::start("echo").await;
+    let other = EchoBackend::start("other").await;
+    let ports = Ports {
+        plain: ports::HTTP,
+        secure: ports::HTTPS,
+    };
+    let authority = TestCa::new();
     let certificate = secret("n", "any", &authority.certificate("*.example.com"));
     let frame = ports.base_manifests([("echo", echo.port), ("other", other.port)], &certificate);
     let host = StandaloneAgent::start(AGENT, &program, &[]);
-    let (mut wrong, mut status_counts) = (Vec::new(), BTreeMap::new());
+    let mut wrong = Vec::new();
+    let mut status_counts = BTreeMap::new();
     for (number, table) in generated_tables(numbers.end, &ports)
         .into_iter()
         .enumerate()
@@ -350,7 +350,8 @@ async fn assert_predictions_for_tables(numbers: Range<usize>) {
 #[tokio::test]
 async fn trace_predicts_the_traffic_share_of_weighted_backends() {
     let program = envoy::binary();
-    let (echo, other) = (EchoBackend::start("echo").await, EchoBackend::start("other").await);
+    let echo = EchoBackend::start("echo").await;
+    let other = EchoBackend::start("other").await;
     let port = ports::HTTP;
     let manifests = base_manifests_with_services(port, [("echo", echo.port), ("other", other.port)])
         + "---
@@ -362,7 +363,8 @@ spec:
   rules: [{backendRefs: [{name: echo, port: 80, weight: 7}, {name: other, port: 80, weight: 3}]}]
 ";
     let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);
-    let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
+    let outcome = run_pipeline(&manifests);
+    let sources = Sources::default();
     let request = Request::parse("GET", &format!("http://h:{port}/"), &[], None).expect("it is a request");
     let predicted =
         trace(&ExplainContext::new(&outcome, &sources, None), &request, None).expect("there is one Gateway");
@@ -409,13 +411,15 @@ kind: HTTPRoute
 metadata: {name: both, namespace: n}
 spec: {parentRefs: [{name: edge}, {name: second}], hostnames: [a.test], rules: [{backendRefs: [{name: echo, port: 80}]}]}
 ";
-    let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
+    let outcome = run_pipeline(&manifests);
+    let sources = Sources::default();
     let context = ExplainContext::new(&outcome, &sources, None);
     let selected = |url: &str, gateway: Option<&ObjectKey>| {
         let request = Request::parse("GET", url, &[], None).expect("it is a request");
         trace(&context, &request, gateway).map(|found| found.gateway.map(|gateway| gateway.name))
     };
-    let (edge, second) = (ObjectKey::new("n", "edge"), ObjectKey::new("n", "second"));
+    let edge = ObjectKey::new("n", "edge");
+    let second = ObjectKey::new("n", "second");
     let is = |name: &str| Ok(Some(name.to_owned()));
     assert_eq!(selected("http://10.0.0.9:8080/", None), is("second"));
     assert_eq!(selected("http://a.test:8081/", None), is("second"));
@@ -430,7 +434,8 @@ spec: {parentRefs: [{name: edge}, {name: second}], hostnames: [a.test], rules: [
 #[test]
 fn trace_predicts_no_connection_without_a_ready_proxy() {
     let manifests = base_manifests(8080, 1) + &live::route("a", "echo");
-    let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
+    let outcome = run_pipeline(&manifests);
+    let sources = Sources::default();
     let request = Request::parse("GET", "http://a.test:8080/", &[], None).expect("it is a request");
     let answer = |ready, remedy: Option<&str>| {
         let fleet = FleetEvidence {
@@ -498,7 +503,8 @@ spec:
   - {{matches: [{{path: {{value: /open}}}}], filters: [{cors}, {page}]}}
 "
         );
-    let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
+    let outcome = run_pipeline(&manifests);
+    let sources = Sources::default();
     for (path, status, is_unsure) in [("moved", 302, true), ("page", 200, true), ("open", 200, false)] {
         let request = Request::parse("GET", &format!("http://a.test:8080/{path}"), &[], None).expect("it is a request");
         let answer = trace(&ExplainContext::new(&outcome, &sources, None), &request, None)
@@ -536,7 +542,8 @@ kind: HTTPRoute
 metadata: {name: a, namespace: n}
 spec: {parentRefs: [{name: edge}], hostnames: [a.example.com], rules: [{backendRefs: [{name: echo, port: 80}]}]}
 ";
-    let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
+    let outcome = run_pipeline(&manifests);
+    let sources = Sources::default();
     for (host, fix) in [
         ("b.example.com", "add b.example.com to `spec.hostnames` of a Route"),
         ("a.example.org", "add a listener for a.example.org"),
@@ -557,13 +564,16 @@ spec: {parentRefs: [{name: edge}], hostnames: [a.example.com], rules: [{backendR
 #[tokio::test]
 async fn trace_predicts_the_listener_that_sni_selects() {
     let program = envoy::binary();
-    let (authority, backend, port) = (TestCa::new(), EchoBackend::start("echo").await, ports::HTTPS);
+    let authority = TestCa::new();
+    let backend = EchoBackend::start("echo").await;
+    let port = ports::HTTPS;
     let listener = |name: &str, hostname: &str| {
         format!(
             "{{name: {name}, port: {port}, protocol: HTTPS, hostname: \"{hostname}\", tls: {{certificateRefs: [{{name: any}}]}}}}"
         )
     };
-    let (one, any) = (listener("one", "a.example.com"), listener("any", "*.example.com"));
+    let one = listener("one", "a.example.com");
+    let any = listener("any", "*.example.com");
     let route = |section: &str, hostname: &str| {
         format!(
             "---\napiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {{name: {section}, namespace: n}}\nspec:\n  \
@@ -582,7 +592,8 @@ async fn trace_predicts_the_listener_that_sni_selects() {
             + "---"
             + &secret("n", "any", &authority.certificate("*.example.com"));
         host.write("objects.yaml", &[&manifests]);
-        let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
+        let outcome = run_pipeline(&manifests);
+        let sources = Sources::default();
         let context = ExplainContext::new(&outcome, &sources, None);
         for name in ["a.example.com", "b.example.com"] {
             for host_header in ["a.example.com", "b.example.com", "c.example.com"] {

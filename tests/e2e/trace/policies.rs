@@ -175,7 +175,8 @@ async fn replaced_forwarded_proto_explains_the_redirect_loop_of_an_application()
         }
     }))
     .await;
-    let (route, app) = (route("HTTPRoute", &[TO_APP]), app(&[server.port]));
+    let route = route("HTTPRoute", &[TO_APP]);
+    let app = app(&[server.port]);
     let fixture = TraceFixture::start(HTTP, &[&route, &app]);
     let balanced = [
         URL,

@@ -13,15 +13,14 @@ const URL: &str = "https://shop.test:PORT/";
 
 #[tokio::test]
 async fn client_certificate_is_shown_as_required_and_presented() {
-    let (server, ca) = (Server::start(Behavior::always(Reply::Success)).await, TestCa::new());
+    let server = Server::start(Behavior::always(Reply::Success)).await;
+    let ca = TestCa::new();
     let validation = policy(
         "ClientTrafficPolicy",
         "tls: {clientValidation: {caCertificateRefs: [{kind: ConfigMap, name: ca}]}}",
     );
-    let (certificate, trusted) = (
-        secret("n", "shop", &ca.certificate("shop.test")),
-        config_map("n", "ca", &ca),
-    );
+    let certificate = secret("n", "shop", &ca.certificate("shop.test"));
+    let trusted = config_map("n", "ca", &ca);
     let fixture = TraceFixture::start(
         HTTPS,
         &[
@@ -40,11 +39,10 @@ async fn client_certificate_is_shown_as_required_and_presented() {
         )
         .await;
 
-    let (own, foreign) = (ca.certificate("client.test"), TestCa::new().certificate("client.test"));
-    let (cert, key) = (
-        fixture.file("own.crt", &own.certificate),
-        fixture.file("own.key", &own.key),
-    );
+    let own = ca.certificate("client.test");
+    let foreign = TestCa::new().certificate("client.test");
+    let cert = fixture.file("own.crt", &own.certificate);
+    let key = fixture.file("own.key", &own.key);
     fixture
         .expect_trace(
             &[URL, "--live", "--cert", &cert, "--key", &key],
@@ -83,8 +81,11 @@ async fn client_certificate_is_shown_as_required_and_presented() {
 
 #[tokio::test]
 async fn served_chain_is_verified_and_a_private_ca_fails_only_with_cacert() {
-    let (server, root) = (Server::start(Behavior::always(Reply::Success)).await, TestCa::new());
-    let (route, app, intermediate) = (route("HTTPRoute", &[TO_APP]), app(&[server.port]), root.intermediate());
+    let server = Server::start(Behavior::always(Reply::Success)).await;
+    let root = TestCa::new();
+    let route = route("HTTPRoute", &[TO_APP]);
+    let app = app(&[server.port]);
+    let intermediate = root.intermediate();
     let leaf = intermediate.certificate("shop.test");
     let fixture = TraceFixture::start(HTTPS, &[&route, &app, &secret("n", "shop", &leaf)]);
     let verified = [URL, "--live", "--cacert", &fixture.file("root.crt", &root.ca_pem())];
@@ -128,7 +129,8 @@ async fn served_chain_is_verified_and_a_private_ca_fails_only_with_cacert() {
 async fn trace_to_an_ip_address_sends_no_sni() {
     let server = Server::start(Behavior::always(Reply::Success)).await;
     let certificate = secret("n", "shop", &TestCa::new().certificate("shop.test"));
-    let (route, app) = (route("HTTPRoute", &[TO_APP]), app(&[server.port]));
+    let route = route("HTTPRoute", &[TO_APP]);
+    let app = app(&[server.port]);
     let fixture = TraceFixture::start(HTTPS, &[&route, &app, &certificate]);
     let by_address = ["https://127.0.0.1:PORT/", "-H", "Host: shop.test", "--live"];
     let named = [&by_address[..], &["--tls-sni", "shop.test"]].concat();
@@ -157,7 +159,9 @@ async fn trace_to_an_ip_address_sends_no_sni() {
 #[tokio::test]
 async fn trace_names_a_certificate_that_expires_while_serving() {
     let server = Server::start(Behavior::always(Reply::Success)).await;
-    let (ca, route, app) = (TestCa::new(), route("HTTPRoute", &[TO_APP]), app(&[server.port]));
+    let ca = TestCa::new();
+    let route = route("HTTPRoute", &[TO_APP]);
+    let app = app(&[server.port]);
     let fixture = TraceFixture::start(
         HTTPS,
         &[&route, &app, &secret("n", "shop", &ca.certificate("shop.test"))],
@@ -181,7 +185,8 @@ async fn trace_names_a_certificate_that_expires_while_serving() {
 
 #[tokio::test]
 async fn passthrough_listener_gets_a_handshake_with_its_backend() {
-    let (ca, passthrough) = (TestCa::new(), "protocol: TLS, tls: {mode: Passthrough}");
+    let ca = TestCa::new();
+    let passthrough = "protocol: TLS, tls: {mode: Passthrough}";
     let mut server = Server::start(Behavior::https(ca.certificate("shop.test"))).await;
     let route = route("TLSRoute", &[TO_APP]);
     let fixture = TraceFixture::start(passthrough, &[&route, &app(&[server.port])]);

@@ -305,10 +305,8 @@ spec:
 
 #[test]
 fn gateway_without_an_address_is_warned_about_and_an_unqueried_proxy_is_unknown() {
-    let (outcome, sources) = (
-        run_pipeline(&(base_manifests(8080, 1) + &live::route("a", "echo"))),
-        Sources::default(),
-    );
+    let outcome = run_pipeline(&(base_manifests(8080, 1) + &live::route("a", "echo")));
+    let sources = Sources::default();
     let fleet = FleetEvidence {
         snapshot: MaybeKnown::Is(SnapshotFacts {
             table: (*outcome.snapshots["n/edge"].table).clone(),

@@ -14,7 +14,8 @@ use substitution_format::{SubstitutionFormat, check_body_format, check_log_forma
 
 libfuzzer_sys::fuzz_target!(|input: &str| {
     let text = sometimes_enlarged(input, 1000);
-    let (log, header) = (check_log_format(&text), SubstitutionFormat::new(&*text));
+    let log = check_log_format(&text);
+    let header = SubstitutionFormat::new(&*text);
     // A body supports only the commands that all formats support.
     if check_body_format(&text).is_ok() {
         assert_eq!(log, Ok(()));

@@ -31,7 +31,8 @@ libfuzzer_sys::fuzz_target!(|input: &[u8]| {
     };
     let archive = with_tar_checksums(input);
     let archive = if options >> 2 == 1 { gzip(&archive) } else { archive };
-    let (download, mut module) = (archive_stream(archive, options & 2 == 0), Vec::new());
+    let download = archive_stream(archive, options & 2 == 0);
+    let mut module = Vec::new();
     if with_bounded_buffers(|| archive::unpack(download, member, &mut module, LIMIT)).is_ok() {
         assert!(module.starts_with(b"\0asm") && module.len() as u64 <= LIMIT);
     }

@@ -39,7 +39,8 @@ impl Mutant {
         if !ISOLATED_KINDS.contains(&self.kind.as_str()) || self.change.contains(" spec.target") {
             return Vec::new();
         }
-        let (before, after) = (case.statuses(&case.applied(&case.manifests)), case.statuses(outcome));
+        let before = case.statuses(&case.applied(&case.manifests));
+        let after = case.statuses(outcome);
         let is_neighbour = |status: &&ObjectStatus| {
             let name = status.metadata.get("name").map(|name| &**name);
             status.kind.ends_with("Route") && (status.kind != self.kind || name != Some(&self.name))
@@ -179,10 +180,8 @@ pub fn mutant(manifests: &str, rng: &mut SeededRng) -> Option<Mutant> {
         .filter(|at| objects.get(*at).is_some_and(written))
         .collect();
     let object = objects.get_mut(*rng.pick(&places)?)?;
-    let (kind, name) = (
-        object["kind"].as_str()?.to_owned(),
-        object.pointer("/metadata/name")?.as_str()?.to_owned(),
-    );
+    let kind = object["kind"].as_str()?.to_owned();
+    let name = object.pointer("/metadata/name")?.as_str()?.to_owned();
     let mut fields = Vec::new();
     for part in ["spec", "data", "stringData", "endpoints", "ports"] {
         leaves(

@@ -145,7 +145,8 @@ impl Client {
     /// # Panics
     /// When an attempt panics.
     pub async fn attempts(&self, count: usize, pause: Duration) -> Vec<AttemptResult> {
-        let (mut running, mut outcomes) = (Vec::new(), Vec::new());
+        let mut running = Vec::new();
+        let mut outcomes = Vec::new();
         for _ in 0..count {
             let client = self.clone();
             running.push(tokio::spawn(async move { client.attempt().await }));
@@ -246,7 +247,8 @@ impl Client {
                 .header("sec-websocket-key", websocket::KEY),
             _ => head.method(if self.body == 0 { "GET" } else { "POST" }),
         };
-        let (request, stream) = (head.body(Full::new(Bytes::from(body)))?, TokioIo::new(stream));
+        let request = head.body(Full::new(Bytes::from(body)))?;
+        let stream = TokioIo::new(stream);
         let response = if self.is_http2() {
             let (mut sender, connection) = http2::handshake(TokioExecutor::new(), stream).await?;
             tokio::spawn(connection);

@@ -187,7 +187,8 @@ async fn listen(port: u16, behavior: Behavior) -> io::Result<Option<JoinHandle<(
 }
 
 async fn accept(listener: TcpListener, behavior: Behavior) {
-    let (mut connections, requests) = (JoinSet::new(), Arc::new(AtomicUsize::new(0)));
+    let mut connections = JoinSet::new();
+    let requests = Arc::new(AtomicUsize::new(0));
     while let Ok((stream, _)) = listener.accept().await {
         connections.spawn(serve(stream, behavior.clone(), Arc::clone(&requests)));
         while connections.try_join_next().is_some() {}

@@ -45,10 +45,8 @@ fn status(accepted: &str) -> String {
 
 #[tokio::test]
 async fn unreachable_oidc_issuer_fails_only_its_policy_and_is_retried() {
-    let (up, down) = (
-        start_issuer("127.0.0.1:0").await.unwrap(),
-        format!("127.0.0.1:{}", ports::server(0)),
-    );
+    let up = start_issuer("127.0.0.1:0").await.unwrap();
+    let down = format!("127.0.0.1:{}", ports::server(0));
     let named = "authorizationEndpoint: 'https://[::1]/auth', tokenEndpoint: 'https://[::1]:8443/token'";
     let agent = Agent::start(&[
         GATEWAY,

@@ -82,7 +82,8 @@ fn expand_use_tree(before: &str, tree: &str, paths: &mut Vec<String>) {
     };
     let before = format!("{before}{head}");
     let inside = inside.rsplit_once('}').map_or(inside, |(inside, _)| inside);
-    let (mut depth, mut branch) = (0, String::new());
+    let mut depth = 0;
+    let mut branch = String::new();
     for sign in inside.chars().chain([',']) {
         match sign {
             '{' => depth += 1,

@@ -67,10 +67,12 @@ fn anchor(heading: &str) -> String {
 
 /// Every document of the project.
 pub(super) fn documents() -> Vec<PathBuf> {
-    let (mut found, mut folders) = (Vec::new(), vec![root()]);
+    let mut found = Vec::new();
+    let mut folders = vec![root()];
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(&folder).into_iter().flatten().flatten() {
-            let (path, name) = (entry.path(), entry.file_name());
+            let path = entry.path();
+            let name = entry.file_name();
             if path.is_dir() && !name.to_string_lossy().starts_with('.') && name != "target" && name != "dist" {
                 folders.push(path);
             } else if path.extension().is_some_and(|extension| extension == "md") {

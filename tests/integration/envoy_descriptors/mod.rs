@@ -33,7 +33,8 @@ fn checked_in_envoy_descriptors_match_the_envoy_types_package() {
         ("map_shapes.rs", map_shapes(&set).into_bytes()),
     ];
     for (name, wanted) in files {
-        let (file, is_packed) = (Path::new(FOLDER).join(name), name.ends_with(".gz"));
+        let file = Path::new(FOLDER).join(name);
+        let is_packed = name.ends_with(".gz");
         if env::var_os("BLESS").is_some() {
             let mut packed = GzEncoder::new(Vec::new(), Compression::best());
             packed.write_all(&wanted).unwrap();

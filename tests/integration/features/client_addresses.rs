@@ -60,10 +60,8 @@ fn container_port_that_a_backend_gets_is_a_warning_if_it_is_not_the_listener_por
     let on_80 = |gateway: &str| gateway.replace("port: 8080", "port: 80");
     let unshifted =
         gateway_with_envoy_proxy("provider: {type: Kubernetes, kubernetes: {useListenerPortAsContainerPort: true}}");
-    let (route, sending) = (
-        checkout(TO_CART),
-        route_policy("BackendTrafficPolicy", "proxyProtocol: {version: V1}"),
-    );
+    let route = checkout(TO_CART);
+    let sending = route_policy("BackendTrafficPolicy", "proxyProtocol: {version: V1}");
     let receiving = gateway_policy("ClientTrafficPolicy", "proxyProtocol: {}");
     let with_header = checkout(&format!(
         "{TO_CART}, filters: [{{type: RequestHeaderModifier, requestHeaderModifier: \

@@ -164,7 +164,8 @@ fn trace_exits_1_if_an_expectation_is_not_met() {
 #[test]
 fn trace_cases_reports_each_case_as_text_junit_and_json() {
     let folder = tempfile::tempdir().unwrap();
-    let (cases, report) = (folder.path().join("cases.yaml"), folder.path().join("report.xml"));
+    let cases = folder.path().join("cases.yaml");
+    let report = folder.path().join("report.xml");
     let text =
         "- {name: the cart, request: 'http://shop.example.com:8080/cart', expect: {status: 200, backend: shop/cart}}
 - {request: 'POST http://shop.example.com:8080/', expect: {status: 301}}

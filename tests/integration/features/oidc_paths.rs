@@ -13,10 +13,8 @@ fn analyze_warns_about_oidc_paths_that_envoy_does_not_match_as_written() {
     let login = format!(
         "clientID: shop, clientSecret: {{name: client}}, provider: {{issuer: 'https://id.example.com', {endpoints}}}"
     );
-    let (cart, route) = (
-        service("shop", "cart", &[("10.0.0.1", 8080)]),
-        http_route("checkout", TO_CART),
-    );
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    let route = http_route("checkout", TO_CART);
     for (setting, warning) in [
         (
             "logoutPath: '/out?all=1'",

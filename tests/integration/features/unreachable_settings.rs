@@ -470,21 +470,22 @@ fn grpc_route_and_transcoder_use_http2_despite_use_client_protocol() {
 
 #[test]
 fn a_setting_that_breaks_a_protocol_is_a_warning_only_if_the_protocol_is_configured() {
-    let (buffer, limit) = (
-        "requestBuffer: {limit: 1Mi}",
-        "requestBuffer: {limit: 1Mi, mode: LimitOnly}",
-    );
-    let (spdy, websocket) = ("httpUpgrade: [{type: spdy/3.1}]", "httpUpgrade: [{type: websocket}]");
-    let (connect, as_client) = ("httpUpgrade: [{type: CONNECT}]", "useClientProtocol: true");
-    let (web, trailers) = (
-        of_clients("grpc: {enableWeb: true}"),
-        of_clients("http1: {enableTrailers: true}"),
-    );
-    let (http_auth, body_auth) = (ext_auth("", ""), ext_auth("bodyToExtAuth: {maxRequestBytes: 1000}", ""));
+    let buffer = "requestBuffer: {limit: 1Mi}";
+    let limit = "requestBuffer: {limit: 1Mi, mode: LimitOnly}";
+    let spdy = "httpUpgrade: [{type: spdy/3.1}]";
+    let websocket = "httpUpgrade: [{type: websocket}]";
+    let connect = "httpUpgrade: [{type: CONNECT}]";
+    let as_client = "useClientProtocol: true";
+    let web = of_clients("grpc: {enableWeb: true}");
+    let trailers = of_clients("http1: {enableTrailers: true}");
+    let http_auth = ext_auth("", "");
+    let body_auth = ext_auth("bodyToExtAuth: {maxRequestBytes: 1000}", "");
     let grpc_auth = route_policy("SecurityPolicy", &format!("extAuth: {{grpc: {{{TO_CART}}}}}"));
     let forward_body = "filters: [{type: ExternalAuth, externalAuth: \
                         {protocol: HTTP, http: {}, backendRef: {name: cart, port: 80}, forwardBody: {maxSize: 1000}}}]";
-    let (h2c, ws, none) = ("kubernetes.io/h2c", "kubernetes.io/ws", "no findings");
+    let h2c = "kubernetes.io/h2c";
+    let ws = "kubernetes.io/ws";
+    let none = "no findings";
     for (protocol, rule, traffic, other, expected) in [
         (h2c, "", as_client, web.as_str(), "gRPC-Web requests of HTTP/1 clients"),
         (h2c, "", as_client, "", none),
@@ -583,7 +584,8 @@ fn a_filter_that_a_direct_response_hides_is_a_warning() {
 
 #[test]
 fn a_policy_that_weakens_or_replaces_the_client_validation_of_its_gateway_is_a_warning() {
-    let (own, other) = (TestCa::new(), TestCa::new());
+    let own = TestCa::new();
+    let other = TestCa::new();
     let ca = |name: &str| format!("caCertificateRefs: [{{group: '', kind: ConfigMap, name: {name}}}]");
     let spec = format!(
         "  tls: {{frontend: {{default: {{validation: {{{}}}}}}}}}\n  listeners:\n  \

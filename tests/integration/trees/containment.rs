@@ -169,7 +169,8 @@ fn url_that_is_a_local_path_is_refused_with_download() {
         ("kustomization.yaml", "resources: [route.yaml]\n"),
         ("route.yaml", &outsider()),
     ]);
-    let (path, up) = (outside.0.path().display(), "/..".repeat(12));
+    let path = outside.0.path().display();
+    let up = "/..".repeat(12);
     for reference in [
         format!("a:/{up}{path}"),
         format!("git::a{up}{path}"),

@@ -125,13 +125,15 @@ fn not_fixed(object: &str, documents: &[&str]) -> Output {
 
 #[track_caller]
 fn assert_in_order(output: &Output, first: &str, second: &str) {
-    let (first, second) = (output.1.find(first), output.1.find(second));
+    let first = output.1.find(first);
+    let second = output.1.find(second);
     assert!(first.is_some() && first < second, "{}", output.1);
 }
 
 #[test]
 fn missing_gateway_with_two_candidates_names_the_nearest_first_and_applies_none() {
-    let (external, internal) = (gateway("envoy-external", &[HTTP]), gateway("envoy-internal", &[HTTP]));
+    let external = gateway("envoy-external", &[HTTP]);
+    let internal = gateway("envoy-internal", &[HTTP]);
     let admin = route("admin/admin", "{name: internal, namespace: kube-system}");
     let output = not_fixed("httproute/admin -n admin", &[&external, &internal, &admin]);
     assert_in_order(
@@ -163,7 +165,8 @@ fn only_gateway_with_another_name_is_a_guess_and_is_not_applied() {
 
 #[test]
 fn several_candidates_of_any_kind_are_all_named_and_none_is_applied() {
-    let (edge, shop) = (gateway("edge", &[HTTP]), route("shop/shop", EDGE));
+    let edge = gateway("edge", &[HTTP]);
+    let shop = route("shop/shop", EDGE);
     let explain = "httproute/shop -n shop";
 
     let misspelled = shop.replace("{name: shop, port", "{name: shops, port");
@@ -367,7 +370,8 @@ fn fix_that_takes_requests_from_another_route_is_refused_unless_that_one_keeps_p
             .replace("rules: [{", &matches)
             .replace("site.example", "shop.example")
     };
-    let (edge, misspelled) = (gateway("edge", &[HTTP]), "{name: egde, namespace: infra}");
+    let edge = gateway("edge", &[HTTP]);
+    let misspelled = "{name: egde, namespace: infra}";
     let documents = |own, other| {
         [
             with_path(route("shop/shop", misspelled), own),
@@ -397,7 +401,8 @@ fn fix_that_makes_an_allow_list_trust_a_header_is_refused() {
 
 #[test]
 fn certificate_for_other_hostnames_is_not_offered() {
-    let (edge, shop) = (gateway("edge", &[&https("{from: All}")]), route("shop/shop", EDGE));
+    let edge = gateway("edge", &[&https("{from: All}")]);
+    let shop = route("shop/shop", EDGE);
     let user = gateway("other", &[&https("{from: Same}").replace("edge-tls", "edge-tlz")]);
     not_fixed(
         "httproute/shop -n shop",
@@ -442,7 +447,8 @@ fn corrected(documents: &[&str], right: &str, wrong: &str) {
 
 #[test]
 fn unknown_field_with_a_value_of_its_own_is_not_removed() {
-    let (edge, shop) = (gateway("edge", &[HTTP]), route("shop/shop", EDGE));
+    let edge = gateway("edge", &[HTTP]);
+    let shop = route("shop/shop", EDGE);
     let target = "kind: HTTPRoute, name: shop";
     let ranges = "{clientCIDRs: [10.0.0.0/8], clientCIDR: 203.0.113.0/24}";
     let two_ranges = format!("authorization: {{defaultAction: Allow, rules: [{{action: Deny, principal: {ranges}}}]}}");
@@ -474,7 +480,8 @@ fn unknown_field_with_a_value_of_its_own_is_not_removed() {
 
 #[test]
 fn misspelled_https_without_tls_does_not_become_http() {
-    let (edge, shop) = (gateway("edge", &[HTTP]), route("shop/shop", EDGE));
+    let edge = gateway("edge", &[HTTP]);
+    let shop = route("shop/shop", EDGE);
     for word in ["https", "HTTS"] {
         only_described(
             "protocol: HTTPS`",
@@ -528,10 +535,8 @@ fn route_is_not_attached_to_a_gateway_that_it_does_not_name() {
 
 #[test]
 fn gateway_does_not_get_the_only_class_or_leave_its_controller() {
-    let (edge, shop) = (
-        gateway("edge", &[HTTP]).replace("ClassName: eg", "ClassName: vpn"),
-        route("shop/shop", EDGE),
-    );
+    let edge = gateway("edge", &[HTTP]).replace("ClassName: eg", "ClassName: vpn");
+    let shop = route("shop/shop", EDGE);
     only_described("gatewayClassName: eg", &[&edge, &shop]);
     let class = |controller: &str| {
         CLASS

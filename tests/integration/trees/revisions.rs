@@ -53,7 +53,8 @@ fn removed_route_changes_its_requests_to_404() {
 
 #[test]
 fn error_that_the_other_directory_has_too_is_not_new() {
-    let (old, new) = (shop(&wrong_port()), shop(&wrong_port()));
+    let old = shop(&wrong_port());
+    let new = shop(&wrong_port());
     let command = format!("diff TREE --against {}", old.0.path().display());
     new.run(&command).is(Exit::Success, &[]);
     new.write("shop/route.yaml", ROUTE);

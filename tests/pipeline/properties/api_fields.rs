@@ -279,9 +279,11 @@ fn golden_inputs_decode_without_errors() {
 #[test]
 #[ignore = "needs the golden cases: make score"]
 fn golden_policies_survive_a_round_trip() {
-    let (corpus, crds) = (reference::folder("translate"), reference::folder("../reference/crds"));
+    let corpus = reference::folder("translate");
+    let crds = reference::folder("../reference/crds");
     let policies: Vec<_> = POLICIES.iter().map(|policy| (policy, policy.schema(&crds))).collect();
-    let (mut faults, mut compared) = (Vec::new(), 0);
+    let mut faults = Vec::new();
+    let mut compared = 0;
     for case in std::fs::read_dir(corpus).unwrap() {
         let case = case.unwrap();
         let case_name = case.file_name().to_string_lossy().into_owned();

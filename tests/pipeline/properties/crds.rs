@@ -62,7 +62,8 @@ fn crds_accept_every_object_that_envoy_gateway_crds_accept() {
         let crd: Value = serde_yaml::from_str(&text).unwrap();
         theirs.insert(crd["metadata"]["name"].as_str().unwrap().to_owned(), crd);
     }
-    let (mut differences, mut changes) = (Vec::new(), Vec::new());
+    let mut differences = Vec::new();
+    let mut changes = Vec::new();
     let mut ours = BTreeSet::new();
     for crd in crds::all() {
         let name = crd["metadata"]["name"].as_str().unwrap().to_owned();
@@ -70,7 +71,8 @@ fn crds_accept_every_object_that_envoy_gateway_crds_accept() {
             differences.push(format!("{name}: only ours"));
             continue;
         };
-        let ((frame, schemas), (their_frame, their_schemas)) = (split(&crd), split(reference));
+        let (frame, schemas) = split(&crd);
+        let (their_frame, their_schemas) = split(reference);
         if frame != their_frame {
             differences.push(format!("{name}: ours {frame}, theirs {their_frame}"));
         }
@@ -120,7 +122,8 @@ fn find_stricter_constraints(path: &str, ours: &Value, theirs: &Value, found: &m
         .flat_map(Map::keys)
         .collect();
     for keyword in keywords {
-        let (our, their) = (&ours[keyword], &theirs[keyword]);
+        let our = &ours[keyword];
+        let their = &theirs[keyword];
         let bounds = our.as_f64().zip(their.as_f64());
         let holds = match keyword.as_str() {
             "properties" => {
@@ -147,7 +150,8 @@ fn find_stricter_constraints(path: &str, ours: &Value, theirs: &Value, found: &m
             }
             "x-kubernetes-validations" => {
                 // An added rule about a new field or value is assumed to hold for old objects. A replaced rule is not.
-                let (news, only_adds) = (new_names(ours, theirs), is_within(their, our));
+                let news = new_names(ours, theirs);
+                let only_adds = is_within(their, our);
                 let is_about_news = |rule: &Value| {
                     let mut words = rule.as_str().unwrap().split(|sign: char| !sign.is_alphanumeric());
                     only_adds && words.any(|word| news.contains(word))

@@ -559,7 +559,8 @@ impl Fixture {
         } else {
             ""
         };
-        let (map, key) = (map.to_string(), key.to_string());
+        let map = map.to_string();
+        let key = key.to_string();
         let objects = [
             &gateway,
             &cart,

@@ -457,10 +457,8 @@ fn check_each_change(changes: &[Change]) -> Result<(), TestCaseError> {
         let incremental = pipeline::run(&resources, &config, &mut cache);
         prop_assert_eq!(visible(&incremental), visible(&fresh(&resources)));
         let held = HeldFleets::new();
-        let (old, new) = (
-            statuses(&before, &config, &held),
-            statuses(&incremental, &config, &held),
-        );
+        let old = statuses(&before, &config, &held);
+        let new = statuses(&incremental, &config, &held);
         let changed = new.changed_since(&old);
         let subjects: BTreeSet<_> = old.subjects().into_iter().chain(new.subjects()).collect();
         for subject in subjects.difference(&changed) {

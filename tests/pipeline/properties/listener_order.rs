@@ -155,7 +155,8 @@ fn behavior_in_order(
     ];
     let (mut listeners, mut by_kind) = (String::new(), BTreeMap::<&str, Vec<&str>>::new());
     for index in order {
-        let ((name, protocol, port), (of_clients, of_backends, is_grpc)) = (LISTENERS[*index], settings[*index]);
+        let (name, protocol, port) = LISTENERS[*index];
+        let (of_clients, of_backends, is_grpc) = settings[*index];
         let section = format!(", sectionName: {name}");
         let mut rest = "allowedRoutes: {namespaces: {from: All}}".to_owned();
         if protocol.starts_with("HTTP") {
@@ -210,7 +211,8 @@ proptest! {
         of_gateway in select(GATEWAY_POLICY_SPECS),
     ) {
         let authority = TestCa::new();
-        let (as_listed, settings) = ((0..LISTENERS.len()).collect::<Vec<_>>(), (settings.as_slice(), of_gateway));
+        let as_listed = (0..LISTENERS.len()).collect::<Vec<_>>();
+        let settings = (settings.as_slice(), of_gateway);
         let written = behavior_in_order(&as_listed, &[0], settings, &authority);
         let over_quic = settings.0[..3].iter().filter(|(spec, ..)| spec.contains("http3")).count();
         prop_assert_eq!(written.len(), LISTENERS.len() + over_quic, "{:?}", written.keys());

@@ -352,7 +352,9 @@ fn field_errors(full: &FullPolicies) -> Vec<String> {
         without_effect,
         untestable,
     } = full;
-    let (mut covered, mut idle, mut wrong) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+    let mut covered = BTreeSet::new();
+    let mut idle = BTreeSet::new();
+    let mut wrong = Vec::new();
     for spec in specs.split("\n---\n") {
         let spec: Value = serde_yaml::from_str::<serde_yaml::Value>(spec)
             .and_then(serde_yaml::from_value)

@@ -524,10 +524,8 @@ fn an_endpoint_changes_no_resource_but_its_assignment() {
             kind.label()
         );
     }
-    let (old, new) = (
-        before.table.of(ResourceType::Route),
-        after.table.of(ResourceType::Route),
-    );
+    let old = before.table.of(ResourceType::Route);
+    let new = after.table.of(ResourceType::Route);
     let same = old
         .iter()
         .zip(new.iter())

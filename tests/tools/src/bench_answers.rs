@@ -53,7 +53,8 @@ fn with_envoy(documents: &[&str], size: usize) -> anyhow::Result<()> {
     let _within = runtime.enter();
     let host = StandaloneAgent::start(&agent.to_string_lossy(), &envoy, &[&manifests]);
     let timed = |words: &str| {
-        let (mut plugin, started) = (Command::new(program.with_file_name("kubectl-gateway")), Instant::now());
+        let mut plugin = Command::new(program.with_file_name("kubectl-gateway"));
+        let started = Instant::now();
         let output = plugin
             .args(words.split(' '))
             .args(["-n", "bench", "--agent", &host.api()])
@@ -123,10 +124,8 @@ fn from_exec_to_exit() -> anyhow::Result<()> {
 fn from_files(documents: &[&str], size: usize) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     agent::write(folder.path(), "objects.yaml", documents);
-    let (files, url) = (
-        folder.path().display().to_string(),
-        format!("http://r{}.example.com/", size / 2),
-    );
+    let files = folder.path().display().to_string();
+    let url = format!("http://r{}.example.com/", size / 2);
     println!("\n{size} routes, read from a file");
     for (question, words) in [
         ("translate", ["translate", "--to=infra"]),
@@ -140,7 +139,9 @@ fn from_files(documents: &[&str], size: usize) -> anyhow::Result<()> {
                 .chain(["-f", &files])
                 .map(OsString::from)
                 .collect();
-            let (mut out, mut err, started) = (Vec::new(), Vec::new(), Instant::now());
+            let mut out = Vec::new();
+            let mut err = Vec::new();
+            let started = Instant::now();
             let exit = kubectl_gateway::run(
                 words,
                 &Environment::default(),
@@ -215,7 +216,8 @@ async fn measure_queries(documents: &[&str], size: usize) -> anyhow::Result<()> 
     for question in questions {
         let mut times: Vec<Duration> = Vec::new();
         for _ in 0..ROUNDS {
-            let (mut client, started) = (client.clone(), Instant::now());
+            let mut client = client.clone();
+            let started = Instant::now();
             match question {
                 "explain, wait" => {
                     drop(

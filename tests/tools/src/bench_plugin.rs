@@ -15,7 +15,8 @@ const LARGE: usize = 50_000;
 const ROUTES_PER_FILE: usize = 1_000;
 
 pub(crate) fn run() -> anyhow::Result<()> {
-    let (small, large) = (tempfile::tempdir()?, tempfile::tempdir()?);
+    let small = tempfile::tempdir()?;
+    let large = tempfile::tempdir()?;
     write_routes(small.path(), SMALL);
     write_routes(large.path(), LARGE);
     println!(
@@ -23,7 +24,8 @@ pub(crate) fn run() -> anyhow::Result<()> {
         "plugin command", "routes", "wall time", "CPU time", "peak memory"
     );
     for words in ["translate --to=xds", "status -A"] {
-        let (few, many) = (measure(words, small.path())?, measure(words, large.path())?);
+        let few = measure(words, small.path())?;
+        let many = measure(words, large.path())?;
         for (routes, [wall, cpu, peak]) in [(SMALL, few), (LARGE, many)] {
             println!("{words:<20} {routes:>7} {wall:>8.2} s {cpu:>8.2} s {peak:>8.0} MiB");
         }
@@ -53,7 +55,8 @@ pub(crate) fn write_routes(folder: &Path, routes: usize) {
 
 /// The wall time and CPU time in seconds, and the peak memory in MiB, of one command.
 fn measure(words: &str, folder: &Path) -> anyhow::Result<[f64; 3]> {
-    let (this, errors) = (Process::of(std::process::id()), tempfile::NamedTempFile::new()?);
+    let this = Process::of(std::process::id());
+    let errors = tempfile::NamedTempFile::new()?;
     let mut command = Command::new(binary("kubectl-gateway")?);
     command
         .args(words.split(' '))
@@ -61,9 +64,11 @@ fn measure(words: &str, folder: &Path) -> anyhow::Result<[f64; 3]> {
         .arg(folder)
         .stdout(Stdio::null())
         .stderr(errors.reopen()?);
-    let (before, started) = (this.cpu_of_children()?, Instant::now());
+    let before = this.cpu_of_children()?;
+    let started = Instant::now();
     let mut child = command.spawn()?;
-    let (plugin, mut peak) = (Process::of(child.id()), 0.0);
+    let plugin = Process::of(child.id());
+    let mut peak = 0.0;
     let status = loop {
         // The kernel reports the peak only while the process runs.
         peak = plugin.peak().unwrap_or(peak);

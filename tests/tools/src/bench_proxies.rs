@@ -55,7 +55,8 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<()> {
 
 async fn connected(agent: &Agent, args: &Args) -> anyhow::Result<()> {
     let (first, subscriptions) = agent.first_proxy(args.routes).await?;
-    let (mut proxies, streams) = (vec![first], args.streams);
+    let mut proxies = vec![first];
+    let streams = args.streams;
     let cpu_one = change(agent, &mut proxies, 1).await?;
     let memory_one = agent.process.settled().await?;
     while proxies.len() < streams {
@@ -94,7 +95,8 @@ async fn burst(agent: &Agent, routes: usize, is_resumed: bool) -> anyhow::Result
     let (_first, subscriptions) = agent.first_proxy(routes).await?;
     let before = agent.process.settled().await?;
     agent.process.reset_peak()?;
-    let (ids, started) = (1..=BURST, Instant::now());
+    let ids = 1..=BURST;
+    let started = Instant::now();
     let (what, _proxies) = if is_resumed {
         (
             "reconnect",
@@ -107,7 +109,8 @@ async fn burst(agent: &Agent, routes: usize, is_resumed: bool) -> anyhow::Result
         )
     };
     let seconds = started.elapsed().as_secs_f64();
-    let (after, peak) = (agent.process.settled().await?, agent.process.peak()?);
+    let after = agent.process.settled().await?;
+    let peak = agent.process.peak()?;
     println!(
         "{BURST} proxies {what} in {seconds:.1} s: {before:.1} MiB before, peak {peak:.1} MiB ({:.2}x), {after:.1} MiB after",
         peak / before
@@ -132,7 +135,8 @@ impl Agent {
         std::fs::create_dir(&objects)?;
         write_routes(&objects, routes);
         std::fs::write(&config, configuration(&objects, ""))?;
-        let (log, address) = (std::fs::File::create(log)?, format!("127.0.0.1:{}", ports::XDS));
+        let log = std::fs::File::create(log)?;
+        let address = format!("127.0.0.1:{}", ports::XDS);
         let mut command = Command::new(binary("gateway-agent")?);
         command
             .arg("--config")

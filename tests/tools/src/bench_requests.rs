@@ -138,7 +138,8 @@ async fn cpu(args: &Args, backend: u16) -> anyhow::Result<()> {
     for pair in 0..args.pairs {
         let start = |side: u16, is_on: bool| Proxy::start(side, is_on && !args.control, backend, 1, 0);
         let is_swapped = pair % 2 == 1;
-        let (first, second) = (start(0, !is_swapped).await?, start(1, is_swapped).await?);
+        let first = start(0, !is_swapped).await?;
+        let second = start(1, is_swapped).await?;
         first.pin()?;
         second.pin()?;
         for (traffic, samples) in TRAFFIC.into_iter().zip(&mut samples) {
@@ -178,10 +179,8 @@ async fn cpu(args: &Args, backend: u16) -> anyhow::Result<()> {
 fn spread(values: impl Iterator<Item = f64>) -> [f64; 3] {
     let mut values: Vec<f64> = values.collect();
     values.sort_by(f64::total_cmp);
-    let (at, last) = (
-        |index: usize| values.get(index).copied().unwrap_or(f64::NAN),
-        values.len().saturating_sub(1),
-    );
+    let at = |index: usize| values.get(index).copied().unwrap_or(f64::NAN);
+    let last = values.len().saturating_sub(1);
     [at(0), at(last / 2).midpoint(at(last.div_ceil(2))), at(last)]
 }
 
@@ -222,7 +221,8 @@ impl Proxy {
         } else {
             "runtimeFlags: {disabled: [RequestLog]}\n"
         };
-        let (program, settings) = (binary("gateway-agent")?, format!("{ENVOY_PROXY}{flags}"));
+        let program = binary("gateway-agent")?;
+        let settings = format!("{ENVOY_PROXY}{flags}");
         let objects = objects(first_listener, backend, routes, listeners).join("\n---\n");
         let host =
             StandaloneAgent::start_with_config(&program.to_string_lossy(), &envoy::find()?, &settings, &[&objects]);
@@ -265,7 +265,9 @@ impl Proxy {
     }
 
     async fn round(&self, traffic: Traffic) -> anyhow::Result<Sample> {
-        let (envoy, agent, started) = (self.envoy.exact_cpu()?, self.agent.exact_cpu()?, Instant::now());
+        let envoy = self.envoy.exact_cpu()?;
+        let agent = self.agent.exact_cpu()?;
+        let started = Instant::now();
         let requests = self.load(traffic, move |_| started.elapsed() < ROUND).await? as f64;
         let seconds = started.elapsed().as_secs_f64();
         Ok(Sample {
@@ -281,10 +283,12 @@ impl Proxy {
         traffic: Traffic,
         continues: impl Fn(usize) -> bool + Copy + Send + 'static,
     ) -> anyhow::Result<usize> {
-        let (mut clients, address) = (tokio::task::JoinSet::new(), loopback(self.port));
+        let mut clients = tokio::task::JoinSet::new();
+        let address = loopback(self.port);
         for _ in 0..CONNECTIONS {
             clients.spawn(async move {
-                let (mut stream, mut sent) = (TcpStream::connect(address).await?, 0);
+                let mut stream = TcpStream::connect(address).await?;
+                let mut sent = 0;
                 while continues(sent) {
                     if traffic.reconnects && sent > 0 {
                         stream = TcpStream::connect(address).await?;

@@ -79,7 +79,9 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<usize> {
     if *mutants == 0 {
         return Ok(refused);
     }
-    let (began, mut rng, mut of_mutants) = (Instant::now(), SeededRng::new(*seed), 0);
+    let began = Instant::now();
+    let mut rng = SeededRng::new(*seed);
+    let mut of_mutants = 0;
     for number in 0..*mutants {
         let Some(case) = rng.pick(&cases) else { break };
         let Some(mutant) = mutants::mutant(&case.manifests, &mut rng) else {

@@ -101,7 +101,9 @@ impl Proxy {
 
     /// Subscribes to everything, and returns the subscriptions for other proxies to use.
     pub(crate) async fn discover(&mut self, routes: usize) -> anyhow::Result<Vec<Subscription>> {
-        let (mut subscriptions, mut services, mut configurations) = (Vec::new(), Vec::new(), Vec::new());
+        let mut subscriptions = Vec::new();
+        let mut services = Vec::new();
+        let mut configurations = Vec::new();
         for kind in ORDER {
             let (resource_names_subscribe, least) = match kind {
                 ResourceType::Cluster => (Vec::new(), routes),

@@ -263,7 +263,9 @@ struct ValueCase {
 
 /// Serves `values` to Envoy, and prints where its verdict differs from ours.
 async fn compare(kind: &str, values: &[ValueCase], judge: &mut EnvoyValidator) -> anyhow::Result<bool> {
-    let (began, mut let_through, mut held_back) = (Instant::now(), 0, 0);
+    let began = Instant::now();
+    let mut let_through = 0;
+    let mut held_back = 0;
     for batch in values.chunks(BATCH_SIZE) {
         let mut table = XdsResources::default();
         for (

@@ -41,7 +41,8 @@ pub(super) fn dns_old_address() -> Result<()> {
     fixture.edit("ip: {address: 127.0.0.1,", "fqdn: {hostname: cart.corp.test,")?;
     fixture.commands.wait_for("serving", &fixture.objects)?;
     fixture.wait_until_all_fail(&client, "503")?;
-    let (field, cause) = ("spec.endpoints", &["cart.corp.test", "127.0.0.7"]);
+    let field = "spec.endpoints";
+    let cause = &["cart.corp.test", "127.0.0.7"];
     fixture.expect_diagnosis(
         ROUTE,
         &ExpectedFinding {
@@ -255,7 +256,8 @@ pub(super) fn rewrite_makes_404() -> Result<()> {
         ..fixture.client(Http1)
     };
     fixture.all_fail(&client, "404")?;
-    let (field, cause) = ("spec.rules[0]", &["404", "rewrite"]);
+    let field = "spec.rules[0]";
+    let cause = &["404", "rewrite"];
     let report = fixture.expect_diagnosis(
         ROUTE,
         &ExpectedFinding {

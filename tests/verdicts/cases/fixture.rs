@@ -50,7 +50,9 @@ pub(super) struct Setup {
 impl Setup {
     /// An HTTP listener, an HTTPRoute, and a Backend with one endpoint.
     pub(super) fn with_endpoint(endpoint: Behavior) -> Self {
-        let (listener, kind, endpoints) = ("protocol: HTTP", "HTTPRoute", vec![endpoint]);
+        let listener = "protocol: HTTP";
+        let kind = "HTTPRoute";
+        let endpoints = vec![endpoint];
         Self {
             proxy: Vec::new(),
             listener,

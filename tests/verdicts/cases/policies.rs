@@ -74,7 +74,8 @@ pub(super) fn cors_origin_other_scheme() -> Result<()> {
     )?;
     let client = preflight(&fixture);
     fixture.all_fail(&client, "200")?;
-    let (field, cause) = ("spec.cors.allowOrigins", &["preflight", "origin"]);
+    let field = "spec.cors.allowOrigins";
+    let cause = &["preflight", "origin"];
     let report = fixture.expect_diagnosis(
         ROUTE,
         &ExpectedFinding {
@@ -190,7 +191,8 @@ pub(super) fn extproc_slow() -> Result<()> {
     let fixture = CaseFixture::start(setup.policy("EnvoyExtensionPolicy", &[&ext_proc]))?;
     let client = fixture.client(Http1);
     fixture.all_fail(&client, "504")?;
-    let (field, cause) = ("spec.extProc[0].messageTimeout", &["200"]);
+    let field = "spec.extProc[0].messageTimeout";
+    let cause = &["200"];
     let expected = ExpectedFinding {
         state: Broken,
         code: 5114,

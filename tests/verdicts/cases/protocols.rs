@@ -44,7 +44,8 @@ pub(super) fn websocket_gets_200() -> Result<()> {
 /// The policy is added while the Route serves, so the finding names it as the last change.
 pub(super) fn websocket_meets_request_buffer() -> Result<()> {
     let fixture = CaseFixture::start(http())?;
-    let (client, buffers) = (fixture.client(WebSocket), "BackendTrafficPolicy/rules");
+    let client = fixture.client(WebSocket);
+    let buffers = "BackendTrafficPolicy/rules";
     fixture.edit(
         "",
         &policy("BackendTrafficPolicy", "rules", ROUTE, &["requestBuffer: {limit: 1Mi}"]),

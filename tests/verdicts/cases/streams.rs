@@ -88,7 +88,8 @@ fn cut_streams_with_fix() -> Result<(CaseFixture, Client)> {
         ..fixture.client(Grpc)
     };
     fixture.all_fail(&client, "")?;
-    let (object, field) = ("BackendTrafficPolicy/rules", "spec.timeout.http.requestTimeout");
+    let object = "BackendTrafficPolicy/rules";
+    let field = "spec.timeout.http.requestTimeout";
     let expected = ExpectedFinding {
         state: Broken,
         code: 5109,

@@ -88,9 +88,11 @@ fn compare_with_clients(
             .each_ref()
             .map(|it| reports.get(it).map_or(ObjectState::Unknown, state))
     };
-    let (both, plan) = (states(after), &scenario.plan);
+    let both = states(after);
+    let plan = &scenario.plan;
     let [gateway, route] = both;
-    let (none, all) = (outcomes.iter().all(Result::is_err), outcomes.iter().all(Result::is_ok));
+    let none = outcomes.iter().all(Result::is_err);
+    let all = outcomes.iter().all(Result::is_ok);
     let [own_gateway, _] = &scenario.objects;
     // A warning that only points to Routes doesn't account for attempts that reach none.
     let is_warned = after

@@ -170,8 +170,11 @@ impl ProxyPods {
             MAX_PROXIES_FOR_ALL_CLUSTERS
         };
         for (index, proxy) in proxies.iter().enumerate() {
-            let (pods, pod, question) = (self.clone(), (namespace.clone(), proxy.node.clone()), question.clone());
-            let (changed, listeners_changed) = (proxy.last_acknowledged(), listeners_acknowledged(proxy));
+            let pods = self.clone();
+            let pod = (namespace.clone(), proxy.node.clone());
+            let question = question.clone();
+            let changed = proxy.last_acknowledged();
+            let listeners_changed = listeners_acknowledged(proxy);
             tasks.spawn(async move {
                 let is_alike = if index < sampled {
                     Ok(false)

@@ -344,7 +344,9 @@ async fn serve(
             continue;
         };
         leases.send_modify(|count| *count = count.saturating_add(1));
-        let (leases, commands, state) = (Arc::clone(&leases), commands.clone(), state.clone());
+        let leases = Arc::clone(&leases);
+        let commands = commands.clone();
+        let state = state.clone();
         let lines = lines.subscribe();
         spawn(async move {
             serve_agent(stream, commands, state, lines).await;

@@ -128,7 +128,8 @@ async fn hold(
     status: &watch::Sender<InstanceStatus>,
     stop: &CancellationToken,
 ) {
-    let (mut stop_sent_at, mut log) = (None, EnvoyLog::default());
+    let mut stop_sent_at = None;
+    let mut log = EnvoyLog::default();
     // The guard's own timeouts are shorter; this one covers a guard that hangs.
     let stop_timeout = Duration::from_millis(launch.drain_timeout_ms) + Duration::from_secs(15);
     let mut polling = tokio::time::interval(Duration::from_millis(100));

@@ -305,7 +305,8 @@ impl HostReconciler {
         }
         let (desired, desired_seen) = watch::channel(Some(launch.clone()));
         let (sender, status) = watch::channel(FleetStatus::new());
-        let (state_dir, program) = (self.config.state_dir.clone(), self.config.guard_program.clone());
+        let state_dir = self.config.state_dir.clone();
+        let program = self.config.guard_program.clone();
         let key = ir_key.to_owned();
         self.tasks.spawn(async move {
             fleet::run(state_dir, program, launch, desired_seen, sender).await;

@@ -143,8 +143,10 @@ mod tests {
             ports
                 .iter()
                 .for_each(|port| table.of_mut(ResourceType::Listener).insert(listener(*port)));
-            let (problems, patched) = (Arc::from([]), Arc::from([]));
-            let (questions, open) = (Arc::default(), Arc::from([]));
+            let problems = Arc::from([]);
+            let patched = Arc::from([]);
+            let questions = Arc::default();
+            let open = Arc::from([]);
             Snapshot {
                 table: Arc::new(table),
                 problems,

@@ -169,7 +169,9 @@ fn apply(input: &DiffInput<'_>, object: &RenderedObject, decision: &mut FleetAct
         );
     }
     let Some(existing) = input.store.get(id) else {
-        let (content, hash, leaves_replicas_open) = (Arc::clone(content), *hash, leaves_replicas_open(object));
+        let content = Arc::clone(content);
+        let hash = *hash;
+        let leaves_replicas_open = leaves_replicas_open(object);
         return decision.actions.push(Action::Apply(Apply {
             id: id.clone(),
             content,

@@ -181,7 +181,8 @@ mod tests {
     #[test]
     fn extra_label_in_a_service_selector_is_drift() {
         let service = |selector: Value| json!({"kind": "Service", "spec": {"selector": selector}});
-        let (rendered, live) = (service(json!({"a": "1"})), service(json!({"a": "1", "team": "edge"})));
+        let rendered = service(json!({"a": "1"}));
+        let live = service(json!({"a": "1", "team": "edge"}));
         assert_eq!(
             mismatches(&rendered, &live).into_keys().collect::<Vec<_>>(),
             ["spec.selector.team"]

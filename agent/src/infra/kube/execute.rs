@@ -154,7 +154,8 @@ async fn execute_action(
             }
         },
         Action::Apply(apply) => {
-            let (id, started) = (apply.id.clone(), Instant::now());
+            let id = apply.id.clone();
+            let started = Instant::now();
             let applied = apply_object(client, fleet, apply).await;
             metrics.applied(&id, started.elapsed(), applied.is_ok());
             applied.map(Some)

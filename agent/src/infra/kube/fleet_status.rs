@@ -73,7 +73,8 @@ pub(super) fn unfinished(
             continue;
         };
         if !found.contains_key(fleet) || claims.get(id) == Some(fleet) {
-            let (namespace, uid) = (Arc::clone(&id.namespace), object.uid.clone());
+            let namespace = Arc::clone(&id.namespace);
+            let uid = object.uid.clone();
             found.insert(
                 Arc::clone(fleet),
                 Unfinished {

@@ -107,7 +107,8 @@ impl Reconciler {
             gateway_namespace_mode,
         };
         let mut state = ReconcilerState::new(surroundings, sources);
-        let (mut sees_nodes, mut was_leader) = (false, false);
+        let mut sees_nodes = false;
+        let mut was_leader = false;
         let context = ReconcileContext {
             client: self.client.clone(),
             scope: Arc::new(ManagedScope {
@@ -117,7 +118,8 @@ impl Reconciler {
             is_leader: self.is_leader.clone(),
             metrics: self.metrics.with_registry(metrics::InfraMetrics::new),
         };
-        let (mut rollouts, mut lookups) = (Rollouts::default(), JoinSet::new());
+        let mut rollouts = Rollouts::default();
+        let mut lookups = JoinSet::new();
         let mut rollout_metrics = self.metrics.with_registry(RolloutMetrics::new);
         let mut work = JoinSet::new();
         let mut in_progress = HashMap::new();

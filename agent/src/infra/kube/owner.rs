@@ -101,7 +101,8 @@ mod tests {
 
     #[test]
     fn fleet_is_deleted_only_if_its_class_is_gone_or_no_longer_ours() {
-        let (gateway, class) = ("n/g", "merged");
+        let gateway = "n/g";
+        let class = "merged";
         let verdict = |key, known, ours| verdict(key, known, ours, true);
         assert!(verdict(gateway, true, Some(true)).is_err(), "we only don't see it");
         assert_eq!(verdict(gateway, true, Some(false)), Ok(DeletionVerdict::Delete));

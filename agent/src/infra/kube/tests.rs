@@ -50,7 +50,8 @@ impl World {
             complete,
             now,
         } = self;
-        let (complete, now) = (*complete, *now);
+        let complete = *complete;
+        let now = *now;
         diff::decide(&DiffInput {
             fleet: FLEET,
             wanted,
@@ -72,7 +73,8 @@ impl World {
         for action in self.decide().actions {
             match action {
                 Action::Apply(apply) => {
-                    let (uid, hash) = (Box::from("uid"), apply.hash);
+                    let uid = Box::from("uid");
+                    let hash = apply.hash;
                     self.put_live(&apply.id, FLEET, Value::clone(&apply.content));
                     let rewritten = BTreeMap::new();
                     self.applied.insert(

@@ -158,7 +158,8 @@ impl Watches {
         if self.remote {
             return watching::config();
         }
-        let ((managed_by, us), (component, proxy)) = (FLEET_MANAGED_BY, FLEET_COMPONENT);
+        let (managed_by, us) = FLEET_MANAGED_BY;
+        let (component, proxy) = FLEET_COMPONENT;
         watching::config().labels(&format!("{managed_by}={us},{component}={proxy}"))
     }
 
@@ -183,7 +184,8 @@ impl Watches {
             Some(namespace) => Api::namespaced_with(self.client.clone(), namespace, resource),
             None => Api::all_with(self.client.clone(), resource),
         };
-        let (sender, stop) = (self.sender.clone(), self.stop.clone());
+        let sender = self.sender.clone();
+        let stop = self.stop.clone();
         let clock = self.clock.clone();
         self.tasks.spawn(async move {
             let mut events = pin!(watching::follow(api, config, clock));
@@ -252,7 +254,8 @@ mod tests {
     fn unavailable_for(lists: usize, queries: mpsc::UnboundedSender<String>) -> Client {
         let left = Arc::new(AtomicUsize::new(lists));
         let answer = move |request: Request<Body>| {
-            let (left, queries) = (Arc::clone(&left), queries.clone());
+            let left = Arc::clone(&left);
+            let queries = queries.clone();
             async move {
                 let query = request.uri().query().unwrap_or_default().to_owned();
                 if query.contains("watch=") {

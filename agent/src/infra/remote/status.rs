@@ -26,7 +26,8 @@ pub fn with_results(mut observed: LiveFleetsWatch, mut status: RemoteStatus, tas
     let (publish, live) = watch::channel(None);
     tasks.spawn_endless("remote infrastructure status", async move {
         loop {
-            let (fleets, results) = (observed.borrow_and_update().clone(), status.borrow_and_update().clone());
+            let fleets = observed.borrow_and_update().clone();
+            let results = status.borrow_and_update().clone();
             publish.send_replace(
                 fleets
                     .zip(results)

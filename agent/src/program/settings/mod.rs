@@ -212,7 +212,8 @@ impl Settings {
         let certificates = args.certs_dir.clone().or(mounted);
         // When Envoys run on this host, the default is a Unix socket.
         let listens = |named: Option<SocketAddr>, port| named.or_else(|| host.is_none().then(|| here(port)));
-        let (xds_address, api_address) = (listens(args.xds_address, XDS_PORT), listens(args.api_address, API_PORT));
+        let xds_address = listens(args.xds_address, XDS_PORT);
+        let api_address = listens(args.api_address, API_PORT);
         if in_cluster && certificates.is_none() {
             refuse_plain_text(xds_address, "the xDS server", "--xds-address 127.0.0.1:18000")?;
             refuse_plain_text(api_address, "the API", "--api-address 127.0.0.1:19010")?;

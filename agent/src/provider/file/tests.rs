@@ -196,7 +196,8 @@ async fn config_map_volume_symlink_swap_is_detected() {
 #[tokio::test]
 async fn a_broken_file_keeps_its_last_good_objects_and_no_others() {
     let folder = tempfile::tempdir().unwrap();
-    let (a, b) = (folder.path().join("a.yaml"), folder.path().join("b.yaml"));
+    let a = folder.path().join("a.yaml");
+    let b = folder.path().join("b.yaml");
     std::fs::write(&a, namespace("a1") + &namespace("a2")).unwrap();
     std::fs::write(&b, namespace("b")).unwrap();
     let mut watched = start_provider(folder.path()).await;
@@ -237,10 +238,8 @@ fn load_is_incomplete_while_a_file_has_never_been_valid() {
 async fn duplicate_object_uses_the_last_file_and_falls_back_to_the_other() {
     let folder = tempfile::tempdir().unwrap();
     // A name with " copy" sorts before the original name.
-    let (copy, file) = (
-        folder.path().join("routes copy.yaml"),
-        folder.path().join("routes.yaml"),
-    );
+    let copy = folder.path().join("routes copy.yaml");
+    let file = folder.path().join("routes.yaml");
     std::fs::write(&file, namespace("same")).unwrap();
     std::fs::write(&copy, namespace("same")).unwrap();
     let mut watched = start_provider(folder.path()).await;
@@ -318,7 +317,8 @@ async fn a_path_that_is_not_there_yet_is_waited_for() {
 #[test]
 fn objects_are_kept_while_their_folder_is_moved_away() {
     let above = tempfile::tempdir().unwrap();
-    let (folder, aside) = (above.path().join("objects"), above.path().join("aside"));
+    let folder = above.path().join("objects");
+    let aside = above.path().join("aside");
     std::fs::create_dir(&folder).unwrap();
     std::fs::write(folder.join("a.yaml"), namespace("a")).unwrap();
     for path in [folder.clone(), folder.join("a.yaml")] {
@@ -392,7 +392,8 @@ fn emptied_file_keeps_its_objects_and_reports_an_error() {
 #[test]
 fn briefly_missing_or_unreadable_file_keeps_its_objects() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, aside) = (folder.path().join("a.yaml"), folder.path().join("a.yaml~"));
+    let path = folder.path().join("a.yaml");
+    let aside = folder.path().join("a.yaml~");
     std::fs::write(&path, namespace("a")).unwrap();
     std::fs::write(folder.path().join("b.yaml"), namespace("b")).unwrap();
     let mut files = ScannedFiles::new(folder.path());
@@ -419,7 +420,8 @@ fn briefly_missing_or_unreadable_file_keeps_its_objects() {
 #[test]
 fn object_moved_to_another_file_takes_effect_at_once() {
     let folder = tempfile::tempdir().unwrap();
-    let (a, b) = (folder.path().join("a.yaml"), folder.path().join("b.yaml"));
+    let a = folder.path().join("a.yaml");
+    let b = folder.path().join("b.yaml");
     let labelled =
         |label: &str| format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: n, labels: {{l: {label}}}}}\n");
     std::fs::write(&a, labelled("old")).unwrap();
@@ -552,7 +554,8 @@ fn relative_path_is_made_absolute_as_in_watch_events() {
 #[tokio::test]
 async fn file_that_is_invalid_at_start_uses_its_last_valid_copy() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, other) = (folder.path().join("a.yaml"), folder.path().join("b.yaml"));
+    let path = folder.path().join("a.yaml");
+    let other = folder.path().join("b.yaml");
     let memory = LastValidFiles::new(folder.path().join("state"));
     replace(&path, &(namespace("a") + &namespace("b")));
     replace(&other, &namespace("c"));

@@ -48,7 +48,8 @@ pub(super) async fn run(
     let mut touched = BTreeSet::new();
     let mut rescan = tokio::time::interval(RESCAN_INTERVAL);
     rescan.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let (mut requests, mut answered) = (scans.requests(), 0);
+    let mut requests = scans.requests();
+    let mut answered = 0;
     loop {
         let next = writing.next_deadline().into_iter().chain(scanner.rescan_at).min();
         tokio::select! {

@@ -159,11 +159,9 @@ mod tests {
 
     #[tokio::test]
     async fn only_changes_extend_a_batch_and_only_to_its_limit() {
-        let (after, max, long) = (
-            Duration::from_millis(20),
-            Duration::from_millis(100),
-            Duration::from_secs(30),
-        );
+        let after = Duration::from_millis(20);
+        let max = Duration::from_millis(100);
+        let long = Duration::from_secs(30);
         assert_eq!(batch_duration(after, max, true).await, max);
         assert_eq!(batch_duration(after, long, false).await, after);
     }

@@ -55,7 +55,9 @@ impl SecretReader {
         let Some(watched) = WATCHED.iter().find(|watched| watched.kind == Secret::KIND) else {
             return;
         };
-        let (client, events, health) = (self.client.clone(), self.events.clone(), self.health.clone());
+        let client = self.client.clone();
+        let events = self.events.clone();
+        let health = self.health.clone();
         let permits = Arc::clone(&self.permits);
         spawn(async move {
             let Ok(_room) = permits.acquire().await else { return };
@@ -123,7 +125,8 @@ pub async fn first_outdated(
             .find(|watched| watched.row == kind && kind != ObjectKind::Extension)?;
         let version = watched.fixed_version().or_else(|| status_cache.version(watched.kind))?;
         let source = watched.source(watched.namespaced.then(|| Arc::clone(&key.namespace)));
-        let (api, name) = (watched.api::<UntypedObject>(client, version, &source), watched.kind);
+        let api = watched.api::<UntypedObject>(client, version, &source);
+        let name = watched.kind;
         let current = match tokio::time::timeout(READ_TIMEOUT, api.get_opt(&key.name)).await {
             Ok(Ok(found)) => found.and_then(|raw| decode(watched, raw.value)?.result.ok()),
             Ok(Err(error)) => return Some(format!("the agent can't read {name} {key}: {error}")),

@@ -200,7 +200,8 @@ mod tests {
 
     #[test]
     fn status_cache_clones_share_updates_and_removals() {
-        let (cache, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
+        let cache = StatusCache::default();
+        let key = ObjectKey::new("shop", "cart");
         let reader = cache.clone();
         assert!(!reader.exists("HTTPRoute", &key));
         let status = json!({"parents": [{"controllerName": "other"}]});
@@ -218,7 +219,8 @@ mod tests {
 
     #[tokio::test]
     async fn an_object_that_is_recreated_without_a_status_is_reported() {
-        let (cache, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
+        let cache = StatusCache::default();
+        let key = ObjectKey::new("shop", "cart");
         cache.put(
             "HTTPRoute",
             key.clone(),
@@ -236,7 +238,8 @@ mod tests {
 
     #[tokio::test]
     async fn subscriber_gets_status_changes_once_and_no_version_changes() {
-        let (cache, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
+        let cache = StatusCache::default();
+        let key = ObjectKey::new("shop", "cart");
         cache.put("HTTPRoute", key.clone(), CachedStatus::new("1", None));
         let mut changes = cache.changes();
         cache.put("HTTPRoute", key.clone(), CachedStatus::new("2", None));

@@ -286,7 +286,8 @@ async fn watch_crds(
                 .is_some_and(|it| it != crd.metadata.generation)
         {
             for delay in RELIST_AFTER {
-                let (redefine, name) = (redefine.clone(), crd.name_any());
+                let redefine = redefine.clone();
+                let name = crd.name_any();
                 tokio::spawn(async move {
                     tokio::time::sleep(delay).await;
                     drop(redefine.send(name));
@@ -438,7 +439,8 @@ mod tests {
                 .id()
         };
         supervisor.discover_once(&mut false).await.unwrap();
-        let (gateways, routes) = (task(&supervisor, "Gateway"), task(&supervisor, "HTTPRoute"));
+        let gateways = task(&supervisor, "Gateway");
+        let routes = task(&supervisor, "HTTPRoute");
         supervisor
             .redefined
             .insert("httproutes.gateway.networking.k8s.io".to_owned());

@@ -476,7 +476,8 @@ fn extension_objects_are_keyed_and_relisted_per_kind() {
         };
         for_extension(&kind, "plural", true)
     };
-    let (widget, gadget) = (known("Widget"), known("Gadget"));
+    let widget = known("Widget");
+    let gadget = known("Gadget");
     let seen = StatusCache::default();
     let mut store = ObjectStore::new(None, "gateway-system", seen.clone());
     let sources = BTreeSet::from([widget, gadget].map(|kind| kind.source(None)));

@@ -82,7 +82,9 @@ mod tests {
     proptest! {
         #[test]
         fn name_set_behaves_like_a_plain_set_across_rebases(steps: Vec<(u8, u8)>, content in any::<u8>()) {
-            let (mut names, mut plain, mut table) = (NameSet::default(), BTreeSet::new(), ResourcesOfType::default());
+            let mut names = NameSet::default();
+            let mut plain = BTreeSet::new();
+            let mut table = ResourcesOfType::default();
             for (step, number) in steps {
                 let name = (number % 6).to_string();
                 match step % 5 {

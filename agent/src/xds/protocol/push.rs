@@ -450,7 +450,8 @@ impl TypeState {
         gate: &PushGate,
         variant: XdsVariant,
     ) -> (Vec<Arc<Resource>>, Vec<Arc<str>>) {
-        let (mut updates, mut removals) = (Vec::new(), Vec::new());
+        let mut updates = Vec::new();
+        let mut removals = Vec::new();
         self.held.clear();
         for name in self.dirty.iter().cloned().collect::<Vec<_>>() {
             let wanted = snapshot

@@ -206,7 +206,9 @@ mod tests {
             .collect();
         for (kind, appended) in [(ResourceType::Cluster, &b""[..]), (ResourceType::Route, b"\x0a\x01r")] {
             let message = |variant| {
-                let (nonce, version_info, removals) = ("1".to_owned(), "v".to_owned(), vec!["gone".into()]);
+                let nonce = "1".to_owned();
+                let version_info = "v".to_owned();
+                let removals = vec!["gone".into()];
                 let push = Push {
                     kind,
                     nonce,

@@ -39,7 +39,8 @@ async fn server() -> (Channel, Ledger) {
         authentication,
         ..XdsOptions::default()
     };
-    let (ledger, metrics) = (Ledger::new(), XdsMetrics::new(&mut Registry::default()));
+    let ledger = Ledger::new();
+    let metrics = XdsMetrics::new(&mut Registry::default());
     let server = XdsServer::new(SnapshotCache::new(), ledger.clone(), metrics, options);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

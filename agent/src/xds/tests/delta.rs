@@ -82,7 +82,8 @@ fn change_reverted_before_it_is_sent_causes_no_response() {
     client.ack(Endpoints);
     let back = super::super::fake_envoy::table(&["endpoints a 1"]);
     let snapshot = |table| {
-        let (key, at) = (std::sync::Arc::from("k"), std::time::SystemTime::UNIX_EPOCH);
+        let key = std::sync::Arc::from("k");
+        let at = std::time::SystemTime::UNIX_EPOCH;
         std::sync::Arc::new(super::super::cache::Snapshot::new(key, std::sync::Arc::new(table), at))
     };
     client

@@ -56,7 +56,8 @@ pub(super) fn has_endpoint(pod: &Pod) -> bool {
 
 /// The problem of a pod in `namespace` that isn't ready.
 pub(super) fn problem(pod: &Pod, namespace: &str) -> PodProblem {
-    let (name, status) = (name(pod), pod.status.clone().unwrap_or_default());
+    let name = name(pod);
+    let status = pod.status.clone().unwrap_or_default();
     let describe = ShellCommand::new("kubectl describe pod")
         .argument(name)
         .namespace(namespace);

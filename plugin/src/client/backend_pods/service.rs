@@ -98,7 +98,8 @@ pub(super) async fn diagnose(cluster: &Cluster, wanted: &ServicePort) -> Result<
 }
 
 fn subject(key: &ObjectKey) -> ReportedObject {
-    let (namespace, name) = (key.namespace.to_string(), key.name.to_string());
+    let namespace = key.namespace.to_string();
+    let name = key.name.to_string();
     ReportedObject {
         kind: "Service".to_owned(),
         namespace,

@@ -79,7 +79,9 @@ async fn diagnosed(scene: Scene, definition: FindingType, path: &str) -> Finding
             |found| response(200, found.to_string()),
         )
     });
-    let (kind, namespace, name) = ("HTTPRoute".to_owned(), "shop".to_owned(), "home".to_owned());
+    let kind = "HTTPRoute".to_owned();
+    let namespace = "shop".to_owned();
+    let name = "home".to_owned();
     let route = ReportedObject {
         kind,
         namespace,
@@ -100,13 +102,15 @@ async fn of_rule(scene: Scene) -> Finding {
 
 #[tokio::test]
 async fn unready_pod_is_named_with_its_problem_and_a_command() {
-    let (none, oom) = (Value::Null, json!({"exitCode": 137, "reason": "OOMKilled"}));
+    let none = Value::Null;
+    let oom = json!({"exitCode": 137, "reason": "OOMKilled"});
     let migrating = json!({
         "initContainerStatuses": [container("migrate", waiting("CrashLoopBackOff"), json!({"exitCode": 2}))],
         "containerStatuses": [container("app", waiting("PodInitializing"), Value::Null)],
     });
     let condition = |name: &str| json!([{"type": name, "status": "False"}]);
-    let (logs, describe) = ("kubectl logs web-1 -n shop -c ", "kubectl describe pod web-1 -n shop");
+    let logs = "kubectl logs web-1 -n shop -c ";
+    let describe = "kubectl describe pod web-1 -n shop";
     for (status, words, command) in [
         (
             app(json!({"running": {}}), none.clone()),

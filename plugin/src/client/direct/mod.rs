@@ -263,7 +263,8 @@ impl Queries for DirectClient<'_> {
         )?;
         let questions = local::questions(questions, &loaded.outcome.config)?;
         let live = self.evidence(&loaded, concern::of_questions(&loaded.context(None), &questions).keys())?;
-        let (context, source) = (loaded.context(Some(&live)), self.source(&loaded, None));
+        let context = loaded.context(Some(&live));
+        let source = self.source(&loaded, None);
         Ok(questions
             .iter()
             .map(|question| Report {
@@ -313,10 +314,8 @@ impl Queries for DirectClient<'_> {
         );
         let live = self.evidence(&loaded, concern.keys())?;
         let context = loaded.context(Some(&live));
-        let (drawn, hidden) = (
-            local::graph(&context, &filter, *limit),
-            hidden(context.cluster_read(), &filter),
-        );
+        let drawn = local::graph(&context, &filter, *limit);
+        let hidden = hidden(context.cluster_read(), &filter);
         let unknown = hidden.first().filter(|_| drawn.nodes.is_empty()).cloned();
         Ok(Graph {
             hidden,
@@ -415,7 +414,8 @@ fn hidden(reading: Option<&ClusterRead>, filter: &Filter) -> Vec<String> {
     let usual = ExplainKind::every()
         .filter(|kind| filter.objects.is_empty() && kind.is_listed())
         .map(|kind| (kind, None));
-    let (mut hidden, mut unlisted) = (Vec::new(), Vec::new());
+    let mut hidden = Vec::new();
+    let mut unlisted = Vec::new();
     for (kind, name) in filter.objects.iter().cloned().chain(usual) {
         match name.filter(|_| namespace.is_some() || !kind.is_namespaced()) {
             Some(name) => hidden.extend(unread.object(kind.row(), &kind.key(namespace.unwrap_or_default(), &name))),

@@ -135,7 +135,8 @@ async fn pods(
     fleet: &Fleet,
     gateway: &ObjectKey,
 ) -> Result<Vec<Pod>, String> {
-    let (config, context) = (&loaded.outcome.config, loaded.context(None));
+    let config = &loaded.outcome.config;
+    let context = loaded.context(None);
     if let Some(why) = context.why_unread(ObjectKind::Gateway, gateway) {
         return Err(why);
     }
@@ -327,7 +328,8 @@ mod tests {
         ];
         let (ours, mut envoy) = tokio::io::duplex(4096);
         let methods = tokio::spawn(async move {
-            let (mut methods, mut buffer) = (Vec::new(), vec![0; 4096]);
+            let mut methods = Vec::new();
+            let mut buffer = vec![0; 4096];
             for body in answers {
                 let read = envoy.read(&mut buffer).await.unwrap();
                 methods.extend(

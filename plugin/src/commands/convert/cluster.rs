@@ -18,11 +18,9 @@ pub(super) fn read(
     printer: &mut Printer<'_>,
 ) -> Result<Input, Failure> {
     block_on(async {
-        let (cluster, mut input, all) = (
-            Cluster::connect(connection).await?,
-            Input::default(),
-            ListParams::default(),
-        );
+        let cluster = Cluster::connect(connection).await?;
+        let mut input = Input::default();
+        let all = ListParams::default();
         for resource in [
             ApiResource::erase::<Ingress>(&()),
             ApiResource::erase::<IngressClass>(&()),

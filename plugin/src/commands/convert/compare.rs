@@ -88,7 +88,8 @@ pub(super) fn run(
         .filter(needs_certificate)
         .map(|it| it.request.host.as_str())
         .collect();
-    let (tls, limit) = (connector()?, args.connection.request_timeout);
+    let tls = connector()?;
+    let limit = args.connection.request_timeout;
     let [old, new] = addresses;
     let results: Vec<_> = block_on(async {
         for GatewayAddress { host, http, https: _ } in addresses {

@@ -38,7 +38,8 @@ pub fn run(args: &Config, printer: &mut Printer<'_>) -> CommandResult {
         agent,
         output,
     } = args;
-    let (client, named) = (QueryClient::new(agent)?, named.as_deref());
+    let client = QueryClient::new(agent)?;
+    let named = named.as_deref();
     if *resource == ConfigResourceType::Bootstrap {
         if *diff {
             return Err(

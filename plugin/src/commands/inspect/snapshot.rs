@@ -59,7 +59,8 @@ pub(in crate::commands) fn resources(
     printer: &mut Printer<'_>,
 ) -> Result<(ResourceList, Exit), Failure> {
     if let Some(client) = QueryClient::unless_files(files, agent)? {
-        let (gateway, selector) = (scope.gateways(named, client.namespace()), scope.selector.clone());
+        let gateway = scope.gateways(named, client.namespace());
+        let selector = scope.selector.clone();
         return Ok((
             client.resources(ResourcesRequest {
                 gateway,

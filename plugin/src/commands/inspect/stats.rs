@@ -80,7 +80,8 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
         .unwrap_or(usize::MAX)
         .max(1);
     let mut samples: VecDeque<Sample> = VecDeque::new();
-    let (mut exit, mut judged) = (None, None);
+    let mut exit = None;
+    let mut judged = None;
     if !watch && printer.style.table_width.is_some() {
         printer.note(&format!("measuring for {} s …", period.as_secs().max(1)));
     }

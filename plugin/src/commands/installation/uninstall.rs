@@ -515,7 +515,8 @@ mod tests {
     /// Returns the exit code, the text on stderr, and the write requests.
     async fn run_uninstall(objects: Vec<InstallObject>, args: &Uninstall) -> (Option<Exit>, String, Vec<String>) {
         let (cluster, done) = fake_cluster::cluster(objects);
-        let (mut out, mut err) = (Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut err = Vec::new();
         let style = Style {
             color: false,
             unicode: false,

@@ -89,7 +89,8 @@ pub(super) fn complete(preview: &mut Preview, cluster: &TreeCluster, findings: V
 }
 
 fn revision(cluster: &TreeCluster) -> (Revision, Vec<Finding>) {
-    let ((objects, findings), mut unknowns) = (admit(cluster), cluster.sources.unknowns.clone());
+    let (objects, findings) = admit(cluster);
+    let mut unknowns = cluster.sources.unknowns.clone();
     // The error in the file is the one finding for all that refers to its object.
     for (object, path) in &cluster.expected.to_invalid {
         unknowns
@@ -98,10 +99,8 @@ fn revision(cluster: &TreeCluster) -> (Revision, Vec<Finding>) {
             .or_default()
             .push((path.clone(), "its file has an error".to_owned()));
     }
-    let (stand_ins, config) = (
-        cluster.expected.stand_ins.clone(),
-        cluster.configuration.settings.clone(),
-    );
+    let stand_ins = cluster.expected.stand_ins.clone();
+    let config = cluster.configuration.settings.clone();
     (
         Revision {
             objects,
@@ -159,10 +158,8 @@ pub(super) fn earlier_tree(
 
 /// The preview of all clusters of `tree`, compared with those of `earlier`.
 pub(super) fn preview(tree: &Tree, earlier: Option<&Tree>, files: &FileFlags) -> Preview {
-    let (now, old) = (
-        files.at.or_else(offline::now),
-        earlier.map_or(&[][..], |it| &it.clusters),
-    );
+    let now = files.at.or_else(offline::now);
+    let old = earlier.map_or(&[][..], |it| &it.clusters);
     // A tree's only cluster has no name.
     let is_same = |a: &TreeCluster, b: &TreeCluster| a.name == b.name || a.name.is_empty() || b.name.is_empty();
     let kept = tree

@@ -101,8 +101,10 @@ fn run_preview(
             against_agent(&input, &client, is_analysis, reader, printer)?
         }
         None => {
-            let (tree, name) = (input.read(reader)?, agent.connection.cluster.as_deref());
-            let (tree, earlier) = (tree.select(name)?, earlier.and_then(|it| it.select(name).ok()));
+            let tree = input.read(reader)?;
+            let name = agent.connection.cluster.as_deref();
+            let tree = tree.select(name)?;
+            let earlier = earlier.and_then(|it| it.select(name).ok());
             tree.clusters
                 .iter()
                 .for_each(|cluster| warn_of_configuration(cluster, printer));
@@ -116,12 +118,11 @@ fn run_preview(
         .hidden
         .iter()
         .for_each(|what| printer.note(&format!("not shown: {what}")));
-    let (style, is_text) = (
-        printer.style,
-        matches!(output, PreviewFormat::Table | PreviewFormat::Wide),
-    );
+    let style = printer.style;
+    let is_text = matches!(output, PreviewFormat::Table | PreviewFormat::Wide);
     // A result from files alone ends with what it covers.
-    let (mut ending, mut notes) = (coverage(&preview), Vec::new());
+    let mut ending = coverage(&preview);
+    let mut notes = Vec::new();
     if !is_text || preview.checked.is_empty() {
         std::mem::swap(&mut ending, &mut notes);
     }

@@ -63,7 +63,9 @@ pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
             },
         );
     };
-    let (targets, namespace, selector) = (api_targets(&filter), filter.namespace.clone(), scope.selector.clone());
+    let targets = api_targets(&filter);
+    let namespace = filter.namespace.clone();
+    let selector = scope.selector.clone();
     show(
         &client.graph(GraphRequest {
             targets,

@@ -99,7 +99,8 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
     loop {
         let PollResult { reports, progress, .. } = &latest;
         if latest.is_done() {
-            let (after, warnings) = (started.elapsed().as_secs_f32(), warnings(&targets, reports, *goal));
+            let after = started.elapsed().as_secs_f32();
+            let warnings = warnings(&targets, reports, *goal);
             let mark = if warnings.is_empty() { Mark::Yes } else { Mark::Warning };
             running.end(
                 mark,
@@ -293,7 +294,8 @@ async fn with_current_generations(
     printer: &mut Printer<'_>,
 ) -> Result<Vec<WaitTarget>, Failure> {
     let cluster = Cluster::connect(connection).await?;
-    let (mut found, mut resources) = (Vec::with_capacity(targets.len()), HashMap::new());
+    let mut found = Vec::with_capacity(targets.len());
+    let mut resources = HashMap::new();
     for target in targets {
         let ExplainQuery { kind, key, all: _ } = &target.question;
         let read = async {

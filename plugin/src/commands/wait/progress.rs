@@ -241,7 +241,8 @@ pub(super) mod tests {
             [FailOn::Error, FailOn::Warning].map(|it| progress_of(&report, &target("gateway", None), Goal::Serving, it))
         };
         let pending = |name| WaitProgress::Pending(name, "so it is".to_owned());
-        let (traffic, delivery) = (LayerName::Warming, LayerName::Delivery);
+        let traffic = LayerName::Warming;
+        let delivery = LayerName::Delivery;
         assert_eq!(
             of(traffic, findings::NO_ADDRESS),
             [WaitProgress::Reached, pending(traffic)]

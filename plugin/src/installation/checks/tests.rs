@@ -729,7 +729,8 @@ fn namespace_mode_change_warns_about_existing_proxies() {
             ..empty_cluster()
         }
     };
-    let (beside, together) = (NamespaceMode::GatewayNamespace, NamespaceMode::ControllerNamespace);
+    let beside = NamespaceMode::GatewayNamespace;
+    let together = NamespaceMode::ControllerNamespace;
     let asking = |mode| PlanFlags {
         mode: Some(mode),
         ..PlanFlags::default()

@@ -39,12 +39,10 @@ pub fn progress(deployment: &Deployment, pods: &[Pod]) -> RolloutProgress {
         return RolloutProgress::Waiting("the rollout hasn't started yet".to_owned());
     }
     let count = |count: Option<i32>| count.unwrap_or_default();
-    let (updated, ready, available, all) = (
-        count(status.updated_replicas),
-        count(status.ready_replicas),
-        count(status.available_replicas),
-        count(status.replicas),
-    );
+    let updated = count(status.updated_replicas);
+    let ready = count(status.ready_replicas);
+    let available = count(status.available_replicas);
+    let all = count(status.replicas);
     if updated >= wanted && available >= wanted && all == updated {
         return RolloutProgress::Ready(format!("{ready} of {wanted} replicas ready"));
     }

@@ -83,7 +83,8 @@ fn cells(
         leads_to,
         certificate,
     } = part;
-    let (name, to) = (Cell::new(&item.name), Cell::new(leads_to.join(", ")));
+    let name = Cell::new(&item.name);
+    let to = Cell::new(leads_to.join(", "));
     let state = state_cell(item, all, style);
     match kind {
         ConfigResourceType::Listener => vec![name, Cell::new(what), state, to],

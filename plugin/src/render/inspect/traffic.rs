@@ -109,7 +109,8 @@ fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell>
         } else {
             share(*client_errors, *count)
         };
-        let (count, refused) = (Cell::new(count), Cell::new(refused));
+        let count = Cell::new(count);
+        let refused = Cell::new(refused);
         return vec![
             place,
             verdict,
@@ -152,10 +153,8 @@ fn milliseconds(time: u64) -> String {
 fn sparkline(counts: &[u64], style: &Style) -> String {
     const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     const PLAIN: [char; 8] = ['_', '.', ',', '-', '=', '+', '*', '#'];
-    let (bars, highest) = (
-        if style.unicode { BARS } else { PLAIN },
-        counts.iter().copied().max().unwrap_or_default(),
-    );
+    let bars = if style.unicode { BARS } else { PLAIN };
+    let highest = counts.iter().copied().max().unwrap_or_default();
     let bar = |count: &u64| {
         let height = (count.saturating_mul(7)).div_ceil(highest.max(1));
         usize::try_from(height)
@@ -178,7 +177,9 @@ mod tests {
 
     fn flow(kind: &str, namespace: &str, name: &str, port: Option<&str>, [count, errors]: [u64; 2]) -> Flow {
         let kind_is_judged = kind != "Service";
-        let (kind, namespace, name) = (kind.to_owned(), namespace.to_owned(), name.to_owned());
+        let kind = kind.to_owned();
+        let namespace = namespace.to_owned();
+        let name = name.to_owned();
         let object = ReportedObject {
             kind,
             namespace,

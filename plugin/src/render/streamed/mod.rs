@@ -151,7 +151,8 @@ mod tests {
             table_width: None,
         };
         for format in [DocumentFormat::Json, DocumentFormat::Yaml] {
-            let (mut whole, mut parts) = (Vec::new(), Vec::new());
+            let mut whole = Vec::new();
+            let mut parts = Vec::new();
             Printer::new(&mut whole, &mut Vec::new(), style)
                 .document(format, &value)
                 .unwrap();

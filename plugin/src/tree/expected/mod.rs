@@ -343,7 +343,8 @@ impl<'c> Search<'c> {
                 ..
             } in references
             {
-                let (namespace, name) = (from.namespace.to_string(), from.name.to_string());
+                let namespace = from.namespace.to_string();
+                let name = from.name.to_string();
                 let object = ReportedObject {
                     kind: kind.clone(),
                     namespace,

@@ -25,7 +25,8 @@ pub(super) struct Reference {
 
 /// The references of `object`.
 pub(super) fn of(object: &AnyObject) -> Vec<Reference> {
-    let (mut found, own) = (Vec::new(), object.key());
+    let mut found = Vec::new();
+    let own = object.key();
     if !object.group().starts_with("gateway.") || object.row() == ObjectKind::ReferenceGrant {
         return found;
     }

@@ -126,7 +126,8 @@ pub(super) fn wrong_parents(releases: &[Release], gateways: &BTreeMap<ObjectKey,
             .map(move |(path, parent)| (release, path, parent))
     });
     let each = all.filter_map(|(release, path, parent)| {
-        let (name, section) = (text(parent, "/name"), text(parent, "/sectionName"));
+        let name = text(parent, "/name");
+        let section = text(parent, "/sectionName");
         let key = ObjectKey::new(first_set([text(parent, "/namespace"), &release.namespace]), name);
         let is_literal = !key.namespace.is_empty() && !name.is_empty() && !parent.to_string().contains("{{");
         let has_variable = release

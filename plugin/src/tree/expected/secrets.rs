@@ -127,10 +127,8 @@ pub(super) fn creator<'d>(
 fn certificate(names: &[String]) -> [String; 2] {
     static MADE: LazyLock<Mutex<BTreeMap<Vec<String>, [String; 2]>>> = LazyLock::new(Mutex::default);
     let make = || {
-        let (key, mut parameters) = (
-            KeyPair::generate().ok()?,
-            CertificateParams::new(names).unwrap_or_default(),
-        );
+        let key = KeyPair::generate().ok()?;
+        let mut parameters = CertificateParams::new(names).unwrap_or_default();
         parameters.distinguished_name = DistinguishedName::new();
         parameters
             .distinguished_name

@@ -107,7 +107,8 @@ fn of_git(git: &Value, repository: &Repository<'_>) -> Vec<Parameters> {
     let directories: BTreeSet<&Path> = files.clone().flat_map(|file| file.ancestors().skip(1)).collect();
     let of_path = |directory: &Path, mut more: Value| {
         let segments: Vec<_> = directory.iter().map(|it| it.to_string_lossy()).collect();
-        let (path, basename) = (segments.join("/"), segments.last().cloned().unwrap_or_default());
+        let path = segments.join("/");
+        let basename = segments.last().cloned().unwrap_or_default();
         let normalized = basename
             .to_lowercase()
             .replace(|it: char| !it.is_ascii_alphanumeric() && it != '.', "-");
@@ -151,7 +152,8 @@ fn filled(template: &Value, parameters: &Parameters, budget: &RenderBudget) -> V
         _ if budget.is_spent() => Value::Null,
         Value::String(text) => {
             budget.spend_bytes(text.len());
-            let (mut result, mut rest) = (String::new(), text.as_str());
+            let mut result = String::new();
+            let mut rest = text.as_str();
             while let Some((before, (action, after))) =
                 rest.split_once("{{").and_then(|(a, b)| Some((a, b.split_once("}}")?)))
             {

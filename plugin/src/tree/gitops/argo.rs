@@ -157,7 +157,8 @@ fn directory(source: &Value, path: PathBuf, repository: &Repository<'_>) -> Targ
             .compile_matcher(),
         )
     };
-    let (include, exclude) = (pattern("include"), pattern("exclude"));
+    let include = pattern("include");
+    let exclude = pattern("exclude");
     let is_recursive = source.pointer("/directory/recurse") == Some(&Value::Bool(true));
     let is_wanted = |relative: &Path| {
         (is_recursive || relative.components().count() == 1)
@@ -180,8 +181,10 @@ fn release(
     chart: Chart,
     repository: &Repository<'_>,
 ) -> Release {
-    let (files, helm) = (repository.files, source.get("helm").unwrap_or(&Value::Null));
-    let (mut values, mut inputs) = (json!({}), vec![Arc::clone(&document.file)]);
+    let files = repository.files;
+    let helm = source.get("helm").unwrap_or(&Value::Null);
+    let mut values = json!({});
+    let mut inputs = vec![Arc::clone(&document.file)];
     for reference in items(helm, "/valueFiles").iter().filter_map(Value::as_str) {
         // `$NAME/` and `/` begin at the top of a repository.
         let path = match (reference.split_once('/'), &chart.directory) {

@@ -134,7 +134,8 @@ fn chart(document: &Document, content: &Content, repository: Option<&Repository<
         .pointer("/spec/chartRef")
         .or_else(|| spec.get("sourceRef"))
         .unwrap_or(&Value::Null);
-    let (kind, name) = (text(reference, "/kind"), text(reference, "/name"));
+    let kind = text(reference, "/kind");
+    let name = text(reference, "/name");
     let source = content.find(
         kind,
         first_set([text(reference, "/namespace"), document.namespace()]),
@@ -168,7 +169,8 @@ fn chart(document: &Document, content: &Content, repository: Option<&Repository<
 
 /// What a HelmRelease deploys. The objects with its chart's source and its values are in `content`.
 pub(crate) fn release(document: &Document, content: &Content, repository: &Repository<'_>) -> Source {
-    let (chart, files) = (chart(document, content, Some(repository)), repository.files);
+    let chart = chart(document, content, Some(repository));
+    let files = repository.files;
     let paths = items(document.value(), "/spec/chart/spec/valuesFiles")
         .iter()
         .filter_map(Value::as_str);
@@ -204,7 +206,8 @@ fn with_values(
     content: &Content,
     budget: &RenderBudget,
 ) -> Release {
-    let (mut values, mut inputs) = (json!({}), vec![Arc::clone(&document.file)]);
+    let mut values = json!({});
+    let mut inputs = vec![Arc::clone(&document.file)];
     for found in values_files
         .into_iter()
         .filter(|it| !budget.is_spent() && it.value().is_object())

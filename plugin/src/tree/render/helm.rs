@@ -258,7 +258,8 @@ impl<'t> Charts<'t> {
             copy.parent().map(std::fs::create_dir_all).transpose()?;
             std::fs::write(copy, bytes)?;
         }
-        let (mut metadata, mut missing) = (self.read(directory, "Chart.yaml"), Vec::new());
+        let mut metadata = self.read(directory, "Chart.yaml");
+        let mut missing = Vec::new();
         std::fs::create_dir_all(target.join("charts"))?;
         for dependency in items(&metadata, "/dependencies") {
             if budget.is_spent() {

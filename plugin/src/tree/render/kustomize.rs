@@ -250,7 +250,8 @@ impl<'t> Stage<'t> {
         std::fs::create_dir_all(&job.directory)?;
         let mut result = pick(source, &allowed::plain_fields());
         let mut documents = Vec::new();
-        let (mut resources, mut components) = (Vec::new(), Vec::new());
+        let mut resources = Vec::new();
+        let mut components = Vec::new();
         for pointer in RESOURCE_FIELDS {
             let own = if pointer == "/components" {
                 &mut components
@@ -587,8 +588,9 @@ impl<'t> Stage<'t> {
         entry: &Value,
         job: &mut KustomizeJob,
     ) -> std::io::Result<Value> {
-        let (mut result, mut files, mut envs) =
-            (pick(entry, &allowed::plain_generator_fields()), Vec::new(), Vec::new());
+        let mut result = pick(entry, &allowed::plain_generator_fields());
+        let mut files = Vec::new();
+        let mut envs = Vec::new();
         let of_envs = strings(entry, "/envs")
             .chain(entry.get("env").and_then(Value::as_str))
             .map(|it| (None, it));
@@ -808,7 +810,8 @@ impl KustomizeJob {
             .lines()
             .position(|it| it.contains(reference))
             .unwrap_or_default();
-        let (kind, origin) = ("File".to_owned(), Some(format!("{}:{line}", file.name)));
+        let kind = "File".to_owned();
+        let origin = Some(format!("{}:{line}", file.name));
         let object = ReportedObject {
             kind,
             namespace: String::new(),

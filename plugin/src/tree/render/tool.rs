@@ -197,7 +197,8 @@ fn message_in(errors: &[u8]) -> String {
 
 /// The results of `work` for each of `jobs`, in their order, computed on all cores.
 pub(crate) fn in_parallel<J: Sync, R: Send>(jobs: &[J], work: impl Fn(&J) -> R + Sync) -> Vec<R> {
-    let (queue, results) = (Mutex::new(jobs.iter().enumerate()), Mutex::new(Vec::new()));
+    let queue = Mutex::new(jobs.iter().enumerate());
+    let results = Mutex::new(Vec::new());
     let worker = || {
         while let Some((index, job)) = queue.lock().ok().and_then(|mut queue| queue.next()) {
             let result = work(job);

@@ -29,11 +29,9 @@ impl Compression {
     /// The numeric settings: the block and name of each, its value, and the values that Envoy accepts.
     pub fn numeric_settings(&self) -> Vec<([&'static str; 2], Option<u32>, RangeInclusive<u32>)> {
         const CHUNK: RangeInclusive<u32> = 4096..=65_536;
-        let (brotli, gzip, zstd) = (
-            self.brotli.unwrap_or_default(),
-            self.gzip.unwrap_or_default(),
-            self.zstd.unwrap_or_default(),
-        );
+        let brotli = self.brotli.unwrap_or_default();
+        let gzip = self.gzip.unwrap_or_default();
+        let zstd = self.zstd.unwrap_or_default();
         vec![
             (["brotli", "quality"], brotli.quality, 0..=11),
             (["brotli", "windowBits"], brotli.window_bits, 10..=24),

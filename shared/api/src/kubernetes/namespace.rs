@@ -27,7 +27,8 @@ impl Namespace {
 
     /// The labels that selectors see. A namespace from a file has [`Self::NAME_LABEL`] too.
     pub fn labels(&self) -> Cow<'_, Labels> {
-        let (labels, name) = (&self.metadata.labels, &*self.metadata.name);
+        let labels = &self.metadata.labels;
+        let name = &*self.metadata.name;
         if labels.get(Self::NAME_LABEL) == Some(name) {
             return Cow::Borrowed(labels);
         }

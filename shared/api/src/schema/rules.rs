@@ -32,7 +32,8 @@ pub(crate) fn exactly_for(name: &str, field: &str) -> Rule {
 /// The policy may target `kinds`. With `mergeType` it may target only `merged`, which is empty if the policy doesn't
 /// support merging.
 pub(crate) fn target_rules(kinds: &[&str], merged: &[&str], more: &[Rule]) -> Vec<Rule> {
-    let (list, text) = (quoted(kinds), kinds.join(", "));
+    let list = quoted(kinds);
+    let text = kinds.join(", ");
     let takes_backends = kinds.contains(&"Backend");
     let group_text = if takes_backends {
         ", or the group of a backend's kind"

@@ -345,10 +345,8 @@ mod tests {
 
     #[test]
     fn conditions_with_another_controllers_domain_are_kept() {
-        let (theirs, outdated) = (
-            condition("example.com/Checked", "True", "Yes", THEN),
-            condition("Old", "True", "Yes", THEN),
-        );
+        let theirs = condition("example.com/Checked", "True", "Yes", THEN);
+        let outdated = condition("Old", "True", "Yes", THEN);
         let status = |conditions: Value| json!({"conditions": conditions, "listeners": [{"name": "a", "conditions": conditions}]});
         let write = |current: &Value| {
             let desired = DesiredStatus {

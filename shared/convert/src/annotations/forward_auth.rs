@@ -126,7 +126,8 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<F
 
 /// The Service behind `url`. Envoy sends the client's Host, so a server that selects by Host could admit everyone.
 fn endpoint(url: &str, annotations: &Annotations<'_>, input: &Input) -> Result<ForwardAuth, String> {
-    let (ingress, has_global_auth) = (annotations.ingress, annotations.global("global-auth-url").is_some());
+    let ingress = annotations.ingress;
+    let has_global_auth = annotations.global("global-auth-url").is_some();
     let Url {
         is_secure,
         host,

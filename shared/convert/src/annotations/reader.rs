@@ -35,7 +35,8 @@ impl<'a> Annotations<'a> {
             .annotations
             .iter()
             .filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?, value.trim())));
-        let (notes, closure) = (Notes::default(), Closure::Nothing);
+        let notes = Notes::default();
+        let closure = Closure::Nothing;
         Self {
             ingress,
             controller,

@@ -21,10 +21,8 @@ pub(crate) struct Redirects {
 }
 
 pub(super) fn read(annotations: &mut Annotations<'_>) -> Redirects {
-    let (temporal, permanent) = (
-        fixed(annotations, "temporal", 302),
-        fixed(annotations, "permanent", 301),
-    );
+    let temporal = fixed(annotations, "temporal", 302);
+    let permanent = fixed(annotations, "permanent", 301);
     let is_path = |text: &&str| text.starts_with('/') && !text.starts_with("//") && !text.contains(['$', ' ']);
     let app_root = annotations.parsed("app-root", |text| Some(text).filter(is_path));
     if app_root.is_some() {

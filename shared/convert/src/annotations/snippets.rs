@@ -103,7 +103,8 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> (Snippet, Option<Snippe
             );
         }
     }
-    let (mut of_paths, mut of_hosts) = (Snippet::default(), None);
+    let mut of_paths = Snippet::default();
+    let mut of_hosts = None;
     let sources = [
         (
             "location-snippet",
@@ -158,7 +159,8 @@ impl SnippetReader<'_, '_> {
                 .split(' ')
                 .any(|it| words.first().is_some_and(|name| name.starts_with(it)))
         };
-        let (notes, subject) = (&mut self.annotations.notes, self.subject);
+        let notes = &mut self.annotations.notes;
+        let subject = self.subject;
         let closest = HARMLESS.iter().find(|(beginnings, _)| begins(beginnings));
         match (words.as_slice(), closest) {
             (["proxy_ssl_verify" | "auth_basic", "off"], _) => notes.not_needed(subject, ""),
@@ -286,7 +288,9 @@ fn snippet_path(words: &[&str]) -> Option<SnippetPath> {
 
 /// The response of a `location` block that does nothing else.
 fn reply_of(block: &[Directive]) -> Option<Reply> {
-    let (mut returned, mut content_type, mut denies) = (None, None, false);
+    let mut returned = None;
+    let mut content_type = None;
+    let mut denies = false;
     for directive in block {
         match directive.words().as_slice() {
             ["return", arguments @ ..] => returned = returned.or(Some(arguments.to_vec())),

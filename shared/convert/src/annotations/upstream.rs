@@ -150,10 +150,8 @@ fn cookie_hash(annotations: &mut Annotations<'_>) -> Value {
         );
     }
     let name = annotations.parsed("session-cookie-name", |text| Some(text).filter(|it| is_header_name(it)));
-    let (max_age, expires) = (
-        annotations.number("session-cookie-max-age"),
-        annotations.number("session-cookie-expires"),
-    );
+    let max_age = annotations.number("session-cookie-max-age");
+    let expires = annotations.number("session-cookie-expires");
     let mut attributes = Map::new();
     for (attribute, default) in [("Path", Some("/")), ("Domain", None), ("SameSite", None)] {
         let is_plain = |text: &&str| text.chars().all(|it| it.is_ascii_graphic() && it != ';');

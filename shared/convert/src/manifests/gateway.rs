@@ -182,7 +182,8 @@ fn write_listener_set(
     objects: &mut Objects,
 ) {
     let ingress = source.ingress;
-    let (mut listeners, mut names) = (Vec::new(), Vec::new());
+    let mut listeners = Vec::new();
+    let mut names = Vec::new();
     for (index, (host, server, secret)) in hosts.iter().enumerate() {
         let name = match host.strip_prefix("*.") {
             Some(domain) => format!("wildcard-{domain}"),

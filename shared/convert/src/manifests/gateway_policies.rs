@@ -50,7 +50,8 @@ pub(super) fn write(
         has_paths,
         has_forward_auth,
     };
-    let (key, whole) = (&gateway.key, Kind::Gateway.reference(&gateway.key.name));
+    let key = &gateway.key;
+    let whole = Kind::Gateway.reference(&gateway.key.name);
     let mut add = |kind, key: &_, spec| {
         let name = objects.add(kind, key, None, spec);
         objects.edit(kind, &gateway.key.namespace, &name, |it| {

@@ -31,7 +31,8 @@ pub(super) fn of<'a>(
     objects: &mut Objects,
     summary: &mut Summary,
 ) -> RoutePolicies {
-    let (source, settings) = (&location.source.ingress.key, &location.source.settings);
+    let source = &location.source.ingress.key;
+    let settings = &location.source.settings;
     let authenticates = !location.is_acme_challenge();
     let forward_auth = settings.forward_auth.as_ref().filter(|_| authenticates);
     let security = [

@@ -126,10 +126,8 @@ impl RuleWriter<'_> {
 
     /// The backends of a location, by the header match that selects them.
     fn backends(&mut self, location: &Location<'_>, main: &Endpoint) -> Vec<(Option<Value>, Vec<Value>)> {
-        let (source, tls) = (
-            &location.source.ingress.key,
-            location.source.settings.upstream.tls.as_ref(),
-        );
+        let source = &location.source.ingress.key;
+        let tls = location.source.settings.upstream.tls.as_ref();
         let mut reference =
             |endpoint| backends::reference(Kind::HttpRoute, source, endpoint, tls, self.objects, self.summary);
         let main = reference(main);
@@ -180,7 +178,8 @@ impl RuleWriter<'_> {
     }
 
     fn filters(&mut self, server: &Server<'_>, location: &Location<'_>) -> Vec<Value> {
-        let (source, settings) = (&location.source.ingress.key, &location.source.settings);
+        let source = &location.source.ingress.key;
+        let settings = &location.source.settings;
         let target = location.rewrite_target();
         let mut request = settings.snippet.request.clone();
         let prefix = settings

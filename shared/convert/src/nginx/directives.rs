@@ -47,7 +47,8 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Directive>> {
 }
 
 fn block(text: &mut Peekable<Chars<'_>>, depth: usize) -> Option<Vec<Directive>> {
-    let (mut directives, mut words) = (Vec::new(), Vec::new());
+    let mut directives = Vec::new();
+    let mut words = Vec::new();
     loop {
         match text.next() {
             None => return (depth == 0 && words.is_empty()).then_some(directives),

@@ -300,7 +300,8 @@ impl<'a> Merger<'a, '_> {
                             "Ingress {} has {}{} first",
                             first.source.ingress.key, rule.host, first.path
                         );
-                        let (notes, subject) = (self.summary.of(&ingress.key), "spec.rules[].http.paths");
+                        let notes = self.summary.of(&ingress.key);
+                        let subject = "spec.rules[].http.paths";
                         let is_guess = ingress.created.is_none() && first.source.ingress.key != ingress.key;
                         match is_guess {
                             true => notes.not_converted(
@@ -426,7 +427,8 @@ impl<'a> Merger<'a, '_> {
             let mut values = server.sources.iter().filter_map(|it| Some((*it, value(it)?)));
             let Some((winner, used)) = values.next() else { continue };
             for (loser, _) in values.filter(|(_, value)| *value != used) {
-                let (notes, other) = (self.summary.of(&loser.ingress.key), &winner.ingress.key);
+                let notes = self.summary.of(&loser.ingress.key);
+                let other = &winner.ingress.key;
                 let restricts = name != "server-snippet"
                     || loser
                         .settings
@@ -490,7 +492,8 @@ impl<'a> Merger<'a, '_> {
         let Some(&source) = server.sources.iter().find(|it| !it.ingress.tls.is_empty()) else {
             return;
         };
-        let (entries, wildcard) = (&source.ingress.tls, wildcard_of(host));
+        let entries = &source.ingress.tls;
+        let wildcard = wildcard_of(host);
         let listing = |name: &str| entries.iter().find(|entry| entry.hosts.iter().any(|it| it == name));
         let listed = listing(host).or_else(|| listing(wildcard.as_deref()?));
         let entry = listed.or_else(|| entries.iter().find(|entry| entry.secret.is_some()));

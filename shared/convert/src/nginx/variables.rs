@@ -24,7 +24,8 @@ pub(crate) fn literal(text: &str) -> String {
 
 fn translate(text: &str) -> (String, bool) {
     let mut parts = text.split('$');
-    let (mut format, mut is_complete) = (literal(parts.next().unwrap_or_default()), true);
+    let mut format = literal(parts.next().unwrap_or_default());
+    let mut is_complete = true;
     for part in parts {
         let end = part
             .find(|it: char| !it.is_ascii_alphanumeric() && it != '_')

@@ -82,7 +82,8 @@ impl Proof {
 /// Translates the manifests as the agent does, with stand-ins for their Services and Secrets. Also returns what an API
 /// server would reject.
 pub fn translate(conversion: &Conversion, certificate: &StandInCertificate) -> (PipelineOutput, Vec<String>) {
-    let (mut resources, mut invalid) = (Resources::default(), Vec::new());
+    let mut resources = Resources::default();
+    let mut invalid = Vec::new();
     let stand_ins = stand_ins(&conversion.manifests, certificate);
     for object in conversion.manifests.iter().map(|it| &it.object).chain(&stand_ins) {
         let decoded = decode::applied("output", &object.to_string());
@@ -148,7 +149,8 @@ pub fn prove(conversion: &Conversion, certificate: &StandInCertificate) -> Proof
         };
         let known = prediction.explanation(request, &actual).filter(|_| !agrees);
         if !agrees {
-            let (ingress_nginx, converted) = (prediction.outcome.to_string(), actual.to_string());
+            let ingress_nginx = prediction.outcome.to_string();
+            let converted = actual.to_string();
             proof.differences.push(Difference {
                 request: request.to_string(),
                 ingress_nginx,

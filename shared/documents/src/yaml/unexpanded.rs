@@ -66,7 +66,8 @@ fn count_values(text: &str, max_values: u64) -> Result<u64, Limit> {
     if is_json || as_json > max_values {
         return Ok(as_json);
     }
-    let (mut count, mut depth) = (0, 0_usize);
+    let mut count = 0;
+    let mut depth = 0_usize;
     let parser = ParserBuilder::new(text.as_bytes()).map(|parser| parser.encoding(Encoding::Utf8).finish());
     for event in parser.into_iter().flatten().map_while(Result::ok) {
         match event {

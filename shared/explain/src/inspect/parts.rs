@@ -295,7 +295,8 @@ mod tests {
             name: "infra/cert".to_owned(),
             r#type: Some(Type::TlsCertificate(pair)),
         };
-        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
         let resource = Resource::new("infra/cert", secret.encode_to_vec());
         let parts = parts(
             &ExplainContext::new(&outcome, &sources, None),

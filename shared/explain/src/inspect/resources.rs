@@ -127,7 +127,8 @@ impl ResourceList {
         // A proxy that doesn't respond is reported once for each type.
         unknown.sort();
         unknown.dedup();
-        let (api_version, kind) = (API_VERSION.to_owned(), "ResourceList".to_owned());
+        let api_version = API_VERSION.to_owned();
+        let kind = "ResourceList".to_owned();
         Self {
             api_version,
             kind,
@@ -327,7 +328,8 @@ fn differing_fields(kind: ResourceType, wanted: &Resource, actual: &Resource) ->
         redaction::redact_secret_data(&mut document);
         leaves(&document)
     };
-    let (mut wanted, actual) = (fields(wanted), fields(actual));
+    let mut wanted = fields(wanted);
+    let actual = fields(actual);
     // Fields that Envoy redacts can't be compared, and our value isn't shown either.
     for (path, value) in &mut wanted {
         if let Some(kept) = actual
@@ -427,8 +429,10 @@ mod tests {
     }
 
     fn proxy_resource_of(resource: &Resource, content: bool) -> ProxyResource {
-        let (as_served, content) = (!content, content.then(|| resource.clone()));
-        let (name, version) = (resource.name.to_string(), resource.version_info());
+        let as_served = !content;
+        let content = content.then(|| resource.clone());
+        let name = resource.name.to_string();
+        let version = resource.version_info();
         ProxyResource {
             name,
             version,
@@ -462,7 +466,8 @@ mod tests {
                 ],
             ),
         ];
-        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
         let list = compare_with_proxies(
             &ExplainContext::new(&outcome, &sources, None),
             "infra/edge",

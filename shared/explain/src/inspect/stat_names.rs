@@ -189,7 +189,8 @@ fn gateway_ports(context: &ExplainContext<'_>, ir_key: &str, name: &str) -> BTre
     };
     let matching = ir.http.iter().filter(|listener| {
         let scheme = if listener.tls.is_some() { "https" } else { "http" };
-        let (port, external) = (listener.core.port, listener.core.external_port);
+        let port = listener.core.port;
+        let external = listener.core.external_port;
         name == format!("{scheme}-{port}") || name == format!("{scheme}-{external}")
     });
     let matching: BTreeSet<&str> = matching.map(|listener| listener.core.name.as_str()).collect();
@@ -263,7 +264,8 @@ endpoints: [{{addresses: [{address}], conditions: {{ready: true}}}}]
         let manifests = MANIFESTS.to_owned() + &service("cart", "10.1.0.1") + &service("stock", "10.1.0.2");
         let outcome = translate(decode::applied("test", &with_class(&manifests)));
         let table = &outcome.snapshots["shop/edge"].table;
-        let (both, one) = ("httproute/shop/checkout/rule/0", "httproute/shop/checkout/rule/1");
+        let both = "httproute/shop/checkout/rule/0";
+        let one = "httproute/shop/checkout/rule/1";
         let mut stats = EnvoyStats {
             requests: [(both.to_owned(), counts(10)), (one.to_owned(), counts(5))].into(),
             // The connections that carry these requests are ignored.

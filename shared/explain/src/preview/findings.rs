@@ -20,7 +20,8 @@ pub(super) fn compare_findings(
     proposed: &ExplainContext<'_>,
     requests: &[RequestChange],
 ) -> Vec<PreviewFinding> {
-    let (mut before, mut after) = (all_findings(current), all_findings(proposed));
+    let mut before = all_findings(current);
+    let mut after = all_findings(proposed);
     for route in requests
         .iter()
         .filter(|it| it.opens)

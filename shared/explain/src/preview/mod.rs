@@ -74,7 +74,8 @@ pub(crate) fn preview_from(
         }
         pipeline::run(resources, config, &mut cache)
     };
-    let (current, proposed) = (translate(before), translate(&resources));
+    let current = translate(before);
+    let proposed = translate(&resources);
     let proposed = with_assumed_fetches(&proposed, &mut assumed).map_or(proposed, |answered| translate(&answered));
 
     let current = ExplainContext::new(&current, sources, None).with_visibility(nameable.clone());

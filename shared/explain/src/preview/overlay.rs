@@ -157,10 +157,8 @@ pub(super) fn describe_change(
 }
 
 fn changed_fields(existing: &AnyObject, updated: &AnyObject) -> Vec<FieldChange> {
-    let (existing, updated) = (
-        existing.manifest().unwrap_or_default(),
-        updated.manifest().unwrap_or_default(),
-    );
+    let existing = existing.manifest().unwrap_or_default();
+    let updated = updated.manifest().unwrap_or_default();
     let changes = changes::changes(&existing, &updated).into_iter();
     // The agent drops the values of unused ConfigMaps.
     let is_forgotten =
@@ -215,10 +213,8 @@ mod tests {
 
     #[test]
     fn reordered_service_ports_keep_their_fields_by_port_number() {
-        let (plain, grpc) = (
-            json!({"port": 80, "protocol": "TCP"}),
-            json!({"port": 81, "appProtocol": "grpc"}),
-        );
+        let plain = json!({"port": 80, "protocol": "TCP"});
+        let grpc = json!({"port": 81, "appProtocol": "grpc"});
         let swapped = merge_keeping_omitted(&json!([plain, grpc]), &json!([{"port": 81}, {"port": 80}]));
         assert_eq!(swapped, json!([grpc, plain]));
     }

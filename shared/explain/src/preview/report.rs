@@ -281,7 +281,8 @@ impl Preview {
             let new: Vec<T> = more.into_iter().filter(|it| !all.contains(it)).collect();
             all.extend(new);
         }
-        let (mut all, is_several) = (Self::new(), previews.len() > 1);
+        let mut all = Self::new();
+        let is_several = previews.len() > 1;
         let mut places = BTreeMap::new();
         all.assumed = merged_lines(&previews, |it| &it.assumed);
         all.not_checked = merged_lines(&previews, |it| &it.not_checked);

@@ -34,7 +34,8 @@ const AUTHENTICATION_FILTERS: [&str; 6] = [
 /// The requests whose response differs, and how many were skipped.
 pub(super) fn changes(current: &ExplainContext<'_>, proposed: &ExplainContext<'_>) -> (Vec<RequestChange>, usize) {
     let mut test_requests = TestRequests::default();
-    let (before, after) = (&current.outcome.translation, &proposed.outcome.translation);
+    let before = &current.outcome.translation;
+    let after = &proposed.outcome.translation;
     let is_same = |a: &Arc<RouteFragment>, b: &Arc<RouteFragment>| Arc::ptr_eq(a, b) || a == b;
     // Changed Routes come first, then Routes that may be affected by listener changes.
     for (id, route) in &after.routes {
@@ -86,15 +87,18 @@ fn trace_before_and_after(
     route: ReportedObject,
 ) -> Option<RequestChange> {
     let follow = |context: &ExplainContext<'_>| predict(context, &request, Some(gateway)).ok();
-    let (older, newer) = (follow(current)?, follow(proposed)?);
-    let (before, after) = (PreviewOutcome::of(&older, &newer), PreviewOutcome::of(&newer, &older));
+    let older = follow(current)?;
+    let newer = follow(proposed)?;
+    let before = PreviewOutcome::of(&older, &newer);
+    let after = PreviewOutcome::of(&newer, &older);
     let gateway = proposed.subject("Gateway", gateway);
     let loses = |kinds: &[&str]| {
         let has = |trace: &Trace| trace.filters.iter().any(|it| kinds.contains(&kind_of(&it.filter)));
         has(&older) && !has(&newer)
     };
     let opens = newer.sent.is_some() && (loses(&AUTHENTICATION_FILTERS) || loses(&["rbac"]));
-    let (made_from, cluster) = (Some(route), String::new());
+    let made_from = Some(route);
+    let cluster = String::new();
     (before != after).then_some(RequestChange {
         request,
         made_from,

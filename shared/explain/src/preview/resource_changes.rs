@@ -24,7 +24,8 @@ pub(super) fn changes(current: &PipelineOutput, proposed: &PipelineOutput) -> Ve
                 .get(fleet)
                 .map(|snapshot| XdsResources::clone(&snapshot.table))
         };
-        let (before, after) = (table(current).unwrap_or_default(), table(proposed).unwrap_or_default());
+        let before = table(current).unwrap_or_default();
+        let after = table(proposed).unwrap_or_default();
         for kind in ResourceType::ALL {
             for difference in before.of(kind).changes(after.of(kind)) {
                 let (name, change, fields) = match difference {

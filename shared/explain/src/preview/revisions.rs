@@ -59,18 +59,14 @@ impl Revision {
 /// What changes from `before` to `after` at the time `now`. `name` is that of the cluster.
 pub fn compare(name: &str, before: &Revision, after: &Revision, now: Option<Timestamp>) -> Preview {
     let mut assumed = Vec::new();
-    let ((old, old_objects), (new, new_objects)) = (
-        before.translate(now, &mut Vec::new()),
-        after.translate(now, &mut assumed),
-    );
+    let (old, old_objects) = before.translate(now, &mut Vec::new());
+    let (new, new_objects) = after.translate(now, &mut assumed);
     let [old_sources, new_sources] = [before, after].map(|it| Sources {
         unknowns: it.unknowns.clone(),
         ..Sources::default()
     });
-    let (current, proposed) = (
-        ExplainContext::new(&old, &old_sources, None),
-        ExplainContext::new(&new, &new_sources, None),
-    );
+    let current = ExplainContext::new(&old, &old_sources, None);
+    let proposed = ExplainContext::new(&new, &new_sources, None);
     let (mut requests, untried) = requests::changes(&current, &proposed);
     requests
         .iter_mut()

@@ -13,10 +13,8 @@ pub(super) fn changes(
     proposed: &ExplainContext<'_>,
     config: &Config,
 ) -> Vec<StatusChange> {
-    let (held, served) = (
-        HeldFleets::new(),
-        [current, proposed].map(|context| context.outcome.xds_build_report()),
-    );
+    let held = HeldFleets::new();
+    let served = [current, proposed].map(|context| context.outcome.xds_build_report());
     let [served_before, served_after] = &served;
     // Conditions that depend on live state are left out.
     let [before, after] =
@@ -37,10 +35,8 @@ pub(super) fn changes(
         if current == will_be {
             continue;
         }
-        let (current, will_be) = (
-            flat_conditions(current, &config.controller_name),
-            flat_conditions(will_be, &config.controller_name),
-        );
+        let current = flat_conditions(current, &config.controller_name);
+        let will_be = flat_conditions(will_be, &config.controller_name);
         let object = proposed.subject(subject.kind.names().kind, &subject.key);
         let same = |a: &FlatCondition<'_>, b: &FlatCondition<'_>| (&a.place, a.about) == (&b.place, b.about);
         for now in &will_be {

@@ -51,7 +51,8 @@ fn objects(text: &str) -> Vec<AnyObject> {
 fn preview_of(manifests: &str) -> Preview {
     let mut before: Resources = objects(BEFORE).into_iter().collect();
     before.set_now("2026-02-01T00:00:00Z".parse().unwrap());
-    let (applied, config) = (objects(manifests), Config::default());
+    let applied = objects(manifests);
+    let config = Config::default();
     let cold = preview(&before, &applied, &config, &VisibleObjects::Everything);
     // An agent's cache may be newer than the previewed objects.
     let mut cache = pipeline::Cache::default();

@@ -168,10 +168,8 @@ fn redact_line(line: &str) -> String {
     // Matches a route match as we print it, `header x-api-key VALUE`, and a YAML or JSON field. Both may be inside a JSON
     // string. The value of a match has no end marker, so the rest of that string is redacted too.
     static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
-        let (names, fields) = (
-            SENSITIVE_NAME_PARTS.join("|").replace('-', "[-_]"),
-            SENSITIVE_FIELDS.join("|"),
-        );
+        let names = SENSITIVE_NAME_PARTS.join("|").replace('-', "[-_]");
+        let fields = SENSITIVE_FIELDS.join("|");
         let of_match = format!(r"((?:header|query|cookie) (?i-u:[\w-]*(?:{names})[\w-]*) )");
         Regex::new(&format!(
             r#"{of_match}(?:[^"\\\n]|\\.)+|((?:{fields})(?:: (?:\\?"|')?|\\?": ?\\?"))[^\s,"'\\{{}}|>]+"#

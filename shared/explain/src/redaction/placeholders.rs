@@ -66,7 +66,8 @@ impl Placeholders {
 
     /// `text` without the redacted values. A value that is also a name, such as `production`, stays.
     pub(super) fn replace_in(&self, text: &str) -> String {
-        let (mut replaced, mut done) = (String::new(), 0);
+        let mut replaced = String::new();
+        let mut done = 0;
         for (at, word) in words(text) {
             let whole = |&(offset, length): &(usize, usize)| {
                 let start = at.checked_sub(offset).filter(|start| *start >= done)?;

@@ -506,10 +506,8 @@ mod tests {
     }
 
     fn proxy(proxy: &ProxyFacts, table: &XdsResources) -> ProxyRow {
-        let (outcome, sources) = (
-            gateway_pipeline::PipelineOutput::default(),
-            crate::reports::facts::sources::Sources::default(),
-        );
+        let outcome = gateway_pipeline::PipelineOutput::default();
+        let sources = crate::reports::facts::sources::Sources::default();
         proxy_row(
             &ExplainContext::new(&outcome, &sources, None),
             "infra/edge",

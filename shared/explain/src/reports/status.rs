@@ -318,10 +318,8 @@ fn is_foreign(layer: &Layer) -> bool {
 /// so unknown layers are expected and come last.
 pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>) {
     let first = |verdict| layers.iter().find(|layer| layer.verdict == verdict);
-    let (warned, unused) = (
-        layers.iter().find(|it| it.has_warning()),
-        layers.first().filter(|it| it.is_unused()),
-    );
+    let warned = layers.iter().find(|it| it.has_warning());
+    let unused = layers.first().filter(|it| it.is_unused());
     match (
         first(Verdict::No),
         first(Verdict::Unknown).filter(|_| unused.is_none()),

@@ -42,10 +42,8 @@ pub(crate) fn of_rule(
     }
     whole.retain(|layer| layer.name != LayerName::Warming);
     let mut layers = rule::layers(context, route, std::slice::from_ref(&parent), &whole, index);
-    let (mut generated, own) = (
-        provenance::of_route(context, &[&parent]),
-        provenance::of_rule(route, index),
-    );
+    let mut generated = provenance::of_route(context, &[&parent]);
+    let own = provenance::of_rule(route, index);
     for (ir_key, generated) in &mut generated {
         let own = own.get(ir_key);
         generated

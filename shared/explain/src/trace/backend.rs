@@ -359,7 +359,8 @@ mod tests {
             fleets: [(Arc::from("infra/edge"), fleet)].into(),
             ..LiveEvidence::default()
         };
-        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
         backends(
             &ExplainContext::new(&outcome, &sources, Some(&live)),
             "infra/edge",

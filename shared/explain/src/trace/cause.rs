@@ -55,7 +55,8 @@ fn listener(trace: &Trace) -> Option<(ObjectKey, String)> {
 /// The layers of the rule that takes the request; none if no Route does.
 fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<Layer>> {
     let winner = trace.winner()?;
-    let (object, index) = (winner.object.as_ref()?, winner.rule.unwrap_or_default());
+    let object = winner.object.as_ref()?;
+    let index = winner.rule.unwrap_or_default();
     let id = RouteId {
         kind: ExplainKind::parse(&object.kind)?.route()?,
         key: key(object),
@@ -150,7 +151,8 @@ pub(super) fn after_success(context: &ExplainContext<'_>, trace: Trace) -> Trace
 /// `trace` with its findings, and the layers that decide its verdict: those of the rule, or else of the listener.
 fn with_findings(context: &ExplainContext<'_>, mut trace: Trace) -> (Trace, Vec<Layer>) {
     let of_listener = listener(&trace).map(|(gateway, name)| traced_layers::of_listener(context, &gateway, &name));
-    let (of_rule, of_listener) = (rule_layers(context, &trace), of_listener.unwrap_or_default());
+    let of_rule = rule_layers(context, &trace);
+    let of_listener = of_listener.unwrap_or_default();
     let mut seen = Vec::new();
     for finding in of_rule.iter().flatten().flat_map(|layer| &layer.findings) {
         // Each proxy may report the same.

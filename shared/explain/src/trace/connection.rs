@@ -166,7 +166,8 @@ impl ConnectionFailure {
         let Request {
             port, secure, protocol, ..
         } = trace.request;
-        let (name, closed) = (trace.request.sni(), "the connection is closed");
+        let name = trace.request.sni();
+        let closed = "the connection is closed";
         let speaks = |what: &str| format!("the listener on port {port} speaks {what}");
         let (answer, cause, fixes): (_, _, &[&str]) = match self {
             Self::NoListener => (

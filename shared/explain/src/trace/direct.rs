@@ -71,7 +71,8 @@ fn unknown(trace: Trace, why: String) -> (Trace, Option<String>) {
         text: "unknown".to_owned(),
         location: None,
     };
-    let (backends, fix) = (Vec::new(), Vec::new());
+    let backends = Vec::new();
+    let fix = Vec::new();
     (
         Trace {
             answer,

@@ -154,7 +154,8 @@ pub(super) fn find_entry_point(
     let Some(first) = best.next() else {
         return Ok(ListenerLookup::NoListener(Vec::new()));
     };
-    let (has_route, first) = (route_fit(first).is_some_and(|fit| fit.is_attached), &first.entry);
+    let has_route = route_fit(first).is_some_and(|fit| fit.is_attached);
+    let first = &first.entry;
     let mut others: Vec<ObjectKey> = best
         .filter(|it| it.entry.ir_key != first.ir_key)
         .map(|it| it.entry.gateway.clone())
@@ -340,7 +341,8 @@ fn unserved_gateway(context: &ExplainContext<'_>, request: &Request, meant: Opti
 
 /// How specific a listener's hostname match is: its length, with `*` lowest; `None` if it doesn't match.
 fn hostname_specificity(hostname: &str, host: &str) -> Option<usize> {
-    let (hostname, host) = (hostname.to_ascii_lowercase(), host.to_ascii_lowercase());
+    let hostname = hostname.to_ascii_lowercase();
+    let host = host.to_ascii_lowercase();
     match hostname.strip_prefix('*') {
         _ if hostname == host => Some(usize::MAX),
         Some("") => Some(0),

@@ -163,7 +163,8 @@ fn propagation_of(
     let mut steps: Vec<Step> = written.into_iter().collect();
     steps.push(step(Step::SEEN, Some(*seen), "by the agent".to_owned()));
     steps.push(step("translated", Some(*translated), String::new()));
-    let (mut arrived, mut rejected) = (true, false);
+    let mut arrived = true;
+    let mut rejected = false;
     let mut reached = Vec::new();
     if publications.is_empty() {
         let why = if is_served {

@@ -111,7 +111,8 @@ fn with_redirects(context: &ExplainContext<'_>, trace: Trace) -> Trace {
             ..to
         })
     };
-    let (mut seen, mut hop) = (vec![first.to_string()], next(&trace));
+    let mut seen = vec![first.to_string()];
+    let mut hop = next(&trace);
     while let Some(request) = hop {
         let url = request.to_string();
         if seen.contains(&url) {

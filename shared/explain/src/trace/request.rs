@@ -129,7 +129,8 @@ impl Request {
             let (name, value) = header
                 .split_once(':')
                 .ok_or_else(|| format!("{header:?} is not a valid header; use 'Name: value'"))?;
-            let (name, value) = (name.trim().to_ascii_lowercase(), value.trim().to_owned());
+            let name = name.trim().to_ascii_lowercase();
+            let value = value.trim().to_owned();
             if name == "host" {
                 authority = value
             } else {

@@ -56,7 +56,8 @@ impl<'l> ProxyObservations<'l> {
         live: &'l LiveEvidence,
         scope: &'l EvidenceScope,
     ) -> Self {
-        let (mut observations, mut unknown) = (Vec::new(), None);
+        let mut observations = Vec::new();
+        let mut unknown = None;
         for (ir_key, publication) in publications {
             let Some(clusters) = scope.get(ir_key) else { continue };
             let Some(MaybeKnown::Is(of_fleet)) = live.fleets.get(ir_key).map(|fleet| &fleet.proxies) else {

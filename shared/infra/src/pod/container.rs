@@ -61,7 +61,8 @@ pub(crate) fn port(name: &str, number: u16) -> ContainerPort {
 
 /// The image set in `configured`, or `default`. If only a repository is set, the tag is that of the default.
 pub(crate) fn image(configured: &KubernetesContainerSpec, default: &str) -> String {
-    let (image, repository) = (configured.image.as_deref(), configured.image_repository.as_deref());
+    let image = configured.image.as_deref();
+    let repository = configured.image_repository.as_deref();
     let tag = default.rsplit_once(':').map_or("latest", |(_, tag)| tag);
     match (
         repository.filter(|repository| !repository.is_empty()),

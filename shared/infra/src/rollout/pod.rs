@@ -120,7 +120,8 @@ impl PodReader<'_> {
     /// The kubelet refused or evicted the pod.
     fn rejected(&self) -> Option<RolloutFailure> {
         let status = self.pod.status.as_ref().filter(|_| has_phase(self.pod, "Failed"))?;
-        let (reason, message) = (status.reason.as_deref()?, status.message.as_deref().unwrap_or_default());
+        let reason = status.reason.as_deref()?;
+        let message = status.message.as_deref().unwrap_or_default();
         let fields: &[&str] = if reason == "Evicted" || reason.starts_with("OutOf") {
             &[RESOURCES]
         } else {
@@ -173,7 +174,8 @@ impl PodReader<'_> {
     /// A container that the kubelet can't create.
     fn waiting(&self, container: &ContainerStatus) -> Option<ContainerFailure> {
         let waiting = container.state.as_ref()?.waiting.as_ref()?;
-        let (name, message) = (self.name, waiting.message.as_deref().unwrap_or_default());
+        let name = self.name;
+        let message = waiting.message.as_deref().unwrap_or_default();
         let reason = match waiting.reason.as_deref()? {
             // The kubelet alternates between the two.
             "ErrImagePull" => "ImagePullBackOff",

@@ -91,10 +91,8 @@ fn assert_failure(failure: Option<RolloutFailure>, reason: FailureReason, cause:
 #[test]
 fn pod_status_gives_the_cause_and_the_field() {
     use FailureReason::{ContainerConfig, CrashLoop, ImagePull, OutOfMemory, Refused, Unschedulable};
-    let (backing_off, running) = (
-        json!({"waiting": {"reason": "CrashLoopBackOff"}}),
-        json!({"running": {}}),
-    );
+    let backing_off = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+    let running = json!({"running": {}});
     let config = |message| waiting("envoy", "CreateContainerConfigError", message);
     let nodes = "0/3 nodes are available: 1 node(s) had untolerated taint";
     for (status, reason, cause, field) in [
@@ -209,7 +207,8 @@ fn starting_pod_is_reported_only_when_it_is_overdue() {
 
 #[test]
 fn mount_error_comes_from_the_events_of_the_waiting_pod() {
-    let (workload, pods) = (deployment([1, 1, 0], json!([])).unwrap(), [pod("new", creating())]);
+    let workload = deployment([1, 1, 0], json!([])).unwrap();
+    let pods = [pod("new", creating())];
     assert_eq!(workload.needs_events("own", &observed(&pods, &[])), Some("new"));
     let failure = |message| workload.failure(&observed(&pods, &[event("new", "FailedMount", message)]));
     assert_failure(

@@ -80,7 +80,8 @@ pub(super) fn check_path(path: &str) -> Result<(), String> {
         return Err("has `$` in a filter; compare with a value, or with a field below `@`".to_owned());
     }
     // The number of comma-separated parts so far in each open bracket.
-    let (mut open, mut repeats) = (Vec::new(), 1_usize);
+    let mut open = Vec::new();
+    let mut repeats = 1_usize;
     for character in bare.chars() {
         match character {
             '[' | '(' if open.len() == MAX_PATH_DEPTH => {
@@ -102,7 +103,9 @@ pub(super) fn check_path(path: &str) -> Result<(), String> {
 
 /// The path without its quoted strings.
 fn without_strings(path: &str) -> String {
-    let (mut bare, mut quote, mut characters) = (String::new(), None, path.chars());
+    let mut bare = String::new();
+    let mut quote = None;
+    let mut characters = path.chars();
     while let Some(character) = characters.next() {
         match (quote, character) {
             (None, '"' | '\'') => quote = Some(character),

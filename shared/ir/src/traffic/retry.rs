@@ -47,7 +47,8 @@ impl Retry {
     /// is disabled, and `None` if there is none.
     pub fn total_time(&self) -> Option<Duration> {
         let PerRetryPolicy { timeout, back_off } = self.per_retry.as_ref()?;
-        let (timeout, retries) = (timeout.as_ref()?.as_millis(), i64::from(self.retries()));
+        let timeout = timeout.as_ref()?.as_millis();
+        let retries = i64::from(self.retries());
         if timeout == 0 {
             return Some(Duration::ZERO);
         }

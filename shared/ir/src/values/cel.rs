@@ -80,12 +80,14 @@ fn too_deep() -> String {
 /// Rejects deep nesting from the tokens alone, because the parser and its tree recurse.
 fn check_nesting(expression: &str) -> Result<(), String> {
     // The number of open brackets and conditionals, and the length of the operator chains around this token.
-    let (mut depth, mut chain) = (0, 0);
+    let mut depth = 0;
+    let mut chain = 0;
     // Both numbers at each open bracket.
     let mut brackets: Vec<(u16, u16)> = Vec::new();
     let mut lexer = Lexer::new(expression);
     loop {
-        let (kind, around) = (lexer.lex().kind, brackets.last().copied());
+        let kind = lexer.lex().kind;
+        let around = brackets.last().copied();
         match (kind, kind.as_str()) {
             (TokenKind::TokEnd, _) => return Ok(()),
             (TokenKind::TokWhitespace | TokenKind::TokComment | TokenKind::TokIdent, _) => {}

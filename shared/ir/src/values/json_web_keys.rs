@@ -48,7 +48,8 @@ pub fn check_text(set: &str) -> Result<(), String> {
 }
 
 fn check_key(key: &Value) -> Result<(), String> {
-    let (kind, alg) = (text(key, "kty")?, key.get("alg").and_then(Value::as_str));
+    let kind = text(key, "kty")?;
+    let alg = key.get("alg").and_then(Value::as_str);
     // For some key types, Envoy checks only the first two letters of `alg`.
     let check_alg = |known: &[&str]| match alg {
         Some(alg) if !known.iter().any(|known| alg == *known || alg.get(..2) == Some(known)) => {
@@ -59,7 +60,8 @@ fn check_key(key: &Value) -> Result<(), String> {
     match kind {
         "RSA" => {
             check_alg(&["RS", "PS"])?;
-            let (modulus, exponent) = (decoded_field(key, "n")?, decoded_field(key, "e")?);
+            let modulus = decoded_field(key, "n")?;
+            let exponent = decoded_field(key, "e")?;
             check_rsa(&modulus, &exponent).ok_or_else(|| "n and e are not a valid RSA modulus and exponent".to_owned())
         }
         "EC" => {

@@ -232,7 +232,8 @@ impl Re2Parser<'_> {
 
     /// Parses the flags after `(?`; returns whether a group follows.
     fn flags(&mut self, group: &mut Group) -> Result<bool, String> {
-        let (mut off, mut any) = (false, false);
+        let mut off = false;
+        let mut any = false;
         loop {
             let next = self.next();
             match next {

@@ -16,7 +16,9 @@ pub struct YamlDocument<'a> {
 /// Splits at YAML document markers: `---` or `...` in the first column, where YAML allows them only as markers.
 pub fn documents(text: &str) -> Vec<YamlDocument<'_>> {
     let mut found = Vec::new();
-    let (mut start, mut start_line, mut has_content) = (0, 1, false);
+    let mut start = 0;
+    let mut start_line = 1;
+    let mut has_content = false;
     let mut offset = 0;
     let mut push = |from: usize, to: usize, line: usize, has_content: bool| {
         if has_content && let Some(text) = text.get(from..to) {
@@ -71,7 +73,8 @@ pub(super) fn line_breaks(text: &str) -> usize {
 fn json_values(text: &str) -> Option<Vec<(usize, &str)>> {
     text.trim_start().strip_prefix('{')?;
     let mut stream = serde_json::Deserializer::from_str(text).into_iter::<serde::de::IgnoredAny>();
-    let (mut parts, mut start) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut start = 0;
     while let Some(Ok(_)) = stream.next() {
         parts.push((start, text.get(start..stream.byte_offset())?));
         start = stream.byte_offset();

@@ -74,7 +74,8 @@ pub(super) fn manifest(source: &str, text: &str, form: ManifestForm, budget: &mu
             Ok(value) => decoder.document(document, value),
             Err(finding) => {
                 if let Some(policy) = salvage::policy(document.text, &finding) {
-                    let (line, refused) = (first_line(document), vec![finding.clone()]);
+                    let line = first_line(document);
+                    let refused = vec![finding.clone()];
                     let object = DecodedObject {
                         object: policy.into(),
                         line,
@@ -278,7 +279,8 @@ impl FileDecoder<'_> {
         let object = [("apiVersion", api_version), ("kind", kind)].map(|(key, value)| (key.into(), value.into()));
         let object = object.into_iter().chain(map).collect::<Mapping>();
         if let Some(object) = serde_json::to_value(object).ok().and_then(RawObject::for_extension) {
-            let (line, document) = (first_line(location.document), location.document.index);
+            let line = first_line(location.document);
+            let document = location.document.index;
             let object = DecodedObject {
                 object: object.into(),
                 line,
@@ -443,7 +445,8 @@ impl FileDecoder<'_> {
         let lines = &*location
             .lines
             .get_or_insert_with(|| LineIndex::of(document.text, document.line));
-        let (source, within) = (self.source, location.path.as_str());
+        let source = self.source;
+        let within = location.path.as_str();
         let read = config::read(Value::Mapping(map), &|path, message| {
             let path = if path.is_empty() {
                 within.to_owned()

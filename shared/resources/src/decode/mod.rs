@@ -118,14 +118,12 @@ pub fn manifests(source: &str, text: &str) -> DecodedFile {
 /// Reads several files, each given by name and text, like [`manifests`] or else like [`applied`]. The limit on what
 /// aliases expand to applies to all of them together.
 pub fn files<'f>(files: impl Iterator<Item = (&'f str, &'f str)>, as_stored: bool) -> Vec<DecodedFile> {
-    let (form, mut budget) = (
-        if as_stored {
-            ManifestForm::Stored
-        } else {
-            ManifestForm::Applied
-        },
-        Budget::of_files(),
-    );
+    let form = if as_stored {
+        ManifestForm::Stored
+    } else {
+        ManifestForm::Applied
+    };
+    let mut budget = Budget::of_files();
     files
         .map(|(source, text)| manifest(source, text, form, &mut budget))
         .collect()

@@ -33,7 +33,8 @@ fn format_selector(
 ) -> String {
     let labels = match_labels.iter().map(|(key, value)| format!("{key}={value}"));
     let expressions = match_expressions.iter().map(|requirement| {
-        let (key, operator) = (&requirement.key, requirement.operator.as_str());
+        let key = &requirement.key;
+        let operator = requirement.operator.as_str();
         match operator {
             "Exists" => key.clone(),
             "DoesNotExist" => format!("!{key}"),

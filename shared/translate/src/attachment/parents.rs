@@ -223,7 +223,8 @@ pub(super) mod tests {
         });
         let mut attachments = Attachments::default();
         attachments.insert(ObjectKey::new("infra", "edge"), context);
-        let (resources, config) = (Resources::default(), Config::default());
+        let resources = Resources::default();
+        let config = Config::default();
         let view = TrackedResources::new(&resources, &attachments, &config);
         let hostnames = ["shop.example.com".to_owned()];
         let route = AttachingRoute {
@@ -307,7 +308,9 @@ pub(super) mod tests {
 
     #[test]
     fn service_parent_is_foreign_kind_and_missing_gateway_is_reported() {
-        let (resources, attachments, config) = (Resources::default(), Attachments::default(), Config::default());
+        let resources = Resources::default();
+        let attachments = Attachments::default();
+        let config = Config::default();
         let view = TrackedResources::new(&resources, &attachments, &config);
         let route = AttachingRoute {
             kind: RouteKind::Http,

@@ -87,7 +87,8 @@ fn endpoint(endpoint: &BackendEndpoint) -> Option<(DestinationAddressType, Desti
         (None, None, Some(unix)) => (DestinationAddressType::Uds, String::new(), 0, Some(unix.path.clone())),
         (None, None, None) => return None,
     };
-    let (hostname, zone) = (hostname.clone(), zone.clone());
+    let hostname = hostname.clone();
+    let zone = zone.clone();
     Some((
         kind,
         DestinationEndpoint {

@@ -165,7 +165,8 @@ mod tests {
 
     #[test]
     fn terminating_or_not_serving_endpoint_is_draining() {
-        let (yes, no) = (Some(true), Some(false));
+        let yes = Some(true);
+        let no = Some(false);
         assert!(!is_draining(&conditions(None, None, None)));
         assert!(is_draining(&conditions(no, None, None)));
         assert!(is_draining(&conditions(no, yes, None)), "one of the two is not enough");

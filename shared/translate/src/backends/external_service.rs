@@ -110,13 +110,11 @@ mod tests {
         ]
         .into_iter()
         .collect();
-        let (attachments, config) = (
-            Attachments::default(),
-            Config {
-                backend_enabled: true,
-                ..Config::default()
-            },
-        );
+        let attachments = Attachments::default();
+        let config = Config {
+            backend_enabled: true,
+            ..Config::default()
+        };
         let referrer = Referrer {
             from: ReferenceFrom {
                 group: Backend::GROUP,

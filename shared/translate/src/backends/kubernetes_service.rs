@@ -40,7 +40,8 @@ pub fn setting(
     } else {
         &own
     };
-    let (protocol, force_http1_upstream) = (protocol_source.protocol, protocol_source.force_http1_upstream);
+    let protocol = protocol_source.protocol;
+    let force_http1_upstream = protocol_source.force_http1_upstream;
     Ok(DestinationSetting {
         protocol,
         force_http1_upstream,

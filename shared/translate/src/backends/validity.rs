@@ -169,14 +169,12 @@ mod tests {
         .unwrap();
         let decoded = decode::manifests("test.yaml", policy);
         let resources: Resources = decoded.objects.into_iter().map(|found| found.object).collect();
-        let (attachments, config) = (
-            Attachments::default(),
-            Config {
-                running_on_host,
-                protects_loopback: !running_on_host,
-                ..Config::default()
-            },
-        );
+        let attachments = Attachments::default();
+        let config = Config {
+            running_on_host,
+            protects_loopback: !running_on_host,
+            ..Config::default()
+        };
         fault(&TrackedResources::new(&resources, &attachments, &config), &backend).map(|fault| fault.path.to_string())
     }
 

@@ -42,7 +42,8 @@ impl ClassDecision {
     /// Why the class isn't accepted, if so (path into the class).
     pub fn refusal(&self) -> Option<Diagnostic> {
         let part = || {
-            let (proxy, fault) = (self.envoy_proxy.as_ref()?.key(), self.part_fault.as_ref()?);
+            let proxy = self.envoy_proxy.as_ref()?.key();
+            let fault = self.part_fault.as_ref()?;
             Some(invalid(format!(
                 "EnvoyProxy {proxy}: {fault}; until it is fixed, Gateways are served without this setting"
             )))

@@ -27,7 +27,8 @@ pub(super) fn without_invalid(view: &TrackedResources<'_>, mut member: FleetGate
     // Translation stops at its first fault, so it runs again after each.
     while let Some(fault) = faults.next().or_else(|| translation_fault(&member)) {
         let Some(proxy) = &mut member.envoy_proxy else { break };
-        let (spec, warning) = (&mut Arc::make_mut(proxy).spec, envoy_proxy::as_ignored_warning(fault));
+        let spec = &mut Arc::make_mut(proxy).spec;
+        let warning = envoy_proxy::as_ignored_warning(fault);
         // If removing the setting didn't help, only this ends the loop.
         if member.warnings.contains(&warning) {
             spec.telemetry = None;

@@ -335,7 +335,8 @@ mod tests {
 
     fn fleets(objects: Vec<AnyObject>) -> Vec<Fleet> {
         let resources: Resources = objects.into_iter().collect();
-        let (attachments, config) = (Attachments::default(), Config::default());
+        let attachments = Attachments::default();
+        let config = Config::default();
         let classes = classes::decide(&resources, &config);
         let plans = plan(&resources, &classes);
         plans

@@ -304,7 +304,8 @@ mod tests {
                     Some((gateway, set)) => (gateway, Parent::listener_set(ObjectKey::new("shop", set))),
                     None => (place, Parent::gateway(ObjectKey::new("infra", place))),
                 };
-                let (protocol, port) = (words.next().unwrap(), words.next().unwrap());
+                let protocol = words.next().unwrap();
+                let port = words.next().unwrap();
                 let hostname = words
                     .next()
                     .map(|name| format!(r#","hostname":"{name}""#))
@@ -371,7 +372,8 @@ mod tests {
 
     #[test]
     fn listener_conflict_is_won_by_gateway_then_first_listener_set() {
-        let (protocol, hostname) = ("ProtocolConflict", "HostnameConflict");
+        let protocol = "ProtocolConflict";
+        let hostname = "HostnameConflict";
         assert_eq!(
             conflict_reasons(&["0 HTTP 80", "0/a HTTP 80", "0/b HTTP 80 a.b"], false),
             ["-", hostname, "-"]

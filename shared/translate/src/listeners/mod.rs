@@ -94,7 +94,8 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
         let Some(input) = gateways.get(candidate.gateway_index) else {
             continue;
         };
-        let (mut fail_closed_cause, mut http1) = (None, None);
+        let mut fail_closed_cause = None;
+        let mut http1 = None;
         let mut geo_ip = Err("the listener isn't ready");
         let port = validity
             .ready

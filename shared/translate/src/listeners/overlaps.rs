@@ -39,7 +39,8 @@ pub(super) fn find(candidates: &[ListenerCandidate<'_>], ready: &[bool], merged:
     let mut overlaps: Vec<Option<Overlap>> = vec![None; candidates.len()];
     let by_hostname = pair(candidates.len(), |one, other| {
         let (one, other) = https_pair_on_same_port(one, other)?;
-        let (mine, theirs) = (one.listener.hostname.as_deref(), other.listener.hostname.as_deref());
+        let mine = one.listener.hostname.as_deref();
+        let theirs = other.listener.hostname.as_deref();
         hostnames::overlap(mine, theirs).then(|| (hostname_or_wildcard(mine), hostname_or_wildcard(theirs)))
     });
     record_overlaps(candidates, &mut overlaps, by_hostname, "OverlappingHostnames", false);

@@ -128,7 +128,8 @@ mod tests {
 
     #[test]
     fn container_port_already_in_use_is_shifted() {
-        let (config, mut ports) = (Config::default(), Ports::default());
+        let config = Config::default();
+        let mut ports = Ports::default();
         let opened = [80, 10_080, 19_003, 80, 60_000].map(|port| ports.container(port, None, &config));
         assert_eq!(opened, [10_080, 20_080, 29_003, 10_080, 60_000]);
     }
@@ -137,13 +138,11 @@ mod tests {
     fn a_privileged_port_is_shifted_in_a_container() {
         let container_port =
             |port, proxy: Option<&EnvoyProxy>, config: &Config| Ports::default().container(port, proxy, config);
-        let (config, host) = (
-            Config::default(),
-            Config {
-                running_on_host: true,
-                ..Config::default()
-            },
-        );
+        let config = Config::default();
+        let host = Config {
+            running_on_host: true,
+            ..Config::default()
+        };
         assert_eq!(container_port(80, None, &config), 10_080);
         assert_eq!(container_port(1023, None, &config), 11_023);
         assert_eq!(container_port(1024, None, &config), 1024);

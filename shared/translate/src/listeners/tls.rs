@@ -196,10 +196,8 @@ fn secret<'a>(
         name,
         namespace,
     } = reference;
-    let (group, kind) = (
-        group.as_deref().unwrap_or_default(),
-        kind.as_deref().unwrap_or("Secret"),
-    );
+    let group = group.as_deref().unwrap_or_default();
+    let kind = kind.as_deref().unwrap_or("Secret");
     let is_secret = group.is_empty() && kind == "Secret";
     if !is_secret
         && !view
@@ -251,7 +249,8 @@ fn secret<'a>(
             object: view.extension_object(group, kind, &key).ok_or_else(missing)?.into(),
             ..ExtensionCertificate::default()
         };
-        let (name, extension) = (format!("{group}/{kind}/{key}"), Some(extension));
+        let name = format!("{group}/{kind}/{key}");
+        let extension = Some(extension);
         return Ok(ResolvedCertificate::External(Box::new(TlsCertificate {
             name,
             extension,
@@ -304,7 +303,8 @@ mod tests {
 
     fn check_listener(listener: &str, objects: Vec<AnyObject>) -> (Termination, Vec<String>) {
         let resources: Resources = objects.into_iter().collect();
-        let (attachments, config) = (Attachments::default(), Config::default());
+        let attachments = Attachments::default();
+        let config = Config::default();
         let view = TrackedResources::new(&resources, &attachments, &config);
         let referrer = ReferenceFrom {
             group: Gateway::GROUP,

@@ -112,7 +112,8 @@ pub(crate) fn on_class(
     class: &GatewayClass,
     merged: bool,
 ) -> (Vec<UnstructuredRef>, Vec<PolicyDecision>) {
-    let (mut policies, mut decisions) = (Vec::new(), Vec::new());
+    let mut policies = Vec::new();
+    let mut decisions = Vec::new();
     if view
         .config()
         .extension_servers
@@ -184,7 +185,8 @@ pub(crate) fn on_gateways(
     view: &TrackedResources<'_>,
     parents: &[ListenerParent<'_>],
 ) -> (Vec<UnstructuredRef>, Vec<PolicyDecision>) {
-    let (mut policies, mut decisions) = (Vec::new(), Vec::new());
+    let mut policies = Vec::new();
+    let mut decisions = Vec::new();
     for parent in parents {
         for AttachedPolicy { policy, section } in
             parent.attached.iter().filter(|it| is_policy(view.config(), it.policy))

@@ -77,7 +77,9 @@ fn policy(kind: &str, name: &str, spec: &str) -> String {
 /// Reference to an object: `HTTPRoute home first`.
 fn target_refs(target: &str) -> String {
     let mut expected = target.split(' ');
-    let (kind, name, section) = (expected.next().unwrap(), expected.next().unwrap(), expected.next());
+    let kind = expected.next().unwrap();
+    let name = expected.next().unwrap();
+    let section = expected.next();
     let group = if kind == "Service" {
         "''"
     } else {
@@ -171,7 +173,8 @@ impl Fixture {
             } else {
                 "/parentRef"
             };
-            let (section, condition) = (text(entry, &format!("{reference}/sectionName")), "/conditions/0");
+            let section = text(entry, &format!("{reference}/sectionName"));
+            let condition = "/conditions/0";
             format!(
                 "{}:{section} {} {}: {}",
                 text(entry, &format!("{reference}/name")),
@@ -683,10 +686,8 @@ fn newer_backend_tls_policy_on_same_port_is_conflicted() {
         backend_tls_policy("Service cart http", "a", 2025)
     ));
     assert_eq!(world.server_names(), [Some("b"); 2]);
-    let (kept, refused) = (
-        world.status_summary("BackendTLSPolicy", "b"),
-        world.status_summary("BackendTLSPolicy", "a"),
-    );
+    let kept = world.status_summary("BackendTLSPolicy", "b");
+    let refused = world.status_summary("BackendTLSPolicy", "a");
     for place in ["edge:a", "edge:b", "edge:tcp"] {
         assert!(kept.contains(&format!("{place} True ResolvedRefs")), "{kept}");
         assert!(refused.contains(&format!("{place} False Conflicted")), "{refused}");
@@ -771,7 +772,8 @@ fn routing_type_comes_from_most_specific_backend_traffic_policy() {
         hosts.cloned().collect::<Vec<_>>().join(" ")
     };
     let gateway = on("Gateway edge", "routingType: Service", "g");
-    let (pod, service) = ("10.0.0.1", "10.96.0.1");
+    let pod = "10.0.0.1";
+    let service = "10.96.0.1";
     assert_eq!(addresses(&[]), format!("{pod} {pod}"));
     assert_eq!(
         addresses(std::slice::from_ref(&gateway)),

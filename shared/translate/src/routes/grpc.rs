@@ -26,7 +26,8 @@ impl RequestMatch for GrpcRouteMatch {
             return Ok(());
         };
         let named = |name: &Option<String>| name.clone().filter(|name| !name.is_empty());
-        let (service, method) = (named(service), named(method));
+        let service = named(service);
+        let method = named(method);
         match r#type.as_ref().unwrap_or(&GrpcMethodMatchType::Exact) {
             GrpcMethodMatchType::Exact => add_exact_method_match(route, service, method),
             GrpcMethodMatchType::RegularExpression => {
@@ -58,7 +59,8 @@ fn add_exact_method_match(route: &mut IrRoute, service: Option<String>, method: 
         }
         // Path matches don't support suffixes, but a match on the `:path` header does.
         (None, Some(method)) => {
-            let (name, suffix) = (":path".to_owned(), Some(format!("/{method}")));
+            let name = ":path".to_owned();
+            let suffix = Some(format!("/{method}"));
             route.header_matches.push(StringMatch { name, suffix, ..none });
         }
         (None, None) => {}

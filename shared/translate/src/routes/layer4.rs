@@ -319,7 +319,8 @@ spec: {type: DynamicResolver}
 
     #[test]
     fn tcp_and_udp_routes_need_exactly_one_rule_but_tls_routes_do_not() {
-        let (two, missing) = ([DNS, DNS], ["{name: gone, port: 53}", DNS]);
+        let two = [DNS, DNS];
+        let missing = ["{name: gone, port: 53}", DNS];
         let it = translated(&[
             route("TCPRoute", "t", "tcp", "", &two),
             route("UDPRoute", "u", "udp", "", &missing),

@@ -205,7 +205,8 @@ mod tests {
 
     fn read_refs(refs: &str, objects: Vec<AnyObject>) -> Result<CaCertificates, &'static str> {
         let resources: Resources = objects.into_iter().collect();
-        let (attachments, config) = (Attachments::default(), Config::default());
+        let attachments = Attachments::default();
+        let config = Config::default();
         let view = TrackedResources::new(&resources, &attachments, &config);
         let from = ReferenceFrom {
             group: "gateway.networking.k8s.io",
@@ -228,7 +229,8 @@ mod tests {
     #[test]
     fn several_ca_certificate_refs_are_concatenated() {
         let refs = r#"[{"group":"","kind":"ConfigMap","name":"a"},{"group":"","kind":"ConfigMap","name":"b"}]"#;
-        let (a, b) = (pem("a.example.com"), pem("b.example.com"));
+        let a = pem("a.example.com");
+        let b = pem("b.example.com");
         let read = read_refs(
             refs,
             vec![config_map("a", "ca.crt", a.trim_end()), config_map("b", "any", &b)],

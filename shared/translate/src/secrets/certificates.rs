@@ -181,7 +181,8 @@ pub(super) fn check_certificate_block(
         let (rest, certificate) =
             X509Certificate::from_der(der).map_err(|error| format!("{what} can't be read: {error}"))?;
         let validity = certificate.validity();
-        let (from, until) = (validity.not_before.timestamp(), validity.not_after.timestamp());
+        let from = validity.not_before.timestamp();
+        let until = validity.not_after.timestamp();
         let subject = || common_name(&certificate).unwrap_or_else(|| certificate.subject().to_string());
         if let Some(now) = now.map(|now| now.unix_seconds()) {
             if now > until {
@@ -338,7 +339,8 @@ pub(crate) mod tests {
 
     #[test]
     fn the_key_of_another_certificate_is_refused() {
-        let (one, two) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
+        let one = KeyPair::generate().unwrap();
+        let two = KeyPair::generate().unwrap();
         let secret = secret_with("tls", &chain(&["a.example.com"], &one), &two.serialize_pem());
         let refused = serving(&secret, "infra/tls", None).unwrap_err();
         assert_eq!(

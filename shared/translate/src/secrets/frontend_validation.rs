@@ -127,7 +127,8 @@ mod tests {
         let ca = serde_json::json!({"metadata": {"name": "ca", "namespace": "infra"}, "data": {"ca.crt": pem("ca")}});
         let ca: ConfigMap = serde_json::from_value(ca).unwrap();
         let resources: Resources = [ca.into()].into_iter().collect();
-        let (attachments, config) = (Attachments::default(), Config::default());
+        let attachments = Attachments::default();
+        let config = Config::default();
         let read = read(&TrackedResources::new(&resources, &attachments, &config), &gateway);
         let default = read.on_port(443).unwrap().as_ref().unwrap();
         assert_eq!(

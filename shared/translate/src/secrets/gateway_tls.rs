@@ -81,10 +81,8 @@ fn client_certificate_fault(
         name,
         namespace,
     } = reference;
-    let (group, kind) = (
-        group.as_deref().unwrap_or_default(),
-        kind.as_deref().unwrap_or("Secret"),
-    );
+    let group = group.as_deref().unwrap_or_default();
+    let kind = kind.as_deref().unwrap_or("Secret");
     if kind != "Secret" || !group.is_empty() {
         let message =
             format!("{group}/{kind} is not supported as a certificate reference; refer to a Secret of the core group");
@@ -140,7 +138,9 @@ mod tests {
                 "spec":{{"gatewayClassName":"eg","tls":{{"backend":{{"clientCertificateRef":{reference}}}}}}}}}"#
         ))
         .unwrap();
-        let (resources, attachments, config) = (Resources::default(), Attachments::default(), Config::default());
+        let resources = Resources::default();
+        let attachments = Attachments::default();
+        let config = Config::default();
         let tls = read(&TrackedResources::new(&resources, &attachments, &config), &gateway);
         tls.conditions.first().map(|condition| condition.reason.clone())
     }

@@ -74,7 +74,8 @@ mod tests {
     /// A response about certificates with these serial numbers.
     fn response(serials: &[&[u8]]) -> Vec<u8> {
         let answer = |serial: &&[u8]| {
-            let (hash, algorithm) = (der(OCTET_STRING, &[&[7; 4]]), der(SEQUENCE, &[]));
+            let hash = der(OCTET_STRING, &[&[7; 4]]);
+            let algorithm = der(SEQUENCE, &[]);
             let id = der(SEQUENCE, &[&algorithm, &hash, &hash, &der(INTEGER, &[serial])]);
             der(SEQUENCE, &[&id, &der(0x80, &[]), &der(0x18, &[b"20260101000000Z"])])
         };

@@ -53,10 +53,8 @@ pub(crate) fn trust_value(
     reference: &SecretObjectReference,
     key: &str,
 ) -> Result<Vec<u8>, Diagnostic> {
-    let (group, kind) = (
-        reference.group.as_deref().unwrap_or_default(),
-        reference.kind.as_deref().unwrap_or("Secret"),
-    );
+    let group = reference.group.as_deref().unwrap_or_default();
+    let kind = reference.kind.as_deref().unwrap_or("Secret");
     ca_certificates::check_kind(group, kind).map_err(|fault| Diagnostic::new(fault.path, INVALID, fault.message))?;
     value(view, from, reference, key)
 }

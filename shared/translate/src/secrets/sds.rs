@@ -17,7 +17,8 @@ pub(crate) fn config(secret: &Secret) -> Result<SdsConfig, String> {
             .map(|value| String::from_utf8_lossy(value).into_owned())
             .ok_or_else(|| format!("has no {key:?}"))
     };
-    let (secret_name, url) = (text("secretName")?, text("url")?);
+    let secret_name = text("secretName")?;
+    let url = text("url")?;
     let address = socket(&url)
         .ok_or_else(|| format!("has the url {url:?}; write it as unix:///path/to/socket or unix://./path/to/socket"))?;
     Ok(SdsConfig {

@@ -38,7 +38,8 @@ impl Statuses<'_> {
     fn backends(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let backends = before.resources.backends().changes(self.resources.backends());
         changed.extend(backends.map(|change| StatusSubject::new(StatusSubjectKind::Backend, change.key.clone())));
-        let (old, new) = (before.resources.raw_objects(), self.resources.raw_objects());
+        let old = before.resources.raw_objects();
+        let new = self.resources.raw_objects();
         for id in old.changed(new).filter(|id| id.kind == RawKind::BackendTlsPolicy) {
             let targets = [old, new]
                 .into_iter()
@@ -63,7 +64,8 @@ impl Statuses<'_> {
 
     /// Policies that changed, and policies with a decision in a fleet or route that was retranslated.
     fn changed_policies(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
-        let (old, new) = (before.resources.raw_objects(), self.resources.raw_objects());
+        let old = before.resources.raw_objects();
+        let new = self.resources.raw_objects();
         if old.is_empty() && new.is_empty() {
             return;
         }
@@ -74,7 +76,8 @@ impl Statuses<'_> {
             let patches = new.iter().filter(|object| object.id.kind == RawKind::EnvoyPatchPolicy);
             changed.extend(patches.map(|object| subject(&object.id)));
         }
-        let (old, new) = (before.translation, self.translation);
+        let old = before.translation;
+        let new = self.translation;
         let mut fleets: BTreeMap<&str, &Fleet> = BTreeMap::new();
         for item in old.routes.diff(&new.routes) {
             let fragments = match item {
@@ -129,7 +132,8 @@ impl Statuses<'_> {
             let refused = before.served.refused.iter().chain(&self.served.refused);
             changed.extend(refused.filter_map(refused_rules::owner).map(|id| subject(&id)));
         }
-        let (old, new) = (&before.translation.listeners, &self.translation.listeners);
+        let old = &before.translation.listeners;
+        let new = &self.translation.listeners;
         let nothing = ListenerSummary::default();
         for (name, summary) in new {
             let earlier = old.get(name).unwrap_or(&nothing);
@@ -144,7 +148,8 @@ impl Statuses<'_> {
     /// changed.
     fn gateways(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let counted = self.listeners_with_changed_route_count(before);
-        let (old, new) = (&before.translation.fleets, &self.translation.fleets);
+        let old = &before.translation.fleets;
+        let new = &self.translation.fleets;
         let nothing_new = |fleet: &Fleet, key: &str| {
             let same_live = match (before.live, self.live) {
                 (Some(old), Some(new)) => {
@@ -177,7 +182,8 @@ impl Statuses<'_> {
 
     /// ListenerSets that changed, or whose Gateway did.
     fn listener_sets(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
-        let (old, new) = (before.resources.listener_sets(), self.resources.listener_sets());
+        let old = before.resources.listener_sets();
+        let new = self.resources.listener_sets();
         let subject = |key: ObjectKey| StatusSubject::new(StatusSubjectKind::ListenerSet, key);
         let gateways = changed
             .iter()
@@ -189,7 +195,8 @@ impl Statuses<'_> {
     }
 
     fn listeners_with_changed_route_count(&self, before: &Statuses<'_>) -> FxHashSet<Arc<str>> {
-        let (old, new) = (&before.translation.listeners, &self.translation.listeners);
+        let old = &before.translation.listeners;
+        let new = &self.translation.listeners;
         let count = |statuses: &Translation, name: &Arc<str>| statuses.listeners.get(name).map_or(0, |it| it.attached);
         old.keys()
             .chain(new.keys())
@@ -200,7 +207,8 @@ impl Statuses<'_> {
 
     /// GatewayClasses (few, so all are compared), and the EnvoyProxies that a changed class or fleet may reference.
     fn classes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
-        let (old, new) = (before.translation, self.translation);
+        let old = before.translation;
+        let new = self.translation;
         let subject = |name: &Arc<str>| StatusSubject::new(StatusSubjectKind::GatewayClass, ObjectKey::cluster(name));
         let shows_features = |statuses: &Statuses<'_>| statuses.live.is_some();
         for name in old.classes.keys().chain(new.classes.keys()) {
@@ -303,7 +311,8 @@ mod tests {
                 route("three", "b", "/three"),
             ];
             let resources: Resources = objects.into_iter().collect();
-            let (config, mut cache) = (Config::default(), TranslationCache::default());
+            let config = Config::default();
+            let mut cache = TranslationCache::default();
             let translation = translate(&resources, &config, &mut cache);
             Self {
                 resources,
@@ -316,7 +325,9 @@ mod tests {
 
         /// Applies `change` and returns the objects reported as changed. Asserts that no other status differs.
         fn change(&mut self, change: impl FnOnce(&mut Resources, &mut LiveFleets)) -> Vec<String> {
-            let (resources, live, translation) = (self.resources.clone(), self.live.clone(), self.translation.clone());
+            let resources = self.resources.clone();
+            let live = self.live.clone();
+            let translation = self.translation.clone();
             change(&mut self.resources, &mut self.live);
             self.translation = translate(&self.resources, &self.config, &mut self.cache);
             let held = HeldFleets::new();

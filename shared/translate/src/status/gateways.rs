@@ -169,7 +169,8 @@ pub fn envoy_proxy_status<'c>(
         .iter()
         .filter(|context| context.own_envoy_proxy.as_ref() == Some(key))
     {
-        let (faults, warnings) = (&context.own_envoy_proxy_faults, &context.envoy_proxy_warnings);
+        let faults = &context.own_envoy_proxy_faults;
+        let warnings = &context.envoy_proxy_warnings;
         ancestors.extend(found.map(|it| for_gateway(it, faults, warnings, &context.gateway.key())));
     }
     (!ancestors.is_empty()).then_some(EnvoyProxyStatus { ancestors })

@@ -27,7 +27,8 @@ pub fn listener_set_status(
     found: &BTreeMap<Arc<str>, ListenerSummary>,
 ) -> ListenerSetStatus {
     let generation = set.metadata.generation;
-    let (parent, gateway) = (Parent::listener_set(set.key()), context.parent());
+    let parent = Parent::listener_set(set.key());
+    let gateway = context.parent();
     let refused = |reason: &str, message: String| ListenerSetStatus {
         conditions: [ACCEPTED, PROGRAMMED]
             .map(|it| false_condition(it, reason, message.clone(), generation))

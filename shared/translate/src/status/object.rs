@@ -254,7 +254,8 @@ fn object_status(resources: &Resources, subject: &StatusSubject, status: Value) 
     if !key.namespace.is_empty() {
         metadata.insert("namespace", Arc::clone(&key.namespace));
     }
-    let (mut api_version, mut kind) = (names.api_version(), Cow::Borrowed(names.kind));
+    let mut api_version = names.api_version();
+    let mut kind = Cow::Borrowed(names.kind);
     // An extension server's object carries its own kind and API version.
     if let Some((_, own_kind, name)) = of_extension_key(key).filter(|_| names.versions.is_empty()) {
         let object = resources.raw_objects().get(names.kind, key);

@@ -105,7 +105,8 @@ impl PolicyAncestors<'_> {
     /// The objects of `kind` that a policy selects by their labels.
     pub fn selected(&self, policy: &RawObject, kind: TargetKind) -> Vec<ObjectKey> {
         // Selection depends on neither attachments nor configuration.
-        let (attachments, config) = (Attachments::default(), Config::default());
+        let attachments = Attachments::default();
+        let config = Config::default();
         let view = TrackedResources::new(self.resources, &attachments, &config);
         let resources = self.resources;
         let is_selected = |metadata: &ObjectMeta, key: &ObjectKey| {

@@ -181,7 +181,8 @@ impl Statuses<'_> {
             }
             _ => false,
         };
-        let (mut overridden, mut merged) = (Vec::new(), Vec::new());
+        let mut overridden = Vec::new();
+        let mut merged = Vec::new();
         let with_own: BTreeSet<&RouteId> = self.translation.policies.routes(kind).collect();
         for id in with_own {
             let Some(fragment) = self.translation.routes.get(id) else {

@@ -46,7 +46,8 @@ struct RequestedAddresses<'a> {
 
 impl<'a> RequestedAddresses<'a> {
     fn by(context: &'a GatewayContext) -> Self {
-        let (mut ips, mut hostnames) = (Vec::new(), Vec::new());
+        let mut ips = Vec::new();
+        let mut hostnames = Vec::new();
         for GatewaySpecAddress { r#type, value } in &context.gateway.spec.addresses {
             let Some(value) = value.as_deref().filter(|value| !value.is_empty()) else {
                 continue;
@@ -424,7 +425,8 @@ mod tests {
             ..Config::default()
         };
         let condition = |addresses: &[&str], problem: Option<&str>| {
-            let (service, problem) = (Some(service(addresses, &[])), problem.map(str::to_owned));
+            let service = Some(service(addresses, &[]));
+            let problem = problem.map(str::to_owned);
             let mut status = GatewayStatus {
                 conditions: vec![true_condition("Accepted", "Accepted", "", 4)],
                 ..GatewayStatus::default()

@@ -16,7 +16,9 @@ use crate::routes::rules::rule_of;
 /// The route that a rule belongs to.
 pub(super) fn owner(rule: &RefusedRule) -> Option<RouteId> {
     let mut parts = rule.route.split('/');
-    let (kind, namespace, name) = (parts.next()?, parts.next()?, parts.next()?);
+    let kind = parts.next()?;
+    let namespace = parts.next()?;
+    let name = parts.next()?;
     let kind = RouteKind::ALL
         .into_iter()
         .find(|candidate| candidate.kind().eq_ignore_ascii_case(kind))?;

@@ -175,7 +175,8 @@ mod tests {
             merge_backends: None,
         };
         let resources: Resources = objects.into_iter().collect();
-        let (attachments, config) = (Attachments::default(), Config::default());
+        let attachments = Attachments::default();
+        let config = Config::default();
         translate(
             &TrackedResources::new(&resources, &attachments, &config),
             &member,

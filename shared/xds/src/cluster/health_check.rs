@@ -277,7 +277,8 @@ mod tests {
 
     #[test]
     fn health_check_host_is_service_name_for_wildcard_hostname() {
-        let (name, namespace) = ("cart".to_owned(), "shop".to_owned());
+        let name = "cart".to_owned();
+        let namespace = "shop".to_owned();
         let metadata = Some(Arc::new(ResourceMetadata {
             name,
             namespace,

@@ -111,7 +111,8 @@ fn try_add_cluster(source: &ClusterSource<'_>, resources: &mut ResourceCollector
 /// Adds what upstream TLS refers to: client certificates, the CA, and clusters for the external SDS servers that
 /// provide them.
 fn add_secrets(upstream: &TlsUpstreamConfig, resources: &mut ResourceCollector) -> Result<(), BuildError> {
-    let (certificates, ca) = (&upstream.tls.client_certificates, upstream.tls.ca_certificate.as_ref());
+    let certificates = &upstream.tls.client_certificates;
+    let ca = upstream.tls.ca_certificate.as_ref();
     for url in sds::servers(certificates, ca) {
         resources.cluster(&sds::server_cluster(&url)?);
     }

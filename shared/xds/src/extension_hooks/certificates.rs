@@ -22,11 +22,10 @@ type References<'a> = BTreeMap<&'a str, Option<Value>>;
 
 /// Applies the secret hook, and returns whether no placeholder is left.
 pub(super) fn apply(ir: &Xds, runner: &mut HookRunner<'_>, table: &mut XdsResources) -> bool {
-    let (http, tcp) = (
-        ir.http.iter().map(|it| (&it.core, &it.tls)),
-        ir.tcp.iter().map(|it| (&it.core, &it.tls)),
-    );
-    let (mut references, mut is_complete) = (References::new(), true);
+    let http = ir.http.iter().map(|it| (&it.core, &it.tls));
+    let tcp = ir.tcp.iter().map(|it| (&it.core, &it.tls));
+    let mut references = References::new();
+    let mut is_complete = true;
     for (listener, tls) in http.chain(tcp) {
         for certificate in tls.iter().flat_map(|tls| &tls.certificates) {
             let Some(extension) = &certificate.extension else {

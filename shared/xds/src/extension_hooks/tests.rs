@@ -51,7 +51,9 @@ fn run_hooks_to_completion(
     answer: impl Fn(&HookRequest) -> HookResponse,
 ) -> (TranslatedXds, Vec<Vec<String>>) {
     let draft = translate(&ir(), options, &mut XdsBuildCache::default()).unwrap();
-    let (mut answers, mut cache, mut rounds) = (HookResponses::new(), ValidationCache::default(), Vec::new());
+    let mut answers = HookResponses::new();
+    let mut cache = ValidationCache::default();
+    let mut rounds = Vec::new();
     loop {
         let translated = draft.finish(options, &answers, &mut cache);
         if translated.heard.open.is_empty() {

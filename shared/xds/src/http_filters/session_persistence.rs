@@ -95,7 +95,8 @@ fn cookie_path(path: Option<&StringMatch>) -> String {
     let Some(regex) = &path.safe_regex else {
         return "/".to_owned();
     };
-    let (text, mut depth) = (regex.as_str().trim_start_matches('^').trim_end_matches('$'), 0);
+    let text = regex.as_str().trim_start_matches('^').trim_end_matches('$');
+    let mut depth = 0;
     let has_alternatives = text.chars().any(|it| {
         depth += i32::from(it == '(') - i32::from(it == ')');
         it == '|' && depth == 0
@@ -110,7 +111,8 @@ fn cookie_path(path: Option<&StringMatch>) -> String {
 
 /// The text that the regex `segment` stands for; `None` if it is a pattern. A plain `.` is taken to mean a dot.
 fn literal(segment: &str) -> Option<String> {
-    let (mut text, mut characters) = (String::new(), segment.chars());
+    let mut text = String::new();
+    let mut characters = segment.chars();
     while let Some(character) = characters.next() {
         text.push(match character {
             '\\' => characters.next().filter(char::is_ascii_punctuation)?,

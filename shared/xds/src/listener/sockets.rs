@@ -195,7 +195,8 @@ fn listeners_without_chains<'a>(
             .is_some_and(|it| it.connection_inspection_timeout.is_some())
     };
     let timeout = all.iter().filter_map(|it| it.timeout).find(inspects);
-    let (keepalive, access_log) = (all.iter().find_map(|it| it.keepalive), ir.access_log.as_ref());
+    let keepalive = all.iter().find_map(|it| it.keepalive);
+    let access_log = ir.access_log.as_ref();
     let named = |invalid| (core.name.as_str(), invalid);
     let mut tcp = tcp_listener(core, keepalive, Some(&connection), timeout, access_log, options).map_err(named)?;
     expect_proxy_protocol(

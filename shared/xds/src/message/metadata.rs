@@ -120,10 +120,8 @@ mod tests {
 
     #[test]
     fn encoded_metadata_equals_prost_encoding() {
-        let (long, policy) = (
-            "x".repeat(20_000),
-            json!({"kind": "BackendTrafficPolicy", "name": "b", "namespace": "shop"}),
-        );
+        let long = "x".repeat(20_000);
+        let policy = json!({"kind": "BackendTrafficPolicy", "name": "b", "namespace": "shop"});
         let source = json!({
             "kind": "Service", "name": "cart", "namespace": "", "sectionName": "80",
             "annotations": [{"key": "a", "value": long}, {"key": "b", "value": ""}], "policies": [policy, policy],

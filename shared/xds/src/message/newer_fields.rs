@@ -68,7 +68,8 @@ const TOKEN_COOKIE_CHUNKING: u16 = 34;
 /// `config` inside an `Any`, with `token_cookie_chunking` and Envoy's default limits. Requires Envoy 1.40.
 pub fn pack_with_token_cookie_chunking(config: &OAuth2PerRoute) -> Any {
     let Any { type_url, value: plain } = pack(config);
-    let (mut field, mut value) = (Vec::new(), Vec::new());
+    let mut field = Vec::new();
+    let mut value = Vec::new();
     put_field(&mut field, TOKEN_COOKIE_CHUNKING.into(), &[]);
     append_within(&plain, &[1], &field, &mut value);
     Any { type_url, value }

@@ -353,7 +353,8 @@ fn values(mut rest: &[u8]) -> impl Iterator<Item = (u32, WireValue<'_>)> {
 
 impl RuleTable {
     fn parse(text: &'static str) -> Self {
-        let (mut table, mut start) = (Self::default(), 0);
+        let mut table = Self::default();
+        let mut start = 0;
         let ends = text.match_indices('\n').map(|(at, _)| at + 1).chain([text.len()]);
         for end in ends.filter(|end| text.as_bytes().get(*end) != Some(&b' ')) {
             if let Some((name, lines)) = text.get(start..end).and_then(|message| message.split_once('\n')) {
@@ -382,7 +383,9 @@ impl RuleTable {
 /// Parses a field's line; `None` if it isn't understood, which a test catches.
 fn parse_field(line: &'static str, indexes: &FxHashMap<&'static str, usize>) -> Option<FieldRules> {
     let mut words = line.splitn(4, ' ');
-    let (number, name, field_type) = (words.next()?.parse().ok()?, words.next()?, words.next()?);
+    let number = words.next()?.parse().ok()?;
+    let name = words.next()?;
+    let field_type = words.next()?;
     let (optional, field_type) = field_type
         .strip_prefix('?')
         .map_or((false, field_type), |rest| (true, rest));

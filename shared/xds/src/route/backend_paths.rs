@@ -56,7 +56,8 @@ pub(crate) fn split(route: &mut Route, source: &HttpRoute) -> Vec<Route> {
     }
     let weight = |cluster: &ClusterWeight| cluster.weight.map_or(0, |it| u64::from(it.value));
     let total = weighted.clusters.iter().map(weight).sum();
-    let (mut before, mut covered) = (Vec::with_capacity(others.len()), 0);
+    let mut before = Vec::with_capacity(others.len());
+    let mut covered = 0;
     for cluster in others {
         covered += weight(cluster);
         let mut own = with_clusters(vec![cluster.clone()], rewrite_of(cluster));

@@ -61,7 +61,8 @@ fn authority(source: &Redirect, matched: &str, listener: &HttpListener) -> (Stri
         port,
         status_code: _,
     } = source;
-    let (host, own_port) = (hostname.clone().unwrap_or_default(), listener.core.external_port);
+    let host = hostname.clone().unwrap_or_default();
+    let own_port = listener.core.external_port;
     let Some(port) = *port else { return (host, 0) };
     let is_default = match scheme.as_deref() {
         Some(scheme) => port == if scheme == "https" { 443 } else { 80 },

@@ -134,7 +134,8 @@ mod tests {
     #[test]
     fn conflicting_resource_has_the_content_of_its_first_contributor() {
         let mut registry = ResourceRegistry::default();
-        let (first, second) = (cluster(b"1"), cluster(b"2"));
+        let first = cluster(b"1");
+        let second = cluster(b"2");
         registry.add(&second);
         registry.add(&first);
         registry.resolve_conflicts([&first, &second].into_iter());

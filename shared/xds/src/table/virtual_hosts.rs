@@ -111,7 +111,8 @@ impl VirtualHosts {
 impl Host {
     /// Encodes the host, and points its slots' routes into the encoded bytes, so that nothing is stored twice.
     fn encode(&mut self, domain: &str, members: &[usize], slots: &mut [RouteSlot], template: &VirtualHostTemplate) {
-        let (head, tail) = (template.head(domain), template.tail(domain));
+        let head = template.head(domain);
+        let tail = template.tail(domain);
         let fragments = || members.iter().filter_map(|index| Some(&slots.get(*index)?.fragment));
         let routes = fragments().flat_map(|fragment| fragment.backend_routes.iter().chain(&fragment.route));
         let length = head.len() + routes.map(|route| field_len(ROUTES, route.len())).sum::<usize>() + tail.len();

@@ -257,10 +257,8 @@ fn route_with_an_invalid_extension_policy_does_not_run_the_gateways_extensions()
     let target = "targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]";
     let above = object("EnvoyExtensionPolicy", "infra/above", &format!("{target}, {script}"));
     let broken = format!("{ON_ROUTE}, extProc: [{{backendRefs: [{{name: none, port: 80}}]}}]");
-    let (route, own) = (
-        http_route("checkout", TO_CART),
-        object("EnvoyExtensionPolicy", "shop/own", &broken),
-    );
+    let route = http_route("checkout", TO_CART);
+    let own = object("EnvoyExtensionPolicy", "shop/own", &broken);
     let outcome = |documents: &[&str]| {
         let translated = translate("extensionApis: {enableLua: true}", documents);
         (

@@ -43,10 +43,8 @@ fn mirror_without_endpoints_is_reported_and_the_route_keeps_serving() {
     let rules = "  rules:
   - filters: [{type: RequestMirror, requestMirror: {backendRef: {name: stock, port: 80}}}]
     backendRefs: [{name: cart, port: 80}]";
-    let (cart, stock) = (
-        service("shop", "cart", &[("10.0.0.1", 8080)]),
-        service("shop", "stock", &[]),
-    );
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    let stock = service("shop", "stock", &[]);
     let pipeline = Pipeline::new(&[GATEWAY, &cart, &stock, &http_route("checkout", rules)]);
     let status = "parents: [{conditions: [{reason: Accepted}, {reason: ResolvedRefs}, {reason: EndpointsNotFound}]}]";
     pipeline.expect_status("HTTPRoute", "shop/checkout", status);

@@ -76,7 +76,8 @@ fn listener_certificate_is_sent_as_an_sds_secret() {
 #[test]
 fn mismatched_private_key_disables_only_its_own_listener() {
     let ca = TestCa::new();
-    let (good, other) = (ca.certificate("shop.example.com"), ca.certificate("help.example.com"));
+    let good = ca.certificate("shop.example.com");
+    let other = ca.certificate("help.example.com");
     let mixed = CertAndKey {
         certificate: other.certificate,
         key: good.key.clone(),

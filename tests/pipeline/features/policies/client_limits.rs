@@ -47,55 +47,53 @@ fn has(translated: &TranslatedManifests, part: &str, text: &str) -> bool {
 fn invalid_traffic_policy_values_fail_closed_and_name_their_field() {
     let early =
         |mutation: &str| format!("headers: {{earlyRequestHeaders: {{mutations: [{{remove: x-a}}, {mutation}]}}}}");
-    let (client, backend) = (
-        [
-            (
-                "headers: {maxRequestHeaderLimit: 1023}".to_owned(),
-                "spec.headers.maxRequestHeaderLimit",
-            ),
-            (
-                "headers: {maxRequestHeaderLimit: 8193Ki}".to_owned(),
-                "spec.headers.maxRequestHeaderLimit",
-            ),
-            (early("{remove: Host}"), "mutations[1].remove"),
-            (early("{remove: x-a, removeOnMatch: {value: x-b}}"), "mutations[1]"),
-            (
-                early("{write: {header: {name: x-a, value: '5%'}}}"),
-                "mutations[1].write.header.value",
-            ),
-            (
-                early("{removeOnMatch: {type: RegularExpression, value: '('}}"),
-                "mutations[1].removeOnMatch.value",
-            ),
-            (
-                "connection: {connectionLimit: {maxConnectionDurationJitter: 5}}".to_owned(),
-                "needs maxConnectionDuration",
-            ),
-            (
-                "proxyProtocol: {forwardProtoConfig: {httpsDestinationPorts: [443], httpDestinationPorts: [443]}}"
-                    .to_owned(),
-                "spec.proxyProtocol.forwardProtoConfig",
-            ),
-        ],
-        [
-            (
-                "compressor: [{type: Gzip, gzip: {windowBits: 16}}]",
-                "spec.compressor[0].gzip.windowBits",
-            ),
-            (
-                "compressor: [{type: Gzip, gzip: {}, minContentLength: 4Gi}]",
-                "minContentLength",
-            ),
-            (
-                "responseOverride: [{match: {statusCodes: [{value: 404}]}, response: {statusCode: -1}}]",
-                "response.statusCode",
-            ),
-            (
-                "requestBuffer: {limit: 1Mi, mode: BufferAndLimit}, httpUpgrade: [{type: websocket}]",
-                "LimitOnly",
-            ),
-        ],
-    );
+    let client = [
+        (
+            "headers: {maxRequestHeaderLimit: 1023}".to_owned(),
+            "spec.headers.maxRequestHeaderLimit",
+        ),
+        (
+            "headers: {maxRequestHeaderLimit: 8193Ki}".to_owned(),
+            "spec.headers.maxRequestHeaderLimit",
+        ),
+        (early("{remove: Host}"), "mutations[1].remove"),
+        (early("{remove: x-a, removeOnMatch: {value: x-b}}"), "mutations[1]"),
+        (
+            early("{write: {header: {name: x-a, value: '5%'}}}"),
+            "mutations[1].write.header.value",
+        ),
+        (
+            early("{removeOnMatch: {type: RegularExpression, value: '('}}"),
+            "mutations[1].removeOnMatch.value",
+        ),
+        (
+            "connection: {connectionLimit: {maxConnectionDurationJitter: 5}}".to_owned(),
+            "needs maxConnectionDuration",
+        ),
+        (
+            "proxyProtocol: {forwardProtoConfig: {httpsDestinationPorts: [443], httpDestinationPorts: [443]}}"
+                .to_owned(),
+            "spec.proxyProtocol.forwardProtoConfig",
+        ),
+    ];
+    let backend = [
+        (
+            "compressor: [{type: Gzip, gzip: {windowBits: 16}}]",
+            "spec.compressor[0].gzip.windowBits",
+        ),
+        (
+            "compressor: [{type: Gzip, gzip: {}, minContentLength: 4Gi}]",
+            "minContentLength",
+        ),
+        (
+            "responseOverride: [{match: {statusCodes: [{value: 404}]}, response: {statusCode: -1}}]",
+            "response.statusCode",
+        ),
+        (
+            "requestBuffer: {limit: 1Mi, mode: BufferAndLimit}, httpUpgrade: [{type: websocket}]",
+            "LimitOnly",
+        ),
+    ];
     let client = client
         .iter()
         .map(|(settings, field)| (CLIENT, settings.as_str(), *field));

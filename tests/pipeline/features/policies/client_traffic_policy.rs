@@ -20,7 +20,8 @@ spec:
 fn listener_policy_overrides_gateway_policy_for_that_listener_only() {
     let listener = "  - {name: http, protocol: HTTP, port: 8080, allowedRoutes: {namespaces: {from: All}}}";
     let two = format!("{listener}\n  - {{name: other, protocol: HTTP, port: 8081}}");
-    let (own, whole) = (policy("own", ", sectionName: http", 7), policy("whole", "", 9));
+    let own = policy("own", ", sectionName: http", 7);
+    let whole = policy("whole", "", 9);
     let pipeline = Pipeline::new(&[&GATEWAY.replace(listener, &two), &own, &whole]);
     let proxy = pipeline.proxy("infra/edge");
     for (name, limit) in [("infra/edge/http", 7), ("infra/edge/other", 9)] {

@@ -41,10 +41,8 @@ fn policy(name: &str, spec: &str) -> String {
 
 /// The route `shop/home` behind a SecurityPolicy of the same name.
 fn protected(spec: &str, more: &[&str]) -> TranslatedManifests {
-    let (cart, route) = (
-        service("shop", "cart", &[("10.0.0.1", 8080)]),
-        http_route("home", TO_CART),
-    );
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    let route = http_route("home", TO_CART);
     translated(&file(
         &[&[GATEWAY, OIDC_SECRETS, &cart, &route, &policy("home", spec)], more].concat(),
     ))
@@ -239,10 +237,8 @@ fn a_policy_on_a_route_of_a_conflicted_listener_harms_no_other_listener() {
     let policy = policy("queue", "authorization: {defaultAction: Deny}")
         .replace("HTTPRoute", "TCPRoute")
         .replace("shop", "infra");
-    let (cart, home) = (
-        service("shop", "cart", &[("10.0.0.1", 8080)]),
-        http_route("home", TO_CART),
-    );
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    let home = http_route("home", TO_CART);
     let made = translated(&file(&[
         &GATEWAY.replace("  listeners:", listeners),
         route,

@@ -202,7 +202,8 @@ fn with_objects(mut resources: Resources, manifests: &str) -> Resources {
 }
 
 fn shared_objects() -> String {
-    let (one, other) = (TestCa::new(), TestCa::new());
+    let one = TestCa::new();
+    let other = TestCa::new();
     let descriptors = authorization(&[(GET, "/v1/check/{note}")], &[]);
     let six = service("shop", "six", &[("'fd00::1'", 8080)]).replace("IPv4", "IPv6");
     let mut text = file(&[

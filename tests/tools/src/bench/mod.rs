@@ -87,9 +87,11 @@ fn measure(size: usize) -> anyhow::Result<()> {
         outcome = next;
     }
     // The rest is this program's code.
-    let (rss, data) = (rss_mib()?, mib("RssAnon:")?);
+    let rss = rss_mib()?;
+    let data = mib("RssAnon:")?;
 
-    let (journal, mut noting) = (Journal::default(), Vec::new());
+    let journal = Journal::default();
+    let mut noting = Vec::new();
     for index in 0..ROUNDS.min(size) {
         resources.insert(object(&route(index, "noted"))?);
         let next = pipeline::run(&resources, &config, &mut cache);

@@ -123,7 +123,8 @@ fn measure_row(row: &Row, size: usize) -> anyhow::Result<()> {
         objects.push(object(&policy(index, 0))?);
     }
     let mut resources: Resources = objects.into_iter().collect();
-    let (config, mut cache) = (Config::default(), Cache::default());
+    let config = Config::default();
+    let mut cache = Cache::default();
     let (mut outcome, cold) = timed(&resources, &config, &mut cache)?;
     let started = cpu()?;
     drop(object_statuses(

@@ -66,7 +66,8 @@ pub(super) fn mutate(case: &TranslationCase, cases: &[TranslationCase], rng: &mu
 /// Takes a piece out of a text, or puts one in.
 fn damage(text: &mut String, rng: &mut SeededRng) {
     let place = |rng: &mut SeededRng| text.floor_char_boundary(rng.below(text.len()));
-    let (from, to) = (place(rng), place(rng));
+    let from = place(rng);
+    let to = place(rng);
     match rng.below(3) {
         0 => text.insert_str(from, rng.pick(GARBAGE).copied().unwrap_or_default()),
         1 => text.replace_range(from..to.clamp(from, text.floor_char_boundary(from + 40)), ""),

@@ -256,10 +256,8 @@ fn valid_inputs(parser: Parser) -> Vec<(&'static str, String)> {
         Parser::Patches => PATCHES.map(|patch| ("patches", patch.to_owned())).into(),
         Parser::Jwks => {
             // The generator of the curve.
-            let (x, y) = (
-                "axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY",
-                "T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU",
-            );
+            let x = "axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY";
+            let y = "T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU";
             let keys = [
                 json!({"kty": "RSA", "alg": "RS256", "kid": "a", "n": "wxyz".repeat(43), "e": "AQAB"}),
                 json!({"kty": "EC", "alg": "ES256", "crv": "P-256", "x": x, "y": y}),
@@ -271,7 +269,8 @@ fn valid_inputs(parser: Parser) -> Vec<(&'static str, String)> {
         Parser::Pem => {
             let authority = TestCa::new();
             let CertAndKey { certificate, key } = authority.certificate("shop.example.com");
-            let (own, revoked) = (authority.ca_pem(), authority.crl(&["gone.example.com"]));
+            let own = authority.ca_pem();
+            let revoked = authority.crl(&["gone.example.com"]);
             vec![
                 ("tls.crt", certificate),
                 ("tls.key", key),

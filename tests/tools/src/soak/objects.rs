@@ -49,7 +49,8 @@ struct Route {
 impl Route {
     /// The path and the Service of each rule.
     fn rules(&self, index: usize) -> [(&'static str, usize); 2] {
-        let ([root, other], [a, b]) = (PATHS, services_of(index));
+        let [root, other] = PATHS;
+        let [a, b] = services_of(index);
         let [first, second] = if self.is_moved {
             [(root, b), (other, a)]
         } else {

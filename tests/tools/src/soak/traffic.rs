@@ -50,7 +50,9 @@ impl Traffic {
 }
 
 async fn client(port: u16, mut rng: SeededRng, stop: Arc<AtomicBool>) -> Tally {
-    let (mut tally, mut kept, started) = (Tally::default(), None, Instant::now());
+    let mut tally = Tally::default();
+    let mut kept = None;
+    let started = Instant::now();
     while !stop.load(Ordering::SeqCst) {
         let route = rng.below(PERMANENT);
         let url = format!("r{route}.example.com{}", rng.pick(&PATHS).copied().unwrap_or("/"));

@@ -52,7 +52,8 @@ fn published(rollouts: &mut Rollouts) -> Option<RolloutFailure> {
 
 #[test]
 fn failure_is_published_until_the_workload_changes_and_a_late_result_is_dropped() {
-    let (mut rollouts, now) = (Rollouts::default(), Instant::now());
+    let mut rollouts = Rollouts::default();
+    let now = Instant::now();
     let failure = Some(RolloutFailure::new(FailureReason::ImagePull, "no image"));
     rollouts.observe(live(0), unfinished(1, 1), BTreeMap::new(), now);
     let lookup = rollouts.next(now).remove(0);
@@ -70,7 +71,8 @@ fn failure_is_published_until_the_workload_changes_and_a_late_result_is_dropped(
 
 #[test]
 fn lookups_of_many_workloads_are_spread_over_rounds() {
-    let (mut rollouts, now) = (Rollouts::default(), Instant::now());
+    let mut rollouts = Rollouts::default();
+    let now = Instant::now();
     rollouts.observe(None, unfinished(MAX_LOOKUPS + 1, 1), BTreeMap::new(), now);
     assert_eq!(
         [now, now, now + ROUND].map(|at| rollouts.next(at).len()),

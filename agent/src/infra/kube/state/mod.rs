@@ -502,7 +502,8 @@ impl ReconcilerState {
                         DesiredState::Keep(_) => None,
                     };
                     let repairs = diff::repairs(state.applied.get(&id), &why, now);
-                    let (uid, rewritten) = (existing.uid.clone(), rewritten.unwrap_or_default());
+                    let uid = existing.uid.clone();
+                    let rewritten = rewritten.unwrap_or_default();
                     state.applied.insert(
                         id.clone(),
                         LastApplied {

@@ -42,7 +42,9 @@ pub(crate) struct ListReader {
 impl ListReader {
     /// Starts listing `scopes`. The store gets an event even on failure, and then retries.
     pub(in crate::provider::kube) fn read(&self, request: ListRequest, scopes: Vec<WatchScope>) {
-        let (client, status_cache, events) = (self.client.clone(), self.status_cache.clone(), self.events.clone());
+        let client = self.client.clone();
+        let status_cache = self.status_cache.clone();
+        let events = self.events.clone();
         let ListRequest {
             condition,
             kinds: _,

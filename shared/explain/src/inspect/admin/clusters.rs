@@ -169,7 +169,8 @@ impl ClusterStatuses {
                     good: _,
                     bad,
                 } = host.counts;
-                let (total, failed) = (requests.saturating_add(refused), bad.saturating_add(refused));
+                let total = requests.saturating_add(refused);
+                let failed = bad.saturating_add(refused);
                 let counts = traffic::Counts {
                     total,
                     failed,
@@ -197,7 +198,8 @@ impl ClusterStatuses {
         {
             for host in hosts.iter().filter(|host| host.is_ready) {
                 if let Some(what) = diagnose(name, &host.address, host.counts) {
-                    let (cluster, address) = (name.clone(), host.address.clone());
+                    let cluster = name.clone();
+                    let address = host.address.clone();
                     failing.push(FailingEndpoint {
                         cluster,
                         address,

@@ -94,10 +94,8 @@ impl ConfigDump {
 pub fn requests(statuses: &ClusterStatuses, update_times: ConfigDump) -> BTreeMap<String, ClusterRequestCount> {
     let one = |config: DumpEntry| {
         let name = config.cluster.name?;
-        let (since, sent) = (
-            u64::try_from(config.last_updated?.unix_milliseconds()).ok()?,
-            statuses.requests(&name)?,
-        );
+        let since = u64::try_from(config.last_updated?.unix_milliseconds()).ok()?;
+        let sent = statuses.requests(&name)?;
         Some((name, ClusterRequestCount { since, sent }))
     };
     update_times.configs.into_iter().filter_map(one).collect()

@@ -54,7 +54,8 @@ pub enum AccessEffect {
 
 /// All changes from `before` to `after`, the worst first.
 pub fn changes(before: &PipelineOutput, after: &PipelineOutput) -> Vec<AccessChange> {
-    let (old, new) = (ServedMatches::of(before), ServedMatches::of(after));
+    let old = ServedMatches::of(before);
+    let new = ServedMatches::of(after);
     let mut found = Vec::new();
     for current in new.all() {
         match old.same_as(current) {

@@ -365,7 +365,8 @@ fn value_of(condition: &StringMatch) -> String {
 }
 
 fn object(kind: &str, key: &ObjectKey) -> ReportedObject {
-    let (namespace, name) = (key.namespace.to_string(), key.name.to_string());
+    let namespace = key.namespace.to_string();
+    let name = key.name.to_string();
     ReportedObject {
         kind: kind.to_owned(),
         namespace,

@@ -33,7 +33,8 @@ pub(super) fn unmatched_oidc_paths(rule: &ServedRule<'_>, _: &str) -> Vec<Findin
             format!("logins fail: no request has the path {}", oidc.redirect_path),
         ));
     }
-    let (field, path) = ("spec.oidc.logoutPath", &oidc.logout_path);
+    let field = "spec.oidc.logoutPath";
+    let path = &oidc.logout_path;
     if !path.starts_with('/') || path.contains(['?', '#']) {
         causes.push((field, format!("users can't log out: no request has the path {path}")));
     } else if rule

@@ -35,7 +35,8 @@ const FIELDS: [&[&str]; 5] = [
 fn sockets(xds: &Xds) -> Vec<(&str, u32, [Value; 5])> {
     macro_rules! socket {
         ($listener:expr) => {{
-            let (connection, timeout) = ($listener.connection.as_ref(), $listener.timeout.as_ref());
+            let connection = $listener.connection.as_ref();
+            let timeout = $listener.timeout.as_ref();
             let values = [
                 json!($listener.proxy_protocol),
                 json!($listener.tcp_keepalive),
@@ -59,7 +60,8 @@ pub(super) fn conflicting_socket_settings(
     subject: &ReportedObject,
     policy: &RawObject,
 ) -> Vec<Finding> {
-    let (resources, translation) = (&context.outcome.resources, &context.outcome.translation);
+    let resources = &context.outcome.resources;
+    let translation = &context.outcome.translation;
     let places = PolicyAncestors { resources, translation }.of(policy);
     let of_field = |(index, fields): (usize, &[&str])| {
         let field = fields.iter().find(|field| value_at(&policy.spec, field).is_some())?;

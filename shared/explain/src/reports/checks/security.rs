@@ -75,7 +75,8 @@ fn unknown_providers(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Vec<
 /// The OIDC filter only sees the callback on a route that has it.
 fn unrouted_oidc_callback(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFeatures) -> Option<Finding> {
     let oidc = security.oidc.as_deref()?;
-    let (host, path) = (&*rule.ir.hostname, oidc.redirect_path.as_str());
+    let host = &*rule.ir.hostname;
+    let path = oidc.redirect_path.as_str();
     let named = oidc
         .redirect_url
         .split_once("://")
@@ -170,7 +171,8 @@ fn unrouted_preflight(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFe
     {
         return None;
     }
-    let (setting, matches) = (rule.setting(SecurityPolicy, "spec.cors")?, rule.field("matches")?);
+    let setting = rule.setting(SecurityPolicy, "spec.cors")?;
+    let matches = rule.field("matches")?;
     let is_it = |it: &&Value| it.get("method").and_then(Value::as_str) == Some(method);
     let written = matches.value.as_array()?.iter().filter(is_it);
     let options = written.map(|it| match it.get("path") {

@@ -99,14 +99,12 @@ pub(super) fn without_effect(
     let fields = idle.flat_map(|(_, need, fields)| fields.iter().map(move |field| (need, field)));
     let set = fields.filter(|(_, field)| policy.spec.pointer(&format!("/{}", field.replace('.', "/"))).is_some());
     let finding = |(need, field): (&TargetRequirement, &&str)| {
-        let (path, why) = (
-            format!("spec.{field}"),
-            if *need == TargetRequirement::Http {
-                "carries HTTP"
-            } else {
-                "terminates TLS"
-            },
-        );
+        let path = format!("spec.{field}");
+        let why = if *need == TargetRequirement::Http {
+            "carries HTTP"
+        } else {
+            "terminates TLS"
+        };
         let finding = NO_EFFECT_ON_TARGET.found(
             subject.clone(),
             format!("{path} has no effect: no target of the policy {why}"),

@@ -180,7 +180,8 @@ pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
 impl Conflict {
     fn finding(&self, rule: &ServedRule<'_>, listener: &HttpListener) -> Option<Finding> {
         let Self(own, condition, other, consequence, fix) = *self;
-        let (own, other) = (own(rule, listener)?, other(rule, listener)?);
+        let own = own(rule, listener)?;
+        let other = other(rule, listener)?;
         let (holds, relation) = match condition {
             Condition::Above | Condition::AboveExplicit | Condition::AboveInherited => {
                 (own.amount > other.amount, "above")

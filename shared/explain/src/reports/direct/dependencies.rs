@@ -143,7 +143,8 @@ fn fields(context: &ExplainContext<'_>, finding: &Finding) -> Vec<(String, Value
             .filter_map(|key| at(kind, key, path))
             .collect()
     };
-    let (kind, key) = (finding.object.kind.as_str(), finding.object.object_key());
+    let kind = finding.object.kind.as_str();
+    let key = finding.object.object_key();
     if is_about_envoy_proxy(finding) && !is_below(finding, ObjectKind::EnvoyProxy, "") {
         return of_all(ObjectKind::EnvoyProxy.names().kind, "spec");
     }

@@ -29,7 +29,8 @@ pub(super) fn outdated_endpoints(
     proxy: &DetachedProxy,
 ) -> Option<Finding> {
     generated.clusters.iter().find_map(|cluster| {
-        let (has, current) = (proxy.endpoints.get(cluster)?, addresses(table, cluster)?);
+        let has = proxy.endpoints.get(cluster)?;
+        let current = addresses(table, cluster)?;
         let in_words = |all: &BTreeSet<String>| {
             if all.is_empty() {
                 "none".to_owned()
@@ -70,7 +71,8 @@ pub(super) fn why_unconfirmed(
     table: &XdsResources,
     proxy: &DetachedProxy,
 ) -> Option<String> {
-    let (kind, key) = (ExplainKind::parse(&subject.kind)?, subject.object_key());
+    let kind = ExplainKind::parse(&subject.kind)?;
+    let key = subject.object_key();
     let content = match kind {
         // Their endpoints are compared.
         ExplainKind::Used(kind) if kind.has(Capability::Backend) => None,

@@ -54,7 +54,9 @@ pub(in crate::reports) fn layer(
     subject: &ReportedObject,
     provenance: &Provenance,
 ) -> Layer {
-    let (mut findings, mut unknown, mut answered) = (Vec::new(), None, 0);
+    let mut findings = Vec::new();
+    let mut unknown = None;
+    let mut answered = 0;
     for (ir_key, generated) in provenance {
         let proxies = match context.fleet(ir_key).map(|fleet| &fleet.proxies) {
             Ok(MaybeKnown::Is(proxies)) => proxies,

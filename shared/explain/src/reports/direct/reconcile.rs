@@ -108,10 +108,8 @@ pub(in crate::reports) fn of_object(
         .flat_map(|fleet| &fleet.gateways)
         .map(|it| it.gateway.key())
         .collect();
-    let (own_status, ancestors) = (
-        SelectedStatus::of(reading, subject, &[]),
-        UnreadAncestors::of(context, gateways.iter()),
-    );
+    let own_status = SelectedStatus::of(reading, subject, &[]);
+    let ancestors = UnreadAncestors::of(context, gateways.iter());
     let incomplete = reading
         .unread
         .list(ObjectKind::Gateway, "")
@@ -210,7 +208,8 @@ impl<'f> LayerReconciler<'f> {
 
     /// A layer that statuses cover. `open` is why it can't be judged as a whole, even if it has no finding.
     fn reconcile_with_status(&self, layer: Layer, open: Option<String>, incomplete: &mut Option<String>) -> Layer {
-        let (mut findings, mut answers) = (Vec::new(), Vec::new());
+        let mut findings = Vec::new();
+        let mut answers = Vec::new();
         let mut is_judged = false;
         for finding in &layer.findings {
             if let Some(why) = self.why_uncertain(finding, layer.name, open.as_ref()) {

@@ -33,7 +33,8 @@ pub fn decode_cluster_objects(
     now: Option<Timestamp>,
     unread: &mut UnreadObjects,
 ) -> (Resources, BTreeMap<StatusSubject, Value>) {
-    let (mut resources, mut statuses) = (Resources::default(), BTreeMap::new());
+    let mut resources = Resources::default();
+    let mut statuses = BTreeMap::new();
     for (kind, value) in objects {
         match decode::object(*kind, value) {
             Ok(object) => {
@@ -110,7 +111,8 @@ fn compare_statuses(
         translation,
         snapshots: _,
     } = outcome;
-    let (held, served) = (HeldFleets::new(), outcome.xds_build_report());
+    let held = HeldFleets::new();
+    let served = outcome.xds_build_report();
     let statuses = Statuses {
         resources,
         config,

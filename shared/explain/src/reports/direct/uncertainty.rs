@@ -155,7 +155,8 @@ fn unread_reference(
     finding: &Finding,
     manifest: &Value,
 ) -> Option<String> {
-    let (own, path) = (&finding.object.namespace, finding.path.as_deref().unwrap_or("spec"));
+    let own = &finding.object.namespace;
+    let path = finding.path.as_deref().unwrap_or("spec");
     let path = if path.starts_with("spec.kubernetesService") {
         "spec"
     } else {

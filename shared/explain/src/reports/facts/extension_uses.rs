@@ -82,10 +82,8 @@ impl ExtensionUseIndex {
                         .push(reference);
                 }
             }
-            let (http, tcp) = (
-                ir.http.iter().map(|it| (&it.core, &it.tls)),
-                ir.tcp.iter().map(|it| (&it.core, &it.tls)),
-            );
+            let http = ir.http.iter().map(|it| (&it.core, &it.tls));
+            let tcp = ir.tcp.iter().map(|it| (&it.core, &it.tls));
             for (core, tls) in http.chain(tcp) {
                 for certificate in tls
                     .iter()
@@ -96,7 +94,8 @@ impl ExtensionUseIndex {
                         continue;
                     };
                     let gateway = ObjectKey::new(&certificate.gateway_namespace, &certificate.gateway_name);
-                    let (ir_key, listener) = (Arc::clone(ir_key), core.name.as_str().into());
+                    let ir_key = Arc::clone(ir_key);
+                    let listener = core.name.as_str().into();
                     let reference = CertificateReference {
                         ir_key,
                         listener,

@@ -232,7 +232,8 @@ fn listeners_on_target_ports(
     context: &ExplainContext<'_>,
     policy: &RawObject,
 ) -> BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> {
-    let (resources, translation) = (&context.outcome.resources, &context.outcome.translation);
+    let resources = &context.outcome.resources;
+    let translation = &context.outcome.translation;
     let mut found: BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> = BTreeMap::new();
     for place in (PolicyAncestors { resources, translation }).of(policy) {
         let key = ObjectKey::new(place.namespace.as_deref().unwrap_or_default(), &place.name);

@@ -104,7 +104,9 @@ impl<'n> ListenerId<'n> {
     /// Reads a [`Self::name`].
     pub fn parse(name: &'n str) -> Option<Self> {
         let mut parts = name.strip_prefix(Self::PREFIX)?.splitn(3, ' ');
-        let (port, unit, chain) = (parts.next()?.parse().ok()?, parts.next()?, parts.next()?);
+        let port = parts.next()?.parse().ok()?;
+        let unit = parts.next()?;
+        let chain = parts.next()?;
         Some(Self {
             counts_connections: unit == "connections",
             port,
@@ -240,7 +242,9 @@ impl RequestOutcome {
     pub fn of(line: &RequestLogLine<'_>, cause: Cause) -> Self {
         let [flags, details, reason, cluster] =
             [line.flags, line.details, line.reason, line.cluster].map(str::to_owned);
-        let (status, grpc_status, is_upgrade) = (line.status, line.grpc_status, line.is_upgrade);
+        let status = line.status;
+        let grpc_status = line.grpc_status;
+        let is_upgrade = line.is_upgrade;
         Self {
             status,
             flags,
@@ -379,7 +383,8 @@ impl RuleRequests {
         } = other;
         let latest = |failures: &[u64]| failures.first().copied().unwrap_or(u64::MAX);
         // The agent with the earlier failure doesn't know how many of its successes came after the later one.
-        let (ours, theirs) = (latest(&self.last_failures), latest(&last_failures));
+        let ours = latest(&self.last_failures);
+        let theirs = latest(&last_failures);
         let (run, failure, other_success) = if theirs < ours {
             (successes_in_a_row, theirs, self.last_success)
         } else {

@@ -41,10 +41,8 @@ pub fn patched(text: &str, patch: &Patch) -> Result<Option<String>, String> {
     if parse_document(&changed).as_ref() != Some(&value) {
         return Err("its YAML style can't be edited automatically".to_owned());
     }
-    let (before, after) = (
-        text.get(..document.start),
-        text.get(document.start + document.text.len()..),
-    );
+    let before = text.get(..document.start);
+    let after = text.get(document.start + document.text.len()..);
     Ok(Some(
         [before.unwrap_or_default(), &changed, after.unwrap_or_default()].concat(),
     ))
@@ -82,7 +80,8 @@ pub fn line_of(text: &str, object: &ReportedObject, path: &str) -> Option<usize>
         Some((document, place))
     })?;
     let root = YamlNode::of(document.text)?;
-    let (mut node, mut at) = (&root, root.place.start);
+    let mut node = &root;
+    let mut at = root.place.start;
     for step in place.split('/').skip(1).chain(steps(path)) {
         let next = match &node.content {
             Content::Mapping(fields) => fields
@@ -518,7 +517,8 @@ spec:
     #[test]
     fn line_of_finds_the_field_or_its_closest_existing_parent() {
         let line = |kind: &str, name: &str, path: &str| {
-            let (kind, name) = (kind.to_owned(), name.to_owned());
+            let kind = kind.to_owned();
+            let name = name.to_owned();
             line_of(
                 TEXT,
                 &ReportedObject {

@@ -103,7 +103,8 @@ impl Fix {
 
     /// Like [`Self::set`], and also creates the mappings around `path` that the object's `manifest` lacks.
     pub fn set_within(object: &ReportedObject, manifest: &Value, path: &str, value: impl Into<Value>) -> Self {
-        let (mut path, mut value) = (path, value.into());
+        let mut path = path;
+        let mut value = value.into();
         while let Some((parent, field)) = path.rsplit_once('.')
             && manifest.pointer(&pointer(parent)).is_none()
         {

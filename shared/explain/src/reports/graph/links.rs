@@ -107,7 +107,8 @@ fn reachable<'p, N: Iterator<Item = &'p GraphPart>>(
     start: &'p [GraphPart],
     next: impl Fn(&GraphPart) -> N,
 ) -> FxHashSet<&'p GraphPart> {
-    let (mut reached, mut ahead) = (FxHashSet::default(), Vec::from_iter(start));
+    let mut reached = FxHashSet::default();
+    let mut ahead = Vec::from_iter(start);
     while let Some(part) = ahead.pop() {
         if reached.insert(part) {
             ahead.extend(next(part));

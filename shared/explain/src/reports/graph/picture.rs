@@ -56,7 +56,8 @@ fn draw(
     links: &impl NodeLinks,
 ) -> fmt::Result {
     // Strokes extend outside the box as far as inside it.
-    let (width, height) = (layout.width + 2, layout.height + 2);
+    let width = layout.width + 2;
+    let height = layout.height + 2;
     writeln!(
         out,
         "<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"graph\" viewBox=\"-1 0 {width} {height}\" width=\"{width}\" \
@@ -96,7 +97,8 @@ fn draw(
 /// Draws an edge. Edges from one node share a vertical lane; those from neighbouring nodes use other lanes.
 fn line(out: &mut String, from: &PlacedNode<'_>, to: &PlacedNode<'_>) -> fmt::Result {
     const LANES: usize = 4;
-    let (x, y) = (from.x + WIDTH, from.y + HEIGHT / 2);
+    let x = from.x + WIDTH;
+    let y = from.y + HEIGHT / 2;
     let lane = x + 9 + from.y / HEIGHT % LANES * 4;
     let class = if to.node.state == ObjectState::Broken {
         "edge broken"

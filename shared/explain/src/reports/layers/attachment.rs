@@ -230,7 +230,8 @@ pub(in crate::reports) fn conflict_finding(
     listener: &ListenerContext,
 ) -> Option<(String, Finding)> {
     let fault = listener.faults.iter().find(|fault| is_conflict(fault.reason))?;
-    let (name, port) = (&listener.listener.name, listener.listener.port);
+    let name = &listener.listener.name;
+    let port = listener.listener.port;
     let gateway_context = context.outcome.translation.gateway(gateway)?;
     let own = gateway_context.listeners_of(&listener.parent);
     let shares = |other: &ListenerContext| {
@@ -238,7 +239,8 @@ pub(in crate::reports) fn conflict_finding(
     };
     // Suggest moving the last listener, since the others came first. That opens a port, so the user has to do it.
     let last = own.iter().rposition(shares)?;
-    let (subject, place) = (listener_owner(context, listener), format!("spec.listeners[{last}]"));
+    let subject = listener_owner(context, listener);
+    let place = format!("spec.listeners[{last}]");
     let of_hostnames = fault.reason == "HostnameConflict";
     let finding = catalogue::LISTENER_CONFLICT
         .found(subject.clone(), format!("listener {name}: {}", fault.message))

@@ -42,7 +42,10 @@ pub(in crate::reports) fn layer(
     if context.cluster_read().is_some() {
         return presence::layer(context, subject, provenance);
     }
-    let (mut findings, mut nacks, mut summaries, mut waiting) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let mut findings = Vec::new();
+    let mut nacks = Vec::new();
+    let mut summaries = Vec::new();
+    let mut waiting = Vec::new();
     let mut all = 0;
     for (ir_key, generated) in provenance {
         let (proxies, table) = match (proxies(context, ir_key), context.table(ir_key)) {
@@ -71,7 +74,8 @@ pub(in crate::reports) fn layer(
                 .flat_map(|proxy| &proxy.deliveries)
                 .find_map(|row| why_pending(row, generated));
             waiting.push(held.unwrap_or_else(|| {
-                let (latest, all) = (connected.len() - late.len(), words::proxies(connected.len()));
+                let latest = connected.len() - late.len();
+                let all = words::proxies(connected.len());
                 match latest {
                     0 => "no proxy has the latest version yet".to_owned(),
                     1 => format!("only 1 of {all} has the latest version so far"),
@@ -114,7 +118,8 @@ fn not_connected(
     connected: usize,
     absent: &[&ProxyFacts],
 ) -> Finding {
-    let (all, is) = (connected + absent.len(), if connected == 1 { "is" } else { "are" });
+    let all = connected + absent.len();
+    let is = if connected == 1 { "is" } else { "are" };
     let cause = format!("only {connected} of {all} proxies {is} connected to an agent replica that responds");
     let mut finding = catalogue::PROXY_NOT_CONNECTED.found(subject.clone(), cause);
     for proxy in absent.iter().filter(|proxy| !proxy.node.is_empty()) {
@@ -489,7 +494,8 @@ mod tests {
             fleets,
             ..LiveEvidence::default()
         };
-        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
         let context = ExplainContext::new(&outcome, &sources, Some(&live));
         layer(
             &context,

@@ -418,7 +418,8 @@ impl<'a> AttachmentContext<'a> {
     fn namespace_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &str) -> (String, Finding) {
         let Self { context, route, .. } = self;
         let gateway = &self.target.key;
-        let (name, namespace) = (&decision.listener, &route.key.namespace);
+        let name = &decision.listener;
+        let namespace = &route.key.namespace;
         let path = format!("spec.listeners[{index}].allowedRoutes.namespaces");
         let allows = match allowed {
             "Same" => format!("only its own namespace, {}", gateway.namespace),
@@ -455,7 +456,8 @@ impl<'a> AttachmentContext<'a> {
     }
 
     fn kind_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &[String]) -> (String, Finding) {
-        let (name, kind) = (&decision.listener, self.route.kind.kind());
+        let name = &decision.listener;
+        let kind = self.route.kind.kind();
         let on_gateway = self.named_subject();
         let place = format!("spec.listeners[{index}]");
         let listener = self.listeners.get(index).map(|listener| &listener.listener);
@@ -500,7 +502,8 @@ impl<'a> AttachmentContext<'a> {
             list(allowed, "and")
         };
         let summary = format!("listener {name} of {} doesn't allow the kind {kind}", self.target.key);
-        let (allows, asked) = (Fact::new("allowed", allows), Fact::new("asked", kind));
+        let allows = Fact::new("allowed", allows);
+        let asked = Fact::new("asked", kind);
         let others = self.other_listeners();
         if !others.is_empty() {
             // Another listener accepts this kind, so the Route names the wrong one. Which one was meant is a guess.

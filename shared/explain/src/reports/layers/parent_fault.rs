@@ -399,8 +399,10 @@ fn invalid_envoy_proxy(
     proxy: Option<ObjectKey>,
     faults: &[Diagnostic],
 ) -> Option<Finding> {
-    let (proxy, fault) = (proxy?, faults.first()?);
-    let (subject, path) = (context.subject("EnvoyProxy", &proxy), fault.path.to_string());
+    let proxy = proxy?;
+    let fault = faults.first()?;
+    let subject = context.subject("EnvoyProxy", &proxy);
+    let path = fault.path.to_string();
     let finding = what
         .found(subject.clone(), format!("EnvoyProxy {proxy} can't be used: {fault}"))
         .at(path.clone())

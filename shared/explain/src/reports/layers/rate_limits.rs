@@ -141,7 +141,8 @@ mod tests {
             }),
             ..LiveEvidence::default()
         };
-        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
         let context = ExplainContext::new(&outcome, &sources, Some(&live));
         let generated = GeneratedResources {
             counted: true,

@@ -38,10 +38,8 @@ pub(super) fn not_permitted(
         .iter()
         .filter(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
     findings(context, route, faults, |fault, reference| {
-        let (finding, reference) = (
-            fault_finding(context, route, fault, catalogue::REFERENCE_NOT_PERMITTED),
-            reference?,
-        );
+        let finding = fault_finding(context, route, fault, catalogue::REFERENCE_NOT_PERMITTED);
+        let reference = reference?;
         let FaultyReference {
             group,
             kind,
@@ -353,10 +351,8 @@ fn port_fixes(context: &ExplainContext<'_>, route: &RouteFragment, reference: &F
         return Vec::new();
     };
     let transport = route.kind.upstream_protocol().transport();
-    let (subject, service_subject) = (
-        context.subject(route.kind.kind(), &route.key),
-        context.subject(kind, key),
-    );
+    let subject = context.subject(route.kind.kind(), &route.key);
+    let service_subject = context.subject(kind, key);
     let mut fixes = Vec::new();
     let mut ports: Vec<_> = service.spec.ports.iter().flatten().enumerate().collect();
     ports.sort_by_key(|(_, other)| port.map(|port| port.abs_diff(i64::from(other.port))));

@@ -227,7 +227,8 @@ impl FaultSite<'_> {
         else {
             return Vec::new();
         };
-        let (group, kind) = (HttpRouteFilterResource::GROUP, HttpRouteFilterResource::KIND);
+        let group = HttpRouteFilterResource::GROUP;
+        let kind = HttpRouteFilterResource::KIND;
         let names = self.context.names_in(kind, &key.namespace);
         candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
             let reference = json!({"group": group, "kind": kind, "name": name});

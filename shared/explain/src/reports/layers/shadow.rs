@@ -72,7 +72,8 @@ pub(in crate::reports) fn findings(
         Severity::Warning
     };
     let finding = |(winner, what): (&Winner, &BTreeSet<String>)| {
-        let (first, matched) = (what.first().cloned().unwrap_or_default(), list(what, "and"));
+        let first = what.first().cloned().unwrap_or_default();
+        let matched = list(what, "and");
         let finding = match winner {
             Winner::Rule(rule) => {
                 let cause = format!("spec.rules[{rule}] has the same match, and takes precedence over {matched}");

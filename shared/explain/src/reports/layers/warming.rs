@@ -28,7 +28,8 @@ pub(in crate::reports) fn layer(
 ) -> Layer {
     let mut findings = Vec::new();
     let mut silent = Vec::new();
-    let (mut answered, mut alike) = (0, 0);
+    let mut answered = 0;
+    let mut alike = 0;
     // Clusters and proxies share endpoints.
     let mut healthy: BTreeSet<&String> = BTreeSet::new();
     let mut addresses: Vec<String> = Vec::new();
@@ -385,7 +386,8 @@ mod tests {
             fleets,
             ..LiveEvidence::default()
         };
-        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
         let context = ExplainContext::new(&outcome, &sources, Some(&live));
         layer(
             &context,
@@ -396,7 +398,8 @@ mod tests {
 
     #[test]
     fn endpoint_of_several_clusters_and_proxies_is_counted_once() {
-        let (mut admin, mut generated) = (loaded(), pieces());
+        let mut admin = loaded();
+        let mut generated = pieces();
         admin
             .endpoints
             .insert("pay".to_owned(), EndpointCount { healthy: 2, total: 2 });
@@ -513,12 +516,14 @@ mod tests {
                 addresses,
                 ..InfraFacts::default()
             };
-            let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+            let outcome = PipelineOutput::default();
+            let sources = Sources::default();
             let context = ExplainContext::new(&outcome, &sources, None);
             let finding = of_infra(&context, "infra/edge", &infra, &subject()).into_iter().next();
             finding.map(|finding| finding.severity)
         };
-        let (error, warning) = (Some(Severity::Error), Some(Severity::Warning));
+        let error = Some(Severity::Error);
+        let warning = Some(Severity::Warning);
         assert_eq!([found(true, 0), found(true, 1), found(true, 2)], [error, warning, None]);
         assert_eq!(
             found(false, 0),

@@ -231,7 +231,8 @@ spec:
             serde_json::from_value(json!({"extensionManager": {"backendResources": kind, "hooks": hooks}})).unwrap();
         let config = Config::new(&file);
         let outcome = pipeline::run(&resources, &config, &mut Cache::default());
-        let (sources, live) = (Sources::default(), Default::default());
+        let sources = Sources::default();
+        let live = Default::default();
         let layers_json = |visible| {
             let (kind, name) = parse_type_and_name("functions", Some("sum"));
             let key = ObjectKey::new("shop", &name.unwrap());

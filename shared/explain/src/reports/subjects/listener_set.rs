@@ -29,8 +29,10 @@ pub(in crate::reports) fn layers(context: &ExplainContext<'_>, set: &ListenerSet
         layers.extend(rest.map(|name| Layer::unknown(name, "it isn't attached to a Gateway")));
         return layers;
     };
-    let (subject, parent) = (context.subject(ListenerSet::KIND, &key), Parent::listener_set(key));
-    let (gateway, listeners) = (gateway_context.gateway.key(), gateway_context.listeners_of(&parent));
+    let subject = context.subject(ListenerSet::KIND, &key);
+    let parent = Parent::listener_set(key);
+    let gateway = gateway_context.gateway.key();
+    let listeners = gateway_context.listeners_of(&parent);
     let attachment = conflict_layer(context, &gateway, listeners).unwrap_or_else(|| {
         Layer::yes(
             LayerName::Attachment,

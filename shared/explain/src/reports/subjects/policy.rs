@@ -161,12 +161,14 @@ fn similar_resource_fixes(
     policy: &RawObject,
     fault: &Diagnostic,
 ) -> Option<Vec<Fix>> {
-    let (manifest, path) = (policy.manifest(), fault.path.to_string());
+    let manifest = policy.manifest();
+    let path = fault.path.to_string();
     let patch = path
         .strip_suffix(".name")
         .filter(|_| fault.reason == "ResourceNotFound")?;
     let text = |field: &str| value_at(&manifest, &format!("{patch}.{field}"))?.as_str();
-    let (kind, wrong) = (ResourceType::from_type_url(text("type")?)?, text("name")?);
+    let kind = ResourceType::from_type_url(text("type")?)?;
+    let wrong = text("name")?;
     let fleets = provenance::fleets_of(context, policy);
     let tables = fleets.iter().filter_map(|ir_key| context.table(ir_key).ok());
     let names = tables

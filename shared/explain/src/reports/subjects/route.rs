@@ -10,7 +10,8 @@ use crate::reports::report::{Layer, LayerName, Verdict};
 
 /// The five layers of `route` as a whole. Parents that are [`served_elsewhere`] are mentioned and not judged.
 pub(super) fn at_all_parents(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<Layer> {
-    let (mut judged, mut elsewhere) = (Vec::new(), String::new());
+    let mut judged = Vec::new();
+    let mut elsewhere = String::new();
     for parent in &route.parents {
         match served_elsewhere(context, route, parent) {
             Some(words) => elsewhere.extend(["; ", words.as_str()]),

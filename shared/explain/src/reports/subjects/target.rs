@@ -109,15 +109,13 @@ fn missing_target(
     effect: &str,
 ) -> Finding {
     let resources = &context.outcome.resources;
-    let (
-        words,
-        NamedTarget {
-            path,
-            kind,
-            key,
-            section: _,
-        },
-    ) = (missing.describe(), missing);
+    let words = missing.describe();
+    let NamedTarget {
+        path,
+        kind,
+        key,
+        section: _,
+    } = missing;
     let names = kind.names();
     let near = remedy::similar_objects(context, subject, path, (names.kind, key));
     let namesakes = resources

@@ -146,7 +146,8 @@ pub(super) fn unreachable(
         (_, true) => "refuses connections",
         _ => "can't be reached",
     };
-    let (definition, start) = (catalogue::NO_CONNECTION, format!("start the application at {at}"));
+    let definition = catalogue::NO_CONNECTION;
+    let start = format!("start the application at {at}");
     let allow = format!("allow traffic from the Envoy proxies to {at} in NetworkPolicies and firewalls");
     let Some(backend) = backend else {
         let finding = definition
@@ -355,7 +356,8 @@ pub(super) fn reset(
 pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting], endpoints: Option<usize>) -> Finding {
     let definition = catalogue::NO_HEALTHY_ENDPOINT;
     let health_check = |field: &str| rule.setting(RawKind::BackendTrafficPolicy, &format!("spec.healthCheck.{field}"));
-    let (active, passive) = (health_check("active"), health_check("passive"));
+    let active = health_check("active");
+    let passive = health_check("passive");
     let is_checked = active.is_some() || passive.is_some();
     let backends: Vec<RuleBackend<'_>> = settings
         .iter()
@@ -433,7 +435,8 @@ fn dns_name<'b>(backend: &'b RuleBackend<'_>) -> Option<(String, &'b str)> {
 
 /// The finding for a Backend whose DNS name doesn't resolve, if it has one.
 pub(super) fn unresolved(backend: &RuleBackend<'_>) -> Option<Finding> {
-    let (object, (path, name)) = (&backend.object, dns_name(backend)?);
+    let object = &backend.object;
+    let (path, name) = dns_name(backend)?;
     let finding = catalogue::NO_HEALTHY_ENDPOINT.found(
         object.clone(),
         format!("the DNS name {name} of {object} doesn't resolve"),

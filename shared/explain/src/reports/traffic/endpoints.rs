@@ -71,7 +71,8 @@ pub(super) fn finding<'f>(
     requests: &RuleRequests,
     admins: &[&AdminFacts],
 ) -> Option<(Finding, Option<RuleBackend<'f>>)> {
-    let (failing, answered) = (failing(rule, requests, admins), requests.answered());
+    let failing = failing(rule, requests, admins);
+    let answered = requests.answered();
     let addresses: Vec<String> = failing.iter().map(|(address, _)| address.clone()).collect();
     let backend = rule.backend(&OutcomeGroup {
         endpoints: addresses.clone(),
@@ -91,10 +92,8 @@ pub(super) fn finding<'f>(
         let finding = ENDPOINT_FAILS.found(object, format!("retries hide failed attempts: {retries}"));
         return is_notable.then(|| (finding.fix("read the application's log"), backend));
     }
-    let (names, attempts) = (
-        list(&addresses, "and"),
-        failing.iter().map(|(_, failed)| failed).sum::<u64>(),
-    );
+    let names = list(&addresses, "and");
+    let attempts = failing.iter().map(|(_, failed)| failed).sum::<u64>();
     let fail = if failing.len() == 1 {
         "fails nearly all its"
     } else {

@@ -108,7 +108,8 @@ fn of_rule(
     route: &RouteId,
     requests: &RuleRequests,
 ) -> Option<Vec<RuleFinding>> {
-    let (ir_key, admins) = (&id.ir_key, context.admin_facts(&id.ir_key));
+    let ir_key = &id.ir_key;
+    let admins = context.admin_facts(&id.ir_key);
     let whole = ServedRule::named(context, ir_key, &id.rule, None)?;
     let requests = &*history::with_counters(requests, &clusters(whole.ir).collect::<Vec<_>>(), &admins);
     let warning = |finding, backend| RuleFinding {
@@ -220,7 +221,8 @@ fn is_reported(requests: &RuleRequests, responses: &OutcomeGroup, rank: usize) -
         }
         // Only browsers send these, so other clients' successes don't count.
         Cause::PreflightRefused => {
-            let (refused, allowed) = (of(Cause::PreflightRefused), of(Cause::Preflight));
+            let refused = of(Cause::PreflightRefused);
+            let allowed = of(Cause::Preflight);
             is_main
                 || (refused >= requests.scaled(MIN_STREAK as u64)
                     && is_at_least_percent(refused, refused + allowed, NEARLY_ALL_PERCENT))
@@ -268,7 +270,8 @@ pub(crate) fn of_request(rule: &ServedRule<'_>, line: &RequestLogLine<'_>) -> Op
         .then(|| line.endpoint.to_owned())
         .into_iter()
         .collect();
-    let (outcome, failed) = (RequestOutcome::of(line, cause), cause.is_failure());
+    let outcome = RequestOutcome::of(line, cause);
+    let failed = cause.is_failure();
     let responses = OutcomeGroup {
         outcome,
         failed,
@@ -383,7 +386,8 @@ fn by_cause(
             }
         }
         Cause::RateLimitService => {
-            let (definition, policy) = (catalogue::NOBODY_COUNTS, RawKind::BackendTrafficPolicy);
+            let definition = catalogue::NOBODY_COUNTS;
+            let policy = RawKind::BackendTrafficPolicy;
             let limit = rule.setting(policy, "spec.rateLimit.global")?;
             let cause = "the rate limit service or its Redis is unavailable, and `rateLimit.failClosed` is set";
             definition.found(limit.object, cause).at(limit.path).fix(definition.fix)
@@ -407,19 +411,15 @@ fn with_requests(
     } else {
         String::new()
     };
-    let (share, got) = (
-        stages::describe_share("request", requests, responses),
-        stages::describe_response(responses),
-    );
+    let share = stages::describe_share("request", requests, responses);
+    let got = stages::describe_response(responses);
     let mut finding = Finding {
         cause: format!("{}; {share}{of_rule} got {got}", finding.cause),
         ..finding
     };
     if matches!(responses.cause(), Cause::Denied | Cause::RateLimited) && responses.clients.count() > 0 {
-        let (denied, served) = (
-            responses.clients.count(),
-            requests.clients.without(responses.clients).count(),
-        );
+        let denied = responses.clients.count();
+        let served = requests.clients.without(responses.clients).count();
         let addresses = if denied == 1 {
             "1 address".to_owned()
         } else {
@@ -588,7 +588,8 @@ fn from_endpoints(context: &ExplainContext<'_>, all: &mut RuleFindings) {
             } else {
                 finding.severity
             };
-            let (finding, stops_rule) = (Finding { severity, ..finding }, severity == Severity::Error);
+            let finding = Finding { severity, ..finding };
+            let stops_rule = severity == Severity::Error;
             add(
                 all,
                 route.clone(),

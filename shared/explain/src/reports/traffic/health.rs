@@ -45,7 +45,9 @@ impl RuleRequests {
     /// those make it very unlikely, so the verdict follows an outage or a recovery, and stays steady while a share of the
     /// requests fails.
     pub fn health(&self) -> TrafficHealth {
-        let (failed, answered, run) = (self.failed(), self.answered(), self.failures_in_a_row());
+        let failed = self.failed();
+        let answered = self.answered();
+        let run = self.failures_in_a_row();
         let has_begun = run >= self.scaled(MIN_STREAK as u64) && is_significant_streak(run, failed, answered);
         // A sample may have missed the successes among a few failures.
         let is_sure = self.sampling <= 1 || failed >= self.scaled(2 * MIN_STREAK as u64);
@@ -73,7 +75,8 @@ impl RuleRequests {
 
     /// Whether nearly none of many requests succeeds, whatever the cause.
     pub fn serves_none(&self) -> bool {
-        let (unserved, streak) = (self.unserved(), self.streak);
+        let unserved = self.unserved();
+        let streak = self.streak;
         let has_stopped = !streak.succeeded
             && streak.length >= self.scaled(OUTAGE_STREAK)
             && is_significant_streak(streak.length, unserved, self.succeeded);
@@ -148,7 +151,8 @@ mod tests {
 
     #[test]
     fn a_rule_serves_none_if_nearly_all_of_many_requests_get_an_error() {
-        let (good, bad) = (".".repeat(400), "4".repeat(140));
+        let good = ".".repeat(400);
+        let bad = "4".repeat(140);
         for (history, serves_none) in [
             ("4444", false),
             ("44444", true),

@@ -130,7 +130,8 @@ pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutc
         Some(derived) => (derived.as_secs(), "the time for all tries"),
         None => (REQUEST_TIMEOUT, "the default"),
     };
-    let (path, value) = (rule.path("timeouts.request"), raised(seconds.max(REQUEST_TIMEOUT * 2)));
+    let path = rule.path("timeouts.request");
+    let value = raised(seconds.max(REQUEST_TIMEOUT * 2));
     let finding = found(rule.subject(), &format!("{seconds}s ({origin})"));
     let manifest = rule.context.route_manifest(rule.route.kind, &rule.route.key);
     match rule.route.kind {

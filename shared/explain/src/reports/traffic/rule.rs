@@ -169,10 +169,8 @@ impl<'f> ServedRule<'f> {
 
     /// A field of the rule itself.
     pub(crate) fn field(&self, field: &str) -> Option<Setting> {
-        let (manifest, path) = (
-            self.context.route_manifest(self.route.kind, &self.route.key),
-            self.path(field),
-        );
+        let manifest = self.context.route_manifest(self.route.kind, &self.route.key);
+        let path = self.path(field);
         Some(Setting {
             object: self.subject(),
             value: value_at(&manifest, &path)?.clone(),
@@ -274,7 +272,8 @@ impl<'f> ServedRule<'f> {
             return Fix::set_within(&object, &policy.manifest(), path, value);
         }
         let mut policy = path.rsplit('.').fold(value, |value, field| json!({field: value}));
-        let (names, key) = (self.route.kind.object_kind().names(), &self.route.key);
+        let names = self.route.kind.object_kind().names();
+        let key = &self.route.key;
         if let Some(Value::Object(spec)) = policy.get_mut("spec") {
             spec.insert(
                 "targetRefs".to_owned(),

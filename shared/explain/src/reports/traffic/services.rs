@@ -49,7 +49,8 @@ pub(crate) fn of(route: &HttpRoute) -> Vec<RuleDependency<'_>> {
             url,
         }));
     };
-    let (security, kind) = (route.security.as_deref(), Some(RawKind::SecurityPolicy));
+    let security = route.security.as_deref();
+    let kind = Some(RawKind::SecurityPolicy);
     let providers = security
         .and_then(|it| it.jwt.as_ref())
         .into_iter()
@@ -66,10 +67,8 @@ pub(crate) fn of(route: &HttpRoute) -> Vec<RuleDependency<'_>> {
         );
     }
     if let Some(provider) = security.and_then(|it| it.oidc.as_ref()).map(|oidc| &oidc.provider) {
-        let (role, path) = (
-            "the token endpoint of the OIDC provider",
-            "spec.oidc.provider".to_owned(),
-        );
+        let role = "the token endpoint of the OIDC provider";
+        let path = "spec.oidc.provider".to_owned();
         add(
             Some(Cause::Oidc),
             role,
@@ -149,7 +148,9 @@ impl RuleDependency<'_> {
 
     /// The finding for when it is unavailable. `is_unresolved` means that Envoy has no endpoint for it.
     pub(super) fn unavailable(&self, rule: &ServedRule<'_>, is_unresolved: bool) -> Finding {
-        let (role, (object, path), backend) = (self.role, self.owner(rule), self.backend(rule));
+        let role = self.role;
+        let (object, path) = self.owner(rule);
+        let backend = self.backend(rule);
         // A URL may have credentials before its host, and in its query.
         let url = self
             .url

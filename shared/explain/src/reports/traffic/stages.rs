@@ -137,7 +137,8 @@ pub(crate) fn distribution(listener: &str, unit: &str, requests: &RuleRequests) 
 
 /// How many of `requests` are `responses`: `all 40 recent requests`.
 pub(super) fn describe_share(unit: &str, requests: &RuleRequests, responses: &OutcomeGroup) -> String {
-    let (number, total) = (responses.count, requests.total());
+    let number = responses.count;
+    let total = requests.total();
     let run = if responses.failed {
         requests.failures_in_a_row()
     } else {

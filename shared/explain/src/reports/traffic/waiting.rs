@@ -341,7 +341,8 @@ mod tests {
             warming_listeners: names(),
             ..AdminFacts::default()
         };
-        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
         first_warming(&ExplainContext::new(&outcome, &sources, None), &table, &admin, kind)
             .unwrap()
             .1
@@ -376,7 +377,9 @@ mod tests {
             active_listeners: vec!["x".to_owned()],
             ..AdminFacts::default()
         };
-        let (kind, namespace, name) = ("Gateway".to_owned(), "n".to_owned(), "g".to_owned());
+        let kind = "Gateway".to_owned();
+        let namespace = "n".to_owned();
+        let name = "g".to_owned();
         let subject = ReportedObject {
             kind,
             namespace,

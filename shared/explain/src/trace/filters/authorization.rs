@@ -115,15 +115,13 @@ fn forwarded_client(rules: &[AuthorizationRule], input: &AuthorizationInput<'_>)
 
 /// What `rule` needs and the request lacks. The values of headers may be secrets, and are left out.
 fn differences(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Vec<String> {
-    let (
-        AuthorizationInput {
-            request,
-            client,
-            claims,
-            ..
-        },
-        principal,
-    ) = (input, &rule.principal);
+    let AuthorizationInput {
+        request,
+        client,
+        claims,
+        ..
+    } = input;
+    let principal = &rule.principal;
     let has = |found: &[&str]| {
         if found.is_empty() {
             "none".to_owned()
@@ -158,7 +156,8 @@ fn differences(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Vec<
         let missing = jwt.scopes.iter().filter(|scope| !granted.contains(&scope.as_str()));
         found.extend(missing.map(|scope| format!("the scope {scope}, and the token has {}", has(&granted))));
         found.extend(jwt.claims.iter().filter(|claim| !has_claim(token, claim)).map(|claim| {
-            let (name, values) = (&claim.name, list(&claim.values, "or"));
+            let name = &claim.name;
+            let values = list(&claim.values, "or");
             format!(
                 "the claim {name} to be {values}, and the token has {}",
                 has(&values_of(token, name))

@@ -131,7 +131,8 @@ mod tests {
         let either = JwtRequirement {
             requires_type: Some(RequiresType::RequiresAny(any)),
         };
-        let (with, without) = (request("a/", &["authorization: Bearer x"]), request("a/", &[]));
+        let with = request("a/", &["authorization: Bearer x"]);
+        let without = request("a/", &[]);
         let judged =
             |required: &JwtRequirement, request: &Request| meets_jwt_requirement(required, &providers, request);
         assert_eq!(

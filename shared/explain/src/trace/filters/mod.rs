@@ -166,7 +166,8 @@ pub(super) fn run_chain(manager: &HttpConnectionManager, input: ChainInput<'_>) 
     let request = &with_external_address(input.request, input.client);
     let input = ChainInput { request, ..input };
     let ChainInput { route, rule, now, .. } = input;
-    let (mut result, mut claims) = (ChainResult::default(), HashMap::new());
+    let mut result = ChainResult::default();
+    let mut claims = HashMap::new();
     for filter in &manager.http_filters {
         let of_route = route.and_then(|route| route.typed_per_filter_config.get(&filter.name));
         let clusters = route.map(weighted_clusters).unwrap_or_default();
@@ -445,8 +446,10 @@ fn header_mutation(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     let describe = |(action, where_to): (Mutation, &str)| {
         FilterEffect::certain(match action {
             Mutation::Append(option) => {
-                let (action, header) = (option.append_action(), option.header.unwrap_or_default());
-                let (name, value) = (header.key, header.value);
+                let action = option.append_action();
+                let header = option.header.unwrap_or_default();
+                let name = header.key;
+                let value = header.value;
                 match action {
                     HeaderAppendAction::AppendIfExistsOrAdd => format!("adds {name} {value} to the {where_to}"),
                     HeaderAppendAction::AddIfAbsent => format!("adds {name} {value} to the {where_to} if it is absent"),

@@ -162,9 +162,12 @@ fn read(log: FileAccessLog) -> Option<AccessLog> {
 /// The commands of a format, in upper case and without length limits, and the literal text around them.
 fn parts(format: &str) -> Option<(Vec<String>, Vec<String>)> {
     let command = Regex::new(r"%([A-Z0-9_]+(?:\([^)]*\))?)(?::[0-9]+)?%").ok()?;
-    let (mut commands, mut literals, mut end) = (Vec::new(), Vec::new(), 0);
+    let mut commands = Vec::new();
+    let mut literals = Vec::new();
+    let mut end = 0;
     for found in command.captures_iter(format) {
-        let (whole, name) = (found.get(0)?, found.get(1)?);
+        let whole = found.get(0)?;
+        let name = found.get(1)?;
         literals.push(format.get(end..whole.start())?.replace("%%", "%"));
         commands.push(name.as_str().to_ascii_uppercase());
         end = whole.end();

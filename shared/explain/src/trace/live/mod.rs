@@ -266,7 +266,8 @@ fn differences(predicted: &Trace, response: Option<&Response>, log: Option<&Logg
         let meant = winner.map_or((None, None), |RouteCandidate { object, rule, .. }| {
             (object.as_ref(), *rule)
         });
-        let (want, got) = (name(meant.0, meant.1), name(log.object.as_ref(), log.rule));
+        let want = name(meant.0, meant.1);
+        let got = name(log.object.as_ref(), log.rule);
         if want != got {
             found.push(format!(
                 "expected {want} to match, but {got} did: the proxy may have a different configuration"

@@ -146,7 +146,8 @@ fn merge(
     workload::adopt_kind(&mut base.spec, &over.spec);
     let mut over = EnvoyProxy::clone(over);
     tracing::inherit_collector(&base, &mut over.spec);
-    let (mut merged, over) = (to_json(&base)?, to_json(&over)?);
+    let mut merged = to_json(&base)?;
+    let over = to_json(&over)?;
     merge::merge(&mut merged, &over, how, &strategic::ENVOY_PROXY).map_err(|fault| unusable(&fault))?;
     read(&merged)
         .map(|proxy| Some(Arc::new(proxy)))

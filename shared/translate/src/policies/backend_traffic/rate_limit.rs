@@ -267,10 +267,8 @@ fn mutually_exclusive_field(one: &RateLimitSelectCondition, other: &RateLimitSel
     }
     let is_literal =
         |path: &&PathMatch| path.invert != Some(true) && path.r#type != Some(PathMatchType::RegularExpression);
-    let (one, other) = (
-        &one.path.as_ref().filter(is_literal)?.value,
-        &other.path.as_ref().filter(is_literal)?.value,
-    );
+    let one = &one.path.as_ref().filter(is_literal)?.value;
+    let other = &other.path.as_ref().filter(is_literal)?.value;
     (!one.starts_with(other.trim_end_matches('/')) && !other.starts_with(one.trim_end_matches('/'))).then_some("path")
 }
 

@@ -297,7 +297,8 @@ impl OwnerSettings {
         let Some(policy) = policy else {
             return Self { tls, ..Self::default() };
         };
-        let (id, spec) = (&policy.attached.policy.id, policy.spec.value.clone());
+        let id = &policy.attached.policy.id;
+        let spec = policy.spec.value.clone();
         let mut faults = Vec::new();
         if let Some(tls) = &mut tls {
             // A policy that can't be read may have been meant to restrict TLS.
@@ -339,7 +340,8 @@ impl TargetedPolicy<'_, '_> {
             owner,
         } = placement;
         let policy = self.attached.policy;
-        let (mut faults, mut warnings) = (self.spec.faults.clone(), Vec::new());
+        let mut faults = self.spec.faults.clone();
+        let mut warnings = Vec::new();
         let spec = &self.spec.value;
         let mut common = connection::connection_settings(spec, &mut faults);
         let tls = match ir_listener {

@@ -124,7 +124,8 @@ fn is_at_least_as_strict(one: &TlsConfig, other: &TlsConfig) -> bool {
             .as_ref()
             .map(|crl| (crl.data.clone(), crl.only_verify_leaf_certificate))
     };
-    let (names, allowed) = (&one.match_typed_subject_alt_names, &other.match_typed_subject_alt_names);
+    let names = &one.match_typed_subject_alt_names;
+    let allowed = &other.match_typed_subject_alt_names;
     let pins_are_among = has_pins(one)
         && is_subset(&one.verify_certificate_spki, &other.verify_certificate_spki)
         && is_subset(&one.verify_certificate_hash, &other.verify_certificate_hash);

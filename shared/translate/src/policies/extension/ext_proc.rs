@@ -54,8 +54,10 @@ pub(super) fn ext_proc(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spe
         accessible_namespaces,
         writable_namespaces,
     } = metadata.clone().unwrap_or_default();
-    let (sees_requests, sees_responses) = (request.is_some(), response.is_some());
-    let (request, response) = (request.unwrap_or_default(), response.unwrap_or_default());
+    let sees_requests = request.is_some();
+    let sees_responses = response.is_some();
+    let request = request.unwrap_or_default();
+    let response = response.unwrap_or_default();
     Ok(ExtProc {
         authority: backend_refs
             .first()

@@ -49,7 +49,8 @@ pub(super) fn backend(
     if let Some(fault) = backend_settings.as_ref().and_then(unsupported) {
         return Err(fault.within("backendSettings"));
     }
-    let (context, key) = (input.source.context, &owner.id.key);
+    let context = input.source.context;
+    let key = &owner.id.key;
     let referrer = context.referrer(owner, AppProtocol::Http);
     let setting = resolve(input.view, &referrer, &BackendTarget::from(backend_ref)).map_err(|fault| {
         Diagnostic {

@@ -36,7 +36,8 @@ pub(super) fn api_key_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Resu
     }
     let owner = input.source.owner("apiKeyAuth/credentialRefs");
     let mut credentials: Vec<ApiKeyCredential> = Vec::new();
-    let (mut clients, mut keys) = (BTreeSet::new(), BTreeSet::new());
+    let mut clients = BTreeSet::new();
+    let mut keys = BTreeSet::new();
     for (index, reference) in credential_refs.iter().enumerate() {
         let fault = |fault: Diagnostic| fault.within_item("credentialRefs", index);
         for (client, key) in input.entries(owner, reference).map_err(fault)? {

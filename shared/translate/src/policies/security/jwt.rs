@@ -36,7 +36,8 @@ pub(super) fn jwt(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Jwt, D
         };
         translated.map_err(|fault| fault.within_item("providers", index))
     });
-    let (policy, above) = (&input.source.policy.id.key, input.source.parent_policy);
+    let policy = &input.source.policy.id.key;
+    let above = input.source.parent_policy;
     let of_policy = || above.map_or_else(|| policy.to_string(), |above| format!("{policy}+{}", above.id.key));
     Ok(Jwt {
         requirement_name: input.conventions().jwt_requirements_by_policy.then(of_policy),

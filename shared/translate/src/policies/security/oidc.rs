@@ -244,11 +244,9 @@ fn provider(input: &PolicyInput<'_, '_, '_>, spec: &ProviderSpec) -> Result<Oidc
     let owner = input.source.owner("oidc/provider/backendRefs");
     let destination = input.service(owner, app_protocol, backend_refs, "oidc/0")?;
     let configured = |url: &Option<String>| url.clone().filter(|url| !url.is_empty());
-    let (authorization, token, end) = (
-        configured(authorization_endpoint),
-        configured(token_endpoint),
-        configured(end_session_endpoint),
-    );
+    let authorization = configured(authorization_endpoint);
+    let token = configured(token_endpoint);
+    let end = configured(end_session_endpoint);
     // Configured endpoints take precedence over discovered ones; discovery runs only if a required one is missing.
     let (authorization_endpoint, token_endpoint, end_session_endpoint) = match (authorization, token) {
         (Some(authorization), Some(token)) => (authorization, token, end),

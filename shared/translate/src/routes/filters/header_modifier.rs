@@ -136,7 +136,8 @@ mod tests {
             set: vec![header("X-a", "3"), header("b", "4")],
             remove: vec!["c".to_owned(), "C".to_owned()],
         };
-        let (mut add, mut remove) = (Vec::new(), Vec::new());
+        let mut add = Vec::new();
+        let mut remove = Vec::new();
         assert!(modify(&filter, &mut add, &mut remove).is_empty());
         let added: Vec<_> = add
             .iter()
@@ -158,7 +159,8 @@ mod tests {
             set: vec![header(":path", "x"), header("share", "100%"), header("full", "100%%")],
             remove: vec!["a/b".to_owned()],
         };
-        let (mut add, mut remove) = (Vec::new(), Vec::new());
+        let mut add = Vec::new();
+        let mut remove = Vec::new();
         let faults = modify(&filter, &mut add, &mut remove);
         let paths: Vec<_> = faults.iter().map(|fault| fault.diagnostic.path.to_string()).collect();
         assert_eq!(

@@ -164,7 +164,8 @@ pub(super) fn backends(
         }
         if setting.is_custom_backend {
             let namespace = target.namespace.unwrap_or(&scope.route.namespace);
-            let (group, kind) = (target.group.unwrap_or_default(), target.kind.unwrap_or_default());
+            let group = target.group.unwrap_or_default();
+            let kind = target.kind.unwrap_or_default();
             let found = scope
                 .view
                 .extension_object(group, kind, &ObjectKey::new(namespace, target.name));

@@ -418,13 +418,11 @@ spec: {type: DynamicResolver}
         assert_eq!(decoded.errors, []);
         let objects: Vec<AnyObject> = decoded.objects.into_iter().map(|found| found.object).collect();
         let resources: Resources = objects.into_iter().collect();
-        let (attachments, config) = (
-            Attachments::default(),
-            Config {
-                backend_enabled: true,
-                ..Config::default()
-            },
-        );
+        let attachments = Attachments::default();
+        let config = Config {
+            backend_enabled: true,
+            ..Config::default()
+        };
         let view = TrackedResources::new(&resources, &attachments, &config);
         let route = Arc::clone(resources.http_routes().get(&ObjectKey::new("shop", "cart")).unwrap());
         let routing = Routing::default();

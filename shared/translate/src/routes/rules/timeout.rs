@@ -20,7 +20,8 @@ mod tests {
 
     #[test]
     fn backend_request_timeout_is_route_timeout_only_without_retry() {
-        let (request, backend) = (Some(Duration::from_secs(10)), Some(Duration::from_secs(2)));
+        let request = Some(Duration::from_secs(10));
+        let backend = Some(Duration::from_secs(2));
         let mut rule = HttpRouteRule {
             timeouts: Some(
                 HttpRouteTimeouts {

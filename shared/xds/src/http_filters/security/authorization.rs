@@ -165,7 +165,9 @@ pub(crate) fn allowed_udp_clients(source: &Authorization) -> Result<Vec<Predicat
     let Authorization { rules, default_action } = address_only_rules(source);
     let everyone: Vec<CidrMatch> = ["0.0.0.0/0", "::/0"].into_iter().filter_map(CidrMatch::of).collect();
     let rules = rules.iter().map(|rule| (rule.action, &rule.principal.client_cidrs));
-    let (mut allowed, mut denied, mut repeated) = (Vec::new(), Vec::new(), 0_usize);
+    let mut allowed = Vec::new();
+    let mut denied = Vec::new();
+    let mut repeated = 0_usize;
     for (action, ranges) in rules.chain([(default_action, &everyone)]) {
         let ranges = if ranges.is_empty() { &everyone } else { ranges };
         if action == AuthorizationAction::Deny {

@@ -111,7 +111,8 @@ fn filter(source: &ExternalAuth) -> HttpFilter {
         request_headers,
         max_body_bytes,
     } = source;
-    let (cluster_name, timeout) = (destination.name.to_string(), Some(duration(TIMEOUT)));
+    let cluster_name = destination.name.to_string();
+    let timeout = Some(duration(TIMEOUT));
     let headers = authorizer_headers(source);
     let services = match http {
         Some(HttpExternalAuth {

@@ -118,10 +118,8 @@ pub(crate) fn connection_logs(cluster: &str) -> [AccessLog; 2] {
 pub(crate) fn unlimited_request_logs(cluster: &str) -> [AccessLog; 2] {
     // An older Envoy requires a runtime key.
     let status = |op, value| status_with_key(op, value, format!("gateway_agent.status_{value}"));
-    let (errors, others) = (
-        any([status(Op::Ge, 400), any_flag()]),
-        all([status(Op::Le, 399), status(Op::Ge, 1)]),
-    );
+    let errors = any([status(Op::Ge, 400), any_flag()]);
+    let others = all([status(Op::Le, 399), status(Op::Ge, 1)]);
     [
         log(cluster, ERRORS, SHORT_FORMAT, errors),
         log(cluster, OTHERS, SHORT_FORMAT, others),

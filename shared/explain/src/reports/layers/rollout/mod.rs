@@ -78,7 +78,8 @@ fn written_field<'f>(
     ir_key: &str,
     fields: &'f [String],
 ) -> Option<(ReportedObject, &'f str)> {
-    let (translation, written) = (&context.outcome.translation, context.outcome.resources.envoy_proxies());
+    let translation = &context.outcome.translation;
+    let written = context.outcome.resources.envoy_proxies();
     let fleet = translation.fleets.get(ir_key)?;
     let own = fleet
         .gateways

@@ -38,11 +38,10 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
 
 /// The finding with `code` of the object `shop/edge` of `kind`, when its fleet has `failure`.
 fn finding(kind: ExplainKind, failure: &RolloutFailure, code: &str) -> Option<Finding> {
-    let (outcome, sources) = (
-        translate(decode::applied("f", &with_class(MANIFESTS))),
-        Sources::default(),
-    );
-    let (trouble, rollout) = (Some(failure.to_string()), Some(failure.clone()));
+    let outcome = translate(decode::applied("f", &with_class(MANIFESTS)));
+    let sources = Sources::default();
+    let trouble = Some(failure.to_string());
+    let rollout = Some(failure.clone());
     let fleet = FleetEvidence {
         snapshot: MaybeKnown::Is(SnapshotFacts {
             table: Default::default(),

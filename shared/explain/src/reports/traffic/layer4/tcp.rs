@@ -56,7 +56,8 @@ pub(in crate::reports::traffic) fn rule_findings(
     ir_key: &Arc<str>,
     connections: &RuleRequests,
 ) -> Vec<RuleFinding> {
-    let (connections, destination) = (with_probes(context, connections), Destination::of(route, ir_key));
+    let connections = with_probes(context, connections);
+    let destination = Destination::of(route, ir_key);
     let subject = context.subject(route.kind.kind(), &route.key);
     let rule_finding = |finding: Finding, backend| {
         let stops_rule = finding.severity == Severity::Error;
@@ -89,7 +90,8 @@ pub(in crate::reports::traffic) fn rule_findings(
             None,
         ));
     }
-    let (health, serves_none) = (connections.health(), connections.serves_none());
+    let health = connections.health();
+    let serves_none = connections.serves_none();
     let judged = connections
         .by_count()
         .into_iter()

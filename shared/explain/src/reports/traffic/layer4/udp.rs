@@ -93,10 +93,8 @@ pub(in crate::reports::traffic) fn rule_finding(
         is_recent,
         is_short: _,
     } = datagrams(context, ir_key, &destination);
-    let (subject, backend) = (
-        context.subject(route.kind.kind(), &route.key),
-        destination.backend(context, &[]),
-    );
+    let subject = context.subject(route.kind.kind(), &route.key);
+    let backend = destination.backend(context, &[]);
     let object = backend.as_ref().map_or_else(|| subject.clone(), |it| it.object.clone());
     let at = list(destination.settings.iter().flat_map(|it| addresses(it)), "or");
     // The backend's kernel limits its ICMP errors, so a closed port may report only a few datagrams.
@@ -145,7 +143,8 @@ pub(in crate::reports::traffic) fn rule_finding(
     } else {
         return None;
     };
-    let (backend, stops_rule) = (backend.map(|it| it.object), finding.severity == Severity::Error);
+    let backend = backend.map(|it| it.object);
+    let stops_rule = finding.severity == Severity::Error;
     Some(RuleFinding {
         ir_key: Arc::clone(ir_key),
         rule: 0,

@@ -140,7 +140,8 @@ fn evaluate(
                 .find_map(|gateway| Some((&**gateway, gateway.listener(&core.name)?)))
         })
         .collect();
-    let (port, xds) = (counts.listeners.first()?, context.outcome.translation.xds.get(ir_key)?);
+    let port = counts.listeners.first()?;
+    let xds = context.outcome.translation.xds.get(ir_key)?;
     let name = list(listeners.iter().map(|(_, it)| it.listener.name.as_str()), "and");
     let connections = with_proxy_headers(context, ir_key, port, &counts.connections);
     let requests = &counts.requests;
