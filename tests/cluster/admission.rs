@@ -88,7 +88,7 @@ async fn create(client: &Client, manifest: &Value) -> anyhow::Result<Option<Valu
 /// The `spec` files are read as; `None` where the object is refused.
 pub(crate) fn read(manifest: &Value) -> Option<Value> {
     let text = |field: &str| manifest[field].as_str().unwrap_or_default();
-    let definition = CrdSchema::of(text("apiVersion"), text("kind"))?;
+    let definition = CrdSchema::for_kind(text("apiVersion"), text("kind"))?;
     let mut object = json!({"metadata": manifest["metadata"], "spec": manifest["spec"]});
     definition
         .admit(&mut object)
@@ -109,7 +109,7 @@ pub(crate) fn manifests() -> anyhow::Result<Vec<Value>> {
     for document in texts.iter().flat_map(|text| serde_yaml::Deserializer::from_str(text)) {
         let object = Value::deserialize(document)?;
         let text = |field: &str| object[field].as_str().unwrap_or_default();
-        if CrdSchema::of(text("apiVersion"), text("kind")).is_none() {
+        if CrdSchema::for_kind(text("apiVersion"), text("kind")).is_none() {
             continue;
         }
         let made = |spec: Value| {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::api::raw_object::of_extension_key;
+use gateway_shared::api::raw_object::split_extension_key;
 use gateway_shared::reports::question::ExplainKind;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec};
 use kube::api::{ObjectMeta, PostParams};
@@ -53,7 +53,7 @@ impl RbacPermission {
     /// `verb` on one object of any kind or, if `name` is empty, on all objects in the namespace.
     pub fn on_object(verb: &'static str, kind: ObjectKind, namespace: &str, name: &str) -> Self {
         let key = ObjectKey::new(namespace, name);
-        let (group, resource, name) = match of_extension_key(&key).filter(|_| kind == ObjectKind::Extension) {
+        let (group, resource, name) = match split_extension_key(&key).filter(|_| kind == ObjectKind::Extension) {
             Some((group, kind, name)) => {
                 let kind = GroupVersionKind {
                     kind: kind.to_owned(),

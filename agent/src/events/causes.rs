@@ -8,7 +8,7 @@ use gateway_shared::api::envoy_proxy::EnvoyProxy;
 use gateway_shared::api::gateway_api::gateway::Gateway;
 use gateway_shared::api::kinds::{KindNames, ObjectKind};
 use gateway_shared::api::kubernetes::metadata::{Object, ObjectKey};
-use gateway_shared::api::raw_object::{RawId, of_extension_key};
+use gateway_shared::api::raw_object::{RawId, split_extension_key};
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::evidence::RateLimitFacts;
@@ -219,7 +219,7 @@ impl EventCause {
                 let found = outcome.resources.raw_objects().with_id(object);
                 let uid = found.and_then(|found| found.metadata.uid.as_deref());
                 let mut regarding = reference(object.kind.names(), &object.key, uid);
-                if let Some((_, kind, name)) = of_extension_key(&object.key) {
+                if let Some((_, kind, name)) = split_extension_key(&object.key) {
                     // An object of an extension server kind carries its own API version and kind.
                     let version = found.and_then(|found| found.spec.get("apiVersion")?.as_str());
                     regarding.api_version = version.map(str::to_owned);

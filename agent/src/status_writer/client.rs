@@ -1,7 +1,7 @@
 //! Reads statuses from the API server, and writes them with a `resourceVersion` precondition.
 
 use gateway_shared::api::kinds::KindNames;
-use gateway_shared::api::raw_object::of_extension_key;
+use gateway_shared::api::raw_object::split_extension_key;
 use gateway_shared::translate::status::subjects::StatusSubject;
 use kube::Client;
 use kube::api::{PatchParams, PostParams};
@@ -121,7 +121,7 @@ impl StatusClient {
         let KindNames {
             group, kind, plural, ..
         } = subject.kind.names();
-        if let Some((group, kind, name)) = of_extension_key(&subject.key)
+        if let Some((group, kind, name)) = split_extension_key(&subject.key)
             && let Some((version, plural)) = self.status_cache.extension(&subject.key)
         {
             return ApiLocation {

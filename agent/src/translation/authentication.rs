@@ -198,7 +198,7 @@ impl AuthenticationHistory {
 }
 
 fn listeners(translation: &Translation) -> ClientCertificates {
-    let requires = |tls: Option<&TlsConfig>| CertificateRequirement::of(tls) == CertificateRequirement::Verified;
+    let requires = |tls: Option<&TlsConfig>| CertificateRequirement::from_tls(tls) == CertificateRequirement::Verified;
     let mut listeners = ClientCertificates::new();
     for frame in translation.fleets.values().map(|fleet| &fleet.frame) {
         listeners.extend(
