@@ -494,3 +494,22 @@ impl translate::Translation {
         self.keeps_current_config(key)
     }
 }
+
+#[doc(hidden)]
+impl parent::Parent {
+    #[deprecated]
+    pub fn named(reference: &gateway_api::gateway_api::references::ParentReference, namespace: &str) -> Option<Self> {
+        Self::from_reference(reference, namespace)
+    }
+}
+
+#[doc(hidden)]
+impl engine::policy_index::PolicyIndex {
+    #[deprecated]
+    pub fn of<'i>(
+        &'i self,
+        policy: &'i gateway_api::raw_object::RawId,
+    ) -> impl Iterator<Item = &'i engine::policy_index::Decider> {
+        self.deciders_of(policy)
+    }
+}

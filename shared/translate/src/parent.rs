@@ -63,11 +63,14 @@ impl Parent {
 
     /// The parent named by a parentRef of an object in `namespace`; `None` if it is neither a Gateway nor a
     /// ListenerSet.
-    pub fn named(reference: &ParentReference, namespace: &str) -> Option<Self> {
+    pub fn from_reference(reference: &ParentReference, namespace: &str) -> Option<Self> {
+        if reference.group() != Gateway::GROUP {
+            return None;
+        }
         let kinds = [ParentKind::Gateway, ParentKind::ListenerSet];
         let kind = kinds.into_iter().find(|kind| kind.kind() == reference.kind())?;
         let key = ObjectKey::new(reference.namespace.as_deref().unwrap_or(namespace), &reference.name);
-        (reference.group() == Gateway::GROUP).then_some(Self { kind, key })
+        Some(Self { kind, key })
     }
 
     /// The object, or one of its listeners, as an ancestorRef in policy status.

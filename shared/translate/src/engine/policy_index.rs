@@ -45,12 +45,8 @@ impl PolicyIndex {
     /// Records the decisions and faults of the route `id`.
     pub(crate) fn add_route(&mut self, id: &RouteId, fragment: &RouteFragment) {
         self.add(&Decider::Route(id.clone()), &fragment.policies);
-        if fragment
-            .policy_faults()
-            .chain(fragment.closing_policy_faults())
-            .next()
-            .is_some()
-        {
+        let mut faults = fragment.policy_faults().chain(fragment.closing_policy_faults());
+        if faults.next().is_some() {
             self.faulty_routes.insert(id.clone());
         }
     }
@@ -67,9 +63,9 @@ impl PolicyIndex {
     }
 
     /// The fleets, then the routes, that decided about `policy`.
-    pub fn of<'i>(&'i self, policy: &'i RawId) -> impl Iterator<Item = &'i Decider> {
+    pub fn deciders_of<'i>(&'i self, policy: &'i RawId) -> impl Iterator<Item = &'i Decider> {
         self.starting_at(policy.clone())
-            .take_while(move |(of, _)| of == policy)
+            .take_while(move |(id, _)| id == policy)
             .map(|(_, decider)| decider)
     }
 
@@ -80,7 +76,7 @@ impl PolicyIndex {
             key: ObjectKey::cluster(""),
         };
         self.starting_at(first)
-            .take_while(move |(of, _)| of.kind == kind)
+            .take_while(move |(id, _)| id.kind == kind)
             .filter_map(|(_, decider)| match decider {
                 Decider::Route(id) => Some(id),
                 Decider::Fleet(_) => None,
