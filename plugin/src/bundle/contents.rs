@@ -10,7 +10,7 @@ use gateway_shared::api::kubernetes::metadata::Timestamp;
 use gateway_shared::config::Config;
 use gateway_shared::pipeline;
 use gateway_shared::redaction::placeholders::Placeholders;
-use gateway_shared::redaction::{fields, logs, messages, objects};
+use gateway_shared::redaction::{fields, logs, messages, objects, redact_text};
 use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::filter::Filter;
@@ -124,9 +124,9 @@ impl BundleContents {
         for (pod, log) in agent_logs {
             texts.insert(format!("control-plane/{pod}.log"), logs::of_agent(&log, placeholders));
         }
-        missing
-            .iter_mut()
-            .for_each(|it| it.why = gateway_shared::redaction::text(&it.why));
+        for item in missing.iter_mut() {
+            item.why = redact_text(&item.why);
+        }
 
         let recorded = decoded(objects.iter().map(|(kind, it)| (*kind, it)))
             .map(as_redacted)

@@ -137,6 +137,9 @@ pub mod redaction {
     #[deprecated]
     #[doc(hidden)]
     pub use self::redact_sensitive_values as cover;
+    #[deprecated]
+    #[doc(hidden)]
+    pub use self::redact_text as text;
 }
 
 pub mod reports {

@@ -3,11 +3,11 @@
 use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::allowed::{Treatment, is_in, is_kept_header};
 use super::placeholders::{Placeholders, is_placeholder, words};
-use super::{REDACTED, fields, text};
+use super::{REDACTED, fields, redact_text};
 
 /// Words of our own that a message may quote although no kept field has them.
 const OWN_WORDS: &str = "backend keys match redacted rule";
@@ -21,20 +21,15 @@ pub fn redact(document: &mut Value, placeholders: &mut Placeholders) {
 /// Applies the allow-list to the parts of objects that a response contains.
 fn redact_embedded_objects(value: &mut Value, placeholders: &mut Placeholders) {
     match value {
-        Value::Array(items) => items
-            .iter_mut()
-            .for_each(|item| redact_embedded_objects(item, placeholders)),
+        Value::Array(items) => {
+            for item in items {
+                redact_embedded_objects(item, placeholders);
+            }
+        }
         Value::Object(parts) => {
-            // A fix must not write a placeholder, so it is only described.
-            for action in ["patch", "create"] {
-                let Some(whole) = parts.get(action).filter(|_| parts.contains_key("text")) else {
-                    continue;
-                };
-                let mut redacted = whole.clone();
-                fields::redact(&mut redacted, placeholders);
-                if redacted != *whole {
-                    parts.shift_remove(action);
-                }
+            let is_fix = parts.contains_key("text");
+            if is_fix {
+                remove_sensitive_actions(parts, placeholders);
             }
             for (name, part) in parts {
                 match (name.as_str(), part) {
@@ -49,24 +44,40 @@ fn redact_embedded_objects(value: &mut Value, placeholders: &mut Placeholders) {
     }
 }
 
+/// Removes the actions of `fix` that have a value to redact. A fix must not write a placeholder, so only its text stays.
+fn remove_sensitive_actions(fix: &mut Map<String, Value>, placeholders: &mut Placeholders) {
+    for name in ["patch", "create"] {
+        let Some(action) = fix.get(name) else { continue };
+        let mut redacted = action.clone();
+        fields::redact(&mut redacted, placeholders);
+        if redacted != *action {
+            fix.shift_remove(name);
+        }
+    }
+}
+
 /// Redacts a route match as we print it: `PathPrefix /, header x-key VALUE, query id ~ REGEX`.
 fn redact_route_match(what: &str, placeholders: &mut Placeholders) -> String {
-    static CONDITION: LazyLock<Option<Regex>> =
+    static CONDITION_START: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(r", (header|query|cookie) ([^ ,]+)(?: ~)? ?|, (method) ").ok());
-    let Some(condition) = CONDITION.as_ref() else {
+    let Some(condition_start) = CONDITION_START.as_ref() else {
         return REDACTED.to_owned();
     };
-    let mut values = condition.split(what);
-    let mut redacted = values.next().unwrap_or_default().to_owned();
-    for (found, value) in condition.captures_iter(what).zip(values) {
-        let group = |index| found.get(index).map_or("", |group| group.as_str());
-        let is_kept = group(3) == "method" || (group(1) == "header" && is_kept_header(group(2)));
-        let treatment = if is_kept {
+
+    // The text before the first condition is the path. Each later piece is the value of one condition.
+    let mut pieces = condition_start.split(what);
+    let mut redacted = pieces.next().unwrap_or_default().to_owned();
+    for (start, value) in condition_start.captures_iter(what).zip(pieces) {
+        let group = |index| start.get(index).map_or("", |group| group.as_str());
+        let is_method = group(3) == "method";
+        let is_harmless_header = group(1) == "header" && is_kept_header(group(2));
+        let treatment = if is_method || is_harmless_header {
             Treatment::Kept
         } else {
             Treatment::HeaderValue
         };
-        redacted.extend([group(0), &fields::apply_treatment(value, treatment, placeholders)]);
+        redacted.push_str(group(0));
+        redacted.push_str(&fields::apply_treatment(value, treatment, placeholders));
     }
     redacted
 }
@@ -74,20 +85,22 @@ fn redact_route_match(what: &str, placeholders: &mut Placeholders) -> String {
 /// Redacts every string that has a space: the others are names and enum values.
 fn redact_sentences(value: &mut Value, is_fix: bool, placeholders: &Placeholders) {
     match value {
-        Value::Array(items) => items
-            .iter_mut()
-            .for_each(|item| redact_sentences(item, is_fix, placeholders)),
+        Value::Array(items) => {
+            for item in items {
+                redact_sentences(item, is_fix, placeholders);
+            }
+        }
         Value::Object(parts) => {
-            for (name, part) in parts
-                .iter_mut()
-                .filter(|(name, _)| !matches!(name.as_str(), "settings" | "what"))
-            {
-                redact_sentences(part, is_fix || name == "fix", placeholders);
+            for (name, part) in parts {
+                let is_already_redacted = matches!(name.as_str(), "settings" | "what");
+                if !is_already_redacted {
+                    redact_sentences(part, is_fix || name == "fix", placeholders);
+                }
             }
         }
         // A fix quotes what to write, and has the user's values only where `redact_embedded_objects` has seen them.
         Value::String(sentence) if is_fix && sentence.contains(' ') => {
-            *sentence = text(&placeholders.replace_in(sentence))
+            *sentence = redact_text(&placeholders.replace_in(sentence));
         }
         Value::String(sentence) if sentence.contains(' ') => *sentence = message(sentence, placeholders),
         _ => {}
@@ -97,46 +110,58 @@ fn redact_sentences(value: &mut Value, is_fix: bool, placeholders: &Placeholders
 /// `sentence` without redacted values, and without quoted text that no kept field has. The agent may know objects that
 /// the bundle lacks, and a log quotes earlier versions of them.
 pub fn message(sentence: &str, placeholders: &Placeholders) -> String {
-    // In `data.password: must be a string`, no password follows the field name.
     const RULE: &str = ": must ";
-    without_quotes(&placeholders.replace_in(sentence), placeholders)
-        .split(RULE)
-        .map(text)
-        .collect::<Vec<_>>()
-        .join(RULE)
+
+    let sentence = without_quotes(&placeholders.replace_in(sentence), placeholders);
+    // The parts are redacted separately: in `data.password: must be a string`, no password follows the field name.
+    let parts: Vec<String> = sentence.split(RULE).map(redact_text).collect();
+    parts.join(RULE)
 }
 
+/// Redacts each `"quote"` in `sentence`, and the token in Lua's `near 'token'`.
 fn without_quotes(sentence: &str, placeholders: &Placeholders) -> String {
     static QUOTED: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(r#"(=?)"((?:[^"\\]|\\.)*)"|near '(.*)'"#).ok());
     let Some(quoted) = QUOTED.as_ref() else {
         return REDACTED.to_owned();
     };
-    let shown = |quote: &str| {
-        let is_known = |(_, word): (usize, &str)| {
-            word.parse::<u16>().is_ok() || is_in(OWN_WORDS, word) || placeholders.is_kept(word)
-        };
-        let is_envoy_name = !quote.contains(' ')
-            && ["envoy.", "type.googleapis.com/"]
-                .iter()
-                .any(|it| quote.starts_with(it));
-        let is_public = words(quote).all(|(_, word)| placeholders.is_kept(word));
-        match placeholders.lookup(quote) {
-            Some(placeholder) if !is_public && !is_placeholder(quote) => placeholder,
-            _ if is_envoy_name || words(quote).all(is_known) => quote.to_owned(),
-            _ => REDACTED.to_owned(),
-        }
-    };
+
     let replaced = quoted.replace_all(sentence, |found: &Captures<'_>| {
-        match [1, 2, 3].map(|index| found.get(index).map(|group| group.as_str())) {
+        let group = |index| found.get(index).map(|group| group.as_str());
+        let follows_equals_sign = group(1) == Some("=");
+        match group(2) {
             // A field of a log line, `problem="…"`, holds a sentence of its own.
-            [Some("="), Some(field), _] => {
+            Some(field) if follows_equals_sign => {
                 let inner = without_quotes(&field.replace("\\\"", "\""), placeholders);
                 format!("=\"{}\"", inner.replace('"', "\\\""))
             }
-            [_, Some(quote), _] => format!("\"{}\"", shown(quote)),
-            [.., token] => format!("near '{}'", shown(token.unwrap_or_default())),
+            Some(quote) => format!("\"{}\"", redact_quote(quote, placeholders)),
+            None => format!("near '{}'", redact_quote(group(3).unwrap_or_default(), placeholders)),
         }
     });
     replaced.into_owned()
+}
+
+/// What the bundle has for quoted text: its placeholder, the text itself if it reveals nothing, or else `redacted`.
+fn redact_quote(quote: &str, placeholders: &Placeholders) -> String {
+    let is_public = words(quote).all(|(_, word)| placeholders.is_kept(word));
+    if !is_public
+        && !is_placeholder(quote)
+        && let Some(placeholder) = placeholders.lookup(quote)
+    {
+        return placeholder;
+    }
+
+    let is_envoy_name =
+        !quote.contains(' ') && (quote.starts_with("envoy.") || quote.starts_with("type.googleapis.com/"));
+    if is_envoy_name || words(quote).all(|(_, word)| is_harmless_word(word, placeholders)) {
+        quote.to_owned()
+    } else {
+        REDACTED.to_owned()
+    }
+}
+
+/// Whether `word` is a small number, one of our own words, or in the bundle in clear.
+fn is_harmless_word(word: &str, placeholders: &Placeholders) -> bool {
+    word.parse::<u16>().is_ok() || is_in(OWN_WORDS, word) || placeholders.is_kept(word)
 }

@@ -13,7 +13,7 @@ pub mod placeholders;
 use std::sync::LazyLock;
 
 use regex::Regex;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 /// The placeholder for a redacted value.
 pub const REDACTED: &str = "redacted";
@@ -53,8 +53,8 @@ const FROM_SECRETS: [&str; 10] = [
     "users",
 ];
 
-/// The private members of a JSON web key, and `k` of a symmetric key.
-const PRIVATE_JWK: [&str; 7] = ["d", "p", "q", "dp", "dq", "qi", "k"];
+/// The private members of an asymmetric JSON web key.
+const PRIVATE_JWK: [&str; 6] = ["d", "p", "q", "dp", "dq", "qi"];
 
 /// Redacts data from Secrets in the JSON of an IR or an Envoy resource.
 pub fn redact_secret_data(document: &mut Value) {
@@ -62,15 +62,19 @@ pub fn redact_secret_data(document: &mut Value) {
         Value::Object(fields) => {
             fields.shift_remove(LAST_APPLIED);
             for (name, value) in fields {
-                // Envoy's own placeholder, which an IR may also contain.
                 if FROM_SECRETS.contains(&name.as_str()) {
-                    replace_strings(value, "[redacted]")
+                    // Envoy's own placeholder, which an IR may also contain.
+                    replace_strings(value, "[redacted]");
                 } else {
-                    redact_secret_data(value)
+                    redact_secret_data(value);
                 }
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(redact_secret_data),
+        Value::Array(items) => {
+            for item in items {
+                redact_secret_data(item);
+            }
+        }
         Value::String(text) => redact_text_in_place(text),
         _ => {}
     }
@@ -79,8 +83,16 @@ pub fn redact_secret_data(document: &mut Value) {
 /// Replaces every string with `word`.
 fn replace_strings(value: &mut Value, word: &str) {
     match value {
-        Value::Object(fields) => fields.values_mut().for_each(|field| replace_strings(field, word)),
-        Value::Array(items) => items.iter_mut().for_each(|item| replace_strings(item, word)),
+        Value::Object(fields) => {
+            for field in fields.values_mut() {
+                replace_strings(field, word);
+            }
+        }
+        Value::Array(items) => {
+            for item in items {
+                replace_strings(item, word);
+            }
+        }
         Value::String(text) => word.clone_into(text),
         _ => {}
     }
@@ -89,49 +101,58 @@ fn replace_strings(value: &mut Value, word: &str) {
 /// Redacts values that have a sensitive name, and secrets inside strings.
 pub fn redact_sensitive_values(value: &mut Value) {
     match value {
-        Value::Object(fields) => {
-            // Manifests use `name`, Envoy's messages `key`.
-            let has_value = fields.keys().any(|field| VALUE_FIELDS.contains(&field.as_str()));
-            let is_secret = has_value
-                && ["name", "key"]
-                    .iter()
-                    .filter_map(|field| fields.get(*field)?.as_str())
-                    .any(is_secret);
-            for (name, value) in fields.iter_mut() {
-                let is_covered =
-                    is_secret && VALUE_FIELDS.contains(&name.as_str()) || SENSITIVE_FIELDS.contains(&name.as_str());
-                match value {
-                    Value::String(_) | Value::Array(_) if is_covered => replace_strings(value, REDACTED),
-                    other => redact_sensitive_values(other),
-                }
+        Value::Object(fields) => redact_sensitive_fields(fields),
+        Value::Array(items) => {
+            for item in items {
+                redact_sensitive_values(item);
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(redact_sensitive_values),
         Value::String(text) => redact_text_in_place(text),
         _ => {}
     }
 }
 
-fn is_secret(name: &str) -> bool {
+fn redact_sensitive_fields(fields: &mut Map<String, Value>) {
+    let has_sensitive_value = is_value_with_sensitive_name(fields);
+    for (name, value) in fields {
+        let name = name.as_str();
+        let is_sensitive = (has_sensitive_value && VALUE_FIELDS.contains(&name)) || SENSITIVE_FIELDS.contains(&name);
+        if is_sensitive && (value.is_string() || value.is_array()) {
+            replace_strings(value, REDACTED);
+        } else {
+            redact_sensitive_values(value);
+        }
+    }
+}
+
+/// Whether `fields` are a sensitive name and its value, such as `{name: Authorization, value: …}`.
+fn is_value_with_sensitive_name(fields: &Map<String, Value>) -> bool {
+    let has_value = fields.keys().any(|field| VALUE_FIELDS.contains(&field.as_str()));
+    let is_sensitive = |field: &str| fields.get(field).and_then(Value::as_str).is_some_and(is_sensitive_name);
+    // Manifests use `name`, Envoy's messages `key`.
+    has_value && (is_sensitive("name") || is_sensitive("key"))
+}
+
+fn is_sensitive_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase().replace('_', "-");
     SENSITIVE_NAME_PARTS.iter().any(|word| name.contains(word))
 }
 
 /// `text` without passwords in URLs, bearer tokens, private keys in PEM form, and private parts of JSON web keys.
-pub fn text(text: &str) -> String {
+pub fn redact_text(text: &str) -> String {
     let key_set = without_private_keys(text);
     let text = key_set.as_deref().unwrap_or(text);
+
     let mut redacted = String::with_capacity(text.len());
-    let mut in_key = false;
+    let mut is_inside_key = false;
     for line in text.split_inclusive('\n') {
         if line.contains("PRIVATE KEY-----") {
-            in_key = line.contains("-----BEGIN ") && !line.contains("-----END ");
-            redacted.push_str(if line.contains("-----BEGIN ") {
-                "redacted private key\n"
-            } else {
-                ""
-            });
-        } else if !in_key {
+            let begins_key = line.contains("-----BEGIN ");
+            is_inside_key = begins_key && !line.contains("-----END ");
+            if begins_key {
+                redacted.push_str("redacted private key\n");
+            }
+        } else if !is_inside_key {
             redacted.push_str(&redact_line(line));
         }
     }
@@ -140,56 +161,66 @@ pub fn text(text: &str) -> String {
 
 /// A JSON web key set without the private parts of its keys; `None` if `text` is none.
 fn without_private_keys(text: &str) -> Option<String> {
-    let mut set: Value = text.contains("\"keys\"").then(|| serde_json::from_str(text).ok())??;
-    for key in set
-        .get_mut("keys")?
-        .as_array_mut()?
-        .iter_mut()
-        .filter_map(Value::as_object_mut)
-    {
-        for (name, value) in key.iter_mut().filter(|(name, _)| PRIVATE_JWK.contains(&name.as_str())) {
+    if !text.contains("\"keys\"") {
+        return None;
+    }
+    let mut set: Value = serde_json::from_str(text).ok()?;
+    let keys = set.get_mut("keys")?.as_array_mut()?;
+    for key in keys.iter_mut().filter_map(Value::as_object_mut) {
+        if let Some(symmetric_key) = key.get_mut("k") {
             // "redacted" in base64url, so that the key still parses.
-            *value = if name == "k" { "cmVkYWN0ZWQ".into() } else { Value::Null };
+            *symmetric_key = "cmVkYWN0ZWQ".into();
         }
-        key.retain(|_, value| !value.is_null());
+        key.retain(|member, value| !PRIVATE_JWK.contains(&member.as_str()) && !value.is_null());
     }
     Some(set.to_string())
 }
 
-/// [`text`] in place. Skips most values, such as names and numbers: everything it redacts contains a space, a `"` or an
-/// `@`.
+/// [`redact_text`] in place. Skips most values, such as names and numbers: everything it redacts contains a space, a `"`
+/// or an `@`.
 fn redact_text_in_place(value: &mut String) {
     if value.bytes().any(|byte| matches!(byte, b' ' | b'"' | b'@')) {
-        *value = text(value);
+        *value = redact_text(value);
     }
 }
 
 fn redact_line(line: &str) -> String {
-    // Matches a route match as we print it, `header x-api-key VALUE`, and a YAML or JSON field. Both may be inside a JSON
-    // string. The value of a match has no end marker, so the rest of that string is redacted too.
-    static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
-        let names = SENSITIVE_NAME_PARTS.join("|").replace('-', "[-_]");
-        let fields = SENSITIVE_FIELDS.join("|");
-        let of_match = format!(r"((?:header|query|cookie) (?i-u:[\w-]*(?:{names})[\w-]*) )");
-        Regex::new(&format!(
-            r#"{of_match}(?:[^"\\\n]|\\.)+|((?:{fields})(?:: (?:\\?"|')?|\\?": ?\\?"))[^\s,"'\\{{}}|>]+"#
-        ))
-        .ok()
-    });
-    let line = NAMED.as_ref().map_or(line.into(), |named| {
-        named.replace_all(line, format!("${{1}}${{2}}{REDACTED}"))
-    });
-    let line = redact_after(&line, "Bearer ", |rest| {
-        rest.find(|sign: char| !(sign.is_ascii_alphanumeric() || "-._~+/=".contains(sign)))
-    });
-    redact_after(&line, "://", |rest| {
-        // The credentials in `user:password@host`.
-        let end = rest.find(['/', ' ', '"', '\'', '?', '#']).unwrap_or(rest.len());
-        Some(rest.get(..end)?.rfind('@').unwrap_or(0))
-    })
+    static NAMED_VALUE: LazyLock<Option<Regex>> = LazyLock::new(named_value_pattern);
+
+    let line = match NAMED_VALUE.as_ref() {
+        Some(pattern) => pattern.replace_all(line, format!("${{1}}${{2}}{REDACTED}")),
+        None => line.into(),
+    };
+    let line = redact_after(&line, "Bearer ", token_length);
+    redact_after(&line, "://", credentials_length)
 }
 
-/// Redacts the text after each `mark` in `line`; `length` returns how much.
+/// Finds a value after a sensitive name, also inside a JSON string. Group 1 or 2 is the text before the value.
+fn named_value_pattern() -> Option<Regex> {
+    // A route match as we print it, `header x-api-key VALUE`. Its value has no end marker, so the rest of the string is
+    // redacted too.
+    let names = SENSITIVE_NAME_PARTS.join("|").replace('-', "[-_]");
+    let in_route_match = format!(r#"((?:header|query|cookie) (?i-u:[\w-]*(?:{names})[\w-]*) )(?:[^"\\\n]|\\.)+"#);
+
+    // A YAML or JSON field.
+    let fields = SENSITIVE_FIELDS.join("|");
+    let in_field = format!(r#"((?:{fields})(?:: (?:\\?"|')?|\\?": ?\\?"))[^\s,"'\\{{}}|>]+"#);
+
+    Regex::new(&format!("{in_route_match}|{in_field}")).ok()
+}
+
+/// The length of the bearer token at the start of `text`; `None` if all of `text` is one.
+fn token_length(text: &str) -> Option<usize> {
+    text.find(|sign: char| !(sign.is_ascii_alphanumeric() || "-._~+/=".contains(sign)))
+}
+
+/// The length of the credentials in `text`, a URL after its scheme: `user:password@host`.
+fn credentials_length(text: &str) -> Option<usize> {
+    let authority_end = text.find(['/', ' ', '"', '\'', '?', '#']).unwrap_or(text.len());
+    Some(text.get(..authority_end)?.rfind('@').unwrap_or(0))
+}
+
+/// Redacts the text after each `mark` in `line`; `length` returns how much, or `None` for all up to the next mark.
 fn redact_after(line: &str, mark: &str, length: impl Fn(&str) -> Option<usize>) -> String {
     let mut parts = line.split(mark);
     let mut redacted = parts.next().unwrap_or_default().to_owned();
@@ -232,12 +263,12 @@ mod tests {
     #[test]
     fn text_redaction_removes_only_tokens_and_private_keys() {
         assert_eq!(
-            text("GET https://a.example/b?c=d@e by Bearer ab.cd-e, f\n"),
+            redact_text("GET https://a.example/b?c=d@e by Bearer ab.cd-e, f\n"),
             "GET https://a.example/b?c=d@e by Bearer redacted, f\n"
         );
         let pem = "a\n-----BEGIN RSA PRIVATE KEY-----\nhush\n-----END RSA PRIVATE KEY-----\nb\n";
-        assert_eq!(text(pem), "a\nredacted private key\nb\n");
-        let keys = text(r#"{"keys": [{"kty": "RSA", "n": "1", "d": "hush"}, {"kty": "oct", "k": "hush"}]}"#);
+        assert_eq!(redact_text(pem), "a\nredacted private key\nb\n");
+        let keys = redact_text(r#"{"keys": [{"kty": "RSA", "n": "1", "d": "hush"}, {"kty": "oct", "k": "hush"}]}"#);
         assert_eq!(
             keys,
             r#"{"keys":[{"kty":"RSA","n":"1"},{"kty":"oct","k":"cmVkYWN0ZWQ"}]}"#
@@ -276,8 +307,8 @@ mod tests {
         ] {
             let mut value = Value::from(secret);
             redact_sensitive_values(&mut value);
-            assert!(!text(secret).contains("HUSH"), "{secret}");
-            assert_eq!(value, text(secret));
+            assert!(!redact_text(secret).contains("HUSH"), "{secret}");
+            assert_eq!(value, redact_text(secret));
         }
     }
 }

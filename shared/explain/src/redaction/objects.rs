@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 use super::allowed::{ANNOTATIONS, METADATA, Treatment, is_in};
 use super::fields::{self, REDACTED_BASE64, apply_treatment};
 use super::placeholders::{Placeholders, without_numbers};
-use super::{LAST_APPLIED, REDACTED, messages};
+use super::{LAST_APPLIED, REDACTED, messages, redact_text};
 
 /// The objects of `kind` that `objects` refer to, or the `configuration` of the control plane in `namespace`.
 pub fn referenced(
@@ -32,70 +32,86 @@ pub fn referenced(
 
 /// Redacts manifests. One that can't be redacted is removed.
 pub fn redact(objects: &mut Vec<(ObjectKind, Value)>, placeholders: &mut Placeholders) {
-    objects
-        .iter_mut()
-        .for_each(|(kind, manifest)| redact_object(*kind, manifest, placeholders));
+    for (kind, manifest) in objects.iter_mut() {
+        redact_object(*kind, manifest, placeholders);
+    }
     objects.retain(|(_, manifest)| !manifest.is_null());
-    // A condition may quote a value of any object.
-    for status in objects
-        .iter_mut()
-        .filter_map(|(_, manifest)| manifest.get_mut("status"))
-    {
-        messages::redact(status, placeholders);
+
+    // Statuses come last, because a condition may quote a value of any object.
+    for (_, manifest) in objects {
+        if let Some(status) = manifest.get_mut("status") {
+            messages::redact(status, placeholders);
+        }
     }
 }
 
+/// Redacts all of `manifest` but its status. It becomes `null` if it can't be redacted.
 fn redact_object(kind: ObjectKind, manifest: &mut Value, placeholders: &mut Placeholders) {
     if kind == ObjectKind::Secret {
-        *manifest = match decode::object(kind, manifest) {
-            Ok(AnyObject::Secret(secret)) => {
-                placeholders.keep(&secret.metadata.name);
-                AnyObject::from(redacted(&secret)).manifest().unwrap_or_default()
-            }
-            _ => Value::Null,
-        };
+        *manifest = redacted_secret(manifest, placeholders);
         return;
     }
-    let is_plain = kind.has(Capability::NotSensitive);
-    for (field, value) in manifest.as_object_mut().into_iter().flatten() {
-        match (field.as_str(), kind, value) {
-            ("metadata", _, Value::Object(fields)) => redact_metadata(fields, placeholders),
-            ("apiVersion" | "kind", _, Value::String(text)) => placeholders.keep(text),
-            ("status", ..) => {}
-            (.., value) if is_plain => placeholders.keep(&value.to_string()),
-            ("data", ObjectKind::ConfigMap, Value::Object(entries)) => {
-                entries
-                    .values_mut()
-                    .for_each(|value| redact_config_map_value(value, placeholders));
-            }
-            ("binaryData", ObjectKind::ConfigMap, Value::Object(entries)) => {
-                entries
-                    .values_mut()
-                    .for_each(|value| *value = format!("{REDACTED_BASE64}=").into());
-            }
-            ("spec", ObjectKind::ClusterTrustBundle, Value::Object(spec)) => {
-                spec.get_mut("trustBundle")
-                    .into_iter()
-                    .for_each(|value| redact_config_map_value(value, placeholders));
-            }
-            (.., value) => fields::redact(value, placeholders),
+    let Some(top_level_fields) = manifest.as_object_mut() else {
+        return;
+    };
+    for (field, value) in top_level_fields {
+        match (field.as_str(), value) {
+            ("metadata", Value::Object(metadata)) => redact_metadata(metadata, placeholders),
+            ("apiVersion" | "kind", Value::String(text)) => placeholders.keep(text),
+            ("status", _) => {}
+            (_, value) if kind.has(Capability::NotSensitive) => placeholders.keep(&value.to_string()),
+            (field, value) => redact_content(kind, field, value, placeholders),
         }
+    }
+}
+
+/// The manifest of a Secret without its secret data; `null` if it can't be read.
+fn redacted_secret(manifest: &Value, placeholders: &mut Placeholders) -> Value {
+    let Ok(AnyObject::Secret(secret)) = decode::object(ObjectKind::Secret, manifest) else {
+        return Value::Null;
+    };
+    placeholders.keep(&secret.metadata.name);
+    AnyObject::from(redacted(&secret)).manifest().unwrap_or_default()
+}
+
+/// Redacts the top-level `field` of an object, such as `spec` or `data`.
+fn redact_content(kind: ObjectKind, field: &str, value: &mut Value, placeholders: &mut Placeholders) {
+    match (kind, field, value) {
+        (ObjectKind::ConfigMap, "data", Value::Object(entries)) => {
+            for entry in entries.values_mut() {
+                redact_config_map_value(entry, placeholders);
+            }
+        }
+        (ObjectKind::ConfigMap, "binaryData", Value::Object(entries)) => {
+            for entry in entries.values_mut() {
+                *entry = format!("{REDACTED_BASE64}=").into();
+            }
+        }
+        (ObjectKind::ClusterTrustBundle, "spec", Value::Object(spec)) => {
+            if let Some(bundle) = spec.get_mut("trustBundle") {
+                redact_config_map_value(bundle, placeholders);
+            }
+        }
+        (_, _, value) => fields::redact(value, placeholders),
     }
 }
 
 fn redact_metadata(fields: &mut Map<String, Value>, placeholders: &mut Placeholders) {
     fields.retain(|field, _| field == "annotations" || is_in(METADATA, field));
     for (field, value) in fields {
-        let Some(annotations) = value.as_object_mut().filter(|_| field == "annotations") else {
-            placeholders.keep(&value.to_string());
-            continue;
-        };
-        annotations.shift_remove(LAST_APPLIED);
-        for (_, value) in annotations
-            .iter_mut()
-            .filter(|(name, _)| !ANNOTATIONS.contains(&name.as_str()))
-        {
-            *value = apply_treatment(value.as_str().unwrap_or(REDACTED), Treatment::Redacted, placeholders).into();
+        match value {
+            Value::Object(annotations) if field == "annotations" => redact_annotations(annotations, placeholders),
+            kept => placeholders.keep(&kept.to_string()),
+        }
+    }
+}
+
+fn redact_annotations(annotations: &mut Map<String, Value>, placeholders: &mut Placeholders) {
+    annotations.shift_remove(LAST_APPLIED);
+    for (name, value) in annotations {
+        if !ANNOTATIONS.contains(&name.as_str()) {
+            let text = value.as_str().unwrap_or(REDACTED);
+            *value = apply_treatment(text, Treatment::Redacted, placeholders).into();
         }
     }
 }
@@ -130,34 +146,45 @@ pub fn align(kind: ObjectKind, manifest: &mut Value, recorded: &Value) -> bool {
     adopt_redacted_values(manifest, &redacted, recorded)
 }
 
+/// Replaces each part of `value` with that of `recorded` if the two are the same once redacted. `redacted` is `value`
+/// after redaction. Returns whether it replaced any.
 fn adopt_redacted_values(value: &mut Value, redacted: &Value, recorded: &Value) -> bool {
-    let mut any = false;
+    let mut adopted = false;
     match (value, redacted, recorded) {
         (Value::Object(fields), ..) => {
             for (name, field) in fields {
-                any |= redacted
-                    .get(name)
-                    .zip(recorded.get(name))
-                    .is_some_and(|(ours, its)| adopt_redacted_values(field, ours, its));
+                if let (Some(redacted), Some(recorded)) = (redacted.get(name), recorded.get(name)) {
+                    adopted |= adopt_redacted_values(field, redacted, recorded);
+                }
             }
         }
-        (Value::Array(items), Value::Array(ours), Value::Array(its)) => {
-            items
-                .iter_mut()
-                .zip(ours.iter().zip(its))
-                .for_each(|(item, (ours, its))| any |= adopt_redacted_values(item, ours, its));
-        }
-        (Value::String(text), Value::String(ours), Value::String(its)) if text != its => {
-            // Bundles without an allow-list have unnumbered placeholders, also in other fields.
-            any = without_numbers(ours) == without_numbers(its) || its == REDACTED || super::text(text) == *its;
-            if any {
-                text.clone_from(its);
+        (Value::Array(items), Value::Array(redacted), Value::Array(recorded)) => {
+            for ((item, redacted), recorded) in items.iter_mut().zip(redacted).zip(recorded) {
+                adopted |= adopt_redacted_values(item, redacted, recorded);
             }
         }
-        (Value::Number(number), Value::Number(ours), Value::Number(its)) if ours == its && number != its => {
-            (*number, any) = (its.clone(), true);
+        (Value::String(text), Value::String(redacted), Value::String(recorded))
+            if text != recorded && is_redacted_form(text, redacted, recorded) =>
+        {
+            text.clone_from(recorded);
+            adopted = true;
+        }
+        (Value::Number(number), Value::Number(redacted), Value::Number(recorded))
+            if number != recorded && redacted == recorded =>
+        {
+            number.clone_from(recorded);
+            adopted = true;
         }
         _ => {}
     }
-    any
+    adopted
+}
+
+/// Whether `recorded` is what a bundle has for `text`, which we redact to `redacted`.
+fn is_redacted_form(text: &str, redacted: &str, recorded: &str) -> bool {
+    if without_numbers(redacted) == without_numbers(recorded) {
+        return true;
+    }
+    // Bundles without an allow-list have unnumbered placeholders, also in other fields.
+    recorded == REDACTED || redact_text(text) == recorded
 }

@@ -12,12 +12,27 @@ const MIN_SEARCHED_LENGTH: usize = 6;
 #[derive(Default)]
 pub struct Placeholders {
     numbers: HashMap<String, usize>,
-    /// By the longest word of a value: that word's offset in the value, and the value's length.
-    shapes: HashMap<String, BTreeSet<(usize, usize)>>,
+    /// The shapes of the redacted values, by their longest word.
+    shapes: HashMap<String, BTreeSet<ValueShape>>,
     /// The words of redacted values that aren't ordinary words. A message may quote a value in part, or escaped.
     unusual: HashSet<String>,
     /// The words of everything that is kept, in lower case.
     kept: HashSet<String>,
+}
+
+/// Where a redacted value lies around its longest word.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ValueShape {
+    /// The offset of that word in the value.
+    word_offset: usize,
+    length: usize,
+}
+
+/// A part of a text, and the placeholder for it.
+struct Replacement {
+    start: usize,
+    end: usize,
+    placeholder: String,
 }
 
 impl Placeholders {
@@ -31,22 +46,26 @@ impl Placeholders {
         }
         let number = self.numbers.len() + 1;
         self.numbers.insert(value.to_owned(), number);
-        if let Some((at, word)) = words(value)
-            .max_by_key(|(_, word)| word.len())
-            .filter(|_| value.len() >= MIN_SEARCHED_LENGTH)
-        {
-            self.shapes
-                .entry(word.to_owned())
-                .or_default()
-                .insert((at, value.len()));
-        }
-        self.unusual.extend(
-            words(value)
-                .map(|(_, word)| word)
-                .filter(|word| is_unusual(word))
-                .map(str::to_owned),
-        );
+        self.remember_words(value);
         format!("{REDACTED}-{number}")
+    }
+
+    /// Records the words by which [`Self::replace_in`] finds `value`.
+    fn remember_words(&mut self, value: &str) {
+        if value.len() >= MIN_SEARCHED_LENGTH
+            && let Some((word_offset, longest)) = words(value).max_by_key(|(_, word)| word.len())
+        {
+            let shape = ValueShape {
+                word_offset,
+                length: value.len(),
+            };
+            self.shapes.entry(longest.to_owned()).or_default().insert(shape);
+        }
+        for (_, word) in words(value) {
+            if is_unusual(word) {
+                self.unusual.insert(word.to_owned());
+            }
+        }
     }
 
     /// The placeholder for `value`, if it was redacted.
@@ -67,31 +86,51 @@ impl Placeholders {
     /// `text` without the redacted values. A value that is also a name, such as `production`, stays.
     pub(super) fn replace_in(&self, text: &str) -> String {
         let mut replaced = String::new();
+        // The text before this offset is in `replaced`.
         let mut done = 0;
         for (at, word) in words(text) {
-            let whole = |&(offset, length): &(usize, usize)| {
-                let start = at.checked_sub(offset).filter(|start| *start >= done)?;
-                let value = text.get(start..start + length)?;
-                let placeholder = self.lookup(value)?;
-                words(value)
-                    .any(|(_, word)| !self.is_kept(word))
-                    .then_some((start, start + length, placeholder))
-            };
-            let part = || {
-                let is_it = at >= done && self.unusual.contains(word) && !self.is_kept(word);
-                is_it.then(|| (at, at + word.len(), REDACTED.to_owned()))
-            };
-            let found = self
-                .shapes
-                .get(word)
-                .and_then(|shapes| shapes.iter().rev().find_map(whole))
-                .or_else(part);
-            if let Some((start, end, placeholder)) = found {
-                replaced.extend([text.get(done..start).unwrap_or_default(), &placeholder]);
-                done = end;
+            if at < done {
+                continue;
+            }
+            let whole_value = self.find_value_around(text, at, word, done);
+            if let Some(found) = whole_value.or_else(|| self.find_part_of_value(at, word)) {
+                replaced.push_str(text.get(done..found.start).unwrap_or_default());
+                replaced.push_str(&found.placeholder);
+                done = found.end;
             }
         }
         replaced + text.get(done..).unwrap_or_default()
+    }
+
+    /// A redacted value in `text` whose longest word is `word`, at the offset `at`. It doesn't start before `earliest`.
+    fn find_value_around(&self, text: &str, at: usize, word: &str, earliest: usize) -> Option<Replacement> {
+        for shape in self.shapes.get(word)?.iter().rev() {
+            if let Some(start) = at.checked_sub(shape.word_offset)
+                && start >= earliest
+                && let Some(value) = text.get(start..start + shape.length)
+                && let Some(placeholder) = self.lookup(value)
+                && words(value).any(|(_, word)| !self.is_kept(word))
+            {
+                return Some(Replacement {
+                    start,
+                    end: start + shape.length,
+                    placeholder,
+                });
+            }
+        }
+        None
+    }
+
+    /// `word`, at the offset `at`, if it is an unusual word that only redacted values have.
+    fn find_part_of_value(&self, at: usize, word: &str) -> Option<Replacement> {
+        if !self.unusual.contains(word) || self.is_kept(word) {
+            return None;
+        }
+        Some(Replacement {
+            start: at,
+            end: at + word.len(),
+            placeholder: REDACTED.to_owned(),
+        })
     }
 }
 
@@ -104,25 +143,27 @@ pub fn is_placeholder(text: &str) -> bool {
 /// `text` with `redacted` for each `redacted-7`.
 pub(super) fn without_numbers(text: &str) -> String {
     let mut parts = text.split("redacted-");
-    let first = parts.next().unwrap_or_default().to_owned();
-    parts.fold(first, |text, part| {
-        text + REDACTED + part.trim_start_matches(|sign: char| sign.is_ascii_digit())
-    })
+    let mut result = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        result.push_str(REDACTED);
+        result.push_str(part.trim_start_matches(|sign: char| sign.is_ascii_digit()));
+    }
+    result
 }
 
 /// The runs of letters and digits in `text`, with their offsets.
 pub(super) fn words(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let mut next = 0;
-    let all = text
-        .split_inclusive(|sign: char| !sign.is_alphanumeric())
-        .map(move |part| {
-            let at = next;
-            next += part.len();
-            (at, part.trim_end_matches(|sign: char| !sign.is_alphanumeric()))
-        });
-    all.filter(|(_, word)| !word.is_empty())
+    let is_separator = |sign: char| !sign.is_alphanumeric();
+    let mut next_offset = 0;
+    let parts = text.split_inclusive(is_separator).map(move |part| {
+        let offset = next_offset;
+        next_offset += part.len();
+        (offset, part.trim_end_matches(is_separator))
+    });
+    parts.filter(|(_, word)| !word.is_empty())
 }
 
+/// Whether `word` is too long or too mixed to be an ordinary word.
 fn is_unusual(word: &str) -> bool {
     let is_mixed = word.chars().skip(1).any(|sign| !sign.is_lowercase());
     word.len() >= MIN_SEARCHED_LENGTH && (is_mixed || word.len() >= 16)
