@@ -513,3 +513,11 @@ impl engine::policy_index::PolicyIndex {
         self.deciders_of(policy)
     }
 }
+
+#[doc(hidden)]
+impl<T: serde::de::DeserializeOwned + Default> policies::attachment::spec::ParsedSpec<T> {
+    #[deprecated]
+    pub fn of(policy: &gateway_api::raw_object::RawObject) -> Self {
+        Self::from_policy(policy)
+    }
+}
