@@ -27,49 +27,105 @@ pub fn intersect(
     index: usize,
     neighbours: &[MergedGatewayListener],
 ) -> HostnameIntersection {
-    let Some(own) = listeners.get(index) else {
+    let Some(listener) = listeners.get(index) else {
         return HostnameIntersection::default();
     };
-    let own_name = hostname(own);
     if route.is_empty() {
         return HostnameIntersection {
-            names: vec![own_name.unwrap_or(ANY).to_owned()],
+            names: vec![hostname(listener).unwrap_or(ANY).to_owned()],
             left_to: None,
         };
     }
-    let mut names = BTreeSet::new();
-    for wanted in route {
-        match own_name {
-            None => drop(names.insert(wanted.as_str())),
-            Some(own_name) => names.extend(more_specific(own_name, wanted)),
-        }
-    }
-    // A listener of another parent claims no hostnames unless it is ready.
-    let claims_hostnames = |it: &ListenerContext| it.ready || it.parent == own.parent;
-    let siblings = listeners
-        .iter()
-        .enumerate()
-        .filter(|(other, it)| *other != index && claims_hostnames(it));
-    let siblings = siblings.filter_map(|(_, other)| Some((other.listener.port, hostname(other)?, &other.ir_name)));
-    let neighbours = neighbours.iter().map(|it| (it.port, it.hostname.as_str(), &it.ir_name));
-    // Listeners with the same hostname conflict, which their status reports: neither is more specific.
-    let others = siblings
-        .chain(neighbours)
-        .filter(|(_, hostname, _)| Some(*hostname) != own_name);
+
+    let mut names = common_hostnames(route, hostname(listener));
+
     let mut left_to = None;
-    for (port, closer, ir_name) in others {
-        if port == own.listener.port && own_name.is_none_or(|own_name| covers(own_name, closer)) {
-            let before = names.len();
-            names.retain(|name| !covers(closer, name));
-            if names.len() < before {
-                left_to.get_or_insert_with(|| Arc::clone(ir_name));
-            }
+    let sibling_claims = sibling_claims(listeners, index, listener);
+    let neighbour_claims = neighbours.iter().map(HostnameClaim::from_neighbour);
+    for claim in sibling_claims.chain(neighbour_claims) {
+        if !claim.takes_precedence_over(listener) {
+            continue;
+        }
+        let count_before = names.len();
+        names.retain(|name| !covers(claim.hostname, name));
+        if names.len() < count_before && left_to.is_none() {
+            left_to = Some(Arc::clone(claim.ir_name));
         }
     }
+
     HostnameIntersection {
         names: names.into_iter().map(str::to_owned).collect(),
         left_to,
     }
+}
+
+/// The hostnames that both a route and a listener match.
+fn common_hostnames<'n>(route: &'n [String], listener_hostname: Option<&'n str>) -> BTreeSet<&'n str> {
+    let mut names = BTreeSet::new();
+    for route_hostname in route {
+        let common = match listener_hostname {
+            Some(listener_hostname) => more_specific(listener_hostname, route_hostname),
+            None => Some(route_hostname.as_str()),
+        };
+        if let Some(name) = common {
+            names.insert(name);
+        }
+    }
+    names
+}
+
+/// The hostname that another listener claims on its port.
+struct HostnameClaim<'l> {
+    port: i32,
+    hostname: &'l str,
+    ir_name: &'l Arc<str>,
+}
+
+impl<'l> HostnameClaim<'l> {
+    /// `None` for a listener without a hostname.
+    fn from_listener(listener: &'l ListenerContext) -> Option<Self> {
+        Some(Self {
+            port: listener.listener.port,
+            hostname: hostname(listener)?,
+            ir_name: &listener.ir_name,
+        })
+    }
+
+    fn from_neighbour(neighbour: &'l MergedGatewayListener) -> Self {
+        Self {
+            port: neighbour.port,
+            hostname: &neighbour.hostname,
+            ir_name: &neighbour.ir_name,
+        }
+    }
+
+    /// Whether the claim is on the port of `listener`, and more specific than its hostname.
+    fn takes_precedence_over(&self, listener: &ListenerContext) -> bool {
+        if self.port != listener.listener.port {
+            return false;
+        }
+        match hostname(listener) {
+            // Listeners with the same hostname conflict, which their status reports: neither is more specific.
+            Some(name) => name != self.hostname && covers(name, self.hostname),
+            None => true,
+        }
+    }
+}
+
+/// The claims of a Gateway's `listeners`, except for `listener`, which is the one at `index`.
+fn sibling_claims<'l>(
+    listeners: &'l [ListenerContext],
+    index: usize,
+    listener: &'l ListenerContext,
+) -> impl Iterator<Item = HostnameClaim<'l>> {
+    listeners.iter().enumerate().filter_map(move |(position, sibling)| {
+        // A listener of another parent claims no hostnames unless it is ready.
+        let claims_hostnames = sibling.ready || sibling.parent == listener.parent;
+        if position == index || !claims_hostnames {
+            return None;
+        }
+        HostnameClaim::from_listener(sibling)
+    })
 }
 
 /// How closely a route's hostnames match one that it serves. The closer one sorts first.
@@ -78,21 +134,18 @@ pub type Closeness = Reverse<u16>;
 /// The closeness of a route with the hostnames `route` to `served`: the exact name, then the longest wildcard, then no
 /// hostnames.
 pub fn closeness(route: &[String], served: &str) -> Closeness {
-    let length = |name: &String| {
-        if name.starts_with('*') {
-            u16::try_from(name.len()).unwrap_or(0)
-        } else {
-            u16::MAX
-        }
-    };
-    Reverse(
-        route
-            .iter()
-            .filter(|name| covers(name, served))
-            .map(length)
-            .max()
-            .unwrap_or(0),
-    )
+    let matching = route.iter().filter(|name| covers(name, served));
+    let highest = matching.map(|name| specificity(name)).max();
+    Reverse(highest.unwrap_or(0))
+}
+
+/// The rank of a hostname: a wildcard ranks by its length, and an exact name above all wildcards.
+fn specificity(name: &str) -> u16 {
+    if name.starts_with('*') {
+        u16::try_from(name.len()).unwrap_or(0)
+    } else {
+        u16::MAX
+    }
 }
 
 /// The listener's hostname; `None` matches every hostname.
@@ -201,17 +254,12 @@ mod tests {
 
     #[test]
     fn hostname_is_served_only_by_most_specific_matching_listener() {
-        let names = [
-            None,
-            Some("*.example.com"),
-            Some("*.dev.example.com"),
-            Some("a.dev.example.com"),
+        let listeners = [
+            listener("any", 80, None),
+            listener("all", 80, Some("*.example.com")),
+            listener("dev", 80, Some("*.dev.example.com")),
+            listener("a", 80, Some("a.dev.example.com")),
         ];
-        let listeners: Vec<_> = names
-            .iter()
-            .zip(["any", "all", "dev", "a"])
-            .map(|(name, it)| listener(it, 80, *name))
-            .collect();
         for (wanted, serving) in [
             ("x.org", 0),
             ("shop.example.com", 1),

@@ -30,7 +30,7 @@ pub fn allows_kind(listener: &ListenerContext, kind: RouteKind) -> bool {
     listener
         .supported_kinds
         .iter()
-        .any(|taken| taken.kind == kind.kind() && (taken.group.is_empty() || taken.group == ROUTE_GROUP))
+        .any(|allowed| allowed.kind == kind.kind() && (allowed.group.is_empty() || allowed.group == ROUTE_GROUP))
 }
 
 /// The names of the kinds the listener allows, for messages.
@@ -38,6 +38,6 @@ pub fn names(listener: &ListenerContext) -> Vec<String> {
     listener
         .supported_kinds
         .iter()
-        .map(|taken| taken.kind.clone())
+        .map(|allowed| allowed.kind.clone())
         .collect()
 }

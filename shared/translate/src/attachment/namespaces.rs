@@ -25,21 +25,24 @@ pub fn describe(allowed: &AllowedNamespaces) -> String {
 }
 
 /// A selector in `kubectl get -l` syntax.
-fn format_selector(
-    LabelSelector {
+fn format_selector(selector: &LabelSelector) -> String {
+    let LabelSelector {
         match_labels,
         match_expressions,
-    }: &LabelSelector,
-) -> String {
-    let labels = match_labels.iter().map(|(key, value)| format!("{key}={value}"));
-    let expressions = match_expressions.iter().map(|requirement| {
+    } = selector;
+
+    let mut terms = Vec::new();
+    for (key, value) in match_labels {
+        terms.push(format!("{key}={value}"));
+    }
+    for requirement in match_expressions {
         let key = &requirement.key;
-        let operator = requirement.operator.as_str();
-        match operator {
+        let term = match requirement.operator.as_str() {
             "Exists" => key.clone(),
             "DoesNotExist" => format!("!{key}"),
-            _ => format!("{key} {} ({})", operator.to_lowercase(), requirement.values.join(",")),
-        }
-    });
-    labels.chain(expressions).collect::<Vec<_>>().join(",")
+            operator => format!("{key} {} ({})", operator.to_lowercase(), requirement.values.join(",")),
+        };
+        terms.push(term);
+    }
+    terms.join(",")
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use gateway_api::gateway_api::references::ParentReference;
+use gateway_api::kubernetes::metadata::ObjectKey;
 
 use crate::attachment::hostnames::HostnameIntersection;
 use crate::attachment::{hostnames, kinds, namespaces};
@@ -41,7 +42,7 @@ pub fn parent_outcome(
     route: AttachingRoute<'_>,
     reference: &ParentReference,
 ) -> ParentOutcome {
-    let Some(parent) = Parent::named(reference, route.namespace) else {
+    let Some(parent) = Parent::from_reference(reference, route.namespace) else {
         return ParentOutcome::ForeignKind;
     };
     let gateway = match parent.kind {
@@ -51,23 +52,34 @@ pub fn parent_outcome(
             None => return ParentOutcome::UnattachedSet { set: parent.key },
         },
     };
-    match view.attachment(&gateway) {
-        Some(context) if context.failed.is_some() => ParentOutcome::FailedGateway { gateway },
-        Some(context) if !context.has(&parent) => ParentOutcome::UnattachedSet { set: parent.key },
-        Some(context) => ParentOutcome::Ours {
-            ir_key: Arc::clone(&context.ir_key),
-            listeners: listener_decisions(view, route, reference, &parent, context),
-            parent,
+
+    let Some(context) = view.attachment(&gateway) else {
+        return untranslated_gateway_outcome(view, parent, gateway);
+    };
+    if context.failed.is_some() {
+        return ParentOutcome::FailedGateway { gateway };
+    }
+    if !context.has(&parent) {
+        return ParentOutcome::UnattachedSet { set: parent.key };
+    }
+
+    ParentOutcome::Ours {
+        ir_key: Arc::clone(&context.ir_key),
+        listeners: listener_decisions(view, route, reference, &parent, context),
+        parent,
+        gateway,
+    }
+}
+
+/// The outcome for a parent whose Gateway is in no fleet, because it has another controller's class or doesn't exist.
+fn untranslated_gateway_outcome(view: &TrackedResources<'_>, parent: Parent, gateway: ObjectKey) -> ParentOutcome {
+    match view.gateway(&gateway) {
+        Some(found) => ParentOutcome::ForeignClass {
             gateway,
+            class: found.spec.gateway_class_name.clone(),
         },
-        None => match view.gateway(&gateway) {
-            Some(found) => ParentOutcome::ForeignClass {
-                gateway,
-                class: found.spec.gateway_class_name.clone(),
-            },
-            None if parent.kind == ParentKind::ListenerSet => ParentOutcome::UnattachedSet { set: parent.key },
-            None => ParentOutcome::NoSuchGateway { gateway },
-        },
+        None if parent.kind == ParentKind::ListenerSet => ParentOutcome::UnattachedSet { set: parent.key },
+        None => ParentOutcome::NoSuchGateway { gateway },
     }
 }
 
@@ -79,75 +91,73 @@ fn listener_decisions(
     parent: &Parent,
     context: &GatewayContext,
 ) -> Vec<ListenerDecision> {
-    let listeners = context
-        .listeners
-        .iter()
-        .enumerate()
-        .filter(|(_, listener)| listener.parent == *parent);
-    let decide = |(index, listener): (usize, &ListenerContext)| ListenerDecision {
-        listener: listener.listener.name.clone(),
-        port: listener.listener.port,
-        ir_name: Arc::clone(&listener.ir_name),
-        outcome: listener_outcome(view, route, reference, context, (index, listener)),
-        closed: Vec::new(),
-        policies: Vec::new(),
-        clusters: Vec::new(),
-        has_unserved_protection: false,
-    };
-    let mut decisions: Vec<_> = listeners.map(decide).collect();
+    let mut decisions = Vec::new();
+    for (index, listener) in context.listeners.iter().enumerate() {
+        if listener.parent != *parent {
+            continue;
+        }
+        decisions.push(ListenerDecision {
+            listener: listener.listener.name.clone(),
+            port: listener.listener.port,
+            ir_name: Arc::clone(&listener.ir_name),
+            outcome: listener_outcome(view, route, reference, context, index, listener),
+            closed: Vec::new(),
+            policies: Vec::new(),
+            clusters: Vec::new(),
+            has_unserved_protection: false,
+        });
+    }
+
     // The decisions are cached for the lifetime of the route.
     decisions.shrink_to_fit();
     decisions
 }
 
-/// The first check that fails, or attachment.
+/// The first check that fails, or attachment. `listener` is the one at `index` of the Gateway's listeners.
 fn listener_outcome(
     view: &TrackedResources<'_>,
     route: AttachingRoute<'_>,
     reference: &ParentReference,
     context: &GatewayContext,
-    (index, listener): (usize, &ListenerContext),
+    index: usize,
+    listener: &ListenerContext,
 ) -> ListenerOutcome {
     if !route.has_valid_rule_count() {
         return ListenerOutcome::NotOneRule { rules: route.rules };
     }
-    if reference
-        .section_name
-        .as_ref()
-        .is_some_and(|name| *name != listener.listener.name)
+
+    if let Some(section) = &reference.section_name
+        && *section != listener.listener.name
     {
         return ListenerOutcome::OtherSection;
     }
     if reference.port.is_some_and(|port| port != listener.listener.port) {
         return ListenerOutcome::OtherPort;
     }
+
     if !kinds::allows_kind(listener, route.kind) {
         return ListenerOutcome::KindNotAllowed {
             allowed: kinds::names(listener),
         };
     }
-    if !namespaces::allows_namespace(
-        view,
-        &listener.namespaces,
-        &listener.parent.key.namespace,
-        route.namespace,
-    ) {
+    let parent_namespace = &listener.parent.key.namespace;
+    if !namespaces::allows_namespace(view, &listener.namespaces, parent_namespace, route.namespace) {
         return ListenerOutcome::NamespaceNotAllowed {
             allowed: namespaces::describe(&listener.namespaces),
         };
     }
-    let HostnameIntersection {
-        names: hostnames,
-        left_to,
-    } = hostnames::intersect(route.hostnames, &context.listeners, index, &context.neighbours);
-    if hostnames.is_empty() {
+
+    let HostnameIntersection { names, left_to } =
+        hostnames::intersect(route.hostnames, &context.listeners, index, &context.neighbours);
+    if names.is_empty() {
         return ListenerOutcome::NoHostname {
             listener: listener.listener.hostname.clone(),
             left_to,
         };
     }
+
     ListenerOutcome::Attached {
-        hostnames,
+        hostnames: names,
         listener_ready: listener.ready,
         routes: Vec::new(),
         layer4: None,
@@ -160,7 +170,7 @@ pub(super) mod tests {
     use gateway_api::gateway_api::gateway::Gateway;
     use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
     use gateway_api::kubernetes::label_selector::LabelSelector;
-    use gateway_api::kubernetes::metadata::{ObjectKey, ObjectMeta};
+    use gateway_api::kubernetes::metadata::ObjectMeta;
     use gateway_resources::Resources;
 
     use super::*;

@@ -8,12 +8,13 @@ use gateway_api::envoy_proxy::access_log::{
 };
 use gateway_api::kubernetes::metadata::Object;
 use gateway_ir::destination::AppProtocol;
+use gateway_ir::metadata::MapEntry;
 use gateway_ir::telemetry::access_log::{
     AccessLog, AlsAccessLog, AlsAccessLogHttp, JsonAccessLog, OpenTelemetryAccessLog, TextAccessLog,
 };
 use gateway_ir::values::cel;
 
-use super::collector::{Collectors, Host, entries};
+use super::collector::{Collectors, entries};
 use super::{checked_format, checked_headers};
 use crate::fleets::envoy_proxy::INVALID_PARAMETERS;
 
@@ -69,24 +70,25 @@ struct Format<'s> {
 }
 
 impl Format<'_> {
+    /// Whether lines are text. A format without a type is text if it sets nothing else.
     fn is_text(self) -> bool {
-        let has_only_text = || {
-            self.spec
-                .is_some_and(|format| format.text.is_some() && format.json.is_empty())
-        };
-        self.kind
-            .map_or_else(has_only_text, |kind| kind == ProxyAccessLogFormatType::Text)
+        match (self.kind, self.spec) {
+            (Some(kind), _) => kind == ProxyAccessLogFormatType::Text,
+            (None, Some(spec)) => spec.text.is_some() && spec.json.is_empty(),
+            (None, None) => false,
+        }
     }
 
-    fn text(self) -> Option<String> {
+    fn text_template(self) -> Option<String> {
         self.spec.and_then(|format| format.text.clone())
     }
 
-    fn json(self) -> Vec<gateway_ir::metadata::MapEntry> {
+    fn json_fields(self) -> Vec<MapEntry> {
         self.spec.map(|format| entries(&format.json)).unwrap_or_default()
     }
 }
 
+/// Adds the sinks of the setting at `index` to `log`.
 fn add_setting(
     collectors: &Collectors<'_, '_>,
     index: usize,
@@ -99,20 +101,15 @@ fn add_setting(
         sinks,
         r#type,
     } = setting;
-    for (position, expression) in matches.iter().enumerate() {
-        if let Err(fault) = cel::check(expression) {
-            let message = format!("{expression:?} is not a valid CEL expression: {fault}");
-            return Err(
-                Diagnostic::new(FieldPath::root(), INVALID_PARAMETERS, message).within_item("matches", position)
-            );
-        }
-    }
+    check_matches(matches)?;
     if let Some(format) = format {
         check_format(format).map_err(|fault| fault.within("format"))?;
     }
-    let kind = format
-        .as_ref()
-        .map_or(Some(ProxyAccessLogFormatType::Json), |format| format.r#type);
+
+    let kind = match format {
+        Some(format) => format.r#type,
+        None => Some(ProxyAccessLogFormatType::Json),
+    };
     let sink_settings = SinkSettings {
         format: Format {
             kind,
@@ -121,32 +118,58 @@ fn add_setting(
         cel_matches: matches.clone(),
         log_type: *r#type,
     };
+
     if sinks.is_empty() {
         add_file(&sink_settings, STDOUT.to_owned(), log);
     }
     for (position, sink) in sinks.iter().enumerate() {
-        let ProxyAccessLogSink {
-            r#type,
-            als,
-            file,
-            open_telemetry,
-        } = sink;
-        let inside = |field: &'static str| move |fault: Diagnostic| fault.within(field).within_item("sinks", position);
-        let place = format!("{index}_{position}");
-        match (r#type, als, file, open_telemetry) {
-            (Some(ProxyAccessLogSinkType::File), _, Some(file), _) => {
-                add_file(&sink_settings, file.path.clone().unwrap_or_default(), log);
-            }
-            (Some(ProxyAccessLogSinkType::Als), Some(als), _, _) => {
-                log.als
-                    .push(service(collectors, &sink_settings, als, &place).map_err(inside("als"))?);
-            }
-            (Some(ProxyAccessLogSinkType::OpenTelemetry), _, _, Some(otel)) => {
-                log.open_telemetry.push(
-                    open_telemetry_sink(collectors, &sink_settings, otel, &place).map_err(inside("openTelemetry"))?,
-                );
-            }
-            _ => {}
+        let name_suffix = format!("{index}_{position}");
+        add_sink(collectors, &sink_settings, sink, &name_suffix, log)
+            .map_err(|fault| fault.within_item("sinks", position))?;
+    }
+    Ok(())
+}
+
+/// Adds one sink to `log`, unless it lacks the field of its type.
+fn add_sink(
+    collectors: &Collectors<'_, '_>,
+    sink_settings: &SinkSettings<'_>,
+    sink: &ProxyAccessLogSink,
+    name_suffix: &str,
+    log: &mut AccessLog,
+) -> Result<(), Diagnostic> {
+    let ProxyAccessLogSink {
+        r#type,
+        als,
+        file,
+        open_telemetry,
+    } = sink;
+    match r#type {
+        Some(ProxyAccessLogSinkType::File) if let Some(file) = file => {
+            add_file(sink_settings, file.path.clone().unwrap_or_default(), log);
+        }
+        Some(ProxyAccessLogSinkType::Als) if let Some(als) = als => {
+            let translated =
+                als_sink(collectors, sink_settings, als, name_suffix).map_err(|fault| fault.within("als"))?;
+            log.als.push(translated);
+        }
+        Some(ProxyAccessLogSinkType::OpenTelemetry) if let Some(otel) = open_telemetry => {
+            let translated = open_telemetry_sink(collectors, sink_settings, otel, name_suffix)
+                .map_err(|fault| fault.within("openTelemetry"))?;
+            log.open_telemetry.push(translated);
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// Checks the CEL expressions that select the requests to log.
+fn check_matches(matches: &[String]) -> Result<(), Diagnostic> {
+    for (index, expression) in matches.iter().enumerate() {
+        if let Err(fault) = cel::check(expression) {
+            let path = FieldPath::root().within_item("matches", index);
+            let message = format!("{expression:?} is not a valid CEL expression: {fault}");
+            return Err(Diagnostic::new(path, INVALID_PARAMETERS, message));
         }
     }
     Ok(())
@@ -155,9 +178,10 @@ fn add_setting(
 /// Checks the format strings in use: those of the format's type, or all if it has no type.
 fn check_format(format: &ProxyAccessLogFormat) -> Result<(), Diagnostic> {
     let ProxyAccessLogFormat { r#type, text, json } = format;
-    if *r#type != Some(ProxyAccessLogFormatType::Json) {
-        text.iter()
-            .try_for_each(|text| checked_format(text).map_err(|fault| fault.within("text")))?;
+    if *r#type != Some(ProxyAccessLogFormatType::Json)
+        && let Some(text) = text
+    {
+        checked_format(text).map_err(|fault| fault.within("text"))?;
     }
     if *r#type != Some(ProxyAccessLogFormatType::Text) {
         for (key, value) in json {
@@ -178,7 +202,7 @@ fn add_file(sink_settings: &SinkSettings<'_>, path: String, log: &mut AccessLog)
 fn text_file(sink_settings: &SinkSettings<'_>, path: String) -> TextAccessLog {
     TextAccessLog {
         cel_matches: sink_settings.cel_matches.clone(),
-        format: sink_settings.format.text(),
+        format: sink_settings.format.text_template(),
         path,
         log_type: sink_settings.log_type,
     }
@@ -187,60 +211,67 @@ fn text_file(sink_settings: &SinkSettings<'_>, path: String) -> TextAccessLog {
 fn json_file(sink_settings: &SinkSettings<'_>, path: String) -> JsonAccessLog {
     JsonAccessLog {
         cel_matches: sink_settings.cel_matches.clone(),
-        json: sink_settings.format.json(),
+        json: sink_settings.format.json_fields(),
         path,
         log_type: sink_settings.log_type,
     }
 }
 
 /// A gRPC access log service.
-fn service(
+fn als_sink(
     collectors: &Collectors<'_, '_>,
     sink_settings: &SinkSettings<'_>,
     als: &AlsEnvoyProxyAccessLog,
-    place: &str,
+    name_suffix: &str,
 ) -> Result<AlsAccessLog, Diagnostic> {
-    let name = format!("accesslog_als_{place}");
     let collector = collectors.collector(
-        &name,
+        &format!("accesslog_als_{name_suffix}"),
         &als.backend_refs,
         als.backend_settings.as_ref(),
         AppProtocol::Grpc,
     )?;
-    let headers = als
-        .http
-        .as_ref()
-        .filter(|_| als.r#type == AlsEnvoyProxyAccessLogType::Http);
-    let is_text = sink_settings.format.is_text();
+
+    let log_name = match &als.log_name {
+        Some(name) => name.clone(),
+        None => collectors.proxy().key().to_string(),
+    };
+    let format = sink_settings.format;
+    let (text, attributes) = if format.is_text() {
+        (format.text_template(), Vec::new())
+    } else {
+        (None, format.json_fields())
+    };
+    let http = if als.r#type == AlsEnvoyProxyAccessLogType::Http {
+        als.http.as_ref().map(logged_headers)
+    } else {
+        None
+    };
+
     Ok(AlsAccessLog {
         cel_matches: sink_settings.cel_matches.clone(),
-        name: als
-            .log_name
-            .clone()
-            .unwrap_or_else(|| collectors.proxy().key().to_string()),
+        name: log_name,
         destination: collector.destination,
         traffic: collector.traffic,
         r#type: als.r#type,
-        text: sink_settings.format.text().filter(|_| is_text),
-        attributes: if is_text {
-            Vec::new()
-        } else {
-            sink_settings.format.json()
-        },
-        http: headers.map(|headers| {
-            let AlsEnvoyProxyHttpAccessLogConfig {
-                request_headers,
-                response_headers,
-                response_trailers,
-            } = headers;
-            AlsAccessLogHttp {
-                request_headers: request_headers.clone(),
-                response_headers: response_headers.clone(),
-                response_trailers: response_trailers.clone(),
-            }
-        }),
+        text,
+        attributes,
+        http,
         log_type: sink_settings.log_type,
     })
+}
+
+/// The headers and trailers that are sent to an access log service.
+fn logged_headers(spec: &AlsEnvoyProxyHttpAccessLogConfig) -> AlsAccessLogHttp {
+    let AlsEnvoyProxyHttpAccessLogConfig {
+        request_headers,
+        response_headers,
+        response_trailers,
+    } = spec;
+    AlsAccessLogHttp {
+        request_headers: request_headers.clone(),
+        response_headers: response_headers.clone(),
+        response_trailers: response_trailers.clone(),
+    }
 }
 
 /// An OpenTelemetry sink. If the format has no type, it can send both text and attributes.
@@ -248,40 +279,35 @@ fn open_telemetry_sink(
     collectors: &Collectors<'_, '_>,
     sink_settings: &SinkSettings<'_>,
     otel: &OpenTelemetryEnvoyProxyAccessLog,
-    place: &str,
+    name_suffix: &str,
 ) -> Result<OpenTelemetryAccessLog, Diagnostic> {
     checked_headers(&otel.headers)?;
-    let name = format!("accesslog_otel_{place}");
     let collector = collectors.collector(
-        &name,
+        &format!("accesslog_otel_{name_suffix}"),
         &otel.backend_refs,
         otel.backend_settings.as_ref(),
         AppProtocol::Grpc,
     )?;
-    let host = otel.host.as_deref().map(|name| Host {
-        name,
-        port: otel.port.unwrap_or(4317),
-    });
-    let collector = collector.or_host(host.unwrap_or(Host { name: "", port: 0 }));
-    let kind = sink_settings.format.kind;
-    let attributes = if otel.resource_attributes.is_empty() {
+    let collector = collector.or_host(otel.host.as_deref(), otel.port);
+
+    let format = sink_settings.format;
+    let (text, attributes) = match format.kind {
+        Some(ProxyAccessLogFormatType::Text) => (format.text_template(), Vec::new()),
+        Some(ProxyAccessLogFormatType::Json) => (None, format.json_fields()),
+        None => (format.text_template(), format.json_fields()),
+    };
+    let resource_attributes = if otel.resource_attributes.is_empty() {
         &otel.resources
     } else {
         &otel.resource_attributes
     };
+
     Ok(OpenTelemetryAccessLog {
         cel_matches: sink_settings.cel_matches.clone(),
         authority: collector.authority,
-        text: sink_settings
-            .format
-            .text()
-            .filter(|_| kind != Some(ProxyAccessLogFormatType::Json)),
-        attributes: if kind == Some(ProxyAccessLogFormatType::Text) {
-            Vec::new()
-        } else {
-            sink_settings.format.json()
-        },
-        resource_attributes: entries(attributes),
+        text,
+        attributes,
+        resource_attributes: entries(resource_attributes),
         headers: otel.headers.clone(),
         destination: collector.destination,
         traffic: collector.traffic,

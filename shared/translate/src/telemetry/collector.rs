@@ -27,6 +27,9 @@ use crate::metadata::resource_metadata;
 use crate::policies::cluster_settings;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
 
+/// The port of a collector that is given only by its host: that of OTLP over gRPC.
+const DEFAULT_PORT: i32 = 4317;
+
 /// Finds the collectors of one EnvoyProxy.
 #[derive(Debug)]
 pub(super) struct Collectors<'p, 'a> {
@@ -35,7 +38,7 @@ pub(super) struct Collectors<'p, 'a> {
     key: ObjectKey,
     gateway: &'p Gateway,
     /// The Gateway's own EnvoyProxy as written, before it is merged with its class's.
-    own: Option<&'p EnvoyProxy>,
+    gateway_proxy: Option<&'p EnvoyProxy>,
 }
 
 /// A collector as a destination.
@@ -47,15 +50,6 @@ pub(super) struct Collector {
     pub(super) authority: String,
     /// The name of its destination settings.
     setting_name: Arc<str>,
-}
-
-/// A collector by host and port.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Host<'h> {
-    /// The address or domain name.
-    pub(super) name: &'h str,
-    /// The port.
-    pub(super) port: i32,
 }
 
 /// A map's entries, sorted by key.
@@ -75,7 +69,7 @@ impl<'p, 'a> Collectors<'p, 'a> {
             proxy,
             key: proxy.key(),
             gateway: &member.gateway,
-            own: member.own_envoy_proxy.as_deref(),
+            gateway_proxy: member.own_envoy_proxy.as_deref(),
         }
     }
 
@@ -90,34 +84,13 @@ impl<'p, 'a> Collectors<'p, 'a> {
         &self,
         name: &str,
         refs: &[EnvoyBackendRef],
-        settings_of_cluster: Option<&ClusterSettings>,
+        backend_settings: Option<&ClusterSettings>,
         app_protocol: AppProtocol,
     ) -> Result<Collector, Diagnostic> {
         let setting_name: Arc<str> = Arc::from(format!("{name}/backend/-1"));
-        let mut settings = Vec::new();
-        let is_ranked = have_different_shares(refs);
-        for (index, reference) in refs.iter().enumerate() {
-            let setting = self.setting(reference, app_protocol).map_err(|fault| {
-                Diagnostic {
-                    reason: INVALID_PARAMETERS,
-                    ..fault.diagnostic
-                }
-                .within_item("backendRefs", index)
-            })?;
-            let Some(mut setting) = setting else { continue };
-            setting.name = Arc::clone(&setting_name);
-            if is_ranked {
-                // Envoy has one weight for all backends with the same name.
-                setting.name = format!("{name}/backend/{index}").into();
-                setting.weight = reference.weight;
-                setting.priority = if reference.fallback == Some(true) {
-                    Some(1)
-                } else {
-                    setting.priority
-                };
-            }
-            settings.push(setting);
-        }
+        let settings = self
+            .settings(name, &setting_name, refs, app_protocol)
+            .map_err(as_invalid_parameters)?;
         let authority = settings.first().map(authority).unwrap_or_default();
         let destination = RouteDestination {
             name: Arc::from(name),
@@ -125,23 +98,49 @@ impl<'p, 'a> Collectors<'p, 'a> {
             metadata: Some(Arc::new(resource_metadata(self.proxy, None))),
             ..RouteDestination::default()
         };
-        cluster_settings::check_service_health_check(settings_of_cluster, Some(&destination)).map_err(|fault| {
-            Diagnostic {
-                reason: INVALID_PARAMETERS,
-                ..fault
-            }
-        })?;
-        let traffic = cluster_settings::backend_settings_features(settings_of_cluster).map_err(|fault| Diagnostic {
-            reason: INVALID_PARAMETERS,
-            ..fault
-        })?;
-        let traffic = traffic.filter(|traffic| **traffic != TrafficFeatures::default());
+
+        cluster_settings::check_service_health_check(backend_settings, Some(&destination))
+            .map_err(as_invalid_parameters)?;
+        let traffic = cluster_settings::backend_settings_features(backend_settings).map_err(as_invalid_parameters)?;
+
         Ok(Collector {
             destination,
-            traffic,
+            traffic: traffic.filter(|traffic| **traffic != TrafficFeatures::default()),
             authority,
             setting_name,
         })
+    }
+
+    /// The settings of the destination `name`. They all have `common_name`, unless their shares of the traffic differ.
+    fn settings(
+        &self,
+        name: &str,
+        common_name: &Arc<str>,
+        refs: &[EnvoyBackendRef],
+        app_protocol: AppProtocol,
+    ) -> Result<Vec<DestinationSetting>, Diagnostic> {
+        // Envoy has one weight for all backends with the same name.
+        let needs_distinct_names = have_different_shares(refs);
+        let mut settings = Vec::new();
+        for (index, reference) in refs.iter().enumerate() {
+            let resolved = self
+                .setting(reference, app_protocol)
+                .map_err(|fault| fault.diagnostic.within_item("backendRefs", index))?;
+            // A reference with weight 0 has no setting.
+            let Some(mut setting) = resolved else { continue };
+
+            if needs_distinct_names {
+                setting.name = format!("{name}/backend/{index}").into();
+                setting.weight = reference.weight;
+                if reference.fallback == Some(true) {
+                    setting.priority = Some(1);
+                }
+            } else {
+                setting.name = Arc::clone(common_name);
+            }
+            settings.push(setting);
+        }
+        Ok(settings)
     }
 
     /// Resolves one reference.
@@ -170,46 +169,64 @@ impl<'p, 'a> Collectors<'p, 'a> {
     /// A Backend's client certificate is sent to the proxies with its private key, and the author of a Gateway's own
     /// EnvoyProxy controls them. So such a Backend in another namespace needs a ReferenceGrant.
     fn check_client_certificate(&self, from: ReferenceFrom<'_>, reference: &EnvoyBackendRef) -> Result<(), RouteFault> {
-        let (Some(own), Some(namespace)) = (self.own, reference.namespace.as_deref()) else {
+        let (Some(gateway_proxy), Some(namespace)) = (self.gateway_proxy, reference.namespace.as_deref()) else {
             return Ok(());
         };
+
+        let key = ObjectKey::new(namespace, &reference.name);
+        let has_certificate = self
+            .view
+            .backend(&key)
+            .is_some_and(|backend| has_client_certificate(backend));
+        let is_backend = reference.kind.as_deref() == Some(Backend::KIND);
+        let needs_grant = is_backend && has_certificate && telemetry_may_refer_to(gateway_proxy, &key);
         let to = ReferenceTo {
             group: Backend::GROUP,
             kind: Backend::KIND,
             namespace,
             name: &reference.name,
         };
-        let key = ObjectKey::new(namespace, &reference.name);
-        let backend = self
-            .view
-            .backend(&key)
-            .filter(|_| reference.kind.as_deref() == Some(Backend::KIND));
-        let has_key = backend
-            .and_then(|it| it.spec.tls.as_ref()?.client_certificate_ref.as_ref())
-            .is_some();
-        let is_own = || serde_json::to_value(&own.spec.telemetry).map_or(true, |it| may_refer_to(&it, &key));
-        if !has_key || !is_own() || permitted(self.view, from, to) {
+        if !needs_grant || permitted(self.view, from, to) {
             return Ok(());
         }
+
+        let path = FieldPath::field("namespace");
         let message = format!(
             "Backend {key} has a client certificate, so a ReferenceGrant in namespace {namespace} must allow \
              EnvoyProxies in namespace {} to refer to it",
             from.namespace
         );
-        Err(RouteFault::reference(
-            FieldPath::field("namespace"),
-            INVALID_PARAMETERS,
-            message,
-        ))
+        Err(RouteFault::reference(path, INVALID_PARAMETERS, message))
     }
+}
+
+/// Gives a fault the reason that all faults of an EnvoyProxy have.
+fn as_invalid_parameters(fault: Diagnostic) -> Diagnostic {
+    Diagnostic {
+        reason: INVALID_PARAMETERS,
+        ..fault
+    }
+}
+
+fn has_client_certificate(backend: &Backend) -> bool {
+    let tls = backend.spec.tls.as_ref();
+    tls.is_some_and(|tls| tls.client_certificate_ref.is_some())
 }
 
 /// Whether the references that get traffic differ in weight, or in being a fallback.
 fn have_different_shares(refs: &[EnvoyBackendRef]) -> bool {
-    let used = refs.iter().filter(|it| it.weight != Some(0));
-    let mut shares = used.map(|it| (it.weight.unwrap_or(1), it.fallback == Some(true)));
+    let used = refs.iter().filter(|reference| reference.weight != Some(0));
+    let mut shares = used.map(|reference| (reference.weight.unwrap_or(1), reference.fallback == Some(true)));
     let first = shares.next();
     shares.any(|share| Some(share) != first)
+}
+
+/// Whether the telemetry of `proxy` may refer to `object`. That is assumed if the settings can't be searched.
+fn telemetry_may_refer_to(proxy: &EnvoyProxy, object: &ObjectKey) -> bool {
+    match serde_json::to_value(&proxy.spec.telemetry) {
+        Ok(telemetry) => may_refer_to(&telemetry, object),
+        Err(_) => true,
+    }
 }
 
 /// Whether `settings` have a reference with the name of `object`. A merge may supply the other fields of the reference.
@@ -223,8 +240,9 @@ fn may_refer_to(settings: &Value, object: &ObjectKey) -> bool {
 
 /// Defaults the SNI to the hostname of the only endpoint, since there is no request to take it from.
 fn with_server_name(mut setting: DestinationSetting) -> DestinationSetting {
-    if let (Some(tls), [endpoint], Some(DestinationAddressType::Fqdn)) =
-        (&mut setting.tls, setting.endpoints.as_slice(), setting.address_type)
+    if setting.address_type == Some(DestinationAddressType::Fqdn)
+        && let [endpoint] = setting.endpoints.as_slice()
+        && let Some(tls) = &mut setting.tls
     {
         tls.sni.get_or_insert_with(|| endpoint.host.clone());
     }
@@ -232,29 +250,32 @@ fn with_server_name(mut setting: DestinationSetting) -> DestinationSetting {
 }
 
 impl Collector {
-    /// Falls back to `host` if no reference resolved to a backend.
-    pub(super) fn or_host(mut self, host: Host<'_>) -> Self {
-        if self.destination.settings.is_empty() {
-            let is_address = host.name.parse::<IpAddr>().is_ok();
-            let endpoint = DestinationEndpoint {
-                host: host.name.to_owned(),
-                port: u32::try_from(host.port).unwrap_or_default(),
-                ..DestinationEndpoint::default()
-            };
-            self.destination.settings.push(DestinationSetting {
-                name: Arc::clone(&self.setting_name),
-                weight: Some(1),
-                protocol: Some(AppProtocol::Grpc),
-                address_type: Some(if is_address {
-                    DestinationAddressType::Ip
-                } else {
-                    DestinationAddressType::Fqdn
-                }),
-                endpoints: vec![endpoint],
-                ..DestinationSetting::default()
-            });
-            self.authority = host.name.to_owned();
+    /// Falls back to `host` and `port` if no reference resolved to a backend. Without a host, the endpoint is empty.
+    pub(super) fn or_host(mut self, host: Option<&str>, port: Option<i32>) -> Self {
+        if !self.destination.settings.is_empty() {
+            return self;
         }
+
+        let mut endpoint = DestinationEndpoint::default();
+        if let Some(host) = host {
+            endpoint.host = host.to_owned();
+            endpoint.port = u32::try_from(port.unwrap_or(DEFAULT_PORT)).unwrap_or_default();
+        }
+        let address_type = if endpoint.host.parse::<IpAddr>().is_ok() {
+            DestinationAddressType::Ip
+        } else {
+            DestinationAddressType::Fqdn
+        };
+
+        self.authority.clone_from(&endpoint.host);
+        self.destination.settings.push(DestinationSetting {
+            name: Arc::clone(&self.setting_name),
+            weight: Some(1),
+            protocol: Some(AppProtocol::Grpc),
+            address_type: Some(address_type),
+            endpoints: vec![endpoint],
+            ..DestinationSetting::default()
+        });
         self
     }
 }
@@ -270,11 +291,14 @@ fn authority(setting: &DestinationSetting) -> String {
     if endpoint.host.parse::<IpAddr>().is_err() {
         return endpoint.host.clone();
     }
-    match setting.metadata.as_deref() {
-        Some(it) if it.name.is_empty() => String::new(),
-        Some(it) if it.namespace.is_empty() => it.name.clone(),
-        Some(it) if it.kind == Service::KIND => format!("{}.{}.svc", it.name, it.namespace),
-        Some(it) => format!("{}.{}", it.name, it.namespace),
-        None => String::new(),
+    let Some(object) = setting.metadata.as_deref() else {
+        return String::new();
+    };
+    if object.name.is_empty() || object.namespace.is_empty() {
+        object.name.clone()
+    } else if object.kind == Service::KIND {
+        format!("{}.{}.svc", object.name, object.namespace)
+    } else {
+        format!("{}.{}", object.name, object.namespace)
     }
 }

@@ -10,22 +10,23 @@ const STDOUT: &str = "/dev/stdout";
 /// logs only transitions.
 pub(crate) fn translate(log: &api::ProxyHealthCheckLog) -> ProxyHealthCheckLog {
     let api::ProxyHealthCheckLog { sinks, matches } = log;
-    let picked = |event| matches.is_empty() || matches.contains(&event);
-    let mut files: Vec<String> = sinks
-        .iter()
-        .filter_map(|sink| sink.file.as_ref())
-        .map(|file| file.path.clone())
-        .collect();
-    if sinks.is_empty() {
-        files.push(STDOUT.to_owned());
+    let mut file_sinks = Vec::new();
+    for sink in sinks {
+        if let Some(file) = &sink.file {
+            let path = file.path.clone();
+            file_sinks.push(FileEnvoyProxyHealthCheckLog { path });
+        }
     }
+    if sinks.is_empty() {
+        let path = STDOUT.to_owned();
+        file_sinks.push(FileEnvoyProxyHealthCheckLog { path });
+    }
+
+    let is_logged = |event| matches.is_empty() || matches.contains(&event);
     ProxyHealthCheckLog {
-        file_sinks: files
-            .into_iter()
-            .map(|path| FileEnvoyProxyHealthCheckLog { path })
-            .collect(),
-        always_log_health_check_failures: picked(ProxyHealthCheckLogEventType::Failure),
-        always_log_health_check_success: picked(ProxyHealthCheckLogEventType::Success),
+        file_sinks,
+        always_log_health_check_failures: is_logged(ProxyHealthCheckLogEventType::Failure),
+        always_log_health_check_success: is_logged(ProxyHealthCheckLogEventType::Success),
     }
 }
 

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use gateway_api::diagnostic::Diagnostic;
-use gateway_api::envoy_proxy::metrics::ProxyMetrics;
+use gateway_api::envoy_proxy::metrics::{ProxyMetrics, ProxyOpenTelemetrySink};
 use gateway_ir::destination::AppProtocol;
 use gateway_ir::infra::ResolvedMetricSink;
 use gateway_ir::telemetry::metrics::Metrics;
 
 use super::checked_headers;
-use super::collector::{Collectors, Host};
+use super::collector::Collectors;
 
 /// Which statistics are kept.
 pub(super) fn translate(metrics: &ProxyMetrics) -> Metrics {
@@ -27,51 +27,50 @@ pub(super) fn sinks(
     metrics: &ProxyMetrics,
 ) -> Result<Vec<ResolvedMetricSink>, Diagnostic> {
     let mut sinks = Vec::new();
-    let mut seen = BTreeSet::new();
+    let mut addresses = BTreeSet::new();
     for (index, sink) in metrics.sinks.iter().enumerate() {
-        let Some(sink) = &sink.open_telemetry else { continue };
-        let inside = |fault: Diagnostic| {
+        let Some(spec) = &sink.open_telemetry else { continue };
+        let sink = open_telemetry_sink(collectors, index, spec).map_err(|fault| {
             fault
                 .within("openTelemetry")
                 .within_item("sinks", index)
                 .within("metrics")
-        };
-        checked_headers(&sink.headers).map_err(inside)?;
-        let name = format!("metrics_otel_{index}");
-        let collector = collectors
-            .collector(
-                &name,
-                &sink.backend_refs,
-                sink.backend_settings.as_ref(),
-                AppProtocol::Grpc,
-            )
-            .map_err(inside)?;
-        let collector = match &sink.host {
-            Some(host) => collector.or_host(Host {
-                name: host,
-                port: sink.port.unwrap_or(4317),
-            }),
-            None => collector,
-        };
-        let address = collector
-            .destination
-            .settings
-            .first()
-            .and_then(|setting| setting.endpoints.first());
-        let Some(address) = address.map(|endpoint| (endpoint.host.clone(), endpoint.port)) else {
-            continue;
-        };
-        if seen.insert(address) {
-            sinks.push(ResolvedMetricSink {
-                authority: collector.authority,
-                destination: collector.destination,
-                headers: sink.headers.clone(),
-                resource_attributes: sink.resource_attributes.clone(),
-                prefix: sink.prefix.clone(),
-                report_counters_as_deltas: sink.report_counters_as_deltas == Some(true),
-                report_histograms_as_deltas: sink.report_histograms_as_deltas == Some(true),
-            });
+        })?;
+
+        if let Some(setting) = sink.destination.settings.first()
+            && let Some(endpoint) = setting.endpoints.first()
+            && addresses.insert((endpoint.host.clone(), endpoint.port))
+        {
+            sinks.push(sink);
         }
     }
     Ok(sinks)
+}
+
+/// Translates the sink at `index`.
+fn open_telemetry_sink(
+    collectors: &Collectors<'_, '_>,
+    index: usize,
+    spec: &ProxyOpenTelemetrySink,
+) -> Result<ResolvedMetricSink, Diagnostic> {
+    checked_headers(&spec.headers)?;
+    let mut collector = collectors.collector(
+        &format!("metrics_otel_{index}"),
+        &spec.backend_refs,
+        spec.backend_settings.as_ref(),
+        AppProtocol::Grpc,
+    )?;
+    if let Some(host) = &spec.host {
+        collector = collector.or_host(Some(host), spec.port);
+    }
+
+    Ok(ResolvedMetricSink {
+        authority: collector.authority,
+        destination: collector.destination,
+        headers: spec.headers.clone(),
+        resource_attributes: spec.resource_attributes.clone(),
+        prefix: spec.prefix.clone(),
+        report_counters_as_deltas: spec.report_counters_as_deltas == Some(true),
+        report_histograms_as_deltas: spec.report_histograms_as_deltas == Some(true),
+    })
 }

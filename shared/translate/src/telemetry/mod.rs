@@ -36,25 +36,27 @@ pub(super) struct FleetTelemetry {
 
 /// Reads the telemetry of a Gateway's EnvoyProxy; `merged` says whether the Gateway shares its fleet with others.
 pub(super) fn translate(view: &TrackedResources<'_>, member: &FleetGateway, merged: bool) -> FleetTelemetry {
-    let mut observability = FleetTelemetry::default();
     let Some(proxy) = member.envoy_proxy.as_deref() else {
-        observability.access_log = Some(access_log::default());
+        return FleetTelemetry {
+            access_log: Some(access_log::default()),
+            ..FleetTelemetry::default()
+        };
+    };
+
+    let mut observability = FleetTelemetry::default();
+    let Err(fault) = fill(view, member, proxy, merged, &mut observability) else {
         return observability;
     };
-    if let Err(fault) = fill(view, member, proxy, merged, &mut observability) {
-        observability = valid_settings(view, member, proxy.clone(), merged);
-        observability.fault = Some(Diagnostic::new(
-            FieldPath::field("parametersRef")
-                .within("infrastructure")
-                .within("spec"),
-            INVALID_PARAMETERS,
-            format!(
-                "the EnvoyProxy's telemetry can't be used: {}",
-                fault.within("telemetry").within("spec")
-            ),
-        ));
+
+    let path = FieldPath::field("parametersRef")
+        .within("infrastructure")
+        .within("spec");
+    let fault = fault.within("telemetry").within("spec");
+    let message = format!("the EnvoyProxy's telemetry can't be used: {fault}");
+    FleetTelemetry {
+        fault: Some(Diagnostic::new(path, INVALID_PARAMETERS, message)),
+        ..valid_settings(view, member, proxy.clone(), merged)
     }
-    observability
 }
 
 /// Translates the telemetry again after each fault, without the setting that has it.
@@ -79,14 +81,8 @@ fn valid_settings(
 
 /// The first fault in the telemetry of a Gateway's EnvoyProxy, with its path in the EnvoyProxy.
 pub(super) fn fault(view: &TrackedResources<'_>, member: &FleetGateway, merged: bool) -> Option<Diagnostic> {
-    let fault = fill(
-        view,
-        member,
-        member.envoy_proxy.as_deref()?,
-        merged,
-        &mut FleetTelemetry::default(),
-    )
-    .err()?;
+    let proxy = member.envoy_proxy.as_deref()?;
+    let fault = fill(view, member, proxy, merged, &mut FleetTelemetry::default()).err()?;
     Some(fault.within("telemetry").within("spec"))
 }
 

@@ -9,7 +9,7 @@ use gateway_ir::destination::AppProtocol;
 use gateway_ir::metadata::CustomTagMapEntry;
 use gateway_ir::telemetry::tracing::Tracing;
 
-use super::collector::{Collectors, Host, entries};
+use super::collector::{Collector, Collectors, entries};
 use super::{checked_format, checked_headers};
 use crate::fleets::envoy_proxy::INVALID_PARAMETERS;
 
@@ -28,48 +28,28 @@ pub(super) fn translate(
     tracing: &ProxyTracing,
     service_name: String,
 ) -> Result<Tracing, Diagnostic> {
-    let provider = &tracing.provider;
-    if provider.backend_refs.is_empty() && provider.host.is_none() {
-        let message = "names no collector; set backendRefs, or set mergeType to inherit the collector";
-        return Err(Diagnostic::new(FieldPath::field("provider"), INVALID_PARAMETERS, message).within("tracing"));
-    }
-    let app_protocol = match provider.r#type {
-        TracingProviderType::OpenTelemetry => AppProtocol::Grpc,
-        TracingProviderType::Datadog | TracingProviderType::Zipkin => AppProtocol::Tcp,
-    };
-    let collector = collectors
-        .collector(
-            "tracing",
-            &provider.backend_refs,
-            provider.backend_settings.as_ref(),
-            app_protocol,
-        )
-        .map_err(|fault| fault.within("provider").within("tracing"))?;
-    let host = provider.host.as_deref().map(|name| Host {
-        name,
-        port: provider.port.unwrap_or(4317),
-    });
-    let collector = collector.or_host(host.unwrap_or(Host { name: "", port: 0 }));
+    let collector = span_collector(collectors, tracing).map_err(|fault| fault.within("provider").within("tracing"))?;
     check_formats(tracing).map_err(|fault| fault.within("tracing"))?;
+
+    let sampling_rate = match (tracing.sampling_rate, &tracing.sampling_fraction) {
+        (Some(rate), _) => f64::from(rate),
+        (None, Some(fraction)) => percent(fraction),
+        (None, None) => 100.0,
+    };
+    let custom_tags = tracing.custom_tags.iter().map(|(key, value)| CustomTagMapEntry {
+        key: key.clone(),
+        value: value.clone(),
+    });
+
+    let provider = &tracing.provider;
     let otel = provider.open_telemetry.as_ref();
     Ok(Tracing {
         service_name: provider.service_name.clone().unwrap_or(service_name),
         authority: collector.authority,
-        sampling_rate: match (tracing.sampling_rate, &tracing.sampling_fraction) {
-            (Some(rate), _) => f64::from(rate),
-            (None, Some(fraction)) => percent(fraction),
-            (None, None) => 100.0,
-        },
+        sampling_rate,
         client_sampling_rate: tracing.client_sampling_fraction.as_ref().map(percent),
         overall_sampling_rate: tracing.overall_sampling_fraction.as_ref().map(percent),
-        custom_tags: tracing
-            .custom_tags
-            .iter()
-            .map(|(key, value)| CustomTagMapEntry {
-                key: key.clone(),
-                value: value.clone(),
-            })
-            .collect(),
+        custom_tags: custom_tags.collect(),
         tags: entries(&tracing.tags),
         resource_attributes: otel.map(|otel| entries(&otel.resource_attributes)).unwrap_or_default(),
         destination: collector.destination,
@@ -78,6 +58,23 @@ pub(super) fn translate(
         headers: otel.map(|otel| otel.headers.clone()).unwrap_or_default(),
         span_name: tracing.span_name.clone(),
     })
+}
+
+/// The collector that spans are sent to. The path of a fault is relative to `provider`.
+fn span_collector(collectors: &Collectors<'_, '_>, tracing: &ProxyTracing) -> Result<Collector, Diagnostic> {
+    let provider = &tracing.provider;
+    if provider.backend_refs.is_empty() && provider.host.is_none() {
+        let message = "names no collector; set backendRefs, or set mergeType to inherit the collector";
+        return Err(Diagnostic::new(FieldPath::root(), INVALID_PARAMETERS, message));
+    }
+
+    let app_protocol = match provider.r#type {
+        TracingProviderType::OpenTelemetry => AppProtocol::Grpc,
+        TracingProviderType::Datadog | TracingProviderType::Zipkin => AppProtocol::Tcp,
+    };
+    let backend_settings = provider.backend_settings.as_ref();
+    let collector = collectors.collector("tracing", &provider.backend_refs, backend_settings, app_protocol)?;
+    Ok(collector.or_host(provider.host.as_deref(), provider.port))
 }
 
 /// Validates the format strings that Envoy expands for each span or request.
