@@ -12,24 +12,24 @@ pub fn upstream_protocol<'p>(
     if referrer_protocol != AppProtocol::Http {
         return (referrer_protocol, false);
     }
-    let mut protocol = referrer_protocol;
-    let mut http1 = false;
+    let mut protocol = AppProtocol::Http;
+    let mut force_http1 = false;
     for name in names {
-        let next = match name {
+        let declared = match name {
             "kubernetes.io/h2c" | "gateway.envoyproxy.io/h2c" => AppProtocol::Http2,
             "grpc" => AppProtocol::Grpc,
             "kubernetes.io/ws" | "kubernetes.io/wss" | "gateway.envoyproxy.io/ws" | "gateway.envoyproxy.io/wss" => {
-                http1 = true;
+                force_http1 = true;
                 AppProtocol::Http
             }
             _ => AppProtocol::Http,
         };
         // The first HTTP/2 protocol wins; later entries don't change it.
         if protocol == AppProtocol::Http {
-            protocol = next;
+            protocol = declared;
         }
     }
-    (protocol, http1)
+    (protocol, force_http1)
 }
 
 #[cfg(test)]

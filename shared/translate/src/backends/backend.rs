@@ -17,11 +17,9 @@ use crate::routes::reason;
 /// # Errors
 /// FQDNs are mixed with IP addresses or sockets.
 pub fn setting(referrer: &Referrer<'_>, backend: &Arc<Backend>) -> Result<DestinationSetting, RouteFault> {
-    let (protocol, force_http1_upstream) = app_protocol::upstream_protocol(
-        referrer.speaks,
-        backend.spec.app_protocols.iter().map(AppProtocolType::as_str),
-    );
-    let bare = DestinationSetting {
+    let app_protocols = backend.spec.app_protocols.iter().map(AppProtocolType::as_str);
+    let (protocol, force_http1_upstream) = app_protocol::upstream_protocol(referrer.speaks, app_protocols);
+    let without_endpoints = DestinationSetting {
         protocol: Some(protocol),
         force_http1_upstream,
         ..DestinationSetting::default()
@@ -29,34 +27,41 @@ pub fn setting(referrer: &Referrer<'_>, backend: &Arc<Backend>) -> Result<Destin
     if backend.spec.r#type == Some(BackendType::DynamicResolver) {
         return Ok(DestinationSetting {
             is_dynamic_resolver: true,
-            ..bare
+            ..without_endpoints
         });
     }
-    let (kinds, endpoints): (Vec<_>, Vec<_>) = backend.spec.endpoints.iter().filter_map(endpoint).unzip();
-    // IP addresses and Unix sockets can be mixed; FQDNs can't be mixed with either.
-    let mixture = if kinds.contains(&DestinationAddressType::Fqdn) {
+
+    let (address_types, endpoints): (Vec<_>, Vec<_>) = backend.spec.endpoints.iter().filter_map(endpoint).unzip();
+    let is_fallback = backend.spec.fallback == Some(true);
+    Ok(DestinationSetting {
+        endpoints,
+        address_type: common_address_type(backend, address_types)?,
+        priority: is_fallback.then_some(1),
+        metadata: Some(Arc::new(resource_metadata(&**backend, None))),
+        ..without_endpoints
+    })
+}
+
+/// The address type of a whole Backend. IP addresses and Unix sockets can be mixed; FQDNs can't be mixed with either.
+fn common_address_type(
+    backend: &Backend,
+    address_types: Vec<DestinationAddressType>,
+) -> Result<Option<DestinationAddressType>, RouteFault> {
+    let type_if_mixed = if address_types.contains(&DestinationAddressType::Fqdn) {
         DestinationAddressType::Mixed
     } else {
         DestinationAddressType::Static
     };
-    let address_type = endpoints::common_address_type(kinds, mixture);
+    let address_type = endpoints::common_address_type(address_types, type_if_mixed);
+
     if address_type == Some(DestinationAddressType::Mixed) {
         let message =
             "the Backend mixes FQDN endpoints with IP or Unix socket endpoints: use one Backend for each type";
         let fault = RouteFault::reference(FieldPath::field("name"), reason::UNSUPPORTED_ADDRESS_TYPE, message);
-        return Err(fault.with_origin(
-            Backend::KIND,
-            &backend.key(),
-            FieldPath::field("endpoints").within("spec"),
-        ));
+        let path = FieldPath::field("endpoints").within("spec");
+        return Err(fault.with_origin(Backend::KIND, &backend.key(), path));
     }
-    Ok(DestinationSetting {
-        endpoints,
-        address_type,
-        priority: (backend.spec.fallback == Some(true)).then_some(1),
-        metadata: Some(Arc::new(resource_metadata(&**backend, None))),
-        ..bare
-    })
+    Ok(address_type)
 }
 
 /// The path below `spec` of a field that is set but has no effect. A test checks that all other fields have an effect.
@@ -75,31 +80,33 @@ fn endpoint(endpoint: &BackendEndpoint) -> Option<(DestinationAddressType, Desti
         unix,
         zone,
     } = endpoint;
-    let number = |port| u32::try_from(port).unwrap_or(0);
-    let (kind, host, port, path) = match (ip, fqdn, unix) {
-        (Some(ip), _, _) => (DestinationAddressType::Ip, ip.address.clone(), number(ip.port), None),
-        (None, Some(fqdn), _) => (
-            DestinationAddressType::Fqdn,
-            fqdn.hostname.clone(),
-            number(fqdn.port),
-            None,
-        ),
-        (None, None, Some(unix)) => (DestinationAddressType::Uds, String::new(), 0, Some(unix.path.clone())),
+    let mut translated = DestinationEndpoint {
+        hostname: hostname.clone(),
+        host: String::new(),
+        port: 0,
+        path: None,
+        draining: false,
+        zone: zone.clone(),
+    };
+
+    let address_type = match (ip, fqdn, unix) {
+        (Some(ip), _, _) => {
+            translated.host.clone_from(&ip.address);
+            translated.port = u32::try_from(ip.port).unwrap_or(0);
+            DestinationAddressType::Ip
+        }
+        (None, Some(fqdn), _) => {
+            translated.host.clone_from(&fqdn.hostname);
+            translated.port = u32::try_from(fqdn.port).unwrap_or(0);
+            DestinationAddressType::Fqdn
+        }
+        (None, None, Some(unix)) => {
+            translated.path = Some(unix.path.clone());
+            DestinationAddressType::Uds
+        }
         (None, None, None) => return None,
     };
-    let hostname = hostname.clone();
-    let zone = zone.clone();
-    Some((
-        kind,
-        DestinationEndpoint {
-            hostname,
-            host,
-            port,
-            path,
-            draining: false,
-            zone,
-        },
-    ))
+    Some((address_type, translated))
 }
 
 #[cfg(test)]

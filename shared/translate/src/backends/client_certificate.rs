@@ -42,41 +42,58 @@ pub fn fault_of_proxy<'a>(
 /// # Errors
 /// The EnvoyProxy's certificate is missing. (A missing Gateway certificate is reported on the Gateway.)
 pub fn gateway_backend_tls(view: &TrackedResources<'_>, referrer: &Referrer<'_>) -> Result<TlsConfig, String> {
-    let of_gateway = referrer
-        .gateway
-        .and_then(|gateway| Some((gateway, gateway.spec.tls.as_ref()?.backend.as_ref()?)));
-    if let Some((gateway, backend)) = of_gateway {
-        let own = gateway.key();
-        let certificate = backend.client_certificate_ref.as_ref().and_then(|reference| {
-            let namespace = reference.namespace.as_deref().unwrap_or(&own.namespace);
-            let from = ReferenceFrom {
-                group: ROUTE_GROUP,
-                kind: "Gateway",
-                namespace: &own.namespace,
-            };
-            let to = ReferenceTo {
-                group: "",
-                kind: "Secret",
-                namespace,
-                name: &reference.name,
-            };
-            if !permitted(view, from, to) {
-                return None;
-            }
-            let key = ObjectKey::new(namespace, &reference.name);
-            certificate(&key, view.secret(&key), view.config()).ok()
-        });
+    if let Some(gateway) = referrer.gateway
+        && let Some(tls) = &gateway.spec.tls
+        && let Some(backend_tls) = &tls.backend
+    {
+        let reference = backend_tls.client_certificate_ref.as_ref();
+        let certificate = reference.and_then(|reference| gateway_certificate(view, &gateway.key(), reference));
         return Ok(TlsConfig {
             client_certificates: certificate.into_iter().collect(),
             ..TlsConfig::default()
         });
     }
-    let Some(proxy) = referrer.envoy_proxy else {
-        return Ok(TlsConfig::default());
+
+    if let Some(proxy) = referrer.envoy_proxy
+        && let Some(settings) = &proxy.spec.backend_tls
+    {
+        return proxy_backend_tls(view, proxy, settings);
+    }
+    Ok(TlsConfig::default())
+}
+
+/// The client certificate that a Gateway refers to; `None` if it isn't permitted or can't be used.
+fn gateway_certificate(
+    view: &TrackedResources<'_>,
+    gateway: &ObjectKey,
+    reference: &SecretObjectReference,
+) -> Option<TlsCertificate> {
+    let namespace = reference.namespace.as_deref().unwrap_or(&gateway.namespace);
+    let from = ReferenceFrom {
+        group: ROUTE_GROUP,
+        kind: "Gateway",
+        namespace: &gateway.namespace,
     };
-    let Some(settings) = &proxy.spec.backend_tls else {
-        return Ok(TlsConfig::default());
+    let to = ReferenceTo {
+        group: "",
+        kind: "Secret",
+        namespace,
+        name: &reference.name,
     };
+    if !permitted(view, from, to) {
+        return None;
+    }
+
+    let key = ObjectKey::new(namespace, &reference.name);
+    certificate(&key, view.secret(&key), view.config()).ok()
+}
+
+/// Translates `spec.backendTLS` of an EnvoyProxy.
+fn proxy_backend_tls(
+    view: &TrackedResources<'_>,
+    proxy: &EnvoyProxy,
+    settings: &BackendTlsConfig,
+) -> Result<TlsConfig, String> {
     let BackendTlsConfig {
         client_certificate_ref,
         min_version,
@@ -87,12 +104,12 @@ pub fn gateway_backend_tls(view: &TrackedResources<'_>, referrer: &Referrer<'_>)
         alpn_protocols,
         fingerprints: _,
     } = settings;
-    let certificate = match client_certificate_ref {
-        Some(reference) => Some(referenced_by(view, &proxy.key(), reference)?),
-        None => None,
+    let client_certificates = match client_certificate_ref {
+        Some(reference) => vec![referenced_by(view, &proxy.key(), reference)?],
+        None => Vec::new(),
     };
     Ok(TlsConfig {
-        client_certificates: certificate.into_iter().collect(),
+        client_certificates,
         min_version: min_version.clone(),
         max_version: max_version.clone(),
         ciphers: ciphers.clone(),
@@ -126,27 +143,28 @@ pub fn for_control_plane(view: &TrackedResources<'_>) -> Option<TlsCertificate> 
     certificate(&key, view.secret(&key), view.config()).ok()
 }
 
+/// The certificate in the Secret that `owner` refers to, which must be in its namespace.
 fn referenced<'a>(
     owner: &ObjectKey,
     reference: &SecretObjectReference,
     config: &Config,
-    secret: impl FnOnce(&ObjectKey) -> Option<&'a Arc<Secret>>,
+    find_secret: impl FnOnce(&ObjectKey) -> Option<&'a Arc<Secret>>,
 ) -> Result<TlsCertificate, String> {
-    let namespace = reference
-        .namespace
-        .as_deref()
-        .filter(|name| !name.is_empty())
-        .unwrap_or(&owner.namespace);
-    if *namespace != *owner.namespace {
+    if let Some(namespace) = reference.namespace.as_deref()
+        && !namespace.is_empty()
+        && *namespace != *owner.namespace
+    {
         return Err(format!(
             "the Secret must be in namespace {}, not in {namespace}",
             owner.namespace
         ));
     }
-    let key = ObjectKey::new(namespace, &reference.name);
-    certificate(&key, secret(&key), config)
+
+    let key = ObjectKey::new(&owner.namespace, &reference.name);
+    certificate(&key, find_secret(&key), config)
 }
 
+/// The certificate in the Secret `key`, or its reference to an SDS server.
 fn certificate(key: &ObjectKey, secret: Option<&Arc<Secret>>, config: &Config) -> Result<TlsCertificate, String> {
     let secret = secret.ok_or_else(|| format!("there is no Secret {key}"))?;
     if secret.r#type.as_deref() == Some(SDS_SECRET_TYPE) {

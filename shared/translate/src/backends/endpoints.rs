@@ -36,12 +36,13 @@ pub fn endpoints(
     port: PortName<'_>,
 ) -> Result<(Vec<DestinationEndpoint>, Option<DestinationAddressType>), RouteFault> {
     let slices = view.endpoint_slices(owner, key);
-    if let Some(fault) = slices
-        .iter()
-        .find_map(|slice| address_fault(slice, view.config().protects_loopback))
-    {
-        return Err(fault);
+    for slice in &slices {
+        if let Some(fault) = address_fault(slice, view.config().protects_loopback) {
+            return Err(fault);
+        }
     }
+
+    // One allocation is enough if each endpoint has one address.
     let mut endpoints = Vec::with_capacity(slices.iter().map(|slice| slice.endpoints.len()).sum());
     endpoints.extend(slices.iter().flat_map(|slice| slice_endpoints(slice, port)));
     if endpoints.is_empty() {
@@ -49,10 +50,8 @@ pub fn endpoints(
             format!("{kind} {key} has no endpoints for this port: check its selector, its targetPort and its pods");
         return Err(RouteFault::no_endpoints(FieldPath::field("name"), message));
     }
-    let address_type = common_address_type(
-        slices.iter().map(|slice| address_type(slice)),
-        DestinationAddressType::Mixed,
-    );
+    let slice_types = slices.iter().map(|slice| address_type(slice));
+    let address_type = common_address_type(slice_types, DestinationAddressType::Mixed);
     if address_type == Some(DestinationAddressType::Mixed) {
         let message = format!(
             "the EndpointSlices of {kind} {key} mix FQDNs and IP addresses; all must have the same address type"
@@ -73,11 +72,8 @@ pub fn common_address_type(
 ) -> Option<DestinationAddressType> {
     let mut kinds = kinds.into_iter();
     let first = kinds.next()?;
-    Some(if kinds.all(|kind| kind == first) {
-        first
-    } else {
-        mixture
-    })
+    let are_equal = kinds.all(|kind| kind == first);
+    Some(if are_equal { first } else { mixture })
 }
 
 fn address_type(slice: &EndpointSlice) -> DestinationAddressType {
@@ -89,46 +85,57 @@ fn address_type(slice: &EndpointSlice) -> DestinationAddressType {
     }
 }
 
-/// The first unusable address in a slice. One that is no IP address would make Envoy reject all the endpoints. The API
-/// server refuses loopback addresses, but not names for them, and in a pod Envoy's admin interface is on loopback.
+/// The fault for the first unusable address in a slice.
 fn address_fault(slice: &EndpointSlice, protects_loopback: bool) -> Option<RouteFault> {
-    let fault = |text: &str| match address_type(slice) {
-        DestinationAddressType::Fqdn => (protects_loopback && local_address::is_loopback_host(text))
-            .then_some("points to the proxy itself: use the hostname of the backend"),
-        _ => text
-            .parse::<IpAddr>()
-            .is_err()
-            .then_some("is not an IP address: correct it, or set addressType: FQDN for hostnames"),
-    };
-    slice
-        .endpoints
-        .iter()
-        .enumerate()
-        .find_map(|(endpoint, Endpoint { addresses, .. })| {
-            let (index, text, fault) = addresses
-                .iter()
-                .enumerate()
-                .find_map(|(index, text)| Some((index, text, fault(text)?)))?;
-            let message = format!("{text:?} in EndpointSlice {} {fault}", slice.key());
+    for (endpoint_index, endpoint) in slice.endpoints.iter().enumerate() {
+        for (address_index, address) in endpoint.addresses.iter().enumerate() {
+            let Err(problem) = check_address(address, address_type(slice), protects_loopback) else {
+                continue;
+            };
+            let message = format!("{address:?} in EndpointSlice {} {problem}", slice.key());
             let path = FieldPath::root()
-                .within_item("addresses", index)
-                .within_item("endpoints", endpoint);
+                .within_item("addresses", address_index)
+                .within_item("endpoints", endpoint_index);
             let fault = RouteFault::reference(FieldPath::field("name"), reason::INVALID_ADDRESS, message);
-            Some(fault.with_origin(EndpointSlice::KIND, &slice.key(), path))
-        })
+            return Some(fault.with_origin(EndpointSlice::KIND, &slice.key(), path));
+        }
+    }
+    None
+}
+
+/// Checks one address of a slice. The error is worded to follow the address.
+fn check_address(
+    address: &str,
+    address_type: DestinationAddressType,
+    protects_loopback: bool,
+) -> Result<(), &'static str> {
+    if address_type == DestinationAddressType::Fqdn {
+        // The API server refuses loopback addresses, but not names for them. In a pod, Envoy's admin interface is on
+        // loopback.
+        if protects_loopback && local_address::is_loopback_host(address) {
+            return Err("points to the proxy itself: use the hostname of the backend");
+        }
+    } else if address.parse::<IpAddr>().is_err() {
+        // Envoy would reject all the endpoints.
+        return Err("is not an IP address: correct it, or set addressType: FQDN for hostnames");
+    }
+    Ok(())
 }
 
 /// The endpoints of one slice for a port.
 fn slice_endpoints<'s>(slice: &'s EndpointSlice, port: PortName<'s>) -> impl Iterator<Item = DestinationEndpoint> + 's {
     slice.endpoints.iter().flat_map(move |endpoint| {
-        let numbers = slice.ports.iter().filter(move |candidate| {
-            candidate.name.as_deref().unwrap_or_default() == port.name
-                && candidate.protocol.as_deref().unwrap_or("TCP") == port.transport
-        });
-        numbers
-            .filter_map(|port| u32::try_from(port.port?).ok())
-            .flat_map(move |number| endpoint_addresses(endpoint, number))
+        port_numbers(slice, port).flat_map(move |number| endpoint_addresses(endpoint, number))
     })
+}
+
+/// The numbers that a Service's port has at the endpoints of a slice.
+fn port_numbers<'s>(slice: &'s EndpointSlice, port: PortName<'s>) -> impl Iterator<Item = u32> + 's {
+    let matching = slice.ports.iter().filter(move |candidate| {
+        candidate.name.as_deref().unwrap_or_default() == port.name
+            && candidate.protocol.as_deref().unwrap_or("TCP") == port.transport
+    });
+    matching.filter_map(|candidate| u32::try_from(candidate.port?).ok())
 }
 
 fn endpoint_addresses(endpoint: &Endpoint, port: u32) -> impl Iterator<Item = DestinationEndpoint> {

@@ -24,52 +24,56 @@ pub fn destination(
     name: &str,
     references: &[EnvoyBackendRef],
 ) -> Result<RouteDestination, RouteFault> {
-    let field = || FieldPath::field("backendRefs");
     if references.is_empty() {
-        return Err(RouteFault::reference(
-            field(),
+        return Err(list_fault(
             reason::INVALID_BACKEND_REF,
             "at least one backend is required",
         ));
     }
+
     let mut settings = Vec::with_capacity(references.len());
     for (index, reference) in references.iter().enumerate() {
-        let found = resolve(view, referrer, &BackendTarget::from(reference));
-        let Some(setting) = found.map_err(|fault| fault.within_item("backendRefs", index))? else {
+        let resolved = resolve(view, referrer, &BackendTarget::from(reference))
+            .map_err(|fault| fault.within_item("backendRefs", index))?;
+        // A reference with weight 0 has no setting.
+        let Some(mut setting) = resolved else {
             continue;
         };
-        settings.push(DestinationSetting {
-            name: format!("{name}/backend/{index}").into(),
-            weight: Some(reference.weight.unwrap_or(1)),
-            priority: if reference.fallback == Some(true) {
-                Some(1)
-            } else {
-                setting.priority
-            },
-            ..setting
-        });
+        setting.name = format!("{name}/backend/{index}").into();
+        setting.weight = Some(reference.weight.unwrap_or(1));
+        if reference.fallback == Some(true) {
+            setting.priority = Some(1);
+        }
+        settings.push(setting);
     }
-    let metadata = Some(Arc::new(owner));
+
     let destination = RouteDestination {
         name: name.into(),
         settings,
-        metadata,
+        metadata: Some(Arc::new(owner)),
         ..RouteDestination::default()
     };
+    check_single_cluster(&destination)?;
+    Ok(destination)
+}
+
+/// Checks that the backends of a destination can share one cluster.
+fn check_single_cluster(destination: &RouteDestination) -> Result<(), RouteFault> {
     if destination.has_mixed_endpoints() {
         let message = "the backends mix FQDNs and IP addresses: all must have the same address type";
-        return Err(RouteFault::reference(
-            field(),
-            reason::UNSUPPORTED_ADDRESS_TYPE,
-            message,
-        ));
+        return Err(list_fault(reason::UNSUPPORTED_ADDRESS_TYPE, message));
     }
     if destination.has_mixed_request_sni() && destination.settings.iter().any(is_verified_by_request_host) {
         let message = "a backend has TLS without a server name, and shares a cluster with backends that differ, so Envoy \
                        can't check the name in its certificate: set tls.sni in that Backend";
-        return Err(RouteFault::reference(field(), reason::INVALID_BACKEND_TLS, message));
+        return Err(list_fault(reason::INVALID_BACKEND_TLS, message));
     }
-    Ok(destination)
+    Ok(())
+}
+
+/// A fault of `backendRefs` as a whole.
+fn list_fault(reason: &'static str, message: &'static str) -> RouteFault {
+    RouteFault::reference(FieldPath::field("backendRefs"), reason, message)
 }
 
 /// Whether the backend's certificate must match the host of the request.
@@ -141,7 +145,7 @@ mod tests {
         let settings = translated.unwrap().settings;
         let shown: Vec<_> = settings
             .iter()
-            .map(|it| (&*it.name, it.weight, it.priority, it.protocol))
+            .map(|setting| (&*setting.name, setting.weight, setting.priority, setting.protocol))
             .collect();
         let grpc = Some(AppProtocol::Grpc);
         assert_eq!(

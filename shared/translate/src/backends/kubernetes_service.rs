@@ -10,7 +10,7 @@ use crate::backends::{references, service};
 use crate::decision::RouteFault;
 use crate::engine::view::TrackedResources;
 
-/// Adds the endpoints of `named`, the Service of `backend`, to the Backend's `own` setting.
+/// Adds the endpoints of the Service that `backend` refers to, to the Backend's own setting.
 ///
 /// # Errors
 /// As for a reference to the Service. The path is relative to the reference to the Backend.
@@ -18,35 +18,30 @@ pub fn setting(
     view: &TrackedResources<'_>,
     referrer: &Referrer<'_>,
     backend: &Backend,
-    named: &KubernetesService,
-    own: DestinationSetting,
+    service_ref: &KubernetesService,
+    backend_setting: DestinationSetting,
 ) -> Result<DestinationSetting, RouteFault> {
-    let KubernetesService { name, port } = named;
-    let key = backend.key();
-    let found = references::service(
-        view,
-        &ObjectKey::new(&key.namespace, name),
-        (referrer.speaks.transport(), *port),
-    );
-    let found = found
-        .and_then(|(found, port)| service::setting(view, referrer, found, port))
-        .map_err(|mut fault| {
-            let field = std::mem::replace(&mut fault.diagnostic.path, FieldPath::field("name"));
-            fault.diagnostic.message = format!("Backend {key}: {}", fault.diagnostic.message);
-            fault.with_origin(Backend::KIND, &key, field.within("kubernetesService").within("spec"))
-        })?;
-    let protocol_source = if backend.spec.app_protocols.is_empty() {
-        &found
-    } else {
-        &own
-    };
-    let protocol = protocol_source.protocol;
-    let force_http1_upstream = protocol_source.force_http1_upstream;
-    Ok(DestinationSetting {
-        protocol,
-        force_http1_upstream,
-        priority: own.priority,
-        metadata: own.metadata,
-        ..found
-    })
+    let KubernetesService { name, port } = service_ref;
+    let backend_key = backend.key();
+    let service_key = ObjectKey::new(&backend_key.namespace, name);
+    let in_backend = |fault| attribute_to_backend(fault, &backend_key);
+
+    let (service, port) =
+        references::service(view, &service_key, referrer.speaks.transport(), *port).map_err(in_backend)?;
+    let mut setting = service::setting(view, referrer, service, port).map_err(in_backend)?;
+
+    if !backend.spec.app_protocols.is_empty() {
+        setting.protocol = backend_setting.protocol;
+        setting.force_http1_upstream = backend_setting.force_http1_upstream;
+    }
+    setting.priority = backend_setting.priority;
+    setting.metadata = backend_setting.metadata;
+    Ok(setting)
+}
+
+/// Turns a fault of the reference to the Service into one of the reference to the Backend, with its origin in the Backend.
+fn attribute_to_backend(mut fault: RouteFault, backend: &ObjectKey) -> RouteFault {
+    let field = std::mem::replace(&mut fault.diagnostic.path, FieldPath::field("name"));
+    fault.diagnostic.message = format!("Backend {backend}: {}", fault.diagnostic.message);
+    fault.with_origin(Backend::KIND, backend, field.within("kubernetesService").within("spec"))
 }

@@ -40,10 +40,13 @@ pub fn resolve(
     let setting = match found {
         ResolvedBackend::Service(service, port) => service::setting(view, referrer, service, port)?,
         ResolvedBackend::ServiceImport(import, port) => service_import::setting(view, referrer, import, port)?,
-        ResolvedBackend::Backend(backend) if let Some(named) = &backend.spec.kubernetes_service => {
-            kubernetes_service::setting(view, referrer, backend, named, backend::setting(referrer, backend)?)?
+        ResolvedBackend::Backend(backend) => {
+            let setting = backend::setting(referrer, backend)?;
+            match &backend.spec.kubernetes_service {
+                Some(service_ref) => kubernetes_service::setting(view, referrer, backend, service_ref, setting)?,
+                None => setting,
+            }
         }
-        ResolvedBackend::Backend(backend) => backend::setting(referrer, backend)?,
         ResolvedBackend::Extension(_) => DestinationSetting {
             is_custom_backend: true,
             ..DestinationSetting::default()

@@ -43,49 +43,53 @@ pub fn find<'a>(
 ) -> Result<ResolvedBackend<'a>, RouteFault> {
     let kind = kind(target);
     let group = target.group.unwrap_or_default();
-    let servers = &view.config().extension_servers;
-    let extension = referrer.is_route()
-        && servers
-            .iter()
-            .any(|server| server.handles_filter_or_backend(group, kind));
-    if !extension {
+    let is_extension = referrer.is_route() && is_extension_kind(view, group, kind);
+    if !is_extension {
         check_group(group)?;
         check_kind(kind)?;
     }
-    let namespace = target
-        .namespace
-        .filter(|name| !name.is_empty())
-        .unwrap_or(referrer.from.namespace);
+
+    let namespace = match target.namespace {
+        None | Some("") => referrer.from.namespace,
+        Some(namespace) => namespace,
+    };
+    let to = ReferenceTo {
+        group,
+        kind,
+        namespace,
+        name: target.name,
+    };
+    check_grant(view, referrer, to)?;
+
     let key = ObjectKey::new(namespace, target.name);
-    check_grant(
-        view,
-        referrer,
-        ReferenceTo {
-            group,
-            kind,
-            namespace,
-            name: target.name,
-        },
-    )?;
-    if extension {
-        let found = view.extension_object(group, kind, &key);
-        return found
-            .map(ResolvedBackend::Extension)
-            .ok_or_else(|| not_found(kind, &key));
+    if is_extension {
+        return match view.extension_object(group, kind, &key) {
+            Some(object) => Ok(ResolvedBackend::Extension(object)),
+            None => Err(not_found(kind, &key)),
+        };
     }
     if kind == Backend::KIND {
         return backend(view, referrer, &key).map(ResolvedBackend::Backend);
     }
-    let Some(port) = target.port else {
+
+    let Some(port_number) = target.port else {
         let message = format!("a reference to a {kind} requires a port number");
         return Err(fault("port", reason::PORT_NOT_SPECIFIED, message));
     };
-    let port = (referrer.speaks.transport(), port);
+    let transport = referrer.speaks.transport();
     if kind == ServiceImport::KIND {
-        service_import(view, &key, port)
-    } else {
-        service(view, &key, port).map(|(service, port)| ResolvedBackend::Service(service, port))
+        return service_import(view, &key, transport, port_number);
     }
+    let (service, port) = service(view, &key, transport, port_number)?;
+    Ok(ResolvedBackend::Service(service, port))
+}
+
+/// Whether an extension server handles references to this kind.
+fn is_extension_kind(view: &TrackedResources<'_>, group: &str, kind: &str) -> bool {
+    let servers = &view.config().extension_servers;
+    servers
+        .iter()
+        .any(|server| server.handles_filter_or_backend(group, kind))
 }
 
 /// The kind a reference names.
@@ -144,7 +148,8 @@ fn check_grant(view: &TrackedResources<'_>, referrer: &Referrer<'_>, to: Referen
 pub(super) fn service<'a>(
     view: &TrackedResources<'a>,
     key: &ObjectKey,
-    (transport, number): (&str, i32),
+    transport: &str,
+    number: i32,
 ) -> Result<(&'a Arc<Service>, &'a ServicePort), RouteFault> {
     let service = view.service(key).ok_or_else(|| not_found(Service::KIND, key))?;
     if service.is_external_name() {
@@ -154,42 +159,35 @@ pub(super) fn service<'a>(
         );
         return Err(fault("name", reason::UNSUPPORTED_VALUE, message));
     }
+
     let ports = service.spec.ports.as_deref().unwrap_or_default();
-    let port = ports
-        .iter()
-        .find(|port| port.port == number && has_transport(transport, port.protocol.as_deref()));
-    match port {
-        Some(port) => Ok((service, port)),
-        None => Err(no_such_port(
-            Service::KIND,
-            key,
-            (transport, number),
-            ports.iter().map(|port| port.port),
-        )),
+    for port in ports {
+        if port.port == number && has_transport(transport, port.protocol.as_deref()) {
+            return Ok((service, port));
+        }
     }
+    let numbers = ports.iter().map(|port| port.port);
+    Err(no_such_port(Service::KIND, key, transport, number, numbers))
 }
 
+/// The ServiceImport `key` and its port with this transport protocol and number.
 fn service_import<'a>(
     view: &TrackedResources<'a>,
     key: &ObjectKey,
-    (transport, number): (&str, i32),
+    transport: &str,
+    number: i32,
 ) -> Result<ResolvedBackend<'a>, RouteFault> {
-    let import = view
-        .service_import(key)
-        .ok_or_else(|| not_found(ServiceImport::KIND, key))?;
-    let ports = &import.spec.ports;
-    match ports
-        .iter()
-        .find(|port| port.port == number && has_transport(transport, port.protocol.as_deref()))
-    {
-        Some(port) => Ok(ResolvedBackend::ServiceImport(import, port)),
-        None => Err(no_such_port(
-            ServiceImport::KIND,
-            key,
-            (transport, number),
-            ports.iter().map(|port| port.port),
-        )),
+    let Some(import) = view.service_import(key) else {
+        return Err(not_found(ServiceImport::KIND, key));
+    };
+
+    for port in &import.spec.ports {
+        if port.port == number && has_transport(transport, port.protocol.as_deref()) {
+            return Ok(ResolvedBackend::ServiceImport(import, port));
+        }
     }
+    let numbers = import.spec.ports.iter().map(|port| port.port);
+    Err(no_such_port(ServiceImport::KIND, key, transport, number, numbers))
 }
 
 /// The protocol defaults to TCP.
@@ -200,7 +198,8 @@ fn has_transport(transport: &str, protocol: Option<&str>) -> bool {
 fn no_such_port(
     kind: &str,
     key: &ObjectKey,
-    (transport, number): (&str, i32),
+    transport: &str,
+    number: i32,
     ports: impl Iterator<Item = i32>,
 ) -> RouteFault {
     let ports = ports.map(|port| port.to_string()).collect::<Vec<_>>().join(", ");
@@ -220,34 +219,31 @@ fn backend<'a>(
         return Err(fault("kind", reason::UNSUPPORTED_VALUE, message));
     }
     let backend = view.backend(key).ok_or_else(|| not_found(Backend::KIND, key))?;
-    match validity::fault(view, backend).or_else(|| referrer_fault(referrer, backend)) {
-        None => Ok(backend),
-        Some(found) => {
-            let message = format!("Backend {key} can't be used: {found}");
-            Err(fault("name", found.reason, message).with_origin(Backend::KIND, key, found.path))
-        }
+    if let Some(cause) = validity::fault(view, backend).or_else(|| referrer_fault(referrer, backend)) {
+        let message = format!("Backend {key} can't be used: {cause}");
+        return Err(fault("name", cause.reason, message).with_origin(Backend::KIND, key, cause.path));
     }
+    Ok(backend)
 }
 
 /// Why this referrer can't use an otherwise valid Backend.
 fn referrer_fault(referrer: &Referrer<'_>, backend: &Backend) -> Option<Diagnostic> {
-    let (path, reason, message) = if referrer.is_route() {
-        let index = backend
+    if referrer.is_route()
+        && let Some(index) = backend
             .spec
             .endpoints
             .iter()
-            .position(|endpoint| endpoint.unix.is_some())?;
-        let path = FieldPath::field("unix").within_item("endpoints", index);
-        (
-            path,
-            reason::UNSUPPORTED_ADDRESS_TYPE,
-            "routes can't use Unix domain sockets",
-        )
-    } else if backend.spec.r#type == Some(BackendType::DynamicResolver) {
+            .position(|endpoint| endpoint.unix.is_some())
+    {
+        let path = FieldPath::field("unix").within_item("endpoints", index).within("spec");
+        let message = "routes can't use Unix domain sockets";
+        return Some(Diagnostic::new(path, reason::UNSUPPORTED_ADDRESS_TYPE, message));
+    }
+
+    if !referrer.is_route() && backend.spec.r#type == Some(BackendType::DynamicResolver) {
+        let path = FieldPath::field("type").within("spec");
         let message = "only routes can use a DynamicResolver, because it resolves the host of the routed request";
-        (FieldPath::field("type"), reason::UNSUPPORTED_VALUE, message)
-    } else {
-        return None;
-    };
-    Some(Diagnostic::new(path.within("spec"), reason, message))
+        return Some(Diagnostic::new(path, reason::UNSUPPORTED_VALUE, message));
+    }
+    None
 }

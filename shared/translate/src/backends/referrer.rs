@@ -52,7 +52,7 @@ impl Referrer<'_> {
 
     /// Whether backends are reached by their ClusterIP instead of their endpoints.
     pub fn routes_to_services(&self) -> bool {
-        let of_proxy = || self.envoy_proxy.and_then(|proxy| proxy.spec.routing_type);
-        self.routing_type.or_else(of_proxy) == Some(RoutingType::Service)
+        let proxy_default = self.envoy_proxy.and_then(|proxy| proxy.spec.routing_type);
+        self.routing_type.or(proxy_default) == Some(RoutingType::Service)
     }
 }

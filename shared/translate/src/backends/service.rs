@@ -31,13 +31,13 @@ pub fn setting(
 ) -> Result<DestinationSetting, RouteFault> {
     let (protocol, force_http1_upstream) =
         app_protocol::upstream_protocol(referrer.speaks, port.app_protocol.as_deref());
-    let cluster_ip = service.cluster_ip().filter(|_| referrer.routes_to_services());
-    let (endpoints, address_type) = if let Some(address) = cluster_ip {
+    let (endpoints, address_type) = if referrer.routes_to_services()
+        && let Some(address) = service.cluster_ip()
+    {
         (vec![cluster_ip_endpoint(address, port.port)], None)
     } else {
-        let name = port.name.as_deref().unwrap_or_default();
         let port = PortName {
-            name,
+            name: port.name.as_deref().unwrap_or_default(),
             transport: referrer.speaks.transport(),
         };
         endpoints::endpoints(view, ServiceOwner::Service, Service::KIND, &service.key(), port)?
@@ -77,19 +77,18 @@ fn ip_family(service: &Service) -> Option<IpFamily> {
 
 /// The zone-aware routing settings of a Service. The thresholds are the same as in Kubernetes.
 fn prefer_local(service: &Service) -> Option<PreferLocalZone> {
-    let automatic = || matches!(service.metadata.annotations.get(TOPOLOGY_MODE), Some("Auto" | "auto"));
-    let endpoints = if service.spec.traffic_distribution.is_some() {
+    let min_endpoints = if service.spec.traffic_distribution.is_some() {
         1
-    } else if automatic() {
+    } else if matches!(service.metadata.annotations.get(TOPOLOGY_MODE), Some("Auto" | "auto")) {
         3
     } else {
         return None;
     };
     Some(PreferLocalZone {
         force: Some(ForceLocalZone {
-            min_endpoints_in_zone_threshold: Some(endpoints),
+            min_endpoints_in_zone_threshold: Some(min_endpoints),
         }),
-        min_endpoints_threshold: Some(endpoints.into()),
+        min_endpoints_threshold: Some(min_endpoints.into()),
         fail_traffic_on_panic: None,
         percentage_enabled: None,
     })

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::Object;
 use gateway_api::kubernetes::service_import::{ServiceImport, ServiceImportPort};
-use gateway_ir::destination::DestinationSetting;
+use gateway_ir::destination::{DestinationEndpoint, DestinationSetting};
 use gateway_ir::values::local_address;
 use gateway_resources::ServiceOwner;
 
@@ -28,35 +28,23 @@ pub fn setting(
 ) -> Result<DestinationSetting, RouteFault> {
     let (protocol, force_http1_upstream) =
         app_protocol::upstream_protocol(referrer.speaks, port.app_protocol.as_deref());
-    // The CRD doesn't validate these. In a pod, Envoy's admin interface is on loopback.
-    let is_usable = |address: IpAddr| !view.config().protects_loopback || !local_address::is_loopback(address);
-    let mut addresses = import
-        .spec
-        .ips
-        .iter()
-        .filter(|text| text.parse().is_ok_and(is_usable))
-        .peekable();
-    let (endpoints, address_type) = if referrer.routes_to_services() && addresses.peek().is_some() {
-        (
-            addresses
-                .map(|address| cluster_ip_endpoint(address, port.port))
-                .collect(),
-            None,
-        )
+
+    let ip_endpoints = if referrer.routes_to_services() {
+        ip_endpoints(import, port.port, view.config().protects_loopback)
     } else {
-        let name = port.name.as_deref().unwrap_or_default();
+        Vec::new()
+    };
+    let (endpoints, address_type) = if ip_endpoints.is_empty() {
+        let key = import.key();
         let port = PortName {
-            name,
+            name: port.name.as_deref().unwrap_or_default(),
             transport: referrer.speaks.transport(),
         };
-        endpoints::endpoints(
-            view,
-            ServiceOwner::ServiceImport,
-            ServiceImport::KIND,
-            &import.key(),
-            port,
-        )?
+        endpoints::endpoints(view, ServiceOwner::ServiceImport, ServiceImport::KIND, &key, port)?
+    } else {
+        (ip_endpoints, None)
     };
+
     Ok(DestinationSetting {
         protocol: Some(protocol),
         force_http1_upstream,
@@ -65,4 +53,20 @@ pub fn setting(
         metadata: Some(Arc::new(resource_metadata(&**import, Some(port.port.to_string())))),
         ..DestinationSetting::default()
     })
+}
+
+/// One endpoint for each usable entry of `spec.ips`, which the CRD doesn't validate.
+fn ip_endpoints(import: &ServiceImport, port: i32, protects_loopback: bool) -> Vec<DestinationEndpoint> {
+    let mut endpoints = Vec::new();
+    for text in &import.spec.ips {
+        let Ok(address) = text.parse::<IpAddr>() else {
+            continue;
+        };
+        // In a pod, Envoy's admin interface is on loopback.
+        if protects_loopback && local_address::is_loopback(address) {
+            continue;
+        }
+        endpoints.push(cluster_ip_endpoint(text, port));
+    }
+    endpoints
 }

@@ -5,7 +5,7 @@
 
 use gateway_api::backend::Backend;
 use gateway_api::backend::tls::{BackendTlsSettings, TlsVersion, WellKnownCaCertificatesType};
-use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_api::diagnostic::FieldPath;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::raw_object::TargetKind;
 use gateway_ir::tls::{TlsConfig, TlsUpstreamConfig};
@@ -32,40 +32,39 @@ pub fn tls(
     found: ResolvedBackend<'_>,
     port: Option<i32>,
 ) -> Result<Option<TlsUpstreamConfig>, RouteFault> {
-    let of_policy = policy_validation(view, referrer, found, port)?;
-    let backend = match found {
-        ResolvedBackend::Backend(backend) => Some(backend),
-        ResolvedBackend::Service(..) | ResolvedBackend::ServiceImport(..) | ResolvedBackend::Extension(_) => None,
-    };
-    let own = backend.and_then(|backend| Some((backend.key(), backend.spec.tls.as_ref()?)));
-    let own_validation = match &own {
+    let backend_tls = backend_tls_settings(found);
+
+    let from_policy = policy_validation(view, referrer, found, port)?;
+    let from_backend = match &backend_tls {
         // A policy overrides the Backend's CA, so the Backend's CA references needn't resolve.
-        Some((key, settings)) => Some(backend_validation(view, key, settings, of_policy.is_some())?),
+        Some((key, settings)) => Some(backend_validation(view, key, settings, from_policy.is_some())?),
         None => None,
     };
-    let Some(validation) = combine_validation(own_validation, of_policy) else {
+    let Some(validation) = combine_validation(from_backend, from_policy) else {
         return Ok(None);
     };
+
     let shared = client_certificate::gateway_backend_tls(view, referrer).map_err(|detail| {
         let message = format!("the client certificate for all backends can't be used: {detail}");
         RouteFault::reference(FieldPath::field("name"), reason::INVALID_BACKEND_TLS, message)
     })?;
-    let client = match &own {
+    let mut tls = match &backend_tls {
         Some((key, settings)) => client_tls_config(view, key, settings, shared)?,
         None => shared,
     };
-    let ca_certificate = validation.tls.ca_certificate;
-    let min_version = client.min_version.or(Some(TlsVersion::V1_2));
-    let max_version = client.max_version.or(Some(TlsVersion::V1_3));
-    Ok(Some(TlsUpstreamConfig {
-        tls: TlsConfig {
-            ca_certificate,
-            min_version,
-            max_version,
-            ..client
-        },
-        ..validation
-    }))
+
+    tls.ca_certificate = validation.tls.ca_certificate;
+    tls.min_version.get_or_insert(TlsVersion::V1_2);
+    tls.max_version.get_or_insert(TlsVersion::V1_3);
+    Ok(Some(TlsUpstreamConfig { tls, ..validation }))
+}
+
+/// The key and `spec.tls` of a Backend; `None` for other kinds, and for a Backend without `spec.tls`.
+fn backend_tls_settings(found: ResolvedBackend<'_>) -> Option<(ObjectKey, &BackendTlsSettings)> {
+    match found {
+        ResolvedBackend::Backend(backend) => Some((backend.key(), backend.spec.tls.as_ref()?)),
+        ResolvedBackend::Service(..) | ResolvedBackend::ServiceImport(..) | ResolvedBackend::Extension(_) => None,
+    }
 }
 
 /// The validation settings of the BackendTLSPolicy that targets the backend.
@@ -97,16 +96,16 @@ fn policy_validation(
 
 /// Combines the validation settings of a Backend and of a policy that targets it.
 fn combine_validation(
-    own: Option<TlsUpstreamConfig>,
-    of_policy: Option<TlsUpstreamConfig>,
+    from_backend: Option<TlsUpstreamConfig>,
+    from_policy: Option<TlsUpstreamConfig>,
 ) -> Option<TlsUpstreamConfig> {
-    match (own, of_policy) {
+    match (from_backend, from_policy) {
         // As in Envoy Gateway, the Backend's `insecureSkipVerify` still applies.
-        (Some(own), Some(policy)) => Some(TlsUpstreamConfig {
-            insecure_skip_verify: own.insecure_skip_verify,
-            ..policy
+        (Some(from_backend), Some(from_policy)) => Some(TlsUpstreamConfig {
+            insecure_skip_verify: from_backend.insecure_skip_verify,
+            ..from_policy
         }),
-        (own, of_policy) => of_policy.or(own),
+        (from_backend, from_policy) => from_policy.or(from_backend),
     }
 }
 
@@ -130,15 +129,16 @@ fn backend_validation(
     let ca_certificate = if insecure_skip_verify || overridden {
         None
     } else if use_system_trust_store {
-        Some(upstream_ca::of_system(view, key))
+        Some(upstream_ca::system_trust_store(view, key))
     } else {
         let from = ReferenceFrom {
             group: Backend::GROUP,
             kind: Backend::KIND,
             namespace: &key.namespace,
         };
-        let found = upstream_ca::referenced(view, from, key, &settings.ca_certificate_refs);
-        Some(found.map_err(|found: Diagnostic| fault(key, "caCertificateRefs", &found.to_string()))?)
+        let certificate = upstream_ca::referenced(view, from, key, &settings.ca_certificate_refs)
+            .map_err(|cause| fault(key, "caCertificateRefs", &cause.to_string()))?;
+        Some(certificate)
     };
     Ok(TlsUpstreamConfig {
         sni: settings.sni.clone(),
@@ -184,23 +184,30 @@ fn client_tls_config(
     }
     let client_certificates = match client_certificate_ref {
         Some(reference) => {
-            let own = client_certificate::referenced_by(view, key, reference);
-            vec![own.map_err(|detail| fault(key, "clientCertificateRef", &detail))?]
+            let certificate = client_certificate::referenced_by(view, key, reference)
+                .map_err(|detail| fault(key, "clientCertificateRef", &detail))?;
+            vec![certificate]
         }
         None => shared.client_certificates,
     };
-    let or = |own: &[String], shared: Vec<String>| if own.is_empty() { shared } else { own.to_vec() };
+    let alpn_protocols = match alpn_protocols {
+        Some(protocols) => Some(client_certificate::alpn_names(protocols)),
+        None => shared.alpn_protocols,
+    };
+
     Ok(TlsConfig {
         client_certificates,
         min_version: min_version.clone().or(shared.min_version),
         max_version: max_version.clone().or(shared.max_version),
-        ciphers: or(ciphers, shared.ciphers),
-        ecdh_curves: or(ecdh_curves, shared.ecdh_curves),
-        signature_algorithms: or(signature_algorithms, shared.signature_algorithms),
-        alpn_protocols: alpn_protocols
-            .as_deref()
-            .map(client_certificate::alpn_names)
-            .or(shared.alpn_protocols),
+        ciphers: list_or(ciphers, shared.ciphers),
+        ecdh_curves: list_or(ecdh_curves, shared.ecdh_curves),
+        signature_algorithms: list_or(signature_algorithms, shared.signature_algorithms),
+        alpn_protocols,
         ..TlsConfig::default()
     })
+}
+
+/// A copy of `list`, or `fallback` if it is empty.
+fn list_or(list: &[String], fallback: Vec<String>) -> Vec<String> {
+    if list.is_empty() { fallback } else { list.to_vec() }
 }

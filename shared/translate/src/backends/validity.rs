@@ -1,6 +1,6 @@
 //! Validates a Backend. The same rules determine its `Accepted` condition.
 
-use gateway_api::backend::{Backend, BackendEndpoint, BackendType};
+use gateway_api::backend::{Backend, BackendEndpoint, BackendSpec, BackendType};
 use gateway_api::config::Config;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::kubernetes::metadata::Object;
@@ -16,39 +16,37 @@ use crate::secrets::ca_certificates;
 /// Why `backend` is invalid, if it is. Loopback addresses and single-label hostnames are allowed when proxies run on
 /// this host.
 pub fn fault(view: &TrackedResources<'_>, backend: &Backend) -> Option<Diagnostic> {
-    if let Some(path) = backend.metadata.unknown_fields.first() {
+    if let Some(field) = backend.metadata.unknown_fields.first() {
+        let path = FieldPath::field(field);
         let message = unknown_fields::message("the Backend gets no traffic");
-        return Some(Diagnostic::new(
-            FieldPath::field(path),
-            reason::UNSUPPORTED_VALUE,
-            message,
-        ));
+        return Some(Diagnostic::new(path, reason::UNSUPPORTED_VALUE, message));
     }
-    if backend.spec.r#type == Some(BackendType::DynamicResolver) && !backend.spec.endpoints.is_empty() {
+    if let Some(fault) = type_fault(&backend.spec) {
+        return Some(fault);
+    }
+    if let Some(fault) = tls_fault(view, backend) {
+        return Some(fault);
+    }
+    let mut endpoints = backend.spec.endpoints.iter().enumerate();
+    endpoints.find_map(|(index, endpoint)| endpoint_fault(index, endpoint, view.config()))
+}
+
+/// The fault for a field that doesn't fit the Backend's type.
+fn type_fault(spec: &BackendSpec) -> Option<Diagnostic> {
+    let has_endpoints = !spec.endpoints.is_empty();
+    if spec.r#type == Some(BackendType::DynamicResolver) && has_endpoints {
+        let path = FieldPath::field("endpoints");
         let message = "a DynamicResolver resolves its endpoints at run time: remove the endpoints, or the type";
-        return Some(spec_fault(
-            FieldPath::field("endpoints"),
-            reason::INVALID_BACKEND_REF,
-            message,
-        ));
+        return Some(spec_fault(path, reason::INVALID_BACKEND_REF, message));
     }
-    let is_service = backend.spec.r#type == Some(BackendType::KubernetesService);
-    if is_service != backend.spec.kubernetes_service.is_some() || (is_service && !backend.spec.endpoints.is_empty()) {
+
+    let is_service = spec.r#type == Some(BackendType::KubernetesService);
+    if is_service != spec.kubernetes_service.is_some() || (is_service && has_endpoints) {
+        let path = FieldPath::field("kubernetesService");
         let message = "set kubernetesService when type is KubernetesService, and only then, and without endpoints";
-        return Some(spec_fault(
-            FieldPath::field("kubernetesService"),
-            reason::INVALID_BACKEND_REF,
-            message,
-        ));
+        return Some(spec_fault(path, reason::INVALID_BACKEND_REF, message));
     }
-    tls_fault(view, backend).or_else(|| {
-        backend
-            .spec
-            .endpoints
-            .iter()
-            .enumerate()
-            .find_map(|(index, endpoint)| endpoint_fault(index, endpoint, view.config()))
-    })
+    None
 }
 
 fn spec_fault(path: FieldPath, reason: &'static str, message: impl Into<String>) -> Diagnostic {
@@ -64,44 +62,51 @@ fn tls_fault(view: &TrackedResources<'_>, backend: &Backend) -> Option<Diagnosti
             return Some(spec_fault(path, reason::INVALID_BACKEND_TLS, fault.message));
         }
     }
-    let checked = tls.insecure_skip_verify != Some(true);
+
+    let needs_ca = tls.insecure_skip_verify != Some(true);
     let has_ca = tls.well_known_ca_certificates.is_some() || !tls.ca_certificate_refs.is_empty();
-    if checked && !has_ca && !backend_tls::provides_ca(view, &backend.key(), &ports(backend)) {
+    if needs_ca && !has_ca && !backend_tls::provides_ca(view, &backend.key(), &ports(backend)) {
+        let path = FieldPath::field("tls");
         let message = "no trusted CA is configured: set caCertificateRefs or wellKnownCACertificates here or in a \
              BackendTLSPolicy, or set insecureSkipVerify";
-        return Some(spec_fault(
-            FieldPath::field("tls"),
-            reason::INVALID_BACKEND_REF,
-            message,
-        ));
+        return Some(spec_fault(path, reason::INVALID_BACKEND_REF, message));
     }
-    let own = backend.metadata.namespace.as_deref().unwrap_or("default");
-    let other = tls
-        .client_certificate_ref
-        .as_ref()?
-        .namespace
-        .as_deref()
-        .filter(|name| !name.is_empty() && *name != own)?;
-    let path = FieldPath::field("namespace")
-        .within("clientCertificateRef")
-        .within("tls");
-    let message = format!("the Secret with the client certificate must be in namespace {own}, not in {other}");
-    Some(spec_fault(path, reason::INVALID_BACKEND_REF, message))
+
+    let backend_namespace = backend.metadata.namespace.as_deref().unwrap_or("default");
+    if let Some(reference) = &tls.client_certificate_ref
+        && let Some(namespace) = reference.namespace.as_deref()
+        && !namespace.is_empty()
+        && namespace != backend_namespace
+    {
+        let path = FieldPath::field("namespace")
+            .within("clientCertificateRef")
+            .within("tls");
+        let message = format!(
+            "the Secret with the client certificate must be in namespace {backend_namespace}, not in {namespace}"
+        );
+        return Some(spec_fault(path, reason::INVALID_BACKEND_REF, message));
+    }
+    None
 }
 
 fn ports(backend: &Backend) -> Vec<i32> {
-    let port = |BackendEndpoint {
-                    hostname: _,
-                    fqdn,
-                    ip,
-                    unix: _,
-                    zone: _,
-                }: &BackendEndpoint| {
-        fqdn.as_ref()
-            .map(|it| it.port)
-            .or_else(|| ip.as_ref().map(|it| it.port))
-    };
     backend.spec.endpoints.iter().filter_map(port).collect()
+}
+
+/// The port of an endpoint; `None` for a Unix socket.
+fn port(endpoint: &BackendEndpoint) -> Option<i32> {
+    let BackendEndpoint {
+        hostname: _,
+        fqdn,
+        ip,
+        unix: _,
+        zone: _,
+    } = endpoint;
+    match (fqdn, ip) {
+        (Some(fqdn), _) => Some(fqdn.port),
+        (None, Some(ip)) => Some(ip.port),
+        (None, None) => None,
+    }
 }
 
 fn endpoint_fault(index: usize, endpoint: &BackendEndpoint, config: &Config) -> Option<Diagnostic> {
@@ -114,14 +119,22 @@ fn endpoint_fault(index: usize, endpoint: &BackendEndpoint, config: &Config) -> 
     } = endpoint;
     let fault =
         |path: FieldPath, message| spec_fault(path.within_item("endpoints", index), reason::INVALID_ADDRESS, message);
-    if let Some(message) = hostname.as_deref().and_then(|name| hostname_fault(name, config)) {
+    if let Some(hostname) = hostname
+        && let Some(message) = hostname_fault(hostname, config)
+    {
         return Some(fault(FieldPath::field("hostname"), message));
     }
-    if let Some(message) = fqdn.as_ref().and_then(|fqdn| hostname_fault(&fqdn.hostname, config)) {
+    if let Some(fqdn) = fqdn
+        && let Some(message) = hostname_fault(&fqdn.hostname, config)
+    {
         return Some(fault(FieldPath::field("hostname").within("fqdn"), message));
     }
-    let message = address_fault(&ip.as_ref()?.address, config.running_on_host)?;
-    Some(fault(FieldPath::field("address").within("ip"), message))
+    if let Some(ip) = ip
+        && let Some(message) = address_fault(&ip.address, config.running_on_host)
+    {
+        return Some(fault(FieldPath::field("address").within("ip"), message));
+    }
+    None
 }
 
 fn hostname_fault(name: &str, config: &Config) -> Option<String> {

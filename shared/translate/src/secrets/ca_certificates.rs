@@ -36,65 +36,91 @@ pub(crate) fn read(
     from: ReferenceFrom<'_>,
     references: &[ObjectReference],
 ) -> Result<CaCertificates, Diagnostic> {
-    let mut pem: Vec<String> = Vec::new();
+    let mut bundles: Vec<String> = Vec::new();
     let mut sds: Option<SdsConfig> = None;
     for (index, reference) in references.iter().enumerate() {
-        let at = |fault: Diagnostic| fault.within_item("caCertificateRefs", index);
-        let namespace = reference.namespace.as_deref().unwrap_or(from.namespace);
-        let ObjectReference { group, kind, name, .. } = reference;
-        check_kind(group, kind).map_err(at)?;
-        if !permitted(
-            view,
-            from,
-            ReferenceTo {
-                group,
-                kind,
-                namespace,
-                name,
-            },
-        ) {
-            let message = format!(
-                "{kind} {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow {}s \
-                 in {} to refer to it",
-                from.kind, from.namespace
-            );
-            return Err(at(Diagnostic::new(FieldPath::root(), "RefNotPermitted", message)));
+        let in_item = |fault: Diagnostic| fault.within_item("caCertificateRefs", index);
+        let key = permitted_target(view, from, reference).map_err(in_item)?;
+        match read_object(view, reference, &key).map_err(in_item)? {
+            CaCertificates::Pem(bundle) => bundles.push(bundle),
+            CaCertificates::Sds(_) if sds.is_some() => {
+                let message = format!("Secret {key} is a second SDS reference; only one is allowed");
+                return Err(in_item(invalid_ref(message)));
+            }
+            CaCertificates::Sds(config) => sds = Some(config),
         }
-        let key = ObjectKey::new(namespace, name);
-        let found = match kind.as_str() {
-            "ClusterTrustBundle" => trust_bundle(view, name),
-            "ConfigMap" => config_map(view, &key),
-            _ => match view
-                .secret(&key)
-                .filter(|secret| secret.r#type.as_deref() == Some(SDS_SECRET_TYPE))
-            {
-                Some(secret) => {
-                    if sds.replace(of_sds_server(view, &key, secret).map_err(at)?).is_some() {
-                        return Err(at(invalid_ref(format!(
-                            "Secret {key} is a second SDS reference; only one is allowed"
-                        ))));
-                    }
-                    continue;
-                }
-                None => secret(view, &key),
-            },
-        };
-        let found = found.map_err(at)?;
-        check(&found).map_err(|fault| at(invalid_ref(format!("{kind} {name}: {fault}"))))?;
-        pem.push(found);
     }
-    match (pem.is_empty(), sds) {
-        (false, None) => Ok(CaCertificates::Pem(pem.join("\n"))),
-        (true, Some(sds)) => Ok(CaCertificates::Sds(sds)),
-        (false, Some(_)) => Err(list_fault(
-            INVALID_REF,
-            "must not mix an SDS reference with other CA certificate references",
-        )),
-        (true, None) => Err(list_fault(
-            INVALID_KIND,
-            "must refer to ConfigMaps, Secrets or ClusterTrustBundles",
-        )),
+
+    match sds {
+        Some(sds) if bundles.is_empty() => Ok(CaCertificates::Sds(sds)),
+        Some(_) => {
+            let message = "must not mix an SDS reference with other CA certificate references";
+            Err(list_fault(INVALID_REF, message))
+        }
+        None if bundles.is_empty() => {
+            let message = "must refer to ConfigMaps, Secrets or ClusterTrustBundles";
+            Err(list_fault(INVALID_KIND, message))
+        }
+        None => Ok(CaCertificates::Pem(bundles.join("\n"))),
     }
+}
+
+/// The key of the object that `reference` names, if its kind can hold CAs and `from` may refer to it.
+fn permitted_target(
+    view: &TrackedResources<'_>,
+    from: ReferenceFrom<'_>,
+    reference: &ObjectReference,
+) -> Result<ObjectKey, Diagnostic> {
+    let ObjectReference {
+        group,
+        kind,
+        name,
+        namespace,
+    } = reference;
+    check_kind(group, kind)?;
+
+    let namespace = namespace.as_deref().unwrap_or(from.namespace);
+    let to = ReferenceTo {
+        group,
+        kind,
+        namespace,
+        name,
+    };
+    if !permitted(view, from, to) {
+        let message = format!(
+            "{kind} {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow {}s \
+             in {} to refer to it",
+            from.kind, from.namespace
+        );
+        return Err(Diagnostic::new(FieldPath::root(), "RefNotPermitted", message));
+    }
+    Ok(ObjectKey::new(namespace, name))
+}
+
+/// The CAs in the object `key`, which `reference` names.
+fn read_object(
+    view: &TrackedResources<'_>,
+    reference: &ObjectReference,
+    key: &ObjectKey,
+) -> Result<CaCertificates, Diagnostic> {
+    let ObjectReference { kind, name, .. } = reference;
+    let bundle = match kind.as_str() {
+        "ClusterTrustBundle" => trust_bundle(view, name)?,
+        "ConfigMap" => config_map(view, key)?,
+        _ => {
+            let Some(secret) = view.secret(key) else {
+                let message = format!("there is no Secret {key}; create it or correct the reference");
+                return Err(invalid_ref(message));
+            };
+            if secret.r#type.as_deref() == Some(SDS_SECRET_TYPE) {
+                return sds_reference(view, key, secret).map(CaCertificates::Sds);
+            }
+            bundle_in_secret(key, secret)?
+        }
+    };
+
+    check(&bundle).map_err(|fault| invalid_ref(format!("{kind} {name}: {fault}")))?;
+    Ok(CaCertificates::Pem(bundle))
 }
 
 /// Checks that a reference to CAs or CRLs names a kind that can hold them. A ClusterTrustBundle may omit its group.
@@ -125,11 +151,10 @@ fn check(bundle: &str) -> Result<(), String> {
     if blocks.is_empty() {
         return Err("it contains no PEM certificate".to_owned());
     }
-    blocks.iter().try_for_each(|block| {
-        check_certificate_block("a CA certificate", block.contents(), None)
-            .map(drop)
-            .map_err(|refusal| refusal.message)
-    })
+    for block in &blocks {
+        check_certificate_block("a CA certificate", block.contents(), None).map_err(|error| error.message)?;
+    }
+    Ok(())
 }
 
 fn list_fault(reason: &'static str, message: &str) -> Diagnostic {
@@ -147,41 +172,43 @@ fn config_map(view: &TrackedResources<'_>, key: &ObjectKey) -> Result<String, Di
         )));
     };
     let ConfigMap { data, .. } = object.as_ref();
-    let only = || data.values().next().filter(|_| data.len() == 1);
-    let found = KEYS.iter().find_map(|name| data.get(*name)).or_else(only);
-    found
-        .cloned()
-        .ok_or_else(|| invalid_ref(format!("ConfigMap {key} has no ca.crt")))
+    let mut bundle = KEYS.iter().find_map(|name| data.get(*name));
+    if bundle.is_none() && data.len() == 1 {
+        bundle = data.values().next();
+    }
+    match bundle {
+        Some(bundle) => Ok(bundle.clone()),
+        None => Err(invalid_ref(format!("ConfigMap {key} has no ca.crt"))),
+    }
 }
 
 fn trust_bundle(view: &TrackedResources<'_>, name: &str) -> Result<String, Diagnostic> {
-    let found = view
-        .cluster_trust_bundle(name)
-        .map(|bundle| bundle.spec.trust_bundle.clone());
-    found.ok_or_else(|| {
-        invalid_ref(format!(
-            "there is no ClusterTrustBundle {name}; create it or correct the reference"
-        ))
-    })
-}
-
-fn secret(view: &TrackedResources<'_>, key: &ObjectKey) -> Result<String, Diagnostic> {
-    let Some(object) = view.secret(key) else {
-        return Err(invalid_ref(format!(
-            "there is no Secret {key}; create it or correct the reference"
-        )));
+    let Some(bundle) = view.cluster_trust_bundle(name) else {
+        let message = format!("there is no ClusterTrustBundle {name}; create it or correct the reference");
+        return Err(invalid_ref(message));
     };
-    let mut keys = object.data.keys().chain(object.string_data.keys());
-    let only = keys.next().filter(|_| keys.next().is_none());
-    let found = KEYS
-        .iter()
-        .find_map(|name| object.value(name))
-        .or_else(|| object.value(only?));
-    let found = found.map(|bytes| String::from_utf8_lossy(bytes).into_owned());
-    found.ok_or_else(|| invalid_ref(format!("Secret {key} has no ca.crt")))
+    Ok(bundle.spec.trust_bundle.clone())
 }
 
-fn of_sds_server(view: &TrackedResources<'_>, key: &ObjectKey, secret: &Secret) -> Result<SdsConfig, Diagnostic> {
+/// The value under one of [`KEYS`], or else the Secret's only value.
+fn bundle_in_secret(key: &ObjectKey, secret: &Secret) -> Result<String, Diagnostic> {
+    let preferred = KEYS.iter().find_map(|name| secret.value(name));
+    match preferred.or_else(|| only_value(secret)) {
+        Some(bundle) => Ok(String::from_utf8_lossy(bundle).into_owned()),
+        None => Err(invalid_ref(format!("Secret {key} has no ca.crt"))),
+    }
+}
+
+/// The value of a Secret that has exactly one.
+fn only_value(secret: &Secret) -> Option<&[u8]> {
+    let mut names = secret.data.keys().chain(secret.string_data.keys());
+    match (names.next(), names.next()) {
+        (Some(name), None) => secret.value(name),
+        _ => None,
+    }
+}
+
+fn sds_reference(view: &TrackedResources<'_>, key: &ObjectKey, secret: &Secret) -> Result<SdsConfig, Diagnostic> {
     if !view.config().sds_secret_ref_enabled {
         return Err(invalid_ref(format!(
             "Secret {key} is an SDS reference, and SDS references are disabled; set extensionApis.enableSDSSecretRef \

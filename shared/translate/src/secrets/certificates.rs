@@ -9,6 +9,7 @@ use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_api::kubernetes::secret::Secret;
 use gateway_ir::serialization::bytes::{Bytes, PrivateBytes};
 use gateway_ir::tls::TlsCertificate;
+use pem::Pem;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer;
@@ -79,27 +80,22 @@ pub(crate) fn serving(
     let Some(leaf_block) = chain.first() else {
         return Err(format!("{CERTIFICATE} contains no PEM certificate").into());
     };
-    let mut expires_at: Option<i64> = None;
+    let mut first_expiry = i64::MAX;
     for block in &chain {
-        let expires = check_certificate_block(CERTIFICATE, block.contents(), now)?;
-        expires_at = Some(expires_at.map_or(expires, |until| until.min(expires)));
+        let expiry = check_certificate_block(CERTIFICATE, block.contents(), now)?;
+        first_expiry = first_expiry.min(expiry);
     }
     let (_, leaf) = X509Certificate::from_der(leaf_block.contents())
         .map_err(|error| format!("{CERTIFICATE} can't be read: {error}"))?;
-    let key = private_key::key_block(pem_blocks::blocks(secret.value(PRIVATE_KEY).unwrap_or_default()))
-        .ok_or_else(|| format!("{PRIVATE_KEY} contains no PEM private key"))?;
-    if key.tag() == private_key::REDACTED && !secret.redacted {
-        return Err(format!("{PRIVATE_KEY} was redacted for a support bundle; restore the key").into());
-    }
-    let half = private_key::parse(&key).map_err(|fault| format!("{PRIVATE_KEY} {fault}"))?;
-    if !private_key::belongs_to(&half, leaf.public_key()) {
-        return Err(format!("{PRIVATE_KEY} does not match the first certificate in {CERTIFICATE}").into());
-    }
-    let staple = secret.value(OCSP_STAPLE).unwrap_or_default();
+
+    let key = matching_private_key(secret, &leaf)?;
     check_key(leaf.public_key())?;
+
+    let staple = secret.value(OCSP_STAPLE).unwrap_or_default();
     if !staple.is_empty() {
         ocsp_response::check(staple, leaf.raw_serial()).map_err(|fault| format!("{OCSP_STAPLE} {fault}"))?;
     }
+
     let dns_names = dns_names(&leaf);
     let domains = if dns_names.is_empty() {
         common_name(&leaf).into_iter().collect()
@@ -112,26 +108,47 @@ pub(crate) fn serving(
             sds: None,
             extension: None,
             certificate: Bytes::from(pem_blocks::encode(&chain).into_bytes()),
-            private_key: PrivateBytes::from(pem_blocks::encode(std::slice::from_ref(&key)).into_bytes()),
+            private_key: PrivateBytes::from(pem_blocks::encode(&[key]).into_bytes()),
             ocsp_staple: Bytes::from(staple),
         },
         dns_names,
         domains,
         algorithm: algorithm(&leaf),
-        expires_at,
+        expires_at: Some(first_expiry),
     })
+}
+
+/// The private key of a Secret, which must belong to the certificate `leaf`.
+fn matching_private_key(secret: &Secret, leaf: &X509Certificate<'_>) -> Result<Pem, String> {
+    let blocks = pem_blocks::blocks(secret.value(PRIVATE_KEY).unwrap_or_default());
+    let Some(key) = private_key::key_block(blocks) else {
+        return Err(format!("{PRIVATE_KEY} contains no PEM private key"));
+    };
+    if key.tag() == private_key::REDACTED && !secret.redacted {
+        return Err(format!(
+            "{PRIVATE_KEY} was redacted for a support bundle; restore the key"
+        ));
+    }
+
+    let public_half = private_key::parse(&key).map_err(|fault| format!("{PRIVATE_KEY} {fault}"))?;
+    if !private_key::belongs_to(&public_half, leaf.public_key()) {
+        return Err(format!(
+            "{PRIVATE_KEY} does not match the first certificate in {CERTIFICATE}"
+        ));
+    }
+    Ok(key)
 }
 
 /// Checks a certificate's key type: BoringSSL supports more types than Envoy accepts (tested with Envoy 1.39).
 fn check_key(key: &SubjectPublicKeyInfo<'_>) -> Result<(), String> {
     const SMALLEST: usize = 2_048;
-    let curve = key.algorithm.parameters.as_ref().and_then(|curve| curve.as_oid().ok());
+    let has_supported_curve = curve_oid(key).is_some_and(|curve| CURVES.contains(&curve.as_str()));
     match (key.algorithm.algorithm.to_id_string().as_str(), key.parsed()) {
         (RSA, Ok(PublicKey::RSA(key))) if key.key_size() < SMALLEST => Err(format!(
             "{CERTIFICATE} has an RSA key of {} bits; Envoy requires {SMALLEST} or more",
             key.key_size()
         )),
-        (EC, _) if !curve.is_some_and(|curve| CURVES.contains(&curve.to_id_string().as_str())) => Err(format!(
+        (EC, _) if !has_supported_curve => Err(format!(
             "{CERTIFICATE} has a key on a curve that Envoy does not support; use P-256, P-384 or P-521"
         )),
         (RSA | EC | ED25519, _) => Ok(()),
@@ -139,6 +156,12 @@ fn check_key(key: &SubjectPublicKeyInfo<'_>) -> Result<(), String> {
             "{CERTIFICATE} has a key type that Envoy does not support; use RSA, P-256 or Ed25519"
         )),
     }
+}
+
+/// The OID of a key's curve, if it names one.
+fn curve_oid(key: &SubjectPublicKeyInfo<'_>) -> Option<String> {
+    let parameters = key.algorithm.parameters.as_ref()?;
+    Some(parameters.as_oid().ok()?.to_id_string())
 }
 
 /// How well QUIC listeners support the key of a certificate.
@@ -156,13 +179,9 @@ pub(crate) enum QuicKeySupport {
 pub(crate) fn quic_key_support(certificate: &TlsCertificate) -> Option<QuicKeySupport> {
     let chain = pem_blocks::blocks(certificate.certificate.as_slice());
     let (_, leaf) = X509Certificate::from_der(chain.first()?.contents()).ok()?;
-    let key = &leaf.public_key().algorithm;
-    let curve = key
-        .parameters
-        .as_ref()
-        .and_then(|curve| curve.as_oid().ok())
-        .map(|curve| curve.to_id_string());
-    Some(match (key.algorithm.to_id_string().as_str(), curve.as_deref()) {
+    let key_type = leaf.public_key().algorithm.algorithm.to_id_string();
+    let curve = curve_oid(leaf.public_key());
+    Some(match (key_type.as_str(), curve.as_deref()) {
         (RSA, _) | (EC, Some(P256)) => QuicKeySupport::Always,
         (EC, _) => QuicKeySupport::LargerCurve,
         _ => QuicKeySupport::Never,
@@ -180,23 +199,13 @@ pub(super) fn check_certificate_block(
     loop {
         let (rest, certificate) =
             X509Certificate::from_der(der).map_err(|error| format!("{what} can't be read: {error}"))?;
-        let validity = certificate.validity();
-        let from = validity.not_before.timestamp();
-        let until = validity.not_after.timestamp();
-        let subject = || common_name(&certificate).unwrap_or_else(|| certificate.subject().to_string());
-        if let Some(now) = now.map(|now| now.unix_seconds()) {
-            if now > until {
-                return Err(format!("certificate {:?} expired at {}; renew it", subject(), time(until)).into());
-            }
-            if now < from {
-                let message = format!("certificate {:?} isn't valid before {}", subject(), time(from));
-                return Err(CertificateError {
-                    message,
-                    valid_from: Some(from),
-                });
-            }
+        if let Some(now) = now {
+            check_validity_period(&certificate, now.unix_seconds())?;
         }
-        first_expiry = first_expiry.min(until.saturating_add(1));
+
+        let last_valid_second = certificate.validity().not_after.timestamp();
+        first_expiry = first_expiry.min(last_valid_second.saturating_add(1));
+
         if rest.is_empty() {
             return Ok(first_expiry);
         }
@@ -204,20 +213,46 @@ pub(super) fn check_certificate_block(
     }
 }
 
-fn time(seconds: i64) -> String {
-    Timestamp::from_unix_seconds(seconds).map_or_else(|| format!("Unix time {seconds}"), |time| time.to_string())
+/// Checks that a certificate is valid at `now` (Unix seconds).
+fn check_validity_period(certificate: &X509Certificate<'_>, now: i64) -> Result<(), CertificateError> {
+    let from = certificate.validity().not_before.timestamp();
+    let until = certificate.validity().not_after.timestamp();
+    let subject = || common_name(certificate).unwrap_or_else(|| certificate.subject().to_string());
+    if now > until {
+        return Err(format!(
+            "certificate {:?} expired at {}; renew it",
+            subject(),
+            format_time(until)
+        )
+        .into());
+    }
+    if now < from {
+        return Err(CertificateError {
+            message: format!("certificate {:?} isn't valid before {}", subject(), format_time(from)),
+            valid_from: Some(from),
+        });
+    }
+    Ok(())
+}
+
+fn format_time(seconds: i64) -> String {
+    match Timestamp::from_unix_seconds(seconds) {
+        Some(time) => time.to_string(),
+        None => format!("Unix time {seconds}"),
+    }
 }
 
 fn dns_names(certificate: &X509Certificate<'_>) -> Vec<String> {
-    let names = certificate.subject_alternative_name().ok().flatten();
+    let Ok(Some(extension)) = certificate.subject_alternative_name() else {
+        return Vec::new();
+    };
+    let mut names = Vec::new();
+    for name in &extension.value.general_names {
+        if let GeneralName::DNSName(name) = name {
+            names.push((*name).to_owned());
+        }
+    }
     names
-        .iter()
-        .flat_map(|names| &names.value.general_names)
-        .filter_map(|name| match name {
-            GeneralName::DNSName(name) => Some((*name).to_owned()),
-            _ => None,
-        })
-        .collect()
 }
 
 fn common_name(certificate: &X509Certificate<'_>) -> Option<String> {
@@ -230,7 +265,6 @@ fn common_name(certificate: &X509Certificate<'_>) -> Option<String> {
 }
 
 fn algorithm(certificate: &X509Certificate<'_>) -> &'static str {
-    use x509_parser::public_key::PublicKey;
     match certificate.public_key().parsed() {
         Ok(PublicKey::RSA(_)) => "RSA",
         Ok(PublicKey::EC(_)) => "ECDSA",
@@ -248,9 +282,16 @@ pub(crate) fn duplicate_domain<'s>(
     served: &mut BTreeSet<(&'static str, String)>,
 ) -> Option<&'s str> {
     let mut seen = BTreeSet::new();
-    let mut taken =
-        |domain: &String| seen.insert(domain.clone()) && !served.insert((serving.algorithm, domain.clone()));
-    serving.domains.iter().find(|domain| taken(domain)).map(String::as_str)
+    for domain in &serving.domains {
+        // A certificate may list a domain twice.
+        if !seen.insert(domain) {
+            continue;
+        }
+        if !served.insert((serving.algorithm, domain.clone())) {
+            return Some(domain);
+        }
+    }
+    None
 }
 
 #[cfg(test)]

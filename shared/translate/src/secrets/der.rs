@@ -15,23 +15,27 @@ pub(super) const fn field(number: u8) -> u8 {
 
 /// One value: its tag, its content, and what follows it.
 pub(super) fn value(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
-    let (&tag, der) = der.split_first()?;
-    let (&first, der) = der.split_first()?;
-    let (length, der) = if first < 0x80 {
-        (usize::from(first), der)
-    } else {
-        let count = usize::from(first & 0x7f);
-        if count == 0 || count > 4 {
-            return None;
-        }
-        let (digits, der) = der.split_at_checked(count)?;
-        (
-            digits.iter().fold(0, |length, digit| length << 8 | usize::from(*digit)),
-            der,
-        )
-    };
-    let (content, rest) = der.split_at_checked(length)?;
+    let (&tag, after_tag) = der.split_first()?;
+    let (length, after_length) = read_length(after_tag)?;
+    let (content, rest) = after_length.split_at_checked(length)?;
     Some((tag, content, rest))
+}
+
+/// The length of a value, and what follows it.
+fn read_length(der: &[u8]) -> Option<(usize, &[u8])> {
+    let (&first, rest) = der.split_first()?;
+    if first < 0x80 {
+        return Some((usize::from(first), rest));
+    }
+
+    // In the long form, the first byte is the number of bytes that the length has.
+    let count = usize::from(first & 0x7f);
+    if count == 0 || count > 4 {
+        return None;
+    }
+    let (digits, rest) = rest.split_at_checked(count)?;
+    let length = digits.iter().fold(0, |length, digit| length << 8 | usize::from(*digit));
+    Some((length, rest))
 }
 
 /// The content of the next value, which must have this tag, and what follows it.

@@ -35,18 +35,21 @@ impl FrontendValidation {
         self.per_port.get(&port).unwrap_or(&self.default).as_ref()
     }
 
-    fn all(&self) -> impl Iterator<Item = &Result<ClientValidation, Diagnostic>> {
+    /// The default validation, then that of each port.
+    fn validations(&self) -> impl Iterator<Item = &Result<ClientValidation, Diagnostic>> {
         self.default.iter().chain(self.per_port.values().flatten())
     }
 
     /// The faults, with paths relative to the Gateway.
     pub(crate) fn faults(&self) -> impl Iterator<Item = &Diagnostic> {
-        self.all().filter_map(|validation| validation.as_ref().err())
+        self.validations().filter_map(|validation| validation.as_ref().err())
     }
 
     /// Whether clients without a valid certificate are let in somewhere.
     pub(super) fn has_insecure_fallback(&self) -> bool {
-        self.all().flatten().any(|validation| validation.insecure_fallback)
+        self.validations()
+            .flatten()
+            .any(|validation| validation.insecure_fallback)
     }
 }
 
@@ -55,22 +58,22 @@ pub(crate) fn read(view: &TrackedResources<'_>, gateway: &Gateway) -> FrontendVa
     let Some(frontend) = gateway.spec.tls.as_ref().and_then(|tls| tls.frontend.as_ref()) else {
         return FrontendValidation::default();
     };
-    let inside = |fault: Diagnostic| fault.within("frontend").within("tls").within("spec");
+    let in_frontend = |fault: Diagnostic| fault.within("frontend").within("tls").within("spec");
+
     let default = frontend.default.validation.as_ref().map(|validation| {
         client_validation(view, gateway, validation, "default")
-            .map_err(|fault| inside(fault.within("validation").within("default")))
+            .map_err(|fault| in_frontend(fault.within("validation").within("default")))
     });
-    let per_port = frontend.per_port.iter().enumerate().map(|(index, entry)| {
+
+    let mut per_port = BTreeMap::new();
+    for (index, entry) in frontend.per_port.iter().enumerate() {
         let validation = entry.tls.validation.as_ref().map(|validation| {
             client_validation(view, gateway, validation, &entry.port.to_string())
-                .map_err(|fault| inside(fault.within("validation").within("tls").within_item("perPort", index)))
+                .map_err(|fault| in_frontend(fault.within("validation").within("tls").within_item("perPort", index)))
         });
-        (entry.port, validation)
-    });
-    FrontendValidation {
-        default,
-        per_port: per_port.collect(),
+        per_port.insert(entry.port, validation);
     }
+    FrontendValidation { default, per_port }
 }
 
 fn client_validation(

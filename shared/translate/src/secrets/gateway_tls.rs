@@ -28,38 +28,35 @@ pub(crate) fn read(view: &TrackedResources<'_>, gateway: &Gateway) -> GatewayTls
     let Some(tls) = &gateway.spec.tls else {
         return GatewayTls::default();
     };
-    let generation = gateway.metadata.generation;
     let frontend = frontend_validation::read(view, gateway);
-    let client = tls
-        .backend
-        .as_ref()
-        .and_then(|backend| backend.client_certificate_ref.as_ref());
-    let client = client.and_then(|reference| client_certificate_fault(view, gateway, reference));
+    let backend_fault = if let Some(backend) = &tls.backend
+        && let Some(reference) = &backend.client_certificate_ref
+    {
+        client_certificate_fault(view, gateway, reference)
+    } else {
+        None
+    };
+
+    let generation = gateway.metadata.generation;
     let mut conditions = Vec::new();
     if frontend.has_insecure_fallback() {
-        let message = "clients without a valid certificate are allowed (mode AllowInsecureFallback)";
-        let kind = "InsecureFrontendValidationMode";
         conditions.push(status::true_condition(
-            kind,
+            "InsecureFrontendValidationMode",
             "ConfigurationChanged",
-            message,
+            "clients without a valid certificate are allowed (mode AllowInsecureFallback)",
             generation,
         ));
     }
-    let fault = match (&client, frontend.faults().last()) {
-        (Some(fault), _) => Some((fault.reason, fault)),
-        (None, Some(fault)) => Some(("InvalidParameters", fault)),
-        (None, None) => None,
+
+    let resolved_refs = if let Some(fault) = backend_fault {
+        status::false_condition("ResolvedRefs", fault.reason, fault.to_string(), generation)
+    } else if let Some(fault) = frontend.faults().last() {
+        status::false_condition("ResolvedRefs", "InvalidParameters", fault.to_string(), generation)
+    } else {
+        let message = "all references in spec.tls are resolved";
+        status::true_condition("ResolvedRefs", "ResolvedRefs", message, generation)
     };
-    conditions.push(match fault {
-        Some((reason, fault)) => status::false_condition("ResolvedRefs", reason, fault.to_string(), generation),
-        None => status::true_condition(
-            "ResolvedRefs",
-            "ResolvedRefs",
-            "all references in spec.tls are resolved",
-            generation,
-        ),
-    });
+    conditions.push(resolved_refs);
     GatewayTls { frontend, conditions }
 }
 
@@ -69,12 +66,6 @@ fn client_certificate_fault(
     gateway: &Gateway,
     reference: &SecretObjectReference,
 ) -> Option<Diagnostic> {
-    let path = || {
-        FieldPath::field("clientCertificateRef")
-            .within("backend")
-            .within("tls")
-            .within("spec")
-    };
     let SecretObjectReference {
         group,
         kind,
@@ -86,42 +77,55 @@ fn client_certificate_fault(
     if kind != "Secret" || !group.is_empty() {
         let message =
             format!("{group}/{kind} is not supported as a certificate reference; refer to a Secret of the core group");
-        return Some(Diagnostic::new(path(), INVALID_CLIENT_CERTIFICATE_REF, message));
+        return Some(reference_fault(INVALID_CLIENT_CERTIFICATE_REF, message));
     }
-    let own = gateway.key().namespace;
-    let namespace = namespace.as_deref().unwrap_or(&own);
+
+    let gateway_namespace = gateway.key().namespace;
+    let namespace = namespace.as_deref().unwrap_or(&gateway_namespace);
     let from = ReferenceFrom {
         group: Gateway::GROUP,
         kind: Gateway::KIND,
-        namespace: &own,
+        namespace: &gateway_namespace,
     };
-    if !permitted(
-        view,
-        from,
-        ReferenceTo {
-            group,
-            kind,
-            namespace,
-            name,
-        },
-    ) {
+    let to = ReferenceTo {
+        group,
+        kind,
+        namespace,
+        name,
+    };
+    if !permitted(view, from, to) {
         let message = format!(
             "Secret {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow Gateways \
-             in {own} to refer to it"
+             in {gateway_namespace} to refer to it"
         );
-        return Some(Diagnostic::new(path(), "RefNotPermitted", message));
+        return Some(reference_fault("RefNotPermitted", message));
     }
-    let key = ObjectKey::new(namespace, name);
-    let message = match view.secret(&key) {
-        None => format!("there is no Secret {key}; create it or correct the reference"),
-        Some(secret) => {
-            let missing = ["tls.crt", "tls.key"]
-                .into_iter()
-                .find(|name| secret.value(name).is_none())?;
-            format!("Secret {key} has no {missing}")
-        }
+
+    secret_fault(view, &ObjectKey::new(namespace, name))
+}
+
+/// The fault for a Secret that doesn't exist, or that lacks the certificate or its key.
+fn secret_fault(view: &TrackedResources<'_>, key: &ObjectKey) -> Option<Diagnostic> {
+    let Some(secret) = view.secret(key) else {
+        let message = format!("there is no Secret {key}; create it or correct the reference");
+        return Some(reference_fault(INVALID_CLIENT_CERTIFICATE_REF, message));
     };
-    Some(Diagnostic::new(path(), INVALID_CLIENT_CERTIFICATE_REF, message))
+    for entry in ["tls.crt", "tls.key"] {
+        if secret.value(entry).is_none() {
+            let message = format!("Secret {key} has no {entry}");
+            return Some(reference_fault(INVALID_CLIENT_CERTIFICATE_REF, message));
+        }
+    }
+    None
+}
+
+/// A fault of `spec.tls.backend.clientCertificateRef`.
+fn reference_fault(reason: &'static str, message: String) -> Diagnostic {
+    let path = FieldPath::field("clientCertificateRef")
+        .within("backend")
+        .within("tls")
+        .within("spec");
+    Diagnostic::new(path, reason, message)
 }
 
 #[cfg(test)]

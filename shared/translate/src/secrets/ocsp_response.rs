@@ -5,6 +5,9 @@ use super::der::{ENUMERATED, INTEGER, OBJECT_IDENTIFIER, OCTET_STRING, SEQUENCE,
 /// `id-pkix-ocsp-basic`, the only response type.
 const BASIC: &[u8] = &[0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x30, 0x01, 0x01];
 
+/// The status of a response that is no error.
+const SUCCESSFUL: &[u8] = &[0];
+
 /// Checks a response for the certificate with this serial number.
 ///
 /// # Errors
@@ -12,7 +15,7 @@ const BASIC: &[u8] = &[0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x30, 0x01, 0x01];
 pub(super) fn check(response: &[u8], serial: &[u8]) -> Result<(), String> {
     const FORM: &str = "is not a DER-encoded OCSP response; create one with `openssl ocsp -respout FILE`, or remove it";
     let (status, answers) = read(response).ok_or(FORM)?;
-    if status != [0] {
+    if status != SUCCESSFUL {
         return Err("is an error response from the OCSP responder; request a new one, or remove it".to_owned());
     }
     match answers.as_slice() {
@@ -26,38 +29,60 @@ pub(super) fn check(response: &[u8], serial: &[u8]) -> Result<(), String> {
 
 /// The status of a response, and the serial numbers of the certificates it is about.
 fn read(response: &[u8]) -> Option<(&[u8], Vec<&[u8]>)> {
-    let (response, []) = expect(SEQUENCE, response)? else {
+    let (fields, trailing) = expect(SEQUENCE, response)?;
+    if !trailing.is_empty() {
         return None;
-    };
-    let (status, rest) = expect(ENUMERATED, response)?;
-    if rest.is_empty() {
-        return (status != [0]).then(|| (status, Vec::new()));
     }
-    let (body, _) = expect(field(0), rest)?;
-    let (body, _) = expect(SEQUENCE, body)?;
-    let (BASIC, body) = expect(OBJECT_IDENTIFIER, body)? else {
-        return None;
-    };
-    let (body, _) = expect(OCTET_STRING, body)?;
-    let (body, _) = expect(SEQUENCE, body)?;
-    let (data, _) = expect(SEQUENCE, body)?;
-    // Skip the optional version, the responder ID and the production time.
-    let data = expect(field(0), data).map_or(data, |(_, rest)| rest);
-    let (_, _, data) = value(data)?;
-    let (_, _, data) = value(data)?;
-    let (mut answers, _) = expect(SEQUENCE, data)?;
+    let (status, body) = expect(ENUMERATED, fields)?;
+    // Only an error response may lack a body.
+    if body.is_empty() && status != SUCCESSFUL {
+        return Some((status, Vec::new()));
+    }
+
+    let mut answers = single_responses(response_data(body)?)?;
     let mut serials = Vec::new();
     while !answers.is_empty() {
         let (answer, rest) = expect(SEQUENCE, answers)?;
-        let (certificate, _) = expect(SEQUENCE, answer)?;
-        // Hash algorithm, and the hashes of the issuer's name and key.
-        let (_, certificate) = expect(SEQUENCE, certificate)?;
-        let (_, certificate) = expect(OCTET_STRING, certificate)?;
-        let (_, certificate) = expect(OCTET_STRING, certificate)?;
-        serials.push(expect(INTEGER, certificate)?.0);
+        serials.push(serial_number(answer)?);
         answers = rest;
     }
     Some((status, serials))
+}
+
+/// The content of the `ResponseData` in the field `responseBytes`.
+fn response_data(response_bytes: &[u8]) -> Option<&[u8]> {
+    let (tagged, _) = expect(field(0), response_bytes)?;
+    let (fields, _) = expect(SEQUENCE, tagged)?;
+    let (response_type, fields) = expect(OBJECT_IDENTIFIER, fields)?;
+    if response_type != BASIC {
+        return None;
+    }
+    let (encoded, _) = expect(OCTET_STRING, fields)?;
+    let (basic_response, _) = expect(SEQUENCE, encoded)?;
+    let (data, _) = expect(SEQUENCE, basic_response)?;
+    Some(data)
+}
+
+/// The content of the list in a `ResponseData` that has one `SingleResponse` for each certificate.
+fn single_responses(data: &[u8]) -> Option<&[u8]> {
+    let fields = match expect(field(0), data) {
+        Some((_version, rest)) => rest,
+        None => data,
+    };
+    let (_, _responder_id, fields) = value(fields)?;
+    let (_, _produced_at, fields) = value(fields)?;
+    let (responses, _) = expect(SEQUENCE, fields)?;
+    Some(responses)
+}
+
+/// The serial number of the certificate that a `SingleResponse` is about.
+fn serial_number(single_response: &[u8]) -> Option<&[u8]> {
+    let (certificate_id, _) = expect(SEQUENCE, single_response)?;
+    let (_hash_algorithm, fields) = expect(SEQUENCE, certificate_id)?;
+    let (_issuer_name_hash, fields) = expect(OCTET_STRING, fields)?;
+    let (_issuer_key_hash, fields) = expect(OCTET_STRING, fields)?;
+    let (serial, _) = expect(INTEGER, fields)?;
+    Some(serial)
 }
 
 #[cfg(test)]

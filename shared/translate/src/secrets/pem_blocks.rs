@@ -8,24 +8,15 @@ const END: &str = "-----END ";
 /// The blocks of `text` that decode, in order.
 pub(super) fn blocks(text: &[u8]) -> Vec<Pem> {
     let text = String::from_utf8_lossy(text);
-    let mut rest = text.as_ref();
-    let mut found = Vec::new();
-    while let Some((_, after_begin)) = rest.split_once(BEGIN) {
-        // A second BEGIN before the END means that the first one was cut off.
-        let body = after_begin.split(BEGIN).next().unwrap_or_default();
-        if let Some((_, after_end)) = body.split_once(END) {
-            let end_line = after_end.split(['\r', '\n']).next().unwrap_or_default();
-            let length = body.len() - after_end.len() + end_line.len();
-            if let Some(block) = body
-                .get(..length)
-                .and_then(|block| pem::parse(format!("{BEGIN}{block}")).ok())
-            {
-                found.push(block);
-            }
-        }
-        rest = after_begin;
-    }
-    found
+    // A block ends before the next BEGIN, so one that was cut off doesn't affect the next.
+    text.split(BEGIN).skip(1).filter_map(parse_block).collect()
+}
+
+/// Parses the text that follows a BEGIN marker, up to the end of its END line.
+fn parse_block(after_begin: &str) -> Option<Pem> {
+    let (content, after_end) = after_begin.split_once(END)?;
+    let end_label = after_end.split(['\r', '\n']).next().unwrap_or_default();
+    pem::parse(format!("{BEGIN}{content}{END}{end_label}")).ok()
 }
 
 /// The blocks of a text that is passed to Envoy unchanged.
@@ -34,15 +25,15 @@ pub(super) fn blocks(text: &[u8]) -> Vec<Pem> {
 /// Why Envoy would reject it: Envoy doesn't skip broken blocks or recognize indented ones.
 pub(super) fn strict_blocks(text: &[u8]) -> Result<Vec<Pem>, String> {
     let found = blocks(text);
-    match String::from_utf8_lossy(text)
-        .lines()
-        .filter(|line| line.starts_with(BEGIN))
-        .count()
-    {
-        0 if !found.is_empty() => Err(format!("no line begins with {BEGIN}…: remove the characters before it")),
-        begun if begun > found.len() => Err("one of its PEM blocks is truncated or corrupt".to_owned()),
-        _ => Ok(found),
+    let text = String::from_utf8_lossy(text);
+    let begin_lines = text.lines().filter(|line| line.starts_with(BEGIN)).count();
+    if begin_lines == 0 && !found.is_empty() {
+        return Err(format!("no line begins with {BEGIN}…: remove the characters before it"));
     }
+    if begin_lines > found.len() {
+        return Err("one of its PEM blocks is truncated or corrupt".to_owned());
+    }
+    Ok(found)
 }
 
 /// Re-encodes the blocks in canonical form.

@@ -29,18 +29,18 @@ pub(crate) fn value(
     key: &str,
 ) -> Result<Vec<u8>, Diagnostic> {
     let mut entries = entries(view, from, reference)?;
-    let value = entries.remove(key);
+    let mut value = entries.remove(key);
+
     // A ClusterTrustBundle holds only CAs, so it never serves as the fallback for another key.
     let may_fall_back = entries.len() == 1 && reference.kind.as_deref() != Some("ClusterTrustBundle");
-    let only = if may_fall_back {
-        entries.pop_first().map(|(_, only)| only)
-    } else {
-        None
-    };
-    value
-        .or(only)
-        .filter(|value| !value.is_empty())
-        .ok_or_else(|| missing_key_fault(from, reference, key))
+    if value.is_none() && may_fall_back {
+        value = entries.into_values().next();
+    }
+
+    match value {
+        Some(value) if !value.is_empty() => Ok(value),
+        _ => Err(missing_key_fault(from, reference, key)),
+    }
 }
 
 /// [`value`] for a reference to CAs or CRLs.
@@ -86,8 +86,7 @@ fn missing_key_fault(from: ReferenceFrom<'_>, reference: &SecretObjectReference,
         reference.namespace.as_deref().unwrap_or(from.namespace),
         &reference.name,
     );
-    let fault = Diagnostic::new(FieldPath::root(), INVALID, format!("{kind} {object} has no {key}"));
-    fault.with_origin(kind, &object, FieldPath::root())
+    invalid(format!("{kind} {object} has no {key}")).with_origin(kind, &object, FieldPath::root())
 }
 
 /// All values of the referenced Secret or ConfigMap, by key.
@@ -120,45 +119,60 @@ pub(crate) fn entries(
         namespace,
         name,
     };
-    let fault = |message: String| Diagnostic::new(FieldPath::root(), INVALID, message);
     if !permitted(view, from, to) {
-        return Err(fault(format!(
+        let message = format!(
             "{kind} {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow {} in {} \
              to refer to it",
             from.kind, from.namespace
-        ))
-        .with_remedy(Remedy::Grant));
+        );
+        return Err(invalid(message).with_remedy(Remedy::Grant));
     }
-    let object = ObjectKey::new(namespace, name);
-    let found = match kind {
-        "Secret" => view.secret(&object).map(|secret| {
-            let data = secret.data.iter().map(|(key, value)| (key.clone(), value.0.clone()));
-            let text = secret
-                .string_data
-                .iter()
-                .map(|(key, value)| (key.clone(), value.clone().into_bytes()));
-            data.chain(text).collect()
-        }),
-        "ConfigMap" => view.config_map(&object).map(|map| {
-            map.data
-                .iter()
-                .map(|(key, value)| (key.clone(), value.clone().into_bytes()))
-                .collect()
-        }),
-        "ClusterTrustBundle" => view
-            .cluster_trust_bundle(name)
-            .map(|bundle| BTreeMap::from([(CA_KEY.to_owned(), bundle.spec.trust_bundle.clone().into_bytes())])),
-        _ => {
-            return Err(fault(format!(
-                "kind {kind} is not supported here; refer to a Secret or a ConfigMap"
-            )));
-        }
-    };
-    found.ok_or_else(|| {
-        fault(format!(
+
+    object_entries(view, kind, &ObjectKey::new(namespace, name))
+}
+
+/// All values of an object, by key.
+fn object_entries(
+    view: &TrackedResources<'_>,
+    kind: &str,
+    object: &ObjectKey,
+) -> Result<BTreeMap<String, Vec<u8>>, Diagnostic> {
+    let not_found = || {
+        invalid(format!(
             "there is no {kind} {object}; create it or correct the reference"
         ))
-    })
+    };
+    let mut entries = BTreeMap::new();
+    match kind {
+        "Secret" => {
+            let secret = view.secret(object).ok_or_else(not_found)?;
+            for (key, value) in &secret.data {
+                entries.insert(key.clone(), value.0.clone());
+            }
+            for (key, value) in &secret.string_data {
+                entries.insert(key.clone(), value.clone().into_bytes());
+            }
+        }
+        "ConfigMap" => {
+            let config_map = view.config_map(object).ok_or_else(not_found)?;
+            for (key, value) in &config_map.data {
+                entries.insert(key.clone(), value.clone().into_bytes());
+            }
+        }
+        "ClusterTrustBundle" => {
+            let bundle = view.cluster_trust_bundle(&object.name).ok_or_else(not_found)?;
+            entries.insert(CA_KEY.to_owned(), bundle.spec.trust_bundle.clone().into_bytes());
+        }
+        _ => {
+            let message = format!("kind {kind} is not supported here; refer to a Secret or a ConfigMap");
+            return Err(invalid(message));
+        }
+    }
+    Ok(entries)
+}
+
+fn invalid(message: String) -> Diagnostic {
+    Diagnostic::new(FieldPath::root(), INVALID, message)
 }
 
 /// Adds a bundle's currently valid certificates, skipping duplicates. The CAs in a bundle are independent, so an
@@ -171,32 +185,31 @@ pub(crate) fn add_ca_certificates(
     bundle: &[u8],
     certificates: &mut Vec<Pem>,
 ) -> Result<(), String> {
-    let blocks = pem_blocks::blocks(bundle);
-    let mut refused = None;
-    let mut usable = 0;
-    for block in &blocks {
+    let mut first_error = None;
+    let mut has_usable = false;
+    for block in pem_blocks::blocks(bundle) {
         match check_certificate_block("a CA certificate", block.contents(), view.now()) {
             Ok(expires) => {
-                usable += 1;
+                has_usable = true;
                 view.record_expiry(expires);
-                if !certificates.iter().any(|it| it.contents() == block.contents()) {
-                    certificates.push(block.clone());
+                if !certificates.iter().any(|known| known.contents() == block.contents()) {
+                    certificates.push(block);
                 }
             }
-            Err(refusal) => {
-                refusal
-                    .valid_from
-                    .into_iter()
-                    .for_each(|until| view.record_expiry(until));
-                refused.get_or_insert(refusal.message);
+            Err(error) => {
+                // The result changes when the certificate becomes valid.
+                if let Some(valid_from) = error.valid_from {
+                    view.record_expiry(valid_from);
+                }
+                first_error.get_or_insert(error.message);
             }
         }
     }
-    match refused {
-        _ if usable > 0 => Ok(()),
-        Some(message) => Err(message),
-        None => Err("it contains no PEM certificate".to_owned()),
+
+    if has_usable {
+        return Ok(());
     }
+    Err(first_error.unwrap_or_else(|| "it contains no PEM certificate".to_owned()))
 }
 
 /// The certificates in PEM form, one after the other.

@@ -48,7 +48,7 @@ pub(crate) enum PublicHalf {
     Redacted(Vec<u8>),
 }
 
-/// The PEM label that replaces a private key in an archive; the block holds its public half.
+/// The PEM label that replaces a private key in a support bundle; the block holds its public half.
 pub(super) const REDACTED: &str = "REDACTED PRIVATE KEY";
 
 /// The first block with a key in a supported format (PKCS#8, PKCS#1, SEC 1), else the first block of any kind.

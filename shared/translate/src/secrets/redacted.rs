@@ -1,5 +1,7 @@
 //! Redacts Secrets so that translation treats them as it treated the originals.
 
+use std::collections::BTreeMap;
+
 use gateway_api::kubernetes::metadata::{Object as _, ObjectMeta};
 use gateway_api::kubernetes::secret::Secret;
 use k8s_openapi::ByteString;
@@ -25,9 +27,13 @@ pub fn redacted(secret: &Secret) -> Secret {
     keys.sort_unstable();
     keys.dedup();
     let mut placeholders = PlaceholderNumbers::default();
-    let data = keys
-        .into_iter()
-        .map(|key| (key.clone(), ByteString(value(secret, key, &mut placeholders))));
+    let mut data = BTreeMap::new();
+    for key in keys {
+        let value = redacted_value(secret, key, &mut placeholders);
+        data.insert(key.clone(), ByteString(value));
+    }
+
+    // Other metadata, such as the last applied configuration, can contain the values.
     let ObjectMeta {
         name,
         namespace,
@@ -42,7 +48,7 @@ pub fn redacted(secret: &Secret) -> Secret {
             ..ObjectMeta::default()
         },
         r#type: secret.r#type.clone(),
-        data: data.collect(),
+        data,
         ..Secret::default()
     }
 }
@@ -59,36 +65,43 @@ pub fn public_blocks(text: &[u8]) -> Option<String> {
 struct PlaceholderNumbers<'s>(Vec<&'s [u8]>);
 
 impl<'s> PlaceholderNumbers<'s> {
-    fn of(&mut self, value: &'s [u8]) -> usize {
-        let known = self.0.iter().position(|known| *known == value);
-        known.unwrap_or_else(|| {
-            self.0.push(value);
-            self.0.len() - 1
-        })
+    fn number_for(&mut self, value: &'s [u8]) -> usize {
+        if let Some(number) = self.0.iter().position(|known| *known == value) {
+            return number;
+        }
+        self.0.push(value);
+        self.0.len() - 1
     }
 }
 
-fn value<'s>(secret: &'s Secret, key: &str, placeholders: &mut PlaceholderNumbers<'s>) -> Vec<u8> {
+/// The replacement for the value under `key`.
+fn redacted_value<'s>(secret: &'s Secret, key: &str, placeholders: &mut PlaceholderNumbers<'s>) -> Vec<u8> {
     let value = secret.value(key).unwrap_or_default();
     // An SDS Secret holds only the location of a secret.
     let is_reference = secret.r#type.as_deref() == Some(sds::SDS_SECRET_TYPE);
     if value.is_empty() || is_reference || key == "tls.ocsp-staple" {
         return value.to_vec();
     }
+
     let blocks = pem_blocks::blocks(value);
     if !blocks.is_empty() && blocks.iter().all(|block| PUBLIC.contains(&block.tag())) {
         return pem_blocks::encode(&blocks).into_bytes();
     }
-    if let Some(key) = private_key::key_block(blocks).filter(|block| block.tag().ends_with("PRIVATE KEY")) {
-        let half = public_half(secret, &key).unwrap_or_else(|| vec![0]);
+    if let Some(block) = private_key::key_block(blocks)
+        && block.tag().ends_with("PRIVATE KEY")
+    {
+        // A key that doesn't match its certificate gets a public half that doesn't match either.
+        let half = public_half(secret, &block).unwrap_or_else(|| vec![0]);
         return pem_blocks::encode(&[Pem::new(REDACTED, half)]).into_bytes();
     }
+
     if key.ends_with("htpasswd") {
-        return users(&String::from_utf8_lossy(value)).into_bytes();
+        return anonymized_htpasswd(&String::from_utf8_lossy(value)).into_bytes();
     }
+
     // API keys of two Secrets mustn't become equal, and some values have to be base64.
-    let place = xxh3_64(secret.key().to_string().as_bytes());
-    format!("redacted{place:016x}{:08}", placeholders.of(value)).into_bytes()
+    let secret_hash = xxh3_64(secret.key().to_string().as_bytes());
+    format!("redacted{secret_hash:016x}{:08}", placeholders.number_for(value)).into_bytes()
 }
 
 /// The public half of `key`, from the certificate in the same Secret; `None` if the key doesn't match it.
@@ -100,21 +113,27 @@ fn public_half(secret: &Secret, key: &Pem) -> Option<Vec<u8>> {
 }
 
 /// Anonymizes an htpasswd file, keeping the number of users. Invalid lines stay invalid.
-fn users(file: &str) -> String {
+fn anonymized_htpasswd(file: &str) -> String {
     let mut names = PlaceholderNumbers::default();
-    let lines = file.lines().map(str::trim).map(|line| match line.split_once(':') {
-        _ if line.is_empty() || line.starts_with('#') => "\n".to_owned(),
-        Some((name, password)) => {
-            let password = if password.starts_with("{SHA}") {
-                NO_PASSWORD
-            } else {
-                "redacted"
-            };
-            format!("user-{}:{password}\n", names.of(name.as_bytes()))
+    let mut anonymized = String::new();
+    for line in file.lines().map(str::trim) {
+        if line.is_empty() || line.starts_with('#') {
+            anonymized.push('\n');
+            continue;
         }
-        None => "redacted\n".to_owned(),
-    });
-    lines.collect()
+        let Some((name, password)) = line.split_once(':') else {
+            anonymized.push_str("redacted\n");
+            continue;
+        };
+        let number = names.number_for(name.as_bytes());
+        let password = if password.starts_with("{SHA}") {
+            NO_PASSWORD
+        } else {
+            "redacted"
+        };
+        anonymized.push_str(&format!("user-{number}:{password}\n"));
+    }
+    anonymized
 }
 
 #[cfg(test)]

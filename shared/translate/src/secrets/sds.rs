@@ -11,14 +11,8 @@ pub const SDS_SECRET_TYPE: &str = "gateway.envoyproxy.io/sds";
 /// # Errors
 /// Why it is invalid.
 pub(crate) fn config(secret: &Secret) -> Result<SdsConfig, String> {
-    let text = |key: &str| {
-        let value = secret.value(key).filter(|value| !value.is_empty());
-        value
-            .map(|value| String::from_utf8_lossy(value).into_owned())
-            .ok_or_else(|| format!("has no {key:?}"))
-    };
-    let secret_name = text("secretName")?;
-    let url = text("url")?;
+    let secret_name = required_string(secret, "secretName")?;
+    let url = required_string(secret, "url")?;
     let address = socket(&url)
         .ok_or_else(|| format!("has the url {url:?}; write it as unix:///path/to/socket or unix://./path/to/socket"))?;
     Ok(SdsConfig {
@@ -26,6 +20,14 @@ pub(crate) fn config(secret: &Secret) -> Result<SdsConfig, String> {
         scheme: "unix".to_owned(),
         address: address.to_owned(),
     })
+}
+
+/// The value under `key`, which must not be empty.
+fn required_string(secret: &Secret, key: &str) -> Result<String, String> {
+    match secret.value(key) {
+        Some(value) if !value.is_empty() => Ok(String::from_utf8_lossy(value).into_owned()),
+        _ => Err(format!("has no {key:?}")),
+    }
 }
 
 /// The path of a `unix:` URL: absolute, or relative when it begins with a dot.

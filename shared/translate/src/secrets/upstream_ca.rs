@@ -13,7 +13,7 @@ use crate::engine::view::TrackedResources;
 use crate::reference_grants::ReferenceFrom;
 
 /// The system trust store, for the object `owner`.
-pub(crate) fn of_system(view: &TrackedResources<'_>, owner: &ObjectKey) -> TlsCaCertificate {
+pub(crate) fn system_trust_store(view: &TrackedResources<'_>, owner: &ObjectKey) -> TlsCaCertificate {
     let name = if view.config().per_resource_system_ca_secret {
         name(owner)
     } else {
