@@ -15,8 +15,8 @@ use crate::backends::referrer::Referrer;
 use crate::engine::view::TrackedResources;
 use crate::policies::attachment::attached::{AttachedPolicy, attached_by_name};
 use crate::policies::attachment::decision::{PolicyDecision, reason};
+use crate::policies::attachment::source::reference_from;
 use crate::policies::attachment::spec::{INVALID, ParsedSpec};
-use crate::reference_grants::ReferenceFrom;
 use crate::secrets::upstream_ca;
 
 /// A referenced backend, as a policy target.
@@ -57,56 +57,93 @@ pub fn validation(
     referrer: &Referrer<'_>,
     target: &BackendTlsTarget<'_>,
 ) -> Result<Option<TlsUpstreamConfig>, UnenforceablePolicy> {
-    let mut attached = attached_by_name(view, target.kind, target.key);
-    attached.retain(|it| it.policy.id.kind == RawKind::BackendTlsPolicy);
-    let on_port = attached
-        .iter()
-        .find(|it| it.section.is_some_and(|section| target.is_at(section)));
-    let Some(&AttachedPolicy { policy, section }) = on_port.or_else(|| attached.iter().find(|it| it.section.is_none()))
-    else {
+    let attached = attached_tls_policies(view, target.kind, target.key);
+    let Some(&AttachedPolicy { policy, section }) = most_specific(&attached, target) else {
         return Ok(None);
     };
-    let record = |policy: &RawObject, fault: Option<Diagnostic>| {
-        let mut decision = PolicyDecision::accepted(policy.id.clone(), referrer.reference());
-        decision.faults.extend(fault);
-        view.record_decision(decision);
-    };
-    for rival in attached
-        .iter()
-        .filter(|it| it.section == section && it.policy.id != policy.id)
-    {
-        let message = format!("{} is older and has the same target", policy.id);
-        let path = FieldPath::field("targetRefs").within("spec");
-        record(rival.policy, Some(Diagnostic::new(path, reason::CONFLICTED, message)));
+
+    for rival in &attached {
+        if rival.section == section && rival.policy.id != policy.id {
+            let path = FieldPath::field("targetRefs").within("spec");
+            let message = format!("{} is older and has the same target", policy.id);
+            let fault = Diagnostic::new(path, reason::CONFLICTED, message);
+            record_decision(view, referrer, rival.policy, Some(fault));
+        }
     }
-    let translated = read(view, policy);
-    record(policy, translated.as_ref().err().cloned());
-    translated.map(Some).map_err(|fault| UnenforceablePolicy {
-        policy: policy.id.clone(),
-        fault,
-    })
+
+    match read(view, policy) {
+        Ok(tls) => {
+            record_decision(view, referrer, policy, None);
+            Ok(Some(tls))
+        }
+        Err(fault) => {
+            record_decision(view, referrer, policy, Some(fault.clone()));
+            Err(UnenforceablePolicy {
+                policy: policy.id.clone(),
+                fault,
+            })
+        }
+    }
+}
+
+/// The BackendTLSPolicies on a backend, oldest first.
+fn attached_tls_policies<'a>(
+    view: &TrackedResources<'a>,
+    kind: TargetKind,
+    key: &ObjectKey,
+) -> Vec<AttachedPolicy<'a>> {
+    let mut attached = attached_by_name(view, kind, key);
+    attached.retain(|found| found.policy.id.kind == RawKind::BackendTlsPolicy);
+    attached
+}
+
+/// The oldest policy on the target's port, or else the oldest on the whole backend.
+fn most_specific<'p, 'a>(
+    attached: &'p [AttachedPolicy<'a>],
+    target: &BackendTlsTarget<'_>,
+) -> Option<&'p AttachedPolicy<'a>> {
+    let on_port = attached
+        .iter()
+        .find(|candidate| candidate.section.is_some_and(|section| target.is_at(section)));
+    on_port.or_else(|| attached.iter().find(|candidate| candidate.section.is_none()))
+}
+
+/// Records that `policy` is accepted for `referrer`, or that it has `fault`.
+fn record_decision(
+    view: &TrackedResources<'_>,
+    referrer: &Referrer<'_>,
+    policy: &RawObject,
+    fault: Option<Diagnostic>,
+) {
+    let mut decision = PolicyDecision::accepted(policy.id.clone(), referrer.reference());
+    decision.faults.extend(fault);
+    view.record_decision(decision);
 }
 
 /// Whether policies provide CAs for a Backend: one policy on the whole Backend, or one on each of its ports.
 pub fn provides_ca(view: &TrackedResources<'_>, backend: &ObjectKey, ports: &[i32]) -> bool {
-    let attached = attached_by_name(view, TargetKind::Backend, backend);
-    let has_ca = |it: &AttachedPolicy<'_>| {
-        let refs = it
-            .policy
-            .spec
-            .pointer("/validation/caCertificateRefs")
-            .and_then(Value::as_array);
-        let of_system = it.policy.spec.pointer("/validation/wellKnownCACertificates");
-        it.policy.id.kind == RawKind::BackendTlsPolicy
-            && (of_system.is_some() || refs.is_some_and(|refs| !refs.is_empty()))
+    let attached = attached_tls_policies(view, TargetKind::Backend, backend);
+    let has_ca_at = |section: Option<&str>| {
+        attached
+            .iter()
+            .any(|found| found.section == section && names_ca(found.policy))
     };
-    let on = |section: Option<&str>| attached.iter().any(|it| it.section == section && has_ca(it));
-    on(None) || (!ports.is_empty() && ports.iter().all(|port| on(Some(&port.to_string()))))
+    has_ca_at(None) || (!ports.is_empty() && ports.iter().all(|port| has_ca_at(Some(&port.to_string()))))
+}
+
+/// Whether a policy sets `wellKnownCACertificates` or has `caCertificateRefs`.
+fn names_ca(policy: &RawObject) -> bool {
+    let well_known = policy.spec.pointer("/validation/wellKnownCACertificates");
+    let references = policy
+        .spec
+        .pointer("/validation/caCertificateRefs")
+        .and_then(Value::as_array);
+    well_known.is_some() || references.is_some_and(|references| !references.is_empty())
 }
 
 /// Translates the policy's own settings, leaving the other TLS settings unset.
 fn read(view: &TrackedResources<'_>, policy: &RawObject) -> Result<TlsUpstreamConfig, Diagnostic> {
-    let ParsedSpec { value, faults } = ParsedSpec::<BackendTlsPolicySpec>::of(policy);
+    let ParsedSpec { value, faults } = ParsedSpec::<BackendTlsPolicySpec>::from_policy(policy);
     if let Some(fault) = faults.into_iter().next() {
         return Err(fault);
     }
@@ -116,48 +153,44 @@ fn read(view: &TrackedResources<'_>, policy: &RawObject) -> Result<TlsUpstreamCo
         validation,
         options: _,
     } = value;
+    read_validation(view, policy, validation).map_err(|fault| fault.within("validation").within("spec"))
+}
+
+/// Translates `spec.validation` of a policy. The path of a fault is relative to that field.
+fn read_validation(
+    view: &TrackedResources<'_>,
+    policy: &RawObject,
+    validation: BackendTlsPolicyValidation,
+) -> Result<TlsUpstreamConfig, Diagnostic> {
     let BackendTlsPolicyValidation {
         ca_certificate_refs,
         well_known_ca_certificates,
         hostname,
         subject_alt_names,
     } = validation;
-    let invalid = |field: &str, message: String| {
-        Err(Diagnostic::new(
-            FieldPath::field(field).within("validation").within("spec"),
-            INVALID,
-            message,
-        ))
-    };
     if hostname.is_empty() {
-        return invalid(
-            "hostname",
-            "is required: set the hostname that the backend's certificate must match".to_owned(),
-        );
+        let message = "is required: set the hostname that the backend's certificate must match";
+        return Err(Diagnostic::new(FieldPath::field("hostname"), INVALID, message));
     }
-    let owner = &policy.id.key;
+
     let use_system_trust_store = match &well_known_ca_certificates {
         None => false,
         Some(WellKnownCaCertificatesType::System) => true,
         Some(other) => {
-            return invalid(
-                "wellKnownCACertificates",
+            let path = FieldPath::field("wellKnownCACertificates");
+            return Err(Diagnostic::new(
+                path,
+                INVALID,
                 format!("{other} is not supported: use System"),
-            );
+            ));
         }
     };
     let ca_certificate = if use_system_trust_store {
-        upstream_ca::of_system(view, owner)
+        upstream_ca::system_trust_store(view, &policy.id.key)
     } else {
-        let names = policy.id.kind.names();
-        let from = ReferenceFrom {
-            group: names.group,
-            kind: names.kind,
-            namespace: &owner.namespace,
-        };
-        upstream_ca::referenced(view, from, owner, &ca_certificate_refs)
-            .map_err(|fault| fault.within("validation").within("spec"))?
+        upstream_ca::referenced(view, reference_from(policy), &policy.id.key, &ca_certificate_refs)?
     };
+
     Ok(TlsUpstreamConfig {
         sni: Some(hostname),
         use_system_trust_store,

@@ -41,11 +41,11 @@ pub fn unknown_fields(policy: &RawObject) -> Vec<String> {
     let Some(known) = known_fields(policy.id.kind) else {
         return Vec::new();
     };
-    let fields = policy.spec.as_object().into_iter().flatten();
-    fields
-        .filter(|(field, _)| !known.contains(&field.as_str()))
-        .map(|(field, _)| format!("spec.{field}"))
-        .collect()
+    let Some(spec) = policy.spec.as_object() else {
+        return Vec::new();
+    };
+    let unknown = spec.keys().filter(|field| !known.contains(&field.as_str()));
+    unknown.map(|field| format!("spec.{field}")).collect()
 }
 
 /// Fields below `spec` that have no effect in Envoy Gateway either. Statuses match Envoy Gateway's, so only `explain`
@@ -90,14 +90,21 @@ pub const IGNORED_FIELDS: &[(RawKind, &[&str])] = &[
 
 /// The fields without effect that a policy sets.
 pub fn ignored_fields(policy: &RawObject) -> impl Iterator<Item = String> {
-    let fields = IGNORED_FIELDS
-        .iter()
-        .filter(|(kind, _)| *kind == policy.id.kind)
-        .flat_map(|(_, fields)| *fields);
-    let set = fields.flat_map(|field| set_fields(&policy.spec, field));
-    set.map(|path| format!("spec.{path}"))
-        .chain(without_codec(policy))
-        .chain(unselected_rate_limit(policy))
+    let mut paths = Vec::new();
+    for field in ignored_fields_of_kind(policy.id.kind) {
+        for path in set_fields(&policy.spec, field) {
+            paths.push(format!("spec.{path}"));
+        }
+    }
+    paths.extend(without_codec(policy));
+    paths.extend(unselected_rate_limit(policy));
+    paths.into_iter()
+}
+
+/// The entries of [`IGNORED_FIELDS`] for one kind.
+fn ignored_fields_of_kind(kind: RawKind) -> impl Iterator<Item = &'static str> {
+    let entries = IGNORED_FIELDS.iter().filter(move |(listed, _)| *listed == kind);
+    entries.flat_map(|(_, fields)| *fields).copied()
 }
 
 /// The rate limit of a BackendTrafficPolicy that its `rateLimit.type` doesn't select.
@@ -112,28 +119,35 @@ fn unselected_rate_limit(policy: &RawObject) -> Option<String> {
 }
 
 /// The compressors of a BackendTrafficPolicy that lack the field of their type, such as `gzip: {}`.
-fn without_codec(policy: &RawObject) -> impl Iterator<Item = String> {
-    let compressors = policy.spec.get("compressor").and_then(Value::as_array);
-    let lacks_it = |it: &Value| {
-        let kind = it.get("type").and_then(Value::as_str);
-        kind.is_some_and(|kind| it.get(kind.to_ascii_lowercase()).is_none())
+fn without_codec(policy: &RawObject) -> Vec<String> {
+    let Some(compressors) = policy.spec.get("compressor").and_then(Value::as_array) else {
+        return Vec::new();
     };
-    let incomplete = compressors
-        .into_iter()
-        .flatten()
-        .enumerate()
-        .filter(move |(_, it)| lacks_it(it));
-    incomplete.map(|(index, _)| format!("spec.compressor[{index}]"))
+    let mut paths = Vec::new();
+    for (index, compressor) in compressors.iter().enumerate() {
+        if let Some(codec) = compressor.get("type").and_then(Value::as_str)
+            && compressor.get(codec.to_ascii_lowercase()).is_none()
+        {
+            paths.push(format!("spec.compressor[{index}]"));
+        }
+    }
+    paths
 }
 
 /// A message explaining why a policy isn't enforced as written; `None` if it is.
 pub fn not_enforced(policy: &RawObject) -> Option<String> {
     let unknown = unknown_fields(policy);
+    if unknown.is_empty() {
+        return None;
+    }
     let consequence = match widest_scope(policy.id.kind) {
         FailClosedScope::Routes | FailClosedScope::HttpRoutes => "the affected routes return 500",
         FailClosedScope::Backends => "no traffic is sent to the affected backends",
     };
-    (!unknown.is_empty()).then(|| format!("{}: unknown to this version, so {consequence}", unknown.join(", ")))
+    Some(format!(
+        "{}: unknown to this version, so {consequence}",
+        unknown.join(", ")
+    ))
 }
 
 /// The widest scope that a policy of `kind` can cover.
@@ -235,8 +249,11 @@ mod tests {
     fn unknown_security_policy_field_fails_closed() {
         let spec = json!({"cors": {}, "jwt": {}, "mergeType": "x", "newAuth": false});
         let policy = Document::deserialize(json!({"metadata": {"name": "p"}, "spec": spec})).unwrap();
-        let closings = unknown_field_causes(&policy.of(RawKind::SecurityPolicy));
-        let fields: Vec<_> = closings.iter().map(|it| (it.field.as_str(), it.covered)).collect();
+        let closings = unknown_field_causes(&policy.into_object(RawKind::SecurityPolicy));
+        let fields: Vec<_> = closings
+            .iter()
+            .map(|cause| (cause.field.as_str(), cause.covered))
+            .collect();
         assert_eq!(fields, [("spec.newAuth", FailClosedScope::Routes)]);
     }
 
@@ -244,14 +261,16 @@ mod tests {
     fn compressor_without_its_codec_field_is_listed_as_ignored() {
         let compressors = json!([{"type": "Gzip"}, {"type": "Brotli", "brotli": {}}]);
         let policy = json!({"metadata": {"name": "p"}, "spec": {"compressor": compressors}});
-        let policy = Document::deserialize(policy).unwrap().of(RawKind::BackendTrafficPolicy);
+        let policy = Document::deserialize(policy)
+            .unwrap()
+            .into_object(RawKind::BackendTrafficPolicy);
         assert_eq!(ignored_fields(&policy).collect::<Vec<_>>(), ["spec.compressor[0]"]);
     }
 
     fn ignored_paths(kind: RawKind, spec: &Value) -> Vec<String> {
         let policy = Document::deserialize(json!({"metadata": {"name": "p"}, "spec": spec}))
             .unwrap()
-            .of(kind);
+            .into_object(kind);
         ignored_fields(&policy).collect()
     }
 

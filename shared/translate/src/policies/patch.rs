@@ -47,52 +47,43 @@ struct TargetedPatchPolicy<'p> {
     is_in_fleet: bool,
 }
 
+impl<'p> TargetedPatchPolicy<'p> {
+    /// A policy with the right target for the fleet.
+    const fn attached(policy: &'p RawObject, ancestor_ref: ParentReference) -> Self {
+        Self {
+            policy,
+            ancestor_ref,
+            refusal: None,
+            is_in_fleet: true,
+        }
+    }
+
+    /// A policy with the wrong target for the fleet.
+    const fn refused(policy: &'p RawObject, ancestor_ref: ParentReference, refusal: &'static str) -> Self {
+        Self {
+            policy,
+            ancestor_ref,
+            refusal: Some(refusal),
+            is_in_fleet: false,
+        }
+    }
+}
+
 /// The patches for a fleet of Gateways of this class; `merged` is whether all the class's Gateways share the fleet.
 pub(crate) fn of_fleet(view: &TrackedResources<'_>, class: &str, merged: bool, gateways: &[Arc<Gateway>]) -> Patches {
     let mut patches = Patches::default();
-    for TargetedPatchPolicy {
-        policy,
-        ancestor_ref,
-        refusal,
-        is_in_fleet,
-    } in targeting_policies(view, class, merged, gateways)
-    {
-        let mut decision = PolicyDecision::accepted(policy.id.clone(), ancestor_ref);
-        let refusal = if targets_a_fleet(&policy.spec) {
-            refusal
-        } else {
-            Some(OTHER_KIND)
-        };
-        let spec = if !view.config().envoy_patch_policy_enabled {
-            let message = "EnvoyPatchPolicy is disabled: set extensionApis.enableEnvoyPatchPolicy in the EnvoyGateway \
-                 configuration";
-            let fault = Diagnostic::new(FieldPath::root(), DISABLED, message);
-            Err(fault.with_remedy(Remedy::SwitchOn("extensionApis.enableEnvoyPatchPolicy")))
-        } else if let Some(refusal) = refusal {
-            Err(Diagnostic::new(
-                FieldPath::field("targetRef").within("spec"),
-                INVALID,
-                refusal,
-            ))
-        } else if let Some(refusal) = policy.refusals.first() {
-            Err(validation_fault(refusal))
-        } else {
-            read::<EnvoyPatchPolicySpec>(&policy.spec)
-                .map_err(|misfit| misfit_fault(misfit.path(), format!("can't be read: {}", misfit.message())))
-        };
-        let json_patches = match spec {
-            Ok(EnvoyPatchPolicySpec {
-                r#type: _,
-                json_patches,
-                target_ref: _,
-                priority: _,
-            }) => json_patches.iter().map(patch).collect(),
+    for targeted in targeting_policies(view, class, merged, gateways) {
+        let policy = targeted.policy;
+        let mut decision = PolicyDecision::accepted(policy.id.clone(), targeted.ancestor_ref);
+        let json_patches = match json_patches(view, policy, targeted.refusal) {
+            Ok(json_patches) => json_patches,
             Err(fault) => {
                 decision.faults.push(fault);
                 Vec::new()
             }
         };
-        if is_in_fleet {
+
+        if targeted.is_in_fleet {
             patches.policies.push(EnvoyPatchPolicy {
                 status: status(view, policy, &decision),
                 json_patches,
@@ -103,6 +94,43 @@ pub(crate) fn of_fleet(view: &TrackedResources<'_>, class: &str, merged: bool, g
     patches
 }
 
+/// The patches of a policy, or the first reason why it isn't accepted. `refusal` is why it can't be attached.
+fn json_patches(
+    view: &TrackedResources<'_>,
+    policy: &RawObject,
+    refusal: Option<&'static str>,
+) -> Result<Vec<JsonPatchConfig>, Diagnostic> {
+    if !view.config().envoy_patch_policy_enabled {
+        let message = "EnvoyPatchPolicy is disabled: set extensionApis.enableEnvoyPatchPolicy in the EnvoyGateway \
+             configuration";
+        let fault = Diagnostic::new(FieldPath::root(), DISABLED, message);
+        return Err(fault.with_remedy(Remedy::SwitchOn("extensionApis.enableEnvoyPatchPolicy")));
+    }
+    if !targets_a_fleet(&policy.spec) {
+        return Err(target_fault(OTHER_KIND));
+    }
+    if let Some(refusal) = refusal {
+        return Err(target_fault(refusal));
+    }
+    if let Some(error) = policy.refusals.first() {
+        return Err(validation_fault(error));
+    }
+
+    let spec = read::<EnvoyPatchPolicySpec>(&policy.spec)
+        .map_err(|misfit| misfit_fault(misfit.path(), format!("can't be read: {}", misfit.message())))?;
+    let EnvoyPatchPolicySpec {
+        r#type: _,
+        json_patches,
+        target_ref: _,
+        priority: _,
+    } = spec;
+    Ok(json_patches.iter().map(patch).collect())
+}
+
+fn target_fault(message: &str) -> Diagnostic {
+    Diagnostic::new(FieldPath::field("targetRef").within("spec"), INVALID, message)
+}
+
 /// The policies, by priority and then oldest first.
 fn targeting_policies<'a>(
     view: &TrackedResources<'a>,
@@ -111,66 +139,92 @@ fn targeting_policies<'a>(
     gateways: &[Arc<Gateway>],
 ) -> Vec<TargetedPatchPolicy<'a>> {
     let class = ObjectKey::cluster(class);
-    let named = |kind: TargetKind, key: &ObjectKey| {
-        let attached = attached_by_name(view, kind, key).into_iter().map(|it| it.policy);
-        attached
-            .filter(|policy| policy.id.kind == RawKind::EnvoyPatchPolicy)
-            .collect::<Vec<_>>()
+    let mut found = if merged {
+        policies_for_merged_gateways(view, &class, gateways)
+    } else {
+        policies_for_separate_gateways(view, &class, gateways)
     };
-    let mut found: Vec<TargetedPatchPolicy<'a>> = Vec::new();
-    let mut add = |policy: &'a RawObject, ancestor_ref, refusal, is_in_fleet| {
-        if !found.iter().any(|there| there.policy.id == policy.id) {
-            found.push(TargetedPatchPolicy {
-                policy,
-                ancestor_ref,
-                refusal,
-                is_in_fleet,
-            });
-        }
-    };
+
+    // The sort is stable, so a policy that was found several times keeps its first entry.
+    found.sort_by_key(|targeted| {
+        let policy = targeted.policy;
+        (priority(policy), policy.metadata.creation_timestamp, &policy.id)
+    });
+    found.dedup_by(|later, earlier| later.policy.id == earlier.policy.id);
+    found
+}
+
+/// The policies for a fleet that the Gateways of `class` share. Only those on the class are attached.
+fn policies_for_merged_gateways<'a>(
+    view: &TrackedResources<'a>,
+    class: &ObjectKey,
+    gateways: &[Arc<Gateway>],
+) -> Vec<TargetedPatchPolicy<'a>> {
+    const REFUSAL: &str = "Gateways of this class are merged, so target the GatewayClass";
+    let mut found = Vec::new();
     for gateway in gateways {
         let key = gateway.key();
-        if merged {
-            let refusal = "Gateways of this class are merged, so target the GatewayClass";
-            for policy in named(TargetKind::Gateway, &key) {
-                add(
-                    policy,
-                    ancestor(GatewayClass::KIND, &ObjectKey::cluster(&key.name), None),
-                    Some(refusal),
-                    false,
-                );
-            }
-            continue;
-        }
-        let ancestor_ref = || ancestor(Gateway::KIND, &key, None);
-        named(TargetKind::Gateway, &key)
-            .into_iter()
-            .for_each(|policy| add(policy, ancestor_ref(), None, true));
-        let refusal = Some("Gateways of this class aren't merged, so target a Gateway");
-        // Policies that name this Gateway but with kind GatewayClass.
-        let of_kind = named(TargetKind::GatewayClass, &ObjectKey::cluster(&key.name)).into_iter();
-        of_kind
-            .filter(|policy| policy.id.key.namespace == key.namespace)
-            .for_each(|policy| add(policy, ancestor_ref(), refusal, true));
-        for policy in named(TargetKind::GatewayClass, &class) {
-            add(policy, ancestor(GatewayClass::KIND, &class, None), refusal, false);
+        for policy in policies_on(view, TargetKind::Gateway, &key) {
+            let ancestor_ref = ancestor(GatewayClass::KIND, &ObjectKey::cluster(&key.name), None);
+            found.push(TargetedPatchPolicy::refused(policy, ancestor_ref, REFUSAL));
         }
     }
-    if merged {
-        let ancestor_ref = || ancestor(GatewayClass::KIND, &class, None);
-        named(TargetKind::GatewayClass, &class)
-            .into_iter()
-            .for_each(|policy| add(policy, ancestor_ref(), None, true));
+
+    for policy in policies_on(view, TargetKind::GatewayClass, class) {
+        found.push(TargetedPatchPolicy::attached(
+            policy,
+            ancestor(GatewayClass::KIND, class, None),
+        ));
     }
-    let priority = |policy: &RawObject| policy.spec.get("priority").and_then(Value::as_i64).unwrap_or_default();
-    found.sort_by_key(|it| {
-        (
-            priority(it.policy),
-            it.policy.metadata.creation_timestamp,
-            &it.policy.id,
-        )
-    });
     found
+}
+
+/// The policies for Gateways that aren't merged. Only those on a Gateway are attached.
+fn policies_for_separate_gateways<'a>(
+    view: &TrackedResources<'a>,
+    class: &ObjectKey,
+    gateways: &[Arc<Gateway>],
+) -> Vec<TargetedPatchPolicy<'a>> {
+    const REFUSAL: &str = "Gateways of this class aren't merged, so target a Gateway";
+    let mut found = Vec::new();
+    for gateway in gateways {
+        let key = gateway.key();
+        for policy in policies_on(view, TargetKind::Gateway, &key) {
+            found.push(TargetedPatchPolicy::attached(
+                policy,
+                ancestor(Gateway::KIND, &key, None),
+            ));
+        }
+
+        // Policies that name this Gateway but with kind GatewayClass.
+        for policy in policies_on(view, TargetKind::GatewayClass, &ObjectKey::cluster(&key.name)) {
+            if policy.id.key.namespace == key.namespace {
+                found.push(TargetedPatchPolicy {
+                    is_in_fleet: true,
+                    ..TargetedPatchPolicy::refused(policy, ancestor(Gateway::KIND, &key, None), REFUSAL)
+                });
+            }
+        }
+
+        for policy in policies_on(view, TargetKind::GatewayClass, class) {
+            let ancestor_ref = ancestor(GatewayClass::KIND, class, None);
+            found.push(TargetedPatchPolicy::refused(policy, ancestor_ref, REFUSAL));
+        }
+    }
+    found
+}
+
+/// The EnvoyPatchPolicies that name an object, oldest first.
+fn policies_on<'a>(view: &TrackedResources<'a>, kind: TargetKind, key: &ObjectKey) -> Vec<&'a RawObject> {
+    attached_by_name(view, kind, key)
+        .into_iter()
+        .map(|attached| &**attached.policy)
+        .filter(|policy| policy.id.kind == RawKind::EnvoyPatchPolicy)
+        .collect()
+}
+
+fn priority(policy: &RawObject) -> i64 {
+    policy.spec.get("priority").and_then(Value::as_i64).unwrap_or_default()
 }
 
 fn patch(written: &EnvoyJsonPatchConfig) -> JsonPatchConfig {

@@ -3,10 +3,10 @@
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::gateway_api::http_route::PathMatchType;
 use gateway_api::security_policy::authorization::PathMatch;
-use gateway_api::string_match::{StringMatch as RawObject, StringMatchType};
+use gateway_api::string_match::{StringMatch as MatchSpec, StringMatchType};
 use gateway_ir::route::string_match::StringMatch;
 use gateway_ir::values::RegularExpression;
-use gateway_ir::values::regular_expression::of_path;
+use gateway_ir::values::regular_expression::path_expression;
 
 use crate::policies::attachment::spec::INVALID;
 
@@ -14,52 +14,47 @@ use crate::policies::attachment::spec::INVALID;
 ///
 /// # Errors
 /// A regular expression that Envoy would reject; the path is relative to the match.
-pub(super) fn string_match(name: &str, spec: &RawObject) -> Result<StringMatch, Diagnostic> {
-    let RawObject { r#type, value } = spec;
-    let text = || Some(value.clone());
-    let translated = StringMatch {
+pub(super) fn string_match(name: &str, spec: &MatchSpec) -> Result<StringMatch, Diagnostic> {
+    let MatchSpec { r#type, value } = spec;
+    let mut translated = StringMatch {
         name: name.to_owned(),
         ..StringMatch::default()
     };
-    Ok(match r#type {
-        None | Some(StringMatchType::Exact) => StringMatch {
-            exact: text(),
-            ..translated
-        },
-        Some(StringMatchType::Prefix) => StringMatch {
-            prefix: text(),
-            ..translated
-        },
-        Some(StringMatchType::Suffix) => StringMatch {
-            suffix: text(),
-            ..translated
-        },
-        Some(StringMatchType::RegularExpression) => {
-            let expression = RegularExpression::new(value.as_str()).map_err(|fault| {
-                let suggestion = RegularExpression::suggest_correction(value).map(String::from);
-                Diagnostic::new(FieldPath::field("value"), INVALID, fault).with_suggestion(suggestion)
-            })?;
-            StringMatch {
-                safe_regex: Some(expression),
-                ..translated
-            }
-        }
+    match r#type {
+        None | Some(StringMatchType::Exact) => translated.exact = Some(value.clone()),
+        Some(StringMatchType::Prefix) => translated.prefix = Some(value.clone()),
+        Some(StringMatchType::Suffix) => translated.suffix = Some(value.clone()),
+        Some(StringMatchType::RegularExpression) => translated.safe_regex = Some(regular_expression(value)?),
+    }
+    Ok(translated)
+}
+
+/// The regular expression in the field `value` of a match.
+///
+/// # Errors
+/// Envoy would reject it. The fault suggests a correction if there is an obvious one.
+pub(super) fn regular_expression(value: &str) -> Result<RegularExpression, Diagnostic> {
+    RegularExpression::new(value).map_err(|message| {
+        let suggestion = RegularExpression::suggest_correction(value).map(String::from);
+        Diagnostic::new(FieldPath::field("value"), INVALID, message).with_suggestion(suggestion)
     })
 }
 
-/// Translates the matches in the list `field`; invalid ones are reported to `refused`.
+/// Translates the matches in the list `field`; invalid ones are passed to `report`.
 pub(super) fn string_matches(
     field: &'static str,
     name: &str,
-    spec: &[RawObject],
-    mut refused: impl FnMut(Diagnostic),
+    specs: &[MatchSpec],
+    mut report: impl FnMut(Diagnostic),
 ) -> Vec<StringMatch> {
-    let translated = spec.iter().enumerate().filter_map(|(index, it)| {
-        string_match(name, it)
-            .map_err(|fault| refused(fault.within_item(field, index)))
-            .ok()
-    });
-    translated.collect()
+    let mut matches = Vec::new();
+    for (index, spec) in specs.iter().enumerate() {
+        match string_match(name, spec) {
+            Ok(translated) => matches.push(translated),
+            Err(fault) => report(fault.within_item(field, index)),
+        }
+    }
+    matches
 }
 
 /// Translates a path match.
@@ -68,39 +63,29 @@ pub(super) fn string_matches(
 /// A message, if Envoy wouldn't accept the expression.
 pub(super) fn path_match(spec: &PathMatch) -> Result<StringMatch, String> {
     let PathMatch { r#type, value, invert } = spec;
-    let translated = StringMatch {
+    let mut translated = StringMatch {
         invert: *invert,
         ..StringMatch::default()
     };
-    Ok(match r#type {
-        Some(PathMatchType::Exact) => StringMatch {
-            exact: Some(value.clone()),
-            ..translated
-        },
-        Some(PathMatchType::RegularExpression) => StringMatch {
-            safe_regex: Some(RegularExpression::new(value.as_str())?),
-            ..translated
-        },
-        Some(PathMatchType::PathPrefix) | None if value == "/" => StringMatch {
-            prefix: Some(value.clone()),
-            ..translated
-        },
+    match r#type {
+        Some(PathMatchType::Exact) => translated.exact = Some(value.clone()),
+        Some(PathMatchType::RegularExpression) => translated.safe_regex = Some(RegularExpression::new(value.as_str())?),
+        Some(PathMatchType::PathPrefix) | None if value == "/" => translated.prefix = Some(value.clone()),
         Some(PathMatchType::PathPrefix) | None => {
-            let expression = of_path(value, true);
-            StringMatch {
-                safe_regex: Some(RegularExpression::new(expression)?),
-                ..translated
-            }
+            // A prefix matches only whole segments, which needs a regular expression.
+            let expression = path_expression(value, true);
+            translated.safe_regex = Some(RegularExpression::new(expression)?);
         }
         Some(PathMatchType::Other(name)) => return Err(format!("{name:?} is not a supported path match type")),
-    })
+    }
+    Ok(translated)
 }
 
 /// A matcher for a CORS or CSRF origin, in which `*` matches anything.
 pub(crate) fn origin_match(origin: &str) -> StringMatch {
     if origin.contains('*') {
         StringMatch {
-            safe_regex: Some(RegularExpression::of_wildcard(origin)),
+            safe_regex: Some(RegularExpression::from_wildcard(origin)),
             ..StringMatch::default()
         }
     } else {

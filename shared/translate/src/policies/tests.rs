@@ -152,7 +152,7 @@ impl Fixture {
         );
         let found = statuses
             .iter()
-            .find(|it| it.kind == kind && &*it.metadata["name"] == name);
+            .find(|object| object.kind == kind && &*object.metadata["name"] == name);
         let Some(found) = found else {
             return "nothing".to_owned();
         };
@@ -417,12 +417,12 @@ fn unavailable_wasm_module_fails_closed_unless_fail_open() {
             .iter()
             .flat_map(|listener| listener.routes.iter())
         {
-            let extensions = route
-                .envoy_extensions
-                .as_ref()
-                .filter(|_| route.direct_response.is_none());
+            let extensions = match route.direct_response {
+                Some(_) => None,
+                None => route.envoy_extensions.as_ref(),
+            };
             assert_eq!(
-                extensions.map(|it| (it.ext_procs.len(), it.wasms.len())),
+                extensions.map(|extensions| (extensions.ext_procs.len(), extensions.wasms.len())),
                 runs,
                 "{fail_open} {answer}"
             );
@@ -730,7 +730,7 @@ fn policy_status_keeps_the_same_16_ancestors_in_any_input_order() {
         );
         let status = statuses
             .into_iter()
-            .find(|it| it.kind == "BackendTLSPolicy")
+            .find(|object| object.kind == "BackendTLSPolicy")
             .unwrap()
             .status;
         status["ancestors"].as_array().unwrap().clone()

@@ -8,6 +8,7 @@ use gateway_api::raw_object::{RawId, RawKind, RawObject};
 use gateway_ir::destination::BackendCluster;
 use gateway_ir::extensions::EnvoyExtensionFeatures;
 use gateway_ir::listener::layer4::Layer4Route;
+use gateway_ir::listener::tcp::TcpRoute;
 use gateway_ir::metadata::{PolicyMetadata, ResourceMetadata};
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
@@ -82,14 +83,15 @@ impl AppliedPolicy {
 
     /// Why the HTTP rules it applies to are closed at a listener.
     pub(super) fn fail_closed_cause_at(&self, databases: &Databases) -> Option<FailClosedCause> {
-        let here = || {
-            Some(FailClosedCause::because_of(
-                &self.policy,
-                FailClosedScope::HttpRoutes,
-                &self.fault_at(databases)?,
-            ))
-        };
-        self.closing.clone().or_else(here)
+        if self.closing.is_some() {
+            return self.closing.clone();
+        }
+        let fault = self.fault_at(databases)?;
+        Some(FailClosedCause::because_of(
+            &self.policy,
+            FailClosedScope::HttpRoutes,
+            &fault,
+        ))
     }
 
     /// Whether the rules it closes also get the parent policy, as in Envoy Gateway. The filters of a SecurityPolicy or
@@ -130,39 +132,26 @@ impl AppliedPolicy {
 
     /// Applies its non-HTTP settings to a TCP or UDP route.
     pub(crate) fn apply_to_layer4_route(&self, route: &mut Layer4Route) {
-        let traffic = match &self.effect {
-            Some(PolicySettings::Traffic(traffic)) => traffic,
-            Some(PolicySettings::Security(features)) => {
-                let rules = match route {
+        match (&self.effect, route) {
+            (Some(PolicySettings::Traffic(traffic)), Layer4Route::Tcp(route)) => {
+                let route = Arc::make_mut(route);
+                traffic.apply_to_tcp_route(route);
+                record_in_tcp_route(&self.policy, route);
+            }
+            (Some(PolicySettings::Traffic(traffic)), Layer4Route::Udp(route)) => {
+                traffic.apply_to_udp_route(Arc::make_mut(route));
+            }
+            (Some(PolicySettings::Security(features)), route) => {
+                let authorization = match route {
                     Layer4Route::Tcp(route) => &mut Arc::make_mut(route).authorization,
                     Layer4Route::Udp(route) => &mut Arc::make_mut(route).authorization,
                 };
-                if rules.is_none() {
-                    *rules = features.authorization.as_deref().cloned();
-                }
-                return;
-            }
-            Some(PolicySettings::Extension(_)) | None => return,
-        };
-        match route {
-            Layer4Route::Tcp(route) => {
-                let route = Arc::make_mut(route);
-                traffic.apply_to_tcp_route(route);
-                let of_destination = route
-                    .destination
-                    .as_ref()
-                    .and_then(|destination| destination.metadata.as_ref());
-                let shares_metadata = route
-                    .metadata
-                    .as_ref()
-                    .zip(of_destination)
-                    .is_some_and(|(one, other)| Arc::ptr_eq(one, other));
-                record_in_metadata(&self.policy, &mut route.metadata);
-                if let Some(destination) = route.destination.as_mut().filter(|_| shares_metadata) {
-                    Arc::make_mut(destination).metadata.clone_from(&route.metadata);
+                // The rules of a more specific policy take precedence.
+                if authorization.is_none() {
+                    *authorization = features.authorization.as_deref().cloned();
                 }
             }
-            Layer4Route::Udp(route) => traffic.apply_to_udp_route(Arc::make_mut(route)),
+            (Some(PolicySettings::Extension(_)) | None, _) => {}
         }
     }
 }
@@ -212,7 +201,7 @@ pub(super) fn has_cluster_settings_besides_http1(policy: &RawObject) -> bool {
         request_buffer: _,
         telemetry: _,
         routing_type: _,
-    } = ParsedSpec::of(policy).value;
+    } = ParsedSpec::from_policy(policy).value;
     admission_control.is_some()
         || circuit_breaker.is_some()
         || connection.is_some()
@@ -236,6 +225,23 @@ pub(super) fn record_in_metadata(policy: &RawId, metadata: &mut Option<Arc<Resou
         name: key.name.to_string(),
         namespace: key.namespace.to_string(),
     });
+}
+
+/// Records an applied policy in a TCP route's metadata. A destination that shares that metadata continues to share it.
+fn record_in_tcp_route(policy: &RawId, route: &mut TcpRoute) {
+    let destination_metadata = route
+        .destination
+        .as_ref()
+        .and_then(|destination| destination.metadata.as_ref());
+    let shares_metadata = match (&route.metadata, destination_metadata) {
+        (Some(route_metadata), Some(destination_metadata)) => Arc::ptr_eq(route_metadata, destination_metadata),
+        _ => false,
+    };
+
+    record_in_metadata(policy, &mut route.metadata);
+    if shares_metadata && let Some(destination) = &mut route.destination {
+        Arc::make_mut(destination).metadata.clone_from(&route.metadata);
+    }
 }
 
 /// Whether a policy is merged with its parent policy instead of overriding it.

@@ -24,26 +24,60 @@ pub(super) fn apply(
     policy: &RawObject,
     parent_policy: Option<&RawObject>,
 ) -> AppliedPolicy {
-    let merged = match parent_policy
-        .map(|parent_policy| merge(&parent_policy.spec, &policy.spec))
-        .transpose()
-    {
-        Ok(merged) => merged,
-        Err(error) => return merge_failure(policy, parent_policy, &error),
+    let merged_spec = match parent_policy {
+        Some(parent_policy) => match merge(&parent_policy.spec, &policy.spec) {
+            Ok(merged) => Some(merged),
+            Err(error) => return merge_failure(policy, parent_policy, &error),
+        },
+        None => None,
     };
+
     let source = PolicySource {
         policy,
         parent_policy,
-        spec: merged.as_ref().unwrap_or(&policy.spec),
+        spec: merged_spec.as_ref().unwrap_or(&policy.spec),
         context,
     };
-    // Non-HTTP routes are closed only by connection-level SecurityPolicy faults, or by a security or extension policy
-    // attached to the route itself.
-    let mut guards_connections = context.is_layer4 && policy.id.kind == RawKind::EnvoyExtensionPolicy;
-    let (effect, faults, closes) = match policy.id.kind {
+    let translated = translate_by_kind(view, &source);
+
+    let closing = if translated.faults_close_targets
+        && let Some(fault) = translated.faults.first()
+    {
+        Some(FailClosedCause::because_of(&policy.id, translated.scope, fault))
+    } else {
+        first_unknown_field_cause(policy).or_else(|| first_unknown_field_cause(parent_policy?))
+    };
+
+    AppliedPolicy {
+        policy: policy.id.clone(),
+        merged_with: parent_policy.map(|parent_policy| parent_policy.id.clone()),
+        effect: translated.settings,
+        faults: translated.faults,
+        closing,
+        shapes_clusters: !is_merged(policy) || has_cluster_settings(policy),
+    }
+}
+
+/// What the translation of any policy kind yields.
+struct TranslatedPolicy {
+    settings: Option<PolicySettings>,
+    faults: Vec<Diagnostic>,
+    faults_close_targets: bool,
+    /// The routes that the faults close. Non-HTTP routes are closed only by connection-level SecurityPolicy faults, or
+    /// by a security or extension policy attached to the route itself.
+    scope: FailClosedScope,
+}
+
+fn translate_by_kind(view: &TrackedResources<'_>, source: &PolicySource<'_>) -> TranslatedPolicy {
+    match source.policy.id.kind {
         RawKind::BackendTrafficPolicy => {
-            let (effect, faults) = backend_traffic::translate(view, &source);
-            (Some(PolicySettings::Traffic(Box::new(effect))), faults, true)
+            let (traffic, faults) = backend_traffic::translate(view, source);
+            TranslatedPolicy {
+                settings: Some(PolicySettings::Traffic(Box::new(traffic))),
+                faults,
+                faults_close_targets: true,
+                scope: FailClosedScope::HttpRoutes,
+            }
         }
         RawKind::SecurityPolicy => {
             let SecurityEffect {
@@ -51,67 +85,65 @@ pub(super) fn apply(
                 faults,
                 closes,
                 concerns_connections,
-            } = security::translate(view, &source);
-            guards_connections = concerns_connections;
-            (Some(PolicySettings::Security(Arc::new(features))), faults, closes)
+            } = security::translate(view, source);
+            TranslatedPolicy {
+                settings: Some(PolicySettings::Security(Arc::new(features))),
+                faults,
+                faults_close_targets: closes,
+                scope: route_scope(concerns_connections),
+            }
         }
         RawKind::EnvoyExtensionPolicy => {
             let Extensions {
                 features,
                 faults,
                 closes,
-            } = extension::translate(view, &source);
-            (
-                (!closes).then(|| PolicySettings::Extension(Arc::new(features))),
+            } = extension::translate(view, source);
+            TranslatedPolicy {
+                settings: if closes {
+                    None
+                } else {
+                    Some(PolicySettings::Extension(Arc::new(features)))
+                },
                 faults,
-                closes,
-            )
+                faults_close_targets: closes,
+                scope: route_scope(source.context.is_layer4),
+            }
         }
-        _ => (None, Vec::new(), true),
-    };
-    let unknown_field = unknown_field_causes(policy)
-        .into_iter()
-        .chain(parent_policy.into_iter().flat_map(unknown_field_causes))
-        .next();
-    let covered = if guards_connections {
+        _ => TranslatedPolicy {
+            settings: None,
+            faults: Vec::new(),
+            faults_close_targets: true,
+            scope: FailClosedScope::HttpRoutes,
+        },
+    }
+}
+
+/// The scope of all routes, or of only the HTTP routes.
+const fn route_scope(includes_layer4: bool) -> FailClosedScope {
+    if includes_layer4 {
         FailClosedScope::Routes
     } else {
         FailClosedScope::HttpRoutes
-    };
-    let broken = faults
-        .first()
-        .filter(|_| closes)
-        .map(|first| FailClosedCause::because_of(&policy.id, covered, first));
-    AppliedPolicy {
-        policy: policy.id.clone(),
-        merged_with: parent_policy.map(|parent_policy| parent_policy.id.clone()),
-        effect,
-        faults,
-        closing: broken.or(unknown_field),
-        shapes_clusters: !is_merged(policy) || has_cluster_settings(policy),
     }
+}
+
+fn first_unknown_field_cause(policy: &RawObject) -> Option<FailClosedCause> {
+    unknown_field_causes(policy).into_iter().next()
 }
 
 /// The result for a policy that can't be merged with its parent policy. Neither may be ignored, so its targets are
 /// closed.
-fn merge_failure(policy: &RawObject, parent_policy: Option<&RawObject>, error: &str) -> AppliedPolicy {
-    let is_guard = policy.id.kind == RawKind::SecurityPolicy;
-    let covered = if is_guard {
-        FailClosedScope::Routes
-    } else {
-        FailClosedScope::HttpRoutes
-    };
-    let parent_policy = parent_policy.map(|parent_policy| parent_policy.id.clone());
-    let with = parent_policy
-        .as_ref()
-        .map_or_else(String::new, |parent_policy| format!(" with {parent_policy}"));
+fn merge_failure(policy: &RawObject, parent_policy: &RawObject, error: &str) -> AppliedPolicy {
+    let scope = route_scope(policy.id.kind == RawKind::SecurityPolicy);
     let path = FieldPath::field("mergeType").within("spec");
-    let fault = Diagnostic::new(path, INVALID, format!("can't be merged{with}: {error}"));
+    let message = format!("can't be merged with {}: {error}", parent_policy.id);
+    let fault = Diagnostic::new(path, INVALID, message);
     AppliedPolicy {
         policy: policy.id.clone(),
-        merged_with: parent_policy,
+        merged_with: Some(parent_policy.id.clone()),
         effect: None,
-        closing: Some(FailClosedCause::because_of(&policy.id, covered, &fault)),
+        closing: Some(FailClosedCause::because_of(&policy.id, scope, &fault)),
         faults: vec![fault],
         shapes_clusters: true,
     }

@@ -36,11 +36,11 @@ pub struct AttachedPolicy<'a> {
 pub fn attached<'a>(view: &TrackedResources<'a>, object: TargetObject<'_>) -> Vec<AttachedPolicy<'a>> {
     let mut found = by_name(view, object.kind, object.key);
     for policy in view.policies_selecting(object.kind, &object.key.namespace) {
-        if policy
+        let is_selected = policy
             .targets
             .iter()
-            .any(|target| selects(view, policy, target, object))
-        {
+            .any(|target| selects(view, policy, target, object));
+        if is_selected {
             found.push(AttachedPolicy { policy, section: None });
         }
     }
@@ -53,22 +53,23 @@ pub fn attached_by_name<'a>(view: &TrackedResources<'a>, kind: TargetKind, key: 
 }
 
 fn by_name<'a>(view: &TrackedResources<'a>, wanted: TargetKind, key: &ObjectKey) -> Vec<AttachedPolicy<'a>> {
-    let sections = |policy: &'a Arc<RawObject>| {
-        policy.targets.iter().filter_map(move |target| match target {
-            PolicyTarget::Named { kind, name, section } if *kind == wanted && **name == *key.name => {
-                Some(AttachedPolicy {
-                    policy,
-                    section: section.as_deref(),
-                })
+    let mut found = Vec::new();
+    for policy in view.attached_to(wanted, key) {
+        for target in &policy.targets {
+            if let PolicyTarget::Named { kind, name, section } = target
+                && *kind == wanted
+                && *name == key.name
+            {
+                let section = section.as_deref();
+                found.push(AttachedPolicy { policy, section });
             }
-            _ => None,
-        })
-    };
-    view.attached_to(wanted, key).flat_map(sections).collect()
+        }
+    }
+    found
 }
 
 fn oldest_first(mut found: Vec<AttachedPolicy<'_>>) -> Vec<AttachedPolicy<'_>> {
-    found.sort_by_key(|it| (it.policy.metadata.creation_timestamp, &it.policy.id, it.section));
+    found.sort_by_key(|&AttachedPolicy { policy, section }| (policy.metadata.creation_timestamp, &policy.id, section));
     found.dedup();
     found
 }
@@ -84,46 +85,56 @@ fn selects(view: &TrackedResources<'_>, policy: &RawObject, target: &PolicyTarge
     else {
         return false;
     };
-    let own = &*policy.id.key.namespace;
-    let matches = *kind == object.kind && labels.matches(object.labels);
+    if *kind != object.kind || !labels.matches(object.labels) {
+        return false;
+    }
     if !kind.is_namespaced() {
-        return matches;
+        return true;
     }
-    matches && selects_namespace(view, own, namespaces.as_ref(), &object.key.namespace) && {
-        let (own_group, own_kind) = policy.id.group_kind();
-        let (group, kind) = object.kind.names();
-        let from = ReferenceFrom {
-            group: own_group,
-            kind: own_kind,
-            namespace: own,
-        };
-        let to = ReferenceTo {
-            group,
-            kind,
-            namespace: &object.key.namespace,
-            name: &object.key.name,
-        };
-        permitted(view, from, to)
-    }
+
+    selects_namespace(
+        view,
+        &policy.id.key.namespace,
+        namespaces.as_ref(),
+        &object.key.namespace,
+    ) && is_permitted(view, policy, object)
 }
 
-/// Whether a target selector in namespace `own` includes `namespace`.
+/// Whether `policy` is in the namespace of `object`, or a ReferenceGrant lets it target the object.
+fn is_permitted(view: &TrackedResources<'_>, policy: &RawObject, object: TargetObject<'_>) -> bool {
+    let (policy_group, policy_kind) = policy.id.group_kind();
+    let from = ReferenceFrom {
+        group: policy_group,
+        kind: policy_kind,
+        namespace: &policy.id.key.namespace,
+    };
+    let (object_group, object_kind) = object.kind.names();
+    let to = ReferenceTo {
+        group: object_group,
+        kind: object_kind,
+        namespace: &object.key.namespace,
+        name: &object.key.name,
+    };
+    permitted(view, from, to)
+}
+
+/// Whether a target selector of a policy in `policy_namespace` includes `namespace`.
 fn selects_namespace(
     view: &TrackedResources<'_>,
-    own: &str,
+    policy_namespace: &str,
     namespaces: Option<&TargetSelectorNamespaces>,
     namespace: &str,
 ) -> bool {
-    let from = namespaces.and_then(|namespaces| namespaces.from.as_ref());
-    match from {
-        None | Some(TargetNamespaceFrom::Same) => own == namespace,
+    let Some(namespaces) = namespaces else {
+        return policy_namespace == namespace;
+    };
+    match &namespaces.from {
+        None | Some(TargetNamespaceFrom::Same) => policy_namespace == namespace,
         Some(TargetNamespaceFrom::All) => true,
-        Some(TargetNamespaceFrom::Selector) => {
-            let selector = namespaces.and_then(|namespaces| namespaces.selector.as_ref());
-            selector
-                .zip(view.namespace_labels(namespace))
-                .is_some_and(|(selector, labels)| selector.matches(&labels))
-        }
+        Some(TargetNamespaceFrom::Selector) => match (&namespaces.selector, view.namespace_labels(namespace)) {
+            (Some(selector), Some(labels)) => selector.matches(&labels),
+            _ => false,
+        },
     }
 }
 
@@ -136,17 +147,26 @@ pub fn attachment_fault(
     target: &str,
 ) -> Option<Diagnostic> {
     let AttachedPolicy { policy, section } = attached.get(index)?;
-    let kind = policy.id.kind.names().kind;
     let path = || FieldPath::field("targetRefs").within("spec");
-    if let Some(section) = section.filter(|section| !has_section(section)) {
+    if let Some(section) = section
+        && !has_section(section)
+    {
         let message = format!("{target} has no section named {section}");
         return Some(Diagnostic::new(path(), reason::TARGET_NOT_FOUND, message));
     }
-    let first = winner(attached, policy.id.kind, *section).filter(|first| first.id != policy.id)?;
-    let part = section.map_or_else(String::new, |section| format!("{section} of "));
+
+    let oldest = winner(attached, policy.id.kind, *section)?;
+    if oldest.id == policy.id {
+        return None;
+    }
+    let target = match section {
+        Some(section) => format!("{section} of {target}"),
+        None => target.to_owned(),
+    };
+    let kind = policy.id.kind.names().kind;
     let message = format!(
-        "{part}{target} has an older {kind}, {}, which takes precedence",
-        first.id.key
+        "{target} has an older {kind}, {}, which takes precedence",
+        oldest.id.key
     );
     Some(Diagnostic::new(path(), reason::CONFLICTED, message))
 }
@@ -155,6 +175,6 @@ pub fn attachment_fault(
 pub fn winner<'a>(attached: &[AttachedPolicy<'a>], kind: RawKind, section: Option<&str>) -> Option<&'a Arc<RawObject>> {
     attached
         .iter()
-        .find(|it| it.policy.id.kind == kind && it.section == section)
-        .map(|it| it.policy)
+        .find(|candidate| candidate.policy.id.kind == kind && candidate.section == section)
+        .map(|oldest| oldest.policy)
 }

@@ -60,9 +60,11 @@ pub(crate) fn sort(decisions: &mut [PolicyDecision]) {
 
 /// The decisions about one policy. `decisions` must be sorted by policy.
 pub fn decisions_for<'d>(decisions: &'d [PolicyDecision], policy: &RawId) -> &'d [PolicyDecision] {
-    let (_, from) = decisions.split_at(decisions.partition_point(|it| it.policy < *policy));
-    let (about, _) = from.split_at(from.partition_point(|it| it.policy == *policy));
-    about
+    let start = decisions.partition_point(|decision| decision.policy < *policy);
+    let (_, rest) = decisions.split_at(start);
+    let count = rest.partition_point(|decision| decision.policy == *policy);
+    let (about_policy, _) = rest.split_at(count);
+    about_policy
 }
 
 /// The `ancestorRef` of a Gateway, GatewayClass or ListenerSet, or of one of its sections.

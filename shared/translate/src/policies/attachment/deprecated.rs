@@ -33,20 +33,31 @@ const OPTIONAL: &str = "/tls/clientValidation/optional";
 
 /// Warnings about the deprecated fields that an accepted policy uses.
 pub(in crate::policies) fn warnings(policy: &RawObject) -> Vec<Diagnostic> {
-    let of_kind = DEPRECATED.iter().filter(|(kind, ..)| *kind == policy.id.kind);
-    let fields = of_kind
-        .map(|(_, field, instead)| (*field, *instead))
-        .chain([("/targetRef", "targetRefs")]);
-    let is_used = |field: &str| match policy.spec.pointer(field) {
+    let mut warnings = Vec::new();
+    for (kind, field, replacement) in DEPRECATED {
+        if *kind == policy.id.kind && is_used(policy, field) {
+            warnings.push(warning(field, replacement));
+        }
+    }
+    // This one is deprecated in all kinds.
+    if is_used(policy, "/targetRef") {
+        warnings.push(warning("/targetRef", "targetRefs"));
+    }
+    warnings
+}
+
+/// Whether the policy sets the field at `pointer` below `spec`.
+fn is_used(policy: &RawObject, pointer: &str) -> bool {
+    match policy.spec.pointer(pointer) {
         None | Some(Value::Null) => false,
         Some(Value::Array(items)) => !items.is_empty(),
-        Some(Value::Bool(false)) => field != OPTIONAL,
+        Some(Value::Bool(false)) => pointer != OPTIONAL,
         Some(_) => true,
-    };
-    let warning = |(field, instead): (&str, &str)| {
-        let field = field.trim_start_matches('/').replace('/', ".");
-        let message = format!("spec.{field} is deprecated: use spec.{instead}");
-        Diagnostic::new(FieldPath::root(), reason::DEPRECATED_FIELD, message)
-    };
-    fields.filter(|(field, _)| is_used(field)).map(warning).collect()
+    }
+}
+
+fn warning(pointer: &str, replacement: &str) -> Diagnostic {
+    let field = pointer.trim_start_matches('/').replace('/', ".");
+    let message = format!("spec.{field} is deprecated: use spec.{replacement}");
+    Diagnostic::new(FieldPath::root(), reason::DEPRECATED_FIELD, message)
 }

@@ -7,9 +7,10 @@ use gateway_ir::destination::{AppProtocol, DestinationSetting};
 use gateway_ir::listener::client_settings::Http1Settings;
 use gateway_ir::route::http::HttpRoute;
 
-use crate::decision::{ClosedRule, ListenerDecision, ListenerOutcome};
+use crate::decision::{ClosedRule, ListenerDecision};
 use crate::fleets::fleet::GatewayContext;
 use crate::policies::attachment::applied::{AppliedPolicy, PolicySettings};
+use crate::policies::attachment::rule_backends::{forwarding_route, shared_backends};
 use crate::policies::cluster_settings::{grpc_check_fault, grpc_check_path};
 use crate::policies::enforcement::{FailClosedCause, FailClosedScope};
 
@@ -30,8 +31,10 @@ pub(crate) fn close_rules(decisions: &mut [ListenerDecision], gateway: Option<&G
 
 /// The fault that [`close_rules`] gave to this policy, if any.
 pub(crate) fn refusal(applied: &AppliedPolicy) -> Option<&Diagnostic> {
-    let fault = applied.faults.first().filter(|_| has_check(applied))?;
-    (fault.path == check_path()).then_some(fault)
+    if !has_check(applied) {
+        return None;
+    }
+    applied.faults.first().filter(|fault| fault.path == check_path())
 }
 
 /// The fault of a policy on the backend `setting`, for its shared cluster.
@@ -58,26 +61,19 @@ fn enforces_check(applied: &AppliedPolicy) -> bool {
     applied.faults.is_empty() && has_check(applied)
 }
 
+/// The fault for a rule that has a gRPC health check and a backend that gets HTTP/1.1.
 fn rule_fault(decision: &ListenerDecision, rule: usize, gateway: Option<&GatewayContext>) -> Option<Diagnostic> {
-    if !decision
-        .policies
-        .get(rule)?
-        .iter()
-        .any(|applied| enforces_check(applied))
-    {
+    let policies = decision.policies.get(rule)?;
+    if !policies.iter().any(|applied| enforces_check(applied)) {
         return None;
     }
-    let ListenerOutcome::Attached { routes, .. } = &decision.outcome else {
-        return None;
-    };
-    let of_rule = format!("/rule/{rule}/match/");
-    let route = routes
-        .iter()
-        .find(|route| route.name.contains(&of_rule) && route.destination.is_some())?;
+    let route = forwarding_route(decision, rule)?;
     if route.use_client_protocol == Some(true) {
         return None;
     }
-    let listener_http1 = gateway.and_then(|gateway| gateway.listener(&decision.ir_name)?.http1.as_ref());
+
+    let listener = gateway.and_then(|gateway| gateway.listener(&decision.ir_name));
+    let listener_http1 = listener.and_then(|listener| listener.http1.as_ref());
     let backend = own_http1_backend(route, listener_http1).or_else(|| shared_http1_backend(route, decision))?;
     Some(grpc_check_fault(Some(backend)).within("spec"))
 }
@@ -85,34 +81,41 @@ fn rule_fault(decision: &ListenerDecision, rule: usize, gateway: Option<&Gateway
 /// The first backend in the route's own clusters that gets HTTP/1.1.
 fn own_http1_backend<'r>(route: &'r HttpRoute, listener: Option<&Http1Settings>) -> Option<&'r DestinationSetting> {
     // With these settings of the listener, Envoy doesn't negotiate the version.
-    let prefers_http1 = listener.is_some_and(|it| it.enable_trailers || it.preserve_header_case || it.http10.is_some());
-    let settings = &route.destination.as_ref()?.settings;
-    let mut used = settings
-        .iter()
-        .filter(|it| !it.endpoints.is_empty() || it.is_dynamic_resolver);
-    used.find(|it| !it.can_use_http2() || (prefers_http1 && !it.speaks_http2()))
+    let prefers_http1 =
+        listener.is_some_and(|http1| http1.enable_trailers || http1.preserve_header_case || http1.http10.is_some());
+    route.destination.as_ref()?.settings.iter().find(|setting| {
+        let is_used = !setting.endpoints.is_empty() || setting.is_dynamic_resolver;
+        let gets_http1 = !setting.can_use_http2() || (prefers_http1 && !setting.speaks_http2());
+        is_used && gets_http1
+    })
 }
 
 /// The first backend in a shared cluster that gets HTTP/1.1. A policy on the backend replaces the rule's check.
-fn shared_http1_backend<'d>(route: &HttpRoute, decision: &'d ListenerDecision) -> Option<&'d DestinationSetting> {
-    let references = &route.destination.as_ref()?.backend_cluster_refs;
-    let used = decision
-        .clusters
-        .iter()
-        .filter(|cluster| references.iter().any(|it| it.name == cluster.name));
-    let without_own_policy = used.filter(|cluster| cluster.traffic.is_none());
-    without_own_policy
-        .filter_map(|cluster| cluster.setting.as_ref())
-        .find(|it| !it.can_use_http2())
+fn shared_http1_backend<'d>(route: &'d HttpRoute, decision: &'d ListenerDecision) -> Option<&'d DestinationSetting> {
+    for (cluster, setting) in shared_backends(route, decision) {
+        let has_own_policy = cluster.traffic.is_some();
+        if !has_own_policy && !setting.can_use_http2() {
+            return Some(setting);
+        }
+    }
+    None
 }
 
+/// Gives `fault` to the rule's policies that have a gRPC health check, and closes the rule.
 fn close_rule(decision: &mut ListenerDecision, rule: usize, fault: &Diagnostic) {
-    let policies = decision.policies.get_mut(rule).into_iter().flatten();
-    for applied in policies.filter(|applied| enforces_check(applied)) {
+    let Some(policies) = decision.policies.get_mut(rule) else {
+        return;
+    };
+    for applied in policies {
+        if !enforces_check(applied) {
+            continue;
+        }
         let because = FailClosedCause::because_of(&applied.policy, FailClosedScope::HttpRoutes, fault);
         let invalid = Arc::make_mut(applied);
         invalid.faults.push(fault.clone());
         invalid.closing.get_or_insert_with(|| because.clone());
+
+        // The closed rules are sorted. A rule that is already closed keeps its cause.
         if let Err(position) = decision.closed.binary_search_by_key(&rule, |closed| closed.rule) {
             decision.closed.insert(position, ClosedRule { rule, because });
         }

@@ -1,8 +1,6 @@
 //! BackendTrafficPolicies and the backends of a route: policies on a Service, ServiceImport or Backend, which apply to
 //! its shared cluster (`mergeBackends`), and the backends that can't use a policy's `http3` or gRPC health check.
 
-use std::sync::Arc;
-
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -14,10 +12,11 @@ use serde_json::Value;
 use crate::decision::{Layer4Route, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome};
 use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::GatewayContext;
-use crate::policies::attachment::applied::{AppliedPolicy, is_merged, record_in_metadata};
+use crate::policies::attachment::applied::{AppliedPolicy, InheritedPolicy, is_merged, record_in_metadata};
 use crate::policies::attachment::apply::apply;
 use crate::policies::attachment::attached::{AttachedPolicy, attached_by_name, attachment_fault, winner};
 use crate::policies::attachment::decision::{PolicyDecision, reason};
+use crate::policies::attachment::rule_backends::{forwarding_route, shared_backends};
 use crate::policies::attachment::source::PolicyContext;
 use crate::policies::attachment::spec::fault;
 use crate::policies::attachment::{deprecated, grpc_health_check};
@@ -34,11 +33,8 @@ const NESTED_ROUTE_FIELDS: &[&str] = &[
 
 /// Applies the policy on the backend of `cluster`, merged with the Gateway's, if there is a valid one.
 pub(crate) fn apply_to_cluster(view: &TrackedResources<'_>, gateway: &GatewayContext, cluster: &mut BackendCluster) {
-    let attached = cluster
-        .metadata
-        .as_deref()
-        .map(|backend| attached(view, backend))
-        .unwrap_or_default();
+    let Some(backend) = &cluster.metadata else { return };
+    let attached = attached(view, backend);
     let Some(policy) = winner(&attached, KIND, None) else {
         return;
     };
@@ -58,19 +54,16 @@ fn attached<'a>(view: &TrackedResources<'a>, backend: &ResourceMetadata) -> Vec<
     };
     let mut attached = attached_by_name(view, kind, &ObjectKey::new(&backend.namespace, &backend.name));
     // A target with a misspelt kind names objects of all kinds, but is meant for a route or Gateway.
-    let names_kind = |policy: &RawObject| {
-        let listed = policy
-            .spec
-            .get("targetRefs")
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten();
-        listed
-            .chain(policy.spec.get("targetRef"))
-            .any(|it| it.get("kind").is_some_and(|it| it == kind.names().1))
-    };
-    attached.retain(|it| it.policy.id.kind == KIND && names_kind(it.policy));
+    attached.retain(|found| found.policy.id.kind == KIND && has_target_of_kind(found.policy, &backend.kind));
     attached
+}
+
+/// Whether `targetRefs` or `targetRef` of a policy has exactly this kind.
+fn has_target_of_kind(policy: &RawObject, kind: &str) -> bool {
+    let has_kind = |target: &Value| target.get("kind").and_then(Value::as_str) == Some(kind);
+    let target_refs = policy.spec.get("targetRefs").and_then(Value::as_array);
+    target_refs.is_some_and(|targets| targets.iter().any(has_kind))
+        || policy.spec.get("targetRef").is_some_and(has_kind)
 }
 
 /// A policy on a backend, merged with the one on the whole Gateway. Faults of that one's route settings are left out.
@@ -80,11 +73,13 @@ fn merged(
     policy: &RawObject,
     setting: &DestinationSetting,
 ) -> AppliedPolicy {
-    let above = gateway.traffic.as_ref().map(|above| &*above.policy);
-    let mut applied = apply(view, PolicyContext::of(Some(gateway), false), policy, above);
+    let context = PolicyContext::for_routes(Some(gateway), false);
+    let gateway_policy = gateway.traffic.as_ref().map(|inherited| &*inherited.policy);
+    let mut applied = apply(view, context, policy, gateway_policy);
     applied.faults.retain(|fault| !is_route_only_fault(fault));
+
     for field in ROUTE_FIELDS.iter().chain(NESTED_ROUTE_FIELDS) {
-        if field.split('.').try_fold(&policy.spec, Value::get).is_some() {
+        if sets_field(policy, field) {
             let message = "applies to routes, not to backends: move it to a policy on a route or Gateway";
             applied.faults.push(fault(FieldPath::field(*field), message.to_owned()));
         }
@@ -95,53 +90,85 @@ fn merged(
             .faults
             .push(fault(FieldPath::field("mergeType"), message.to_owned()));
     }
-    let of_health_check = grpc_health_check::shared_cluster_fault(&applied, setting);
-    applied.faults.extend(of_health_check);
+    if let Some(fault) = grpc_health_check::shared_cluster_fault(&applied, setting) {
+        applied.faults.push(fault);
+    }
     applied
+}
+
+/// Whether a policy sets the field below `spec` with this path, such as `timeout.http.requestTimeout`.
+fn sets_field(policy: &RawObject, path: &str) -> bool {
+    path.split('.').try_fold(&policy.spec, Value::get).is_some()
 }
 
 /// The decisions about the backends of a route under `parents`.
 pub(crate) fn decisions(view: &TrackedResources<'_>, parents: &[ParentDecision], is_http: bool) -> Vec<PolicyDecision> {
-    let mut decisions = Vec::new();
+    let mut distinct = Vec::new();
     for parent in parents {
-        let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else {
+        for mut decision in decisions_under_parent(view, parent, is_http) {
+            decision.is_about_backend = true;
+            if !distinct.contains(&decision) {
+                distinct.push(decision);
+            }
+        }
+    }
+    distinct
+}
+
+/// The decisions about the backends of a route at the listeners of one parent.
+fn decisions_under_parent(view: &TrackedResources<'_>, parent: &ParentDecision, is_http: bool) -> Vec<PolicyDecision> {
+    let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else {
+        return Vec::new();
+    };
+
+    let mut decisions = Vec::new();
+    // Listeners mostly have the same backends. Each is decided once for each kind of cluster.
+    let mut seen: Vec<(&ResourceMetadata, bool)> = Vec::new();
+    for listener in listeners.iter().filter(|listener| listener.is_attached()) {
+        let Some(gateway) = view.attachment(gateway) else {
             continue;
         };
-        let mut seen: Vec<(&ResourceMetadata, bool)> = Vec::new();
-        for listener in listeners.iter().filter(|listener| listener.is_attached()) {
-            let Some(gateway) = view.attachment(gateway) else {
-                continue;
-            };
-            let shared = listener.clusters.iter().filter_map(|cluster| cluster.setting.as_ref());
-            for (setting, is_shared) in shared
-                .map(|it| (it, true))
-                .chain(own_settings(listener).map(|it| (it, false)))
-            {
-                let Some(backend) = setting.metadata.as_deref() else {
-                    continue;
-                };
-                if !seen.contains(&(backend, is_shared)) {
-                    seen.push((backend, is_shared));
-                    decisions.extend(backend_decisions(view, gateway, setting, is_shared, is_http));
-                }
-            }
-            if is_http {
-                decisions.extend(http3_decisions(gateway, parent, listener));
-                decisions.extend(health_check_decisions(gateway, parent, listener));
+        for backend in used_backends(listener) {
+            if !seen.contains(&(backend.object, backend.is_shared)) {
+                seen.push((backend.object, backend.is_shared));
+                decisions.extend(backend_decisions(view, gateway, &backend, is_http));
             }
         }
-    }
-    let mut each = Vec::new();
-    for decision in decisions {
-        let decision = PolicyDecision {
-            is_about_backend: true,
-            ..decision
-        };
-        if !each.contains(&decision) {
-            each.push(decision);
+        if is_http {
+            decisions.extend(http3_decisions(gateway, parent, listener));
+            decisions.extend(health_check_decisions(gateway, parent, listener));
         }
     }
-    each
+    decisions
+}
+
+/// A Service, ServiceImport or Backend that a route sends traffic to.
+struct UsedBackend<'b> {
+    object: &'b ResourceMetadata,
+    setting: &'b DestinationSetting,
+    /// Whether it is in a cluster that routes share, not in one of the route's own.
+    is_shared: bool,
+}
+
+impl<'b> UsedBackend<'b> {
+    /// `None` if the setting isn't that of an object.
+    fn new(setting: &'b DestinationSetting, is_shared: bool) -> Option<Self> {
+        Some(Self {
+            object: setting.metadata.as_deref()?,
+            setting,
+            is_shared,
+        })
+    }
+}
+
+/// The backends of a route at one listener: those in shared clusters, then those in the route's own.
+fn used_backends(listener: &ListenerDecision) -> impl Iterator<Item = UsedBackend<'_>> {
+    let in_shared_clusters = listener
+        .clusters
+        .iter()
+        .filter_map(|cluster| UsedBackend::new(cluster.setting.as_ref()?, true));
+    let in_own_clusters = own_settings(listener).filter_map(|setting| UsedBackend::new(setting, false));
+    in_shared_clusters.chain(in_own_clusters)
 }
 
 /// The backends of a route at one listener that are in the route's own clusters.
@@ -150,62 +177,78 @@ fn own_settings(listener: &ListenerDecision) -> impl Iterator<Item = &Destinatio
         ListenerOutcome::Attached { routes, layer4, .. } => (routes.as_slice(), layer4.as_ref()),
         _ => (&[][..], None),
     };
-    let below_http = layer4.and_then(|route| match route {
-        Layer4Route::Tcp(route) => route.destination.as_ref(),
-        Layer4Route::Udp(route) => route.destination.as_ref(),
-    });
-    routes
-        .iter()
-        .filter_map(|route| route.destination.as_ref())
-        .chain(below_http)
-        .flat_map(|it| &it.settings)
+    let http_destinations = routes.iter().filter_map(|route| route.destination.as_ref());
+    let layer4_destination = match layer4 {
+        Some(Layer4Route::Tcp(route)) => route.destination.as_ref(),
+        Some(Layer4Route::Udp(route)) => route.destination.as_ref(),
+        None => None,
+    };
+    http_destinations
+        .chain(layer4_destination)
+        .flat_map(|destination| &destination.settings)
 }
 
-/// The decision for each policy on the backend of `setting`.
+/// The decision for each policy on a backend.
 fn backend_decisions(
     view: &TrackedResources<'_>,
     gateway: &GatewayContext,
-    setting: &DestinationSetting,
-    is_shared: bool,
+    backend: &UsedBackend<'_>,
     is_http: bool,
 ) -> Vec<PolicyDecision> {
-    let Some(backend) = setting.metadata.as_deref() else {
-        return Vec::new();
-    };
-    let attached = attached(view, backend);
-    let decide = |(index, AttachedPolicy { policy, section }): (usize, &AttachedPolicy<'_>)| {
-        let mut decision = PolicyDecision::accepted(policy.id.clone(), gateway.parent().ancestor(None));
-        let target = display_name(backend);
-        let of_section = section.map(|_| {
+    let attached = attached(view, backend.object);
+    let mut decisions = Vec::with_capacity(attached.len());
+    for (index, AttachedPolicy { policy, section }) in attached.iter().enumerate() {
+        let target = display_name(backend.object);
+        let refusal = if section.is_some() {
             let message = format!("a policy applies to all ports of {target}: remove sectionName");
-            fault(FieldPath::field("targetRefs"), message)
-        });
-        if let Some(refusal) = of_section.or_else(|| attachment_fault(&attached, index, |_| true, &target)) {
-            decision.faults.push(refusal);
-            return decision;
+            Some(fault(FieldPath::field("targetRefs"), message))
+        } else {
+            attachment_fault(&attached, index, |_| true, &target)
+        };
+
+        let mut decision = PolicyDecision::accepted(policy.id.clone(), gateway.parent().ancestor(None));
+        match refusal {
+            Some(refusal) => decision.faults.push(refusal),
+            None => decide_winning_policy(view, gateway, policy, backend, is_http, &mut decision),
         }
-        let applied = merged(view, gateway, policy, setting);
-        decision.faults.clone_from(&applied.faults);
-        if decision.faults.is_empty() && !is_shared {
-            let message = format!(
-                "the policy doesn't apply to routes that have their own cluster for {target}: set mergeBackends in the \
-                 EnvoyProxy of {}, and remove cluster settings from the routes and listeners",
-                gateway.parent()
-            );
-            decision
-                .faults
-                .push(Diagnostic::new(FieldPath::root(), reason::NOT_MERGED, message));
-        }
-        if decision.faults.is_empty() {
-            decision.merged = applied.merged_with.as_ref().map(|above| format!("merged with {above}"));
-            decision.warnings = deprecated::warnings(policy);
-            decision
-                .warnings
-                .extend(http3_warning(setting).filter(|_| is_http && policy.spec.get("http3").is_some()));
-        }
-        decision
-    };
-    attached.iter().enumerate().map(decide).collect()
+        decisions.push(decision);
+    }
+    decisions
+}
+
+/// Completes the `decision` for the oldest policy on a backend, with its faults or else its warnings.
+fn decide_winning_policy(
+    view: &TrackedResources<'_>,
+    gateway: &GatewayContext,
+    policy: &RawObject,
+    backend: &UsedBackend<'_>,
+    is_http: bool,
+    decision: &mut PolicyDecision,
+) {
+    let applied = merged(view, gateway, policy, backend.setting);
+    if !applied.faults.is_empty() {
+        decision.faults = applied.faults;
+        return;
+    }
+    if !backend.is_shared {
+        let message = format!(
+            "the policy doesn't apply to routes that have their own cluster for {}: set mergeBackends in the \
+             EnvoyProxy of {}, and remove cluster settings from the routes and listeners",
+            display_name(backend.object),
+            gateway.parent()
+        );
+        let fault = Diagnostic::new(FieldPath::root(), reason::NOT_MERGED, message);
+        decision.faults.push(fault);
+        return;
+    }
+
+    if let Some(parent_policy) = &applied.merged_with {
+        decision.merged = Some(format!("merged with {parent_policy}"));
+    }
+    decision.warnings = deprecated::warnings(policy);
+    if is_http && policy.spec.get("http3").is_some() {
+        decision.warnings.extend(http3_warning(backend.setting));
+    }
 }
 
 /// The warnings for the policies with `http3` that apply to a route's rules at `listener`.
@@ -214,47 +257,41 @@ fn http3_decisions(
     parent: &ParentDecision,
     listener: &ListenerDecision,
 ) -> Vec<PolicyDecision> {
-    let ListenerOutcome::Attached { routes, .. } = &listener.outcome else {
-        return Vec::new();
-    };
     let mut decisions = Vec::new();
     for (rule, policies) in listener.policies.iter().enumerate() {
-        let Some(applied) = policies.iter().find(|it| it.has_http3() && it.faults.is_empty()) else {
+        let with_http3 = policies
+            .iter()
+            .find(|applied| applied.has_http3() && applied.faults.is_empty());
+        let Some(applied) = with_http3 else {
             continue;
         };
-        let Some(ancestor) = ancestor_of(applied, gateway, parent, listener) else {
-            continue;
-        };
-        let of_rule = format!("/rule/{rule}/match/");
-        let Some(destination) = routes
-            .iter()
-            .filter(|it| it.name.contains(&of_rule))
-            .find_map(|it| it.destination.as_ref())
-        else {
-            continue;
-        };
-        let is_used = |it: &&Arc<BackendCluster>| destination.backend_cluster_refs.iter().any(|to| to.name == it.name);
-        let shared = listener
-            .clusters
-            .iter()
-            .filter(is_used)
-            .filter_map(|cluster| cluster.setting.as_ref());
-        let warnings: Vec<Diagnostic> = destination
-            .settings
-            .iter()
-            .chain(shared)
-            .filter_map(http3_warning)
-            .collect();
-        if !warnings.is_empty() {
-            let accepted = PolicyDecision::accepted(applied.policy.clone(), ancestor);
+        let warnings = http3_warnings(listener, rule);
+        if !warnings.is_empty()
+            && let Some(ancestor) = ancestor_of(applied, gateway, parent, listener)
+        {
             decisions.push(PolicyDecision {
                 is_partial: true,
                 warnings,
-                ..accepted
+                ..PolicyDecision::accepted(applied.policy.clone(), ancestor)
             });
         }
     }
     decisions
+}
+
+/// The HTTP/3 warnings for the backends of one rule.
+fn http3_warnings(listener: &ListenerDecision, rule: usize) -> Vec<Diagnostic> {
+    let Some(route) = forwarding_route(listener, rule) else {
+        return Vec::new();
+    };
+    let mut warnings = Vec::new();
+    if let Some(destination) = &route.destination {
+        warnings.extend(destination.settings.iter().filter_map(http3_warning));
+    }
+    for (_, setting) in shared_backends(route, listener) {
+        warnings.extend(http3_warning(setting));
+    }
+    warnings
 }
 
 /// The faults of the policies whose gRPC health check a route's rules can't have at `listener`.
@@ -287,23 +324,27 @@ fn ancestor_of(
     listener: &ListenerDecision,
 ) -> Option<ParentReference> {
     let context = gateway.listener(&listener.ir_name)?;
-    let Some(above) = context.above.iter().find(|above| above.policy.id == applied.policy) else {
+    let is_applied = |inherited: &InheritedPolicy| inherited.policy.id == applied.policy;
+    let Some(inherited) = context.above.iter().find(|inherited| is_applied(inherited)) else {
+        // The policy is on the route.
         return Some(context.parent.ancestor(parent.parent.section_name.as_deref()));
     };
-    let is_on_listener = above.policy.targets.iter().any(|target| {
-        matches!(target, PolicyTarget::Named { name, section: Some(section), .. }
-            if *name == context.parent.key.name && **section == *listener.listener)
-    });
-    Some(if is_on_listener {
-        context.parent.ancestor(Some(&listener.listener))
-    } else if gateway
-        .traffic
-        .as_ref()
-        .is_some_and(|whole| whole.policy.id == applied.policy)
-    {
-        gateway.parent().ancestor(None)
+
+    if targets_section(&inherited.policy, &context.parent.key.name, &listener.listener) {
+        Some(context.parent.ancestor(Some(&listener.listener)))
+    } else if gateway.traffic.as_ref().is_some_and(is_applied) {
+        Some(gateway.parent().ancestor(None))
     } else {
-        context.parent.ancestor(None)
+        // The policy is on a whole ListenerSet.
+        Some(context.parent.ancestor(None))
+    }
+}
+
+/// Whether a policy has a target with this name and section name.
+fn targets_section(policy: &RawObject, object_name: &str, section_name: &str) -> bool {
+    policy.targets.iter().any(|target| match target {
+        PolicyTarget::Named { name, section, .. } => **name == *object_name && section.as_deref() == Some(section_name),
+        PolicyTarget::Selected { .. } => false,
     })
 }
 

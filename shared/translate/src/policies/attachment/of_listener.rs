@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use gateway_api::config::Config;
-use gateway_api::raw_object::RawKind;
+use gateway_api::raw_object::{RawKind, RawObject};
 
 use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::ListenerContext;
@@ -29,124 +29,120 @@ pub(crate) struct ListenerPolicies<'p, 'a> {
 impl<'p, 'a> ListenerPolicies<'p, 'a> {
     /// Translates them for the Gateway that they, or their ListenerSet, are attached to.
     pub(crate) fn new(view: &TrackedResources<'_>, parent: &'p ListenerParent<'a>, input: &GatewayInput<'_>) -> Self {
-        let attached = &parent.attached;
-        let is_winner = |it: &&AttachedPolicy<'_>| {
-            let kind = it.policy.id.kind;
-            KINDS.contains(&kind) && winner(attached, kind, it.section).is_some_and(|first| first.id == it.policy.id)
-        };
-        let above = attached.iter().filter(is_winner).map(|it| {
+        let mut inherited = Vec::new();
+        for &AttachedPolicy { policy, section } in &parent.attached {
+            let kind = policy.id.kind;
+            let is_winner = winner(&parent.attached, kind, section).is_some_and(|oldest| oldest.id == policy.id);
+            if !KINDS.contains(&kind) || !is_winner {
+                continue;
+            }
+
             // A policy for one TLS, TCP or UDP listener has no HTTP route that could enforce its authentication.
-            let is_layer4 = it.section.is_some_and(|section| parent.is_layer4_listener(section))
-                && security::protects_requests(it.policy);
-            let place = PolicyContext {
+            let is_on_layer4_listener = section.is_some_and(|section| parent.is_layer4_listener(section));
+            let context = PolicyContext {
                 gateway: Some(input.gateway),
                 envoy_proxy: input.envoy_proxy,
-                is_layer4,
+                is_layer4: is_on_layer4_listener && security::protects_requests(policy),
             };
-            let applied = Arc::new(apply(view, place, it.policy, None));
-            (
-                it.section,
-                InheritedPolicy {
-                    policy: Arc::clone(it.policy),
-                    applied,
-                },
-            )
-        });
-        Self {
-            parent,
-            inherited: above.collect(),
+            let translated = InheritedPolicy {
+                policy: Arc::clone(policy),
+                applied: Arc::new(apply(view, context, policy, None)),
+            };
+            inherited.push((section, translated));
         }
+        Self { parent, inherited }
+    }
+
+    /// The winning policy of `kind` on one listener, or on the whole parent.
+    fn winner_at(&self, kind: RawKind, section: Option<&str>) -> Option<&InheritedPolicy> {
+        for (target_section, inherited) in &self.inherited {
+            if *target_section == section && inherited.policy.id.kind == kind {
+                return Some(inherited);
+            }
+        }
+        None
     }
 
     /// The policies that the routes of `listener` inherit. For each kind: the policy on the listener, else the one on
     /// its whole parent, else (for a ListenerSet) the one on the whole Gateway.
     pub(crate) fn inherited(&self, listener: &str, gateway: Option<&Self>) -> Vec<InheritedPolicy> {
-        let one = |kind: RawKind| {
-            let at = |place: &Self, section: Option<&str>| {
-                place
-                    .inherited
-                    .iter()
-                    .find(|(there, above)| *there == section && above.policy.id.kind == kind)
-                    .cloned()
-            };
-            let found = at(self, Some(listener))
-                .or_else(|| at(self, None))
-                .or_else(|| at(gateway?, None));
-            found.map(|(_, above)| above)
-        };
-        KINDS.into_iter().filter_map(one).collect()
+        let mut policies = Vec::new();
+        for kind in KINDS {
+            let on_listener = self.winner_at(kind, Some(listener));
+            let on_parent = self.winner_at(kind, None);
+            let on_gateway = gateway.and_then(|gateway| gateway.winner_at(kind, None));
+            if let Some(policy) = on_listener.or(on_parent).or(on_gateway) {
+                policies.push(policy.clone());
+            }
+        }
+        policies
     }
 
     /// The BackendTrafficPolicy on the Gateway as a whole.
     pub(crate) fn traffic(&self) -> Option<InheritedPolicy> {
-        let mut whole = self
-            .inherited
-            .iter()
-            .filter(|(place, _)| place.is_none())
-            .map(|(_, above)| above);
-        whole
-            .find(|above| above.policy.id.kind == RawKind::BackendTrafficPolicy)
-            .cloned()
+        self.winner_at(RawKind::BackendTrafficPolicy, None).cloned()
     }
 
     /// Whether a policy on `listener`, or on its ListenerSet, has cluster settings, so that its clusters differ from
     /// the Gateway-wide ones.
     pub(crate) fn has_cluster_settings_for(&self, listener: &str, config: &Config) -> bool {
-        let of_set = self.parent.name.kind == ParentKind::ListenerSet;
-        let on = |kind: RawKind| {
-            let own = winner(&self.parent.attached, kind, Some(listener));
-            own.or_else(|| winner(&self.parent.attached, kind, None).filter(|_| of_set))
-        };
-        on(RawKind::BackendTrafficPolicy).is_some_and(|policy| has_cluster_settings(policy))
-            || !config.http1_for_clients_only
-                && on(RawKind::ClientTrafficPolicy).is_some_and(|policy| policy.spec.get("http1").is_some())
+        let backend_policy = self.policy_below_gateway(RawKind::BackendTrafficPolicy, listener);
+        if backend_policy.is_some_and(|policy| has_cluster_settings(policy)) {
+            return true;
+        }
+        let client_policy = self.policy_below_gateway(RawKind::ClientTrafficPolicy, listener);
+        !config.http1_for_clients_only && client_policy.is_some_and(|policy| policy.spec.get("http1").is_some())
+    }
+
+    /// The winning policy of `kind` on `listener`, or else on its ListenerSet.
+    fn policy_below_gateway(&self, kind: RawKind, listener: &str) -> Option<&'a Arc<RawObject>> {
+        let on_listener = winner(&self.parent.attached, kind, Some(listener));
+        match self.parent.name.kind {
+            ParentKind::Gateway => on_listener,
+            ParentKind::ListenerSet => on_listener.or_else(|| winner(&self.parent.attached, kind, None)),
+        }
     }
 
     /// The decision for each policy at its target, given the Gateway's listeners. Overrides by route policies are added
     /// later, when the status is built.
     pub(crate) fn decisions(&self, listeners: &[ListenerContext]) -> impl Iterator<Item = PolicyDecision> {
-        let ListenerParent {
-            name: parent, attached, ..
-        } = self.parent;
-        let of_routes = attached
-            .iter()
-            .enumerate()
-            .filter(|(_, it)| KINDS.contains(&it.policy.id.kind));
-        of_routes.map(move |(index, AttachedPolicy { policy, section })| {
-            let mut decision = PolicyDecision::accepted(policy.id.clone(), parent.ancestor(*section));
-            match attachment_fault(
-                attached,
-                index,
-                |section| self.parent.has_listener(section),
-                &parent.to_string(),
-            ) {
-                Some(refusal) => decision.faults.push(refusal),
-                None => {
-                    decision.warnings = deprecated::warnings(policy);
-                    let own = self
-                        .inherited
-                        .iter()
-                        .find(|(place, above)| place == section && above.policy.id == policy.id);
-                    if let Some((_, InheritedPolicy { applied, .. })) = own {
-                        let covers = |it: &&ListenerContext| {
-                            let own = it.parent == *parent;
-                            it.ready
-                                && match section {
-                                    Some(section) => own && *section == it.listener.name,
-                                    None => own || parent.kind == ParentKind::Gateway,
-                                }
-                        };
-                        decision.faults.clone_from(&applied.faults);
-                        decision.faults.extend(
-                            listeners
-                                .iter()
-                                .filter(covers)
-                                .find_map(|it| applied.fault_at(&it.geo_ip)),
-                        );
-                    }
-                }
-            }
-            decision
-        })
+        let attached = self.parent.attached.iter().enumerate();
+        attached
+            .filter(|(_, attached)| KINDS.contains(&attached.policy.id.kind))
+            .map(move |(index, attached)| self.decision(index, attached, listeners))
+    }
+
+    /// The decision for `attached`, which is the one at `index` of the parent's policies.
+    fn decision(&self, index: usize, attached: &AttachedPolicy<'_>, listeners: &[ListenerContext]) -> PolicyDecision {
+        let &AttachedPolicy { policy, section } = attached;
+        let parent = self.parent;
+        let mut decision = PolicyDecision::accepted(policy.id.clone(), parent.name.ancestor(section));
+
+        let has_section = |section: &str| parent.has_listener(section);
+        if let Some(refusal) = attachment_fault(&parent.attached, index, has_section, &parent.name.to_string()) {
+            decision.faults.push(refusal);
+            return decision;
+        }
+
+        decision.warnings = deprecated::warnings(policy);
+        // A policy without an attachment fault is the winner at its target.
+        if let Some(InheritedPolicy { applied, .. }) = self.winner_at(policy.id.kind, section) {
+            decision.faults.clone_from(&applied.faults);
+            let listener_fault = listeners
+                .iter()
+                .filter(|listener| listener.ready && self.covers(section, listener))
+                .find_map(|listener| applied.fault_at(&listener.geo_ip));
+            decision.faults.extend(listener_fault);
+        }
+        decision
+    }
+
+    /// Whether a policy on `section` of the parent, or on the whole parent, covers a listener of the Gateway.
+    fn covers(&self, section: Option<&str>, listener: &ListenerContext) -> bool {
+        let belongs_to_parent = listener.parent == self.parent.name;
+        match section {
+            Some(section) => belongs_to_parent && section == listener.listener.name,
+            None => belongs_to_parent || self.parent.name.kind == ParentKind::Gateway,
+        }
     }
 }

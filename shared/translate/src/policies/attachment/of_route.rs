@@ -1,4 +1,4 @@
-//! The policies of one route: which apply to each rule at a listener, and the decision for each policy.
+//! The policies of one route: which apply to each rule at a listener, and which rules they close.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -6,20 +6,20 @@ use std::sync::Arc;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::envoy_proxy::RoutingType;
-use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{RawKind, RawObject, TargetKind};
 
-use crate::decision::{ClosedRule, ParentDecision, ParentOutcome, RouteKind};
+use crate::decision::{ClosedRule, RouteKind};
 use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::parent::{Parent, ParentKind};
-use crate::policies::attachment::applied::{AppliedPolicy, KINDS, has_cluster_settings_besides_http1, is_merged};
+use crate::policies::attachment::applied::{
+    AppliedPolicy, InheritedPolicy, KINDS, has_cluster_settings_besides_http1, is_merged,
+};
 use crate::policies::attachment::apply::apply;
-use crate::policies::attachment::attached::{AttachedPolicy, TargetObject, attached, attachment_fault, winner};
-use crate::policies::attachment::decision::{PolicyDecision, reason};
-use crate::policies::attachment::deprecated;
+use crate::policies::attachment::attached::{AttachedPolicy, TargetObject, attached, winner};
+use crate::policies::attachment::decision::reason;
 use crate::policies::attachment::source::PolicyContext;
 use crate::policies::enforcement::{FailClosedCause, FailClosedScope, unknown_field_causes};
 use crate::policies::routing::{Routing, routing_type};
@@ -27,12 +27,19 @@ use crate::policies::routing::{Routing, routing_type};
 /// The policies on one route.
 #[derive(Debug)]
 pub struct RoutePolicies<'v, 'a> {
-    view: &'v TrackedResources<'a>,
-    kind: RouteKind,
-    key: &'v ObjectKey,
-    attached: Vec<AttachedPolicy<'a>>,
+    pub(super) view: &'v TrackedResources<'a>,
+    pub(super) kind: RouteKind,
+    pub(super) key: &'v ObjectKey,
+    pub(super) attached: Vec<AttachedPolicy<'a>>,
     /// Cache of translated policies: most rules and listeners share the same ones.
-    applied: RefCell<Vec<(Option<ObjectKey>, Arc<AppliedPolicy>)>>,
+    cache: RefCell<Vec<CachedPolicy>>,
+}
+
+/// A policy as it is translated for one Gateway.
+#[derive(Debug)]
+struct CachedPolicy {
+    gateway: Option<ObjectKey>,
+    applied: Arc<AppliedPolicy>,
 }
 
 /// The effect of a route's policies on its rules at one listener.
@@ -47,20 +54,17 @@ pub struct PoliciesAtListener {
 impl<'v, 'a> RoutePolicies<'v, 'a> {
     /// Looks up the policies attached to the route.
     pub fn find(view: &'v TrackedResources<'a>, kind: RouteKind, key: &'v ObjectKey, labels: &Labels) -> Self {
-        let attached = attached(
-            view,
-            TargetObject {
-                kind: target_kind(kind),
-                key,
-                labels,
-            },
-        );
+        let route = TargetObject {
+            kind: target_kind(kind),
+            key,
+            labels,
+        };
         Self {
             view,
             kind,
             key,
-            attached,
-            applied: RefCell::default(),
+            attached: attached(view, route),
+            cache: RefCell::default(),
         }
     }
 
@@ -74,24 +78,22 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         if self.attached.is_empty() && listener.closing_routes.is_empty() && listener.above.is_empty() {
             return PoliciesAtListener::default();
         }
-        let rules: Vec<Vec<Arc<AppliedPolicy>>> = names
-            .iter()
-            .map(|name| self.effective_policies(*name, gateway, listener))
-            .collect();
-        let closed = names
-            .iter()
-            .zip(&rules)
-            .enumerate()
-            .filter_map(|(rule, (name, applied))| {
-                let because = self
-                    .fail_closed_cause(*name, applied, listener)
-                    .or_else(|| self.udp_fail_closed_cause(applied, gateway, listener))?;
-                Some(ClosedRule { rule, because })
-            });
-        PoliciesAtListener {
-            closed: closed.collect(),
-            rules,
+        let mut rules = Vec::with_capacity(names.len());
+        let mut closed = Vec::new();
+        for (rule, name) in names.iter().enumerate() {
+            let policies = self.effective_policies(*name, gateway, listener);
+            let cause = if self.kind.is_http() {
+                http_fail_closed_cause(&policies, listener)
+            } else {
+                self.layer4_fail_closed_cause(*name, &policies, listener)
+                    .or_else(|| self.udp_fail_closed_cause(&policies, gateway, listener))
+            };
+            if let Some(because) = cause {
+                closed.push(ClosedRule { rule, because });
+            }
+            rules.push(policies);
         }
+        PoliciesAtListener { rules, closed }
     }
 
     /// The policies that apply to the rule `name`: the most specific of each kind. For non-HTTP routes, the listener's
@@ -102,42 +104,51 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         gateway: Option<&GatewayContext>,
         listener: &ListenerContext,
     ) -> Vec<Arc<AppliedPolicy>> {
-        let one = |kind: RawKind| {
-            let above = listener.above.iter().find(|above| above.policy.id.kind == kind);
-            let own = name.and_then(|name| winner(&self.attached, kind, Some(name)));
-            match own.or_else(|| winner(&self.attached, kind, None)) {
-                Some(own) => Some(self.apply(
-                    gateway,
-                    own,
-                    above.map(|above| &*above.policy).filter(|_| is_merged(own)),
-                )),
-                None => above.map(|above| Arc::clone(&above.applied)),
-            }
-        };
-        let mut effective: Vec<Arc<AppliedPolicy>> = KINDS.into_iter().filter_map(one).collect();
+        let mut effective: Vec<Arc<AppliedPolicy>> = KINDS
+            .into_iter()
+            .filter_map(|kind| self.most_specific_policy(kind, name, gateway, listener))
+            .collect();
+
         if self.kind.is_http() {
-            let whole = gateway.and_then(|gateway| gateway.traffic.as_ref());
-            let above = || listener.above.iter().chain(whole).map(|above| &above.applied);
-            let instead = |closed: &Arc<AppliedPolicy>| {
-                let mut others =
-                    above().filter(|it| it.policy.kind == closed.policy.kind && it.policy != closed.policy);
-                others.find(|it| !it.falls_back_to_parent()).map(Arc::clone)
-            };
-            let instead: Vec<_> = effective
+            let fallbacks: Vec<Arc<AppliedPolicy>> = effective
                 .iter()
-                .filter(|it| it.falls_back_to_parent())
-                .filter_map(instead)
+                .filter_map(|applied| fallback_policy(applied, gateway, listener))
                 .collect();
-            effective.extend(instead);
+            effective.extend(fallbacks);
         } else {
-            let rest = listener
-                .above
-                .iter()
-                .filter(|above| !effective.iter().any(|it| it.policy == above.policy.id));
-            let rest: Vec<Arc<AppliedPolicy>> = rest.map(|above| Arc::clone(&above.applied)).collect();
-            effective.extend(rest);
+            for inherited in &listener.above {
+                if !effective.iter().any(|applied| applied.policy == inherited.policy.id) {
+                    effective.push(Arc::clone(&inherited.applied));
+                }
+            }
         }
         effective
+    }
+
+    /// The policy of `kind` for a rule: the route's own, merged with the inherited one if it sets `mergeType`, or else
+    /// the inherited one.
+    fn most_specific_policy(
+        &self,
+        kind: RawKind,
+        rule_name: Option<&str>,
+        gateway: Option<&GatewayContext>,
+        listener: &ListenerContext,
+    ) -> Option<Arc<AppliedPolicy>> {
+        let inherited = inherited_policy(listener, kind);
+        let Some(policy) = self.own_policy(kind, rule_name) else {
+            return inherited.map(|inherited| Arc::clone(&inherited.applied));
+        };
+        let parent_policy = match inherited {
+            Some(inherited) if is_merged(policy) => Some(&*inherited.policy),
+            _ => None,
+        };
+        Some(self.apply(gateway, policy, parent_policy))
+    }
+
+    /// The winning policy of `kind` on a rule, or else on the whole route.
+    fn own_policy(&self, kind: RawKind, rule_name: Option<&str>) -> Option<&'a Arc<RawObject>> {
+        let on_rule = rule_name.and_then(|name| winner(&self.attached, kind, Some(name)));
+        on_rule.or_else(|| winner(&self.attached, kind, None))
     }
 
     /// The `routingType` that policies set under `parent`, at its listener `section`.
@@ -148,29 +159,32 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         parent: &Parent,
         section: Option<&str>,
     ) -> Routing {
-        let default = gateway.traffic.as_ref().and_then(|above| routing_type(&above.policy));
-        let listener = section.and_then(|name| gateway.listeners_of(parent).iter().find(|it| it.listener.name == name));
-        let of_listener = listener.and_then(routing_type_at);
-        let above = of_listener.or_else(|| self.routing_of_set(gateway, parent)).or(default);
-        let kind = RawKind::BackendTrafficPolicy;
-        let of = |name: Option<&str>| {
-            let own = name.and_then(|name| winner(&self.attached, kind, Some(name)));
-            match own.or_else(|| winner(&self.attached, kind, None)) {
-                // An unmerged policy inherits nothing from its parent policies.
-                Some(own) => routing_type(own).or_else(|| above.filter(|_| is_merged(own))),
-                None => above,
-            }
-        };
-        let route = of(None);
-        let rules: Vec<_> = names.iter().map(|name| of(*name)).collect();
-        Routing {
-            rules: if rules.iter().all(|it| *it == route) {
-                Vec::new()
-            } else {
-                rules
-            },
-            route,
-            default,
+        let default = gateway
+            .traffic
+            .as_ref()
+            .and_then(|inherited| routing_type(&inherited.policy));
+        let inherited = routing_of_listener(gateway, parent, section)
+            .or_else(|| self.routing_of_set(gateway, parent))
+            .or(default);
+
+        let route = self.routing_of_rule(None, inherited);
+        let mut rules: Vec<_> = names
+            .iter()
+            .map(|name| self.routing_of_rule(*name, inherited))
+            .collect();
+        if rules.iter().all(|rule| *rule == route) {
+            rules = Vec::new();
+        }
+        Routing { rules, route, default }
+    }
+
+    /// The `routingType` for a rule, given the one that the route inherits.
+    fn routing_of_rule(&self, rule_name: Option<&str>, inherited: Option<RoutingType>) -> Option<RoutingType> {
+        match self.own_policy(RawKind::BackendTrafficPolicy, rule_name) {
+            Some(policy) if is_merged(policy) => routing_type(policy).or(inherited),
+            // An unmerged policy inherits nothing from its parent policies.
+            Some(policy) => routing_type(policy),
+            None => inherited,
         }
     }
 
@@ -179,244 +193,158 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         if parent.kind != ParentKind::ListenerSet {
             return None;
         }
-        let set = self
-            .view
-            .listener_sets_of(&gateway.gateway.key())
-            .into_iter()
-            .find(|set| set.key() == parent.key)?;
-        let holder = TargetObject {
+        let sets = self.view.listener_sets_of(&gateway.gateway.key());
+        let set = sets.iter().find(|set| set.key() == parent.key)?;
+        let target = TargetObject {
             kind: TargetKind::ListenerSet,
             key: &parent.key,
             labels: &set.metadata.labels,
         };
-        routing_type(winner(
-            &attached(self.view, holder),
-            RawKind::BackendTrafficPolicy,
-            None,
-        )?)
+        let policy = winner(&attached(self.view, target), RawKind::BackendTrafficPolicy, None)?;
+        routing_type(policy)
     }
 
     /// Translates a policy merged with its parent policy, cached per Gateway.
-    fn apply(
+    pub(super) fn apply(
         &self,
         gateway: Option<&GatewayContext>,
         policy: &RawObject,
-        above: Option<&RawObject>,
+        parent_policy: Option<&RawObject>,
     ) -> Arc<AppliedPolicy> {
-        let place = gateway.map(|context| context.gateway.key());
-        let mut applied = self.applied.borrow_mut();
-        let cached = applied.iter().find(|(of, it)| {
-            *of == place && it.policy == policy.id && it.merged_with.as_ref() == above.map(|it| &it.id)
-        });
-        if let Some((_, cached)) = cached {
-            return Arc::clone(cached);
+        let gateway_key = gateway.map(|context| context.gateway.key());
+        let parent_id = parent_policy.map(|parent_policy| &parent_policy.id);
+        let mut cache = self.cache.borrow_mut();
+        for cached in cache.iter() {
+            if cached.gateway == gateway_key
+                && cached.applied.policy == policy.id
+                && cached.applied.merged_with.as_ref() == parent_id
+            {
+                return Arc::clone(&cached.applied);
+            }
         }
-        let mut new = apply(
-            self.view,
-            PolicyContext::of(gateway, !self.kind.is_http()),
-            policy,
-            above,
-        );
-        if is_merged(policy) && self.unused_http1(policy).is_some() {
-            new.shapes_clusters = has_cluster_settings_besides_http1(policy);
-        }
-        let new = Arc::new(new);
-        applied.push((place, Arc::clone(&new)));
-        new
-    }
 
-    /// Why the rule `name` is closed, if it is.
-    fn fail_closed_cause(
-        &self,
-        name: Option<&str>,
-        applied: &[Arc<AppliedPolicy>],
-        listener: &ListenerContext,
-    ) -> Option<FailClosedCause> {
-        if !self.kind.is_http() {
-            return self.layer4_fail_closed_cause(name, applied, listener);
+        let context = PolicyContext::for_routes(gateway, !self.kind.is_http());
+        let mut applied = apply(self.view, context, policy, parent_policy);
+        if is_merged(policy) && self.unused_http1(policy).is_some() {
+            applied.shapes_clusters = has_cluster_settings_besides_http1(policy);
         }
-        // A cause that closes the whole listener takes precedence.
-        let of_listener = listener.closing_routes.first();
-        of_listener.cloned().or_else(|| {
-            applied
-                .iter()
-                .find_map(|applied| applied.fail_closed_cause_at(&listener.geo_ip))
-        })
+
+        let applied = Arc::new(applied);
+        cache.push(CachedPolicy {
+            gateway: gateway_key,
+            applied: Arc::clone(&applied),
+        });
+        applied
     }
 
     /// For non-HTTP routes, any policy can close the rule. A listener's policies do so only if their scope isn't
     /// limited to HTTP.
     fn layer4_fail_closed_cause(
         &self,
-        name: Option<&str>,
-        applied: &[Arc<AppliedPolicy>],
+        rule_name: Option<&str>,
+        policies: &[Arc<AppliedPolicy>],
         listener: &ListenerContext,
     ) -> Option<FailClosedCause> {
-        let covers = |section: Option<&str>| section.is_none() || section == name;
-        let own = self
-            .attached
-            .iter()
-            .filter(|it| covers(it.section))
-            .flat_map(|it| unknown_field_causes(it.policy));
-        let above = applied.iter().filter_map(|applied| applied.closing.clone());
-        let above = above.chain(listener.closing_routes.iter().cloned());
-        own.chain(above.filter(|closing| closing.covered == FailClosedScope::Routes))
-            .next()
+        for AttachedPolicy { policy, section } in &self.attached {
+            let covers_rule = section.is_none() || *section == rule_name;
+            if covers_rule && let Some(cause) = unknown_field_causes(policy).into_iter().next() {
+                return Some(cause);
+            }
+        }
+
+        let policy_causes = policies.iter().filter_map(|applied| applied.closing.as_ref());
+        let mut causes = policy_causes.chain(&listener.closing_routes);
+        causes.find(|cause| cause.covered == FailClosedScope::Routes).cloned()
     }
 
     /// Closes a UDP route whose authorization rules are inherited, unless the conventions apply those to UDP.
     fn udp_fail_closed_cause(
         &self,
-        applied: &[Arc<AppliedPolicy>],
+        policies: &[Arc<AppliedPolicy>],
         gateway: Option<&GatewayContext>,
         listener: &ListenerContext,
     ) -> Option<FailClosedCause> {
-        let mut of_udp = applied.iter().filter(|_| self.kind == RouteKind::Udp);
-        // The first policy with rules is the one that is enforced.
-        let (first, closing) = of_udp.find_map(|it| Some((it, it.udp_fail_closed_cause()?)))?;
-        let is_inherited = listener.above.iter().any(|above| Arc::ptr_eq(&above.applied, first));
-        (is_inherited && !self.conventions(gateway).gateway_policies_cover_udp).then_some(closing)
-    }
-
-    fn conventions(&self, gateway: Option<&GatewayContext>) -> Conventions {
-        let place = PolicyContext::of(gateway, !self.kind.is_http());
-        self.view.conventions(place.gateway, place.envoy_proxy)
-    }
-
-    /// The decision for each policy under each parent. `names` are the names of all rules; `listeners` looks up a
-    /// listener by its IR name.
-    pub fn decisions<'l>(
-        &self,
-        names: &[Option<&str>],
-        parents: &[ParentDecision],
-        listeners: impl Fn(&ObjectKey, &str) -> Option<&'l ListenerContext>,
-    ) -> Vec<PolicyDecision> {
-        let mut decisions = Vec::new();
-        let of_routes = self
-            .attached
-            .iter()
-            .enumerate()
-            .filter(|(_, it)| KINDS.contains(&it.policy.id.kind));
-        for (index, AttachedPolicy { policy, section }) in of_routes {
-            let has_section = |section: &str| names.contains(&Some(section));
-            let target = format!("{} {}", self.kind.kind(), self.key);
-            let refusal = attachment_fault(&self.attached, index, has_section, &target);
-            let applies_to_all_rules = refusal.is_none() && section.is_none();
-            let overridden = applies_to_all_rules
-                .then(|| self.overridden_message(policy.id.kind, &has_section))
-                .flatten();
-            for parent in parents {
-                let ParentOutcome::Ours {
-                    parent: named,
-                    gateway,
-                    listeners: met,
-                    ..
-                } = &parent.outcome
-                else {
-                    continue;
-                };
-                let context = self.view.attachment(gateway).map(|context| &**context);
-                let port = parent.parent.port;
-                let place = ParentReference {
-                    port,
-                    ..named.ancestor(parent.parent.section_name.as_deref())
-                };
-                let mut decision = PolicyDecision::accepted(policy.id.clone(), place);
-                decision.faults.extend(refusal.clone());
-                // On a non-HTTP route, a SecurityPolicy must be valid even without merging.
-                let stands_alone = !self.kind.is_http() && policy.id.kind == RawKind::SecurityPolicy;
-                let by_itself = !is_merged(policy) || stands_alone;
-                if refusal.is_none() && by_itself {
-                    let applied = self.apply(context, policy, None);
-                    let attached = met.iter().filter(|met| met.is_attached());
-                    let mut attached = attached.filter_map(|met| listeners(gateway, &met.ir_name));
-                    decision.faults.extend(applied.faults.iter().cloned());
-                    decision
-                        .faults
-                        .extend(attached.find_map(|listener| applied.fault_at(&listener.geo_ip)));
-                }
-                let is_in_force = refusal.is_none() && (!stands_alone || decision.faults.is_empty());
-                if is_in_force {
-                    decision.overridden.clone_from(&overridden);
-                    decision.warnings = deprecated::warnings(policy);
-                    decision.warnings.extend(self.unused_http1(policy));
-                }
-                let whole = decisions.len();
-                decisions.push(decision);
-                if !is_in_force || !is_merged(policy) {
-                    continue;
-                }
-                let on_parent = self.conventions(context).merges_reported_on_parent;
-                for listener in met.iter().filter(|met| met.is_attached()) {
-                    let here = listeners(gateway, &listener.ir_name).filter(|listener| listener.ready);
-                    if here.is_none() {
-                        continue;
-                    }
-                    let above = here.and_then(|context| {
-                        context
-                            .above
-                            .iter()
-                            .find(|above| above.policy.id.kind == policy.id.kind)
-                    });
-                    let applied = self.apply(context, policy, above.map(|above| &*above.policy));
-                    let section = if on_parent {
-                        parent.parent.section_name.as_deref()
-                    } else {
-                        Some(&*listener.listener)
-                    };
-                    let place = ParentReference {
-                        port,
-                        ..named.ancestor(section)
-                    };
-                    let mut decision = PolicyDecision::accepted(policy.id.clone(), place);
-                    decision.faults.clone_from(&applied.faults);
-                    decision
-                        .faults
-                        .extend(here.and_then(|listener| applied.fault_at(&listener.geo_ip)));
-                    let merged = above.filter(|_| decision.faults.is_empty());
-                    decision.merged = merged.map(|above| format!("merged with {}", above.policy.id));
-                    decision.is_partial = true;
-                    decisions.push(decision);
-                }
-                // A policy whose merge fails at every listener isn't accepted for the parent either.
-                if let Some([whole, at_listeners @ ..]) = decisions.get_mut(whole..)
-                    && at_listeners.iter().all(|it| !it.faults.is_empty())
-                    && let Some(first) = at_listeners.first()
-                {
-                    whole.faults.clone_from(&first.faults);
-                }
-            }
+        if self.kind != RouteKind::Udp {
+            return None;
         }
-        decisions
+        // The first policy with authorization rules is the one that is enforced.
+        let (enforced, cause) = policies
+            .iter()
+            .find_map(|applied| Some((applied, applied.udp_fail_closed_cause()?)))?;
+
+        let is_inherited = listener
+            .above
+            .iter()
+            .any(|inherited| Arc::ptr_eq(&inherited.applied, enforced));
+        if !is_inherited || self.conventions(gateway).gateway_policies_cover_udp {
+            return None;
+        }
+        Some(cause)
+    }
+
+    pub(super) fn conventions(&self, gateway: Option<&GatewayContext>) -> Conventions {
+        let context = PolicyContext::for_routes(gateway, !self.kind.is_http());
+        self.view.conventions(context.gateway, context.envoy_proxy)
     }
 
     /// The warning for a BackendTrafficPolicy with `http1` on a route of a kind that never uses HTTP/1.
-    fn unused_http1(&self, policy: &RawObject) -> Option<Diagnostic> {
+    pub(super) fn unused_http1(&self, policy: &RawObject) -> Option<Diagnostic> {
         let is_set = policy.id.kind == RawKind::BackendTrafficPolicy && policy.spec.get("http1").is_some();
-        (is_set && self.kind != RouteKind::Http).then(|| {
-            let message = format!(
-                "has no effect on {} {}, which doesn't use HTTP/1",
-                self.kind.kind(),
-                self.key
-            );
-            Diagnostic::new(
-                FieldPath::field("http1").within("spec"),
-                reason::HTTP1_NOT_USED,
-                message,
-            )
-        })
+        if !is_set || self.kind == RouteKind::Http {
+            return None;
+        }
+        let path = FieldPath::field("http1").within("spec");
+        let message = format!(
+            "has no effect on {} {}, which doesn't use HTTP/1",
+            self.kind.kind(),
+            self.key
+        );
+        Some(Diagnostic::new(path, reason::HTTP1_NOT_USED, message))
     }
+}
 
-    /// A message naming the rules that have their own policy of `kind`.
-    fn overridden_message(&self, kind: RawKind, has_section: &impl Fn(&str) -> bool) -> Option<String> {
-        let own = self
-            .attached
-            .iter()
-            .filter(|it| it.policy.id.kind == kind)
-            .filter_map(|it| it.section);
-        let own: Vec<&str> = own.filter(|section| has_section(section)).collect();
-        (!own.is_empty()).then(|| format!("rules {} have their own policies", own.join(", ")))
+/// The policy of `kind` that routes inherit at a listener.
+pub(super) fn inherited_policy(listener: &ListenerContext, kind: RawKind) -> Option<&InheritedPolicy> {
+    listener.above.iter().find(|inherited| inherited.policy.id.kind == kind)
+}
+
+/// The policy that a rule gets in addition to `applied`, if that falls back to its parent policy: the valid one of the
+/// same kind at the listener, or else on the whole Gateway.
+fn fallback_policy(
+    applied: &AppliedPolicy,
+    gateway: Option<&GatewayContext>,
+    listener: &ListenerContext,
+) -> Option<Arc<AppliedPolicy>> {
+    if !applied.falls_back_to_parent() {
+        return None;
     }
+    let on_gateway = gateway.and_then(|gateway| gateway.traffic.as_ref());
+    for InheritedPolicy { applied: candidate, .. } in listener.above.iter().chain(on_gateway) {
+        let is_other_of_kind = candidate.policy.kind == applied.policy.kind && candidate.policy != applied.policy;
+        if is_other_of_kind && !candidate.falls_back_to_parent() {
+            return Some(Arc::clone(candidate));
+        }
+    }
+    None
+}
+
+/// Why a rule of an HTTP route with these policies is closed, if it is.
+fn http_fail_closed_cause(policies: &[Arc<AppliedPolicy>], listener: &ListenerContext) -> Option<FailClosedCause> {
+    // A cause that closes the whole listener takes precedence.
+    if let Some(cause) = listener.closing_routes.first() {
+        return Some(cause.clone());
+    }
+    policies
+        .iter()
+        .find_map(|applied| applied.fail_closed_cause_at(&listener.geo_ip))
+}
+
+/// The `routingType` that routes inherit at the listener `section` of `parent`.
+fn routing_of_listener(gateway: &GatewayContext, parent: &Parent, section: Option<&str>) -> Option<RoutingType> {
+    let name = section?;
+    let listeners = gateway.listeners_of(parent);
+    let listener = listeners.iter().find(|context| context.listener.name == name)?;
+    routing_type_at(listener)
 }
 
 /// The `routingType` that routes inherit at a listener.

@@ -1,5 +1,6 @@
 //! The input for translating a policy: its spec, its parent policy's spec, and the Gateway it is translated for.
 
+use gateway_api::diagnostic::Diagnostic;
 use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::raw_object::RawObject;
@@ -9,9 +10,10 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::backends::referrer::Referrer;
+use crate::decision::RouteFault;
 use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::GatewayContext;
-use crate::policies::attachment::spec::ParsedSpec;
+use crate::policies::attachment::spec::{INVALID, ParsedSpec};
 use crate::reference_grants::ReferenceFrom;
 
 /// The Gateway that a policy is translated for, which determines how backends are resolved.
@@ -39,7 +41,7 @@ impl<'p> PolicyContext<'p> {
     }
 
     /// The context for the routes of a translated Gateway.
-    pub(crate) fn of(context: Option<&'p GatewayContext>, is_layer4: bool) -> Self {
+    pub(crate) fn for_routes(context: Option<&'p GatewayContext>, is_layer4: bool) -> Self {
         Self {
             gateway: context.map(|context| &*context.gateway),
             envoy_proxy: context.and_then(|context| context.envoy_proxy.as_deref()),
@@ -64,10 +66,11 @@ pub(crate) struct PolicySource<'s> {
 impl<'s> PolicySource<'s> {
     /// Parses the merged spec.
     pub(crate) fn read<T: DeserializeOwned + Default>(&self) -> ParsedSpec<T> {
-        let above = self.parent_policy.map_or(&[][..], |above| &above.refusals);
-        ParsedSpec::read(self.spec)
-            .with_validation_errors(above)
-            .with_validation_errors(&self.policy.refusals)
+        let mut parsed = ParsedSpec::read(self.spec);
+        if let Some(parent_policy) = self.parent_policy {
+            parsed = parsed.with_validation_errors(&parent_policy.refusals);
+        }
+        parsed.with_validation_errors(&self.policy.refusals)
     }
 
     /// The policy that set `field` of the spec (e.g. `oidc/provider`). References in that field resolve from that
@@ -78,8 +81,8 @@ impl<'s> PolicySource<'s> {
 
     /// Like `owner`, for a field that has several alternative forms.
     pub(crate) fn owner_of_any(&self, fields: &[&str]) -> &'s RawObject {
-        let has = |field: &&str| self.policy.spec.pointer(&format!("/{field}")).is_some();
-        if fields.iter().any(has) {
+        let is_set = |field: &&str| self.policy.spec.pointer(&format!("/{field}")).is_some();
+        if fields.iter().any(is_set) {
             self.policy
         } else {
             self.parent_policy.unwrap_or(self.policy)
@@ -101,6 +104,14 @@ pub(crate) fn reference_from(policy: &RawObject) -> ReferenceFrom<'_> {
         group: names.group,
         kind: names.kind,
         namespace: &policy.id.key.namespace,
+    }
+}
+
+/// The fault of a policy's backend reference, as a fault of the policy.
+pub(crate) fn backend_fault(fault: RouteFault) -> Diagnostic {
+    Diagnostic {
+        reason: INVALID,
+        ..fault.diagnostic
     }
 }
 

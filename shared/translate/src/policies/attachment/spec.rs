@@ -26,7 +26,7 @@ pub struct ParsedSpec<T> {
 
 impl<T: DeserializeOwned + Default> ParsedSpec<T> {
     /// Parses a policy's spec. Validation errors that an API server would reject it for are faults too.
-    pub fn of(policy: &RawObject) -> Self {
+    pub fn from_policy(policy: &RawObject) -> Self {
         Self::read(&policy.spec).with_validation_errors(&policy.refusals)
     }
 
@@ -43,15 +43,14 @@ impl<T: DeserializeOwned + Default> ParsedSpec<T> {
     pub fn read(raw: &Value) -> Self {
         let mut raw = raw.clone();
         let mut faults = Vec::new();
+        // Parsing stops at the first unparsable field, so that field is removed and the rest is parsed again.
         while faults.len() < MAX_FAULTS {
             let (result, unknown) = read_with_unknown_fields::<T>(&raw);
             match result {
                 Ok(value) => {
-                    faults.extend(
-                        unknown
-                            .into_iter()
-                            .map(|path| fault(path, "is an unknown field".to_owned())),
-                    );
+                    for path in unknown {
+                        faults.push(fault(path, "is an unknown field".to_owned()));
+                    }
                     return Self { value, faults };
                 }
                 Err(misfit) => {

@@ -11,25 +11,29 @@ use crate::policies::cluster_settings::FaultCollector;
 pub(super) fn bandwidth_limit(spec: &BandwidthLimitSpec, faults: &mut FaultCollector<'_>) -> BandwidthLimit {
     let BandwidthLimitSpec { request, response } = spec;
     BandwidthLimit {
-        request: request
+        request: request.as_ref().map(|spec| request_limit(spec, faults)),
+        response: response.as_ref().map(|spec| response_limit(spec, faults)),
+    }
+}
+
+fn request_limit(spec: &BandwidthLimitRequestConfig, faults: &mut FaultCollector<'_>) -> BandwidthLimitConfig {
+    let BandwidthLimitRequestConfig { limit } = spec;
+    BandwidthLimitConfig {
+        limit_kibps: kibps("request", limit, faults),
+        response_trailers: None,
+    }
+}
+
+fn response_limit(spec: &BandwidthLimitResponseConfig, faults: &mut FaultCollector<'_>) -> BandwidthLimitConfig {
+    let BandwidthLimitResponseConfig {
+        limit,
+        response_trailers,
+    } = spec;
+    BandwidthLimitConfig {
+        limit_kibps: kibps("response", limit, faults),
+        response_trailers: response_trailers
             .as_ref()
-            .map(|BandwidthLimitRequestConfig { limit }| BandwidthLimitConfig {
-                limit_kibps: kibps("request", limit, faults),
-                response_trailers: None,
-            }),
-        response: response.as_ref().map(
-            |BandwidthLimitResponseConfig {
-                 limit,
-                 response_trailers,
-             }| {
-                BandwidthLimitConfig {
-                    limit_kibps: kibps("response", limit, faults),
-                    response_trailers: response_trailers
-                        .as_ref()
-                        .map(|TrailersSpec { prefix }| BandwidthLimitResponseTrailers { prefix: prefix.clone() }),
-                }
-            },
-        ),
+            .map(|TrailersSpec { prefix }| BandwidthLimitResponseTrailers { prefix: prefix.clone() }),
     }
 }
 
@@ -40,16 +44,15 @@ fn kibps(direction: &str, limit: &BandwidthLimitValue, faults: &mut FaultCollect
         BandwidthLimitUnit::Minute => 60,
         BandwidthLimitUnit::Hour => 3600,
     };
-    let kibps = value
-        .whole()
-        .and_then(|bytes| u64::try_from(bytes).ok())
-        .map(|bytes| bytes / (seconds * 1024));
-    kibps.filter(|kibps| *kibps > 0).unwrap_or_else(|| {
+    // A value that is no whole, positive number of bytes is rejected like one that is too small.
+    let bytes = value.whole().and_then(|bytes| u64::try_from(bytes).ok()).unwrap_or(0);
+    let kibps = bytes / (seconds * 1024);
+    if kibps == 0 {
         let message = format!(
             "{value} per {} must be at least 1Ki per second",
             unit.as_str().to_lowercase()
         );
         faults.reject(&["bandwidthLimit", direction, "limit", "value"], message);
-        0
-    })
+    }
+    kibps
 }

@@ -1,6 +1,7 @@
 //! How responses are compressed.
 
 use gateway_api::backend_traffic_policy::compression::{Compression as Spec, CompressorType};
+use gateway_api::diagnostic::Diagnostic;
 use gateway_ir::traffic::compression::Compression;
 
 use crate::policies::cluster_settings::FaultCollector;
@@ -12,40 +13,53 @@ pub(super) fn compressions(
     compressor: &[Spec],
     faults: &mut FaultCollector<'_>,
 ) -> Vec<Compression> {
-    let (field, specs) = if compressor.is_empty() {
+    let uses_deprecated = compressor.is_empty();
+    let (field, specs) = if uses_deprecated {
         ("compression", deprecated)
     } else {
         ("compressor", compressor)
     };
-    let is_enabled = |spec: &Spec| {
-        compressor.is_empty()
-            || match spec.r#type {
-                CompressorType::Gzip => spec.gzip.is_some(),
-                CompressorType::Brotli => spec.brotli.is_some(),
-                CompressorType::Zstd => spec.zstd.is_some(),
-            }
-    };
+
     let mut translated = Vec::with_capacity(specs.len());
-    for (index, spec) in specs.iter().enumerate().filter(|(_, spec)| is_enabled(spec)) {
-        let mut found = Vec::new();
-        for (path, value, range) in spec.numeric_settings() {
-            FaultCollector(&mut found).check_range(&path, value, range);
+    for (index, spec) in specs.iter().enumerate() {
+        if !uses_deprecated && !has_options_of_its_type(spec) {
+            continue;
         }
-        faults
-            .0
-            .extend(found.into_iter().map(|fault| fault.within_item(field, index)));
-        let length = spec
-            .min_content_length
-            .as_ref()
-            .map(|length| length.whole().and_then(|it| u32::try_from(it).ok()));
-        if length == Some(None) {
-            faults.reject(&[field, "minContentLength"], "must be a number of bytes below 4Gi");
+        for fault in range_faults(spec) {
+            faults.0.push(fault.within_item(field, index));
         }
         translated.push(Compression {
             choose_first: index == 0,
-            min_content_length: length.flatten(),
+            min_content_length: min_content_length(field, spec, faults),
             ..Compression::algorithm_of(spec)
         });
     }
     translated
+}
+
+const fn has_options_of_its_type(spec: &Spec) -> bool {
+    match spec.r#type {
+        CompressorType::Gzip => spec.gzip.is_some(),
+        CompressorType::Brotli => spec.brotli.is_some(),
+        CompressorType::Zstd => spec.zstd.is_some(),
+    }
+}
+
+/// The faults for the numbers that are out of range. Their paths are relative to the entry.
+fn range_faults(spec: &Spec) -> Vec<Diagnostic> {
+    let mut faults = Vec::new();
+    for (path, value, range) in spec.numeric_settings() {
+        FaultCollector(&mut faults).check_range(&path, value, range);
+    }
+    faults
+}
+
+/// `minContentLength` of an entry of the list `field`, in bytes.
+fn min_content_length(field: &str, spec: &Spec, faults: &mut FaultCollector<'_>) -> Option<u32> {
+    let length = spec.min_content_length.as_ref()?;
+    let bytes = length.whole().and_then(|bytes| u32::try_from(bytes).ok());
+    if bytes.is_none() {
+        faults.reject(&[field, "minContentLength"], "must be a number of bytes below 4Gi");
+    }
+    bytes
 }

@@ -32,12 +32,9 @@ pub(in crate::policies) const ROUTE_FIELDS: &[&str] = &[
 
 /// Whether a fault leaves the policy's cluster settings usable.
 pub(in crate::policies) fn is_route_only_fault(fault: &Diagnostic) -> bool {
-    fault
-        .path
-        .to_string()
-        .split(['.', '['])
-        .nth(1)
-        .is_some_and(|field| ROUTE_FIELDS.contains(&field))
+    let path = fault.path.to_string();
+    let field_below_spec = path.split(['.', '[']).nth(1);
+    field_below_spec.is_some_and(|field| ROUTE_FIELDS.contains(&field))
 }
 
 /// The translated settings for a rule.
@@ -57,13 +54,10 @@ impl BackendTraffic {
 
     /// Whether the settings have a gRPC health check.
     pub(in crate::policies) fn has_grpc_health_check(&self) -> bool {
-        let active = self
-            .features
-            .cluster
-            .health_check
-            .as_ref()
-            .and_then(|check| check.active.as_ref());
-        active.is_some_and(|active| active.grpc.is_some())
+        let Some(health_check) = &self.features.cluster.health_check else {
+            return false;
+        };
+        health_check.active.as_ref().is_some_and(|active| active.grpc.is_some())
     }
 
     /// Whether backends get the client's HTTP version.
@@ -73,13 +67,10 @@ impl BackendTraffic {
 
     /// Applies the settings to a route.
     pub(in crate::policies) fn apply_to_route(&self, route: &mut HttpRoute) {
-        let utilization = self
-            .features
-            .cluster
-            .load_balancer
-            .as_ref()
-            .and_then(|it| it.backend_utilization.as_ref());
-        if utilization.is_some_and(|utilization| utilization.keep_response_headers != Some(true)) {
+        if let Some(load_balancer) = &self.features.cluster.load_balancer
+            && let Some(utilization) = &load_balancer.backend_utilization
+            && utilization.keep_response_headers != Some(true)
+        {
             for header in LOAD_HEADERS {
                 if !route.remove_response_headers.iter().any(|name| name == header) {
                     route.remove_response_headers.push(header.to_owned());
@@ -102,16 +93,21 @@ impl BackendTraffic {
     /// Applies the settings to a cluster that several routes share. Per-request settings stay on the routes.
     pub(in crate::policies) fn apply_to_cluster(&self, cluster: &mut BackendCluster) {
         let mut traffic = self.features.cluster.clone();
-        if let Some(http) = traffic.timeout.as_mut().and_then(|timeout| timeout.http.as_mut()) {
+        if let Some(timeout) = &mut traffic.timeout
+            && let Some(http) = &mut timeout.http
+        {
             *http = HttpTimeout {
                 cluster: http.cluster.clone(),
                 ..HttpTimeout::default()
             };
         }
-        // A shared cluster gets what the route's own would.
+        // Like a route's own cluster, a shared one gets only the settings that apply to its protocol.
         match cluster.setting.as_ref().and_then(|setting| setting.protocol) {
             Some(AppProtocol::Tcp) => {
-                (traffic.admission_control, traffic.http1, traffic.http2, traffic.http3) = (None, None, None, None);
+                traffic.admission_control = None;
+                traffic.http1 = None;
+                traffic.http2 = None;
+                traffic.http3 = None;
             }
             Some(AppProtocol::Udp) => {
                 let ClusterTrafficFeatures { load_balancer, dns, .. } = traffic;

@@ -11,8 +11,8 @@ pub(super) fn http3(
 ) -> Option<BackendHttp3Mode> {
     let BackendHttp3Settings { mode } = spec;
     let mode = mode.unwrap_or(BackendHttp3Mode::Auto);
-    cluster
-        .http3_obstacle(mode, use_client_protocol)
-        .is_none()
-        .then_some(mode)
+    if cluster.http3_obstacle(mode, use_client_protocol).is_some() {
+        return None;
+    }
+    Some(mode)
 }

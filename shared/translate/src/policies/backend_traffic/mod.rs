@@ -40,6 +40,26 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
         value: spec,
         mut faults,
     } = source.read::<BackendTrafficPolicySpec>();
+    let use_client_protocol = spec.use_client_protocol;
+
+    let mut setting_faults = Vec::new();
+    let features = features(view, source, spec, &mut FaultCollector(&mut setting_faults));
+    faults.extend(setting_faults.into_iter().map(|fault| fault.within("spec")));
+
+    let traffic = BackendTraffic {
+        features: Arc::new(features),
+        use_client_protocol,
+    };
+    (traffic, faults)
+}
+
+/// Translates each setting. Faults are reported in the order of the steps, with paths relative to `spec`.
+fn features(
+    view: &TrackedResources<'_>,
+    source: &PolicySource<'_>,
+    spec: BackendTrafficPolicySpec,
+    faults: &mut FaultCollector<'_>,
+) -> TrafficFeatures {
     let BackendTrafficPolicySpec {
         target_ref: _,
         target_refs: _,
@@ -72,6 +92,8 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
         // Used when backends are resolved.
         routing_type: _,
     } = spec;
+
+    // The settings of clusters.
     let settings = ClusterSettings {
         load_balancer,
         retry,
@@ -85,59 +107,62 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
         http1,
         http2,
     };
-    let mut found = Vec::new();
-    let TrafficFeatures { mut cluster, retry, .. } = cluster_settings::features(&settings, &mut found);
-    cluster.admission_control = admission_control.as_ref().map(admission_control::admission_control);
-    cluster.http3 = http3.and_then(|spec| http3::http3(&spec, &cluster, use_client_protocol));
-    if let Some(check) = &mut cluster.health_check {
-        cluster_settings::choose_protocol(check, || {
-            view.conventions(source.context.gateway, source.context.envoy_proxy)
-        });
+    let mut features = cluster_features(view, source, &settings, faults);
+    features.cluster.admission_control = admission_control.as_ref().map(admission_control::admission_control);
+    if let Some(spec) = &http3 {
+        features.cluster.http3 = http3::http3(spec, &features.cluster, use_client_protocol);
+    }
+
+    // The settings of routes.
+    match rate_limit(view, source, merge_type) {
+        Ok(limit) => features.rate_limit = limit.map(Box::new),
+        Err(fault) => faults.0.push(fault.within("rateLimit")),
     }
     let policy = &source.policy.id.key;
-    if let Some(dns) = &mut cluster.dns {
-        dns.name = policy.to_string();
-    }
-    let rate_limit = rate_limit(view, source, merge_type).map_err(|fault| found.push(fault.within("rateLimit")));
     let owner = &source.owner("responseOverride").id.key;
-    let overridden = response_override::response_override(view, &response_override, policy, owner)
-        .map_err(|fault| found.push(fault));
-    let mut refused = FaultCollector(&mut found);
-    let features = TrafficFeatures {
-        cluster,
-        rate_limit: rate_limit.ok().flatten().map(Box::new),
-        bandwidth_limit: bandwidth_limit
-            .as_ref()
-            .map(|spec| Box::new(bandwidth_limit::bandwidth_limit(spec, &mut refused))),
-        fault_injection: fault_injection
-            .as_ref()
-            .map(|spec| Box::new(fault_injection::fault_injection(spec, &mut refused))),
-        retry,
-        response_override: overridden.ok().flatten().map(Box::new),
-        compression: compression::compressions(&compression, &compressor, &mut refused),
-        http_upgrade: upgrade::upgrades(&http_upgrade, &mut refused),
-        telemetry: telemetry
-            .as_ref()
-            .map(|spec| Box::new(telemetry::telemetry(spec, &mut refused))),
-        request_buffer: request_buffer
-            .as_ref()
-            .and_then(|spec| request_buffer::request_buffer(view, spec, &mut refused))
-            .map(Box::new),
-    };
-    if features.buffers_requests() && !features.http_upgrade.is_empty() {
-        refused.reject(
-            &["requestBuffer"],
-            "can't be used with httpUpgrade unless its mode is LimitOnly: upgraded requests can't be buffered",
-        );
+    match response_override::response_override(view, &response_override, policy, owner) {
+        Ok(rules) => features.response_override = rules.map(Box::new),
+        Err(fault) => faults.0.push(fault),
     }
-    faults.extend(found.into_iter().map(|fault| fault.within("spec")));
-    (
-        BackendTraffic {
-            features: Arc::new(features),
-            use_client_protocol,
-        },
-        faults,
-    )
+    if let Some(spec) = &bandwidth_limit {
+        features.bandwidth_limit = Some(Box::new(bandwidth_limit::bandwidth_limit(spec, faults)));
+    }
+    if let Some(spec) = &fault_injection {
+        features.fault_injection = Some(Box::new(fault_injection::fault_injection(spec, faults)));
+    }
+    features.compression = compression::compressions(&compression, &compressor, faults);
+    features.http_upgrade = upgrade::upgrades(&http_upgrade, faults);
+    if let Some(spec) = &telemetry {
+        features.telemetry = Some(Box::new(telemetry::telemetry(spec, faults)));
+    }
+    if let Some(spec) = &request_buffer {
+        features.request_buffer = request_buffer::request_buffer(view, spec, faults).map(Box::new);
+    }
+
+    if features.buffers_requests() && !features.http_upgrade.is_empty() {
+        let message =
+            "can't be used with httpUpgrade unless its mode is LimitOnly: upgraded requests can't be buffered";
+        faults.reject(&["requestBuffer"], message);
+    }
+    features
+}
+
+/// Translates the cluster settings, and adds what depends on the policy and on its Gateway.
+fn cluster_features(
+    view: &TrackedResources<'_>,
+    source: &PolicySource<'_>,
+    settings: &ClusterSettings,
+    faults: &mut FaultCollector<'_>,
+) -> TrafficFeatures {
+    let mut features = cluster_settings::features(settings, faults.0);
+    if let Some(check) = &mut features.cluster.health_check {
+        let conventions = || view.conventions(source.context.gateway, source.context.envoy_proxy);
+        cluster_settings::choose_protocol(check, conventions);
+    }
+    if let Some(dns) = &mut features.cluster.dns {
+        dns.name = source.policy.id.key.to_string();
+    }
+    features
 }
 
 /// The missing prerequisite for global rate limiting, if any.
@@ -152,17 +177,18 @@ fn missing_rate_limit_prerequisite(view: &TrackedResources<'_>) -> Option<String
     if rate_limit_service.is_none() {
         return Some("requires the rate limit service: set rateLimit in the EnvoyGateway configuration".to_owned());
     }
-    let is_unseen = *input_lacks_control_plane
+    // Offline, the control plane's Secret may just be missing from the input.
+    let is_secret_unknown = *input_lacks_control_plane
         && view
             .secret(&ObjectKey::new(controller_namespace, PROXY_SECRET))
             .is_none();
-    let has_certificate = *running_on_host || is_unseen || client_certificate::for_control_plane(view).is_some();
-    (!has_certificate).then(|| {
-        format!(
-            "needs a valid certificate in Secret {controller_namespace}/{PROXY_SECRET}, which proxies present to the rate limit service: create it \
-             with `gateway-agent certgen`"
-        )
-    })
+    if *running_on_host || is_secret_unknown || client_certificate::for_control_plane(view).is_some() {
+        return None;
+    }
+    Some(format!(
+        "needs a valid certificate in Secret {controller_namespace}/{PROXY_SECRET}, which proxies present to the rate \
+         limit service: create it with `gateway-agent certgen`"
+    ))
 }
 
 /// The rate limits of a policy and of the parent it is merged with, each named after its own policy. The merged spec
@@ -172,26 +198,34 @@ fn rate_limit(
     source: &PolicySource<'_>,
     merge_type: Option<MergeType>,
 ) -> Result<Option<RateLimit>, Diagnostic> {
-    let read = |spec: &Value, owner: &RawObject| {
-        // Parse errors are already reported for the whole spec.
-        let spec = spec
-            .get("rateLimit")
-            .map(|spec| ParsedSpec::<RateLimitSpec>::read(spec).value);
-        spec.map(|spec| rate_limit::rate_limit(&spec, &owner.id.key, || missing_rate_limit_prerequisite(view)))
-            .transpose()
+    let policy = source.policy;
+    let from_merged_spec = read_rate_limit(view, source.spec, policy)?;
+    let Some(parent_policy) = source.parent_policy else {
+        return Ok(from_merged_spec);
     };
-    let both = read(source.spec, source.policy)?;
-    let Some(above) = source.parent_policy else {
-        return Ok(both);
+
+    let parent_limit = read_rate_limit(view, &parent_policy.spec, parent_policy);
+    let own_limit = read_rate_limit(view, &policy.spec, policy);
+    match (parent_limit, own_limit) {
+        (Ok(Some(parent_limit)), Ok(Some(own_limit))) => {
+            let merge_rules = merge_type == Some(MergeType::StrategicMerge);
+            rate_limit::merged(parent_limit, own_limit, merge_rules).map(Some)
+        }
+        (Ok(Some(parent_limit)), Ok(None)) => Ok(Some(parent_limit)),
+        _ => Ok(from_merged_spec),
+    }
+}
+
+/// The rate limits in a policy's `spec`, named after `owner`; `None` if it has no `rateLimit`.
+fn read_rate_limit(
+    view: &TrackedResources<'_>,
+    spec: &Value,
+    owner: &RawObject,
+) -> Result<Option<RateLimit>, Diagnostic> {
+    let Some(raw) = spec.get("rateLimit") else {
+        return Ok(None);
     };
-    let of = |policy: &RawObject| read(&policy.spec, policy).ok().flatten();
-    Ok(match (of(above), of(source.policy)) {
-        (Some(above), Some(own)) => Some(rate_limit::merged(
-            above,
-            own,
-            merge_type == Some(MergeType::StrategicMerge),
-        )?),
-        (Some(above), None) if source.policy.spec.get("rateLimit").is_none() => Some(above),
-        _ => both,
-    })
+    // Parse errors are already reported for the whole spec.
+    let spec = ParsedSpec::<RateLimitSpec>::read(raw).value;
+    rate_limit::rate_limit(&spec, &owner.id.key, || missing_rate_limit_prerequisite(view)).map(Some)
 }

@@ -43,17 +43,21 @@ pub(super) fn rate_limit(
         Some(RateLimitType::Local) => (None, local.as_ref()),
         None => (global.as_ref(), local.as_ref()),
     };
-    if let Some(missing) = global.and_then(|_| missing()) {
-        return Err(fault(FieldPath::field("global"), missing));
+    if global.is_some()
+        && let Some(message) = missing()
+    {
+        return Err(fault(FieldPath::field("global"), message));
     }
-    Ok(RateLimit {
-        local: local
-            .map(|local| self::local(local, owner).map_err(|fault| fault.within("local")))
-            .transpose()?,
-        global: global
-            .map(|global| self::global(global, owner).map_err(|fault| fault.within("global")))
-            .transpose()?,
-    })
+
+    let local = local
+        .map(|spec| local_limit(spec, owner))
+        .transpose()
+        .map_err(|fault| fault.within("local"))?;
+    let global = global
+        .map(|spec| global_limit(spec, owner))
+        .transpose()
+        .map_err(|fault| fault.within("global"))?;
+    Ok(RateLimit { global, local })
 }
 
 /// Merges a policy's rate limits with its parent policy's. If `merge_rules`, the rules of both apply; otherwise the
@@ -62,48 +66,48 @@ pub(super) fn rate_limit(
 ///
 /// # Errors
 /// When the units of the merged local rules don't fit together.
-pub(super) fn merged(above: RateLimit, own: RateLimit, merge_rules: bool) -> Result<RateLimit, Diagnostic> {
-    let rules = |above: Vec<RateLimitRule>, mut own: Vec<RateLimitRule>| {
-        if merge_rules || own.is_empty() {
-            own.extend(above);
-        }
-        own
-    };
-    let global = match (above.global, own.global) {
-        (Some(above), Some(own)) => Some(GlobalRateLimit {
-            rules: rules(above.rules, own.rules),
+pub(super) fn merged(parent: RateLimit, own: RateLimit, merge_rules: bool) -> Result<RateLimit, Diagnostic> {
+    let global = match (parent.global, own.global) {
+        (Some(parent), Some(own)) => Some(GlobalRateLimit {
+            rules: merged_rules(parent.rules, own.rules, merge_rules),
         }),
-        (above, own) => own.or(above),
+        (parent, own) => own.or(parent),
     };
-    let local = match (above.local, own.local) {
-        (Some(above), Some(own)) => {
-            let inherits = own.default == unlimited() && (merge_rules || own.rules.is_empty());
-            let local = LocalRateLimit {
-                default: own.default,
-                default_x_rate_limit_option: own.default_x_rate_limit_option.or(above.default_x_rate_limit_option),
-                rules: rules(above.rules, own.rules),
-            };
-            // Checked before inheriting, so that no policy is refused that Envoy Gateway accepts.
-            check_units(&local).map_err(|fault| fault.within("local"))?;
-            Some(if inherits {
-                LocalRateLimit {
-                    default: above.default,
-                    ..local
-                }
-            } else {
-                local
-            })
-        }
-        (above, own) => own.or(above),
+    let local = match (parent.local, own.local) {
+        (Some(parent), Some(own)) => Some(merged_local(parent, own, merge_rules)?),
+        (parent, own) => own.or(parent),
     };
     Ok(RateLimit { global, local })
+}
+
+fn merged_local(parent: LocalRateLimit, own: LocalRateLimit, merge_rules: bool) -> Result<LocalRateLimit, Diagnostic> {
+    let inherits_default = own.default == unlimited() && (merge_rules || own.rules.is_empty());
+    let mut merged = LocalRateLimit {
+        default: own.default,
+        default_x_rate_limit_option: own.default_x_rate_limit_option.or(parent.default_x_rate_limit_option),
+        rules: merged_rules(parent.rules, own.rules, merge_rules),
+    };
+
+    // Checked before inheriting, so that no policy is refused that Envoy Gateway accepts.
+    check_units(&merged).map_err(|fault| fault.within("local"))?;
+    if inherits_default {
+        merged.default = parent.default;
+    }
+    Ok(merged)
+}
+
+fn merged_rules(parent: Vec<RateLimitRule>, mut own: Vec<RateLimitRule>, merge_rules: bool) -> Vec<RateLimitRule> {
+    if merge_rules || own.is_empty() {
+        own.extend(parent);
+    }
+    own
 }
 
 fn fault(path: FieldPath, message: impl Into<String>) -> Diagnostic {
     Diagnostic::new(path, INVALID, message)
 }
 
-fn global(spec: &GlobalSpec, owner: &ObjectKey) -> Result<GlobalRateLimit, Diagnostic> {
+fn global_limit(spec: &GlobalSpec, owner: &ObjectKey) -> Result<GlobalRateLimit, Diagnostic> {
     let GlobalSpec { rules } = spec;
     let rules = rules
         .iter()
@@ -114,7 +118,7 @@ fn global(spec: &GlobalSpec, owner: &ObjectKey) -> Result<GlobalRateLimit, Diagn
 }
 
 /// The rule without selectors is the default for requests that no other rule matches; without it they are unlimited.
-fn local(spec: &LocalSpec, owner: &ObjectKey) -> Result<LocalRateLimit, Diagnostic> {
+fn local_limit(spec: &LocalSpec, owner: &ObjectKey) -> Result<LocalRateLimit, Diagnostic> {
     let LocalSpec { rules } = spec;
     let mut default = None;
     let mut translated = LocalRateLimit::default();
@@ -149,19 +153,18 @@ fn unlimited() -> RateLimitValue {
 
 /// Each rule's unit must be a multiple of the default limit's. This is Envoy Gateway's rule; Envoy 1.39 takes any.
 fn check_units(limit: &LocalRateLimit) -> Result<(), Diagnostic> {
-    let default = limit.default.seconds().unwrap_or_default();
-    let fits = |rule: &RateLimitRule| {
-        rule.limit
+    let default_seconds = limit.default.seconds().unwrap_or_default();
+    for rule in &limit.rules {
+        let is_multiple = rule
+            .limit
             .seconds()
-            .is_some_and(|unit| default != 0 && unit % default == 0)
-    };
-    match limit.rules.iter().position(|rule| !fits(rule)) {
-        None => Ok(()),
-        Some(_) => Err(fault(
-            FieldPath::field("rules"),
-            "the unit of each rule must be a multiple of the unit of the rule without selectors",
-        )),
+            .is_some_and(|seconds| default_seconds != 0 && seconds % default_seconds == 0);
+        if !is_multiple {
+            let message = "the unit of each rule must be a multiple of the unit of the rule without selectors";
+            return Err(fault(FieldPath::field("rules"), message));
+        }
     }
+    Ok(())
 }
 
 fn limit(spec: &ValueSpec) -> RateLimitValue {
@@ -199,31 +202,40 @@ fn rule(spec: &RuleSpec, owner: &ObjectKey, index: usize) -> Result<RateLimitRul
         name: format!("{owner}/rule/{index}"),
         ..RateLimitRule::default()
     };
-    let here = |fault: Diagnostic| fault.within_item("rules", index);
-    for (place, selector) in client_selectors.iter().enumerate() {
-        let here = |fault: Diagnostic| here(fault.within_item("clientSelectors", place));
-        add_selector(selector, &mut translated).map_err(here)?;
-        if let Some(field) = client_selectors
-            .iter()
-            .take(place)
-            .find_map(|earlier| mutually_exclusive_field(earlier, selector))
-        {
-            let message = "no request can match this and an earlier selector, and all selectors of a rule must match; \
-                           write one rule for each";
-            return Err(here(fault(FieldPath::field(field), message)));
-        }
-    }
-    if let Some(CostSpec { request, response }) = cost {
-        let cost = |field: &str, spec: &Option<RateLimitCostSpecifier>| {
-            spec.as_ref()
-                .map(self::cost)
-                .transpose()
-                .map_err(|fault| here(fault.within(field).within("cost")))
-        };
-        translated.request_cost = cost("request", request)?;
-        translated.response_cost = cost("response", response)?;
+    let in_rule = |fault: Diagnostic| fault.within_item("rules", index);
+    add_selectors(client_selectors, &mut translated).map_err(in_rule)?;
+    if let Some(cost) = cost {
+        add_costs(cost, &mut translated).map_err(|fault| in_rule(fault.within("cost")))?;
     }
     Ok(translated)
+}
+
+/// Adds the conditions of a rule's selectors. Some request must be able to match all of them.
+fn add_selectors(selectors: &[RateLimitSelectCondition], translated: &mut RateLimitRule) -> Result<(), Diagnostic> {
+    for (index, selector) in selectors.iter().enumerate() {
+        add_selector(selector, translated).map_err(|fault| fault.within_item("clientSelectors", index))?;
+
+        for earlier in selectors.iter().take(index) {
+            if let Some(field) = mutually_exclusive_field(earlier, selector) {
+                let path = FieldPath::field(field).within_item("clientSelectors", index);
+                let message = "no request can match this and an earlier selector, and all selectors of a rule must \
+                               match; write one rule for each";
+                return Err(fault(path, message));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn add_costs(spec: &CostSpec, translated: &mut RateLimitRule) -> Result<(), Diagnostic> {
+    let CostSpec { request, response } = spec;
+    if let Some(request) = request {
+        translated.request_cost = Some(cost(request).map_err(|fault| fault.within("request"))?);
+    }
+    if let Some(response) = response {
+        translated.response_cost = Some(cost(response).map_err(|fault| fault.within("response"))?);
+    }
+    Ok(())
 }
 
 fn cost(spec: &RateLimitCostSpecifier) -> Result<RateLimitCost, Diagnostic> {
@@ -238,38 +250,58 @@ fn cost(spec: &RateLimitCostSpecifier) -> Result<RateLimitCost, Diagnostic> {
             format!("can't be more than {MAX_COST}"),
         ));
     }
-    let format = metadata.as_ref().map(|RateLimitCostMetadata { namespace, key }| {
-        let format = format!("%DYNAMIC_METADATA({namespace}:{key})%");
-        SubstitutionFormat::new(format.as_str())
-            .map(|_| format)
-            .map_err(|message| {
-                fault(
-                    FieldPath::field("metadata"),
-                    format!("is not a valid Envoy metadata reference: {message}"),
-                )
-            })
-    });
     Ok(RateLimitCost {
         number: *number,
-        format: format.transpose()?,
+        format: metadata.as_ref().map(metadata_format).transpose()?,
     })
 }
 
+/// The format string with which Envoy reads a cost from dynamic metadata.
+fn metadata_format(spec: &RateLimitCostMetadata) -> Result<String, Diagnostic> {
+    let RateLimitCostMetadata { namespace, key } = spec;
+    let format = format!("%DYNAMIC_METADATA({namespace}:{key})%");
+    if let Err(error) = SubstitutionFormat::new(format.as_str()) {
+        let message = format!("is not a valid Envoy metadata reference: {error}");
+        return Err(fault(FieldPath::field("metadata"), message));
+    }
+    Ok(format)
+}
+
 /// The field in which two selectors exclude each other, so that their rule would limit nothing.
-fn mutually_exclusive_field(one: &RateLimitSelectCondition, other: &RateLimitSelectCondition) -> Option<&'static str> {
-    let range =
-        |it: &RateLimitSelectCondition| source_cidr_match(it.source_cidr.as_ref()?).filter(|range| !range.invert);
-    if range(one)
-        .zip(range(other))
-        .is_some_and(|(one, other)| !one.contains(&other) && !other.contains(&one))
+fn mutually_exclusive_field(
+    first: &RateLimitSelectCondition,
+    second: &RateLimitSelectCondition,
+) -> Option<&'static str> {
+    if let Some(first) = required_range(first)
+        && let Some(second) = required_range(second)
+        && !first.contains(&second)
+        && !second.contains(&first)
     {
         return Some("sourceCIDR");
     }
-    let is_literal =
-        |path: &&PathMatch| path.invert != Some(true) && path.r#type != Some(PathMatchType::RegularExpression);
-    let one = &one.path.as_ref().filter(is_literal)?.value;
-    let other = &other.path.as_ref().filter(is_literal)?.value;
-    (!one.starts_with(other.trim_end_matches('/')) && !other.starts_with(one.trim_end_matches('/'))).then_some("path")
+    if let Some(first) = required_path(first)
+        && let Some(second) = required_path(second)
+        && !first.starts_with(second.trim_end_matches('/'))
+        && !second.starts_with(first.trim_end_matches('/'))
+    {
+        return Some("path");
+    }
+    None
+}
+
+/// The range that a selector requires the client's address to be in.
+fn required_range(selector: &RateLimitSelectCondition) -> Option<CidrMatch> {
+    let range = source_cidr_match(selector.source_cidr.as_ref()?)?;
+    if range.invert { None } else { Some(range) }
+}
+
+/// The exact path or the path prefix that a selector requires.
+fn required_path(selector: &RateLimitSelectCondition) -> Option<&str> {
+    let PathMatch { r#type, value, invert } = selector.path.as_ref()?;
+    if *invert == Some(true) || *r#type == Some(PathMatchType::RegularExpression) {
+        return None;
+    }
+    Some(value)
 }
 
 /// Adds the conditions of one selector; a request must match all selectors.
@@ -282,38 +314,39 @@ fn add_selector(spec: &RateLimitSelectCondition, translated: &mut RateLimitRule)
         query_params,
     } = spec;
     if headers.is_empty() && methods.is_empty() && path.is_none() && source_cidr.is_none() && query_params.is_empty() {
-        return Err(fault(
-            FieldPath::root(),
-            "is empty: set headers, methods, path, sourceCIDR or queryParams",
-        ));
+        let message = "is empty: set headers, methods, path, sourceCIDR or queryParams";
+        return Err(fault(FieldPath::root(), message));
     }
+
     for (index, spec) in headers.iter().enumerate() {
-        translated
-            .header_matches
-            .push(header(spec).map_err(|message| fault(FieldPath::root().within_item("headers", index), message))?);
+        let header = header(spec).map_err(|message| fault(FieldPath::root().within_item("headers", index), message))?;
+        translated.header_matches.push(header);
     }
-    translated.method_matches.extend(
-        methods
-            .iter()
-            .map(|RateLimitMethodMatch { value, invert }| StringMatch {
-                exact: Some(value.as_str().to_owned()),
-                invert: *invert,
-                ..StringMatch::default()
-            }),
-    );
+    for RateLimitMethodMatch { value, invert } in methods {
+        translated.method_matches.push(StringMatch {
+            exact: Some(value.as_str().to_owned()),
+            invert: *invert,
+            ..StringMatch::default()
+        });
+    }
+
+    // The IR has the path and the range of the last selector in single fields, and those of earlier ones in lists.
     if let Some(path) = path {
         let path = path_match(path).map_err(|message| fault(FieldPath::field("path"), message))?;
-        translated.more_path_matches.extend(translated.path_match.replace(path));
+        if let Some(earlier) = translated.path_match.replace(path) {
+            translated.more_path_matches.push(earlier);
+        }
     }
     if let Some(source) = source_cidr {
-        let range = source_cidr_match(source).ok_or_else(|| {
+        let Some(range) = source_cidr_match(source) else {
             let message = format!("{:?} is not a valid CIDR, such as 10.0.0.0/8", source.value);
-            fault(FieldPath::field("value").within("sourceCIDR"), message)
-        })?;
-        translated
-            .more_cidr_matches
-            .extend(translated.cidr_match.replace(range));
+            return Err(fault(FieldPath::field("value").within("sourceCIDR"), message));
+        };
+        if let Some(earlier) = translated.cidr_match.replace(range) {
+            translated.more_cidr_matches.push(earlier);
+        }
     }
+
     for (index, spec) in query_params.iter().enumerate() {
         let string_match = query_parameter(spec)
             .map_err(|message| fault(FieldPath::root().within_item("queryParams", index), message))?;
@@ -403,7 +436,7 @@ fn source_cidr_match(spec: &RateLimitSourceMatch) -> Option<CidrMatch> {
     Some(CidrMatch {
         distinct: *r#type == Some(RateLimitSourceMatchType::Distinct),
         invert: invert.unwrap_or_default(),
-        ..CidrMatch::of(value)?
+        ..CidrMatch::parse(value)?
     })
 }
 

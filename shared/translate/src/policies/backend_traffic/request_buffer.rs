@@ -19,17 +19,14 @@ pub(super) fn request_buffer(
         faults.reject(&PATH, "is required: set the maximum request size");
         return None;
     };
-    let bytes = limit
-        .whole()
-        .and_then(|bytes| u32::try_from(bytes).ok())
-        .filter(|bytes| *bytes > 0);
-    if bytes.is_none() {
-        faults.reject(
-            &PATH,
-            format!("{limit} must be a number of bytes, at least 1 and below 4Gi, such as 1Mi"),
-        );
+    let bytes = limit.whole().and_then(|bytes| u32::try_from(bytes).ok());
+    if matches!(bytes, None | Some(0)) {
+        let message = format!("{limit} must be a number of bytes, at least 1 and below 4Gi, such as 1Mi");
+        faults.reject(&PATH, message);
         return None;
     }
+
+    // With a mode, the limit is also set on the route.
     let mode = mode.unwrap_or(RequestBufferMode::BufferAndLimit);
     let limits_route = mode == RequestBufferMode::LimitOnly || view.conventions(None, None).route_buffer_limits;
     Some(RequestBuffer {

@@ -15,23 +15,40 @@ pub(super) fn telemetry(spec: &Spec, faults: &mut FaultCollector<'_>) -> Backend
     let Spec { tracing, metrics } = spec;
     BackendTelemetry {
         tracing: tracing.as_ref().map(|spec| self::tracing(spec, faults)),
-        metrics: metrics.as_ref().map(|MetricsSpec { route_stat_name }| {
-            if let Some(name) = route_stat_name {
-                let rest = COMMANDS
-                    .iter()
-                    .fold(name.clone(), |name, command| name.replace(command, ""));
-                if rest.contains('%') {
-                    let message = format!(
-                        "has a % that does not start a supported operator: {}",
-                        COMMANDS.join(", ")
-                    );
-                    faults.reject(&["telemetry", "metrics", "routeStatName"], message);
-                }
-            }
-            BackendMetrics {
-                route_stat_name: route_stat_name.clone(),
-            }
-        }),
+        metrics: metrics.as_ref().map(|spec| self::metrics(spec, faults)),
+    }
+}
+
+fn metrics(spec: &MetricsSpec, faults: &mut FaultCollector<'_>) -> BackendMetrics {
+    let MetricsSpec { route_stat_name } = spec;
+    if let Some(pattern) = route_stat_name {
+        let without_commands = replace_commands(pattern, [""; 4]);
+        if without_commands.contains('%') {
+            let message = format!(
+                "has a % that does not start a supported operator: {}",
+                COMMANDS.join(", ")
+            );
+            faults.reject(&["telemetry", "metrics", "routeStatName"], message);
+        }
+    }
+    BackendMetrics {
+        route_stat_name: route_stat_name.clone(),
+    }
+}
+
+/// `pattern` with each of the [`COMMANDS`] replaced by the value at its index.
+fn replace_commands(pattern: &str, values: [&str; 4]) -> String {
+    let mut replaced = pattern.to_owned();
+    for (command, value) in COMMANDS.into_iter().zip(values) {
+        replaced = replaced.replace(command, value);
+    }
+    replaced
+}
+
+/// Checks the format string under `key` of the tracing setting `field`.
+fn check_format(field: &str, key: &str, format: &str, faults: &mut FaultCollector<'_>) {
+    if let Err(message) = check_log_format(format) {
+        faults.reject(&["telemetry", "tracing", field, key], format!("{format:?} {message}"));
     }
 }
 
@@ -44,21 +61,14 @@ fn tracing(spec: &TracingSpec, faults: &mut FaultCollector<'_>) -> BackendTracin
         tags,
         span_name,
     } = spec;
-    let mut check = |path: [&str; 2], text: &str| {
-        if let Err(message) = check_log_format(text) {
-            faults.reject(
-                &["telemetry", "tracing", path[0], path[1]],
-                format!("{text:?} {message}"),
-            );
-        }
-    };
     for (key, value) in tags {
-        check(["tags", key], value);
+        check_format("tags", key, value, faults);
     }
     if let Some(TracingSpanName { client, server }) = span_name {
-        check(["spanName", "client"], client);
-        check(["spanName", "server"], server);
+        check_format("spanName", "client", client, faults);
+        check_format("spanName", "server", server, faults);
     }
+
     BackendTracing {
         sampling_fraction: sampling_fraction.clone(),
         client_sampling_fraction: client_sampling_fraction.clone(),
@@ -81,29 +91,21 @@ fn tracing(spec: &TracingSpec, faults: &mut FaultCollector<'_>) -> BackendTracin
     }
 }
 
-/// The stat name for one rule.
-pub(super) fn stat_name(telemetry: Option<&BackendTelemetry>, of: Option<&ResourceMetadata>) -> Option<String> {
-    let pattern = telemetry?
-        .metrics
-        .as_ref()?
-        .route_stat_name
-        .as_deref()
-        .filter(|name| !name.is_empty())?;
+/// The stat name for the rule that has the metadata `route`.
+pub(super) fn stat_name(telemetry: Option<&BackendTelemetry>, route: Option<&ResourceMetadata>) -> Option<String> {
+    let metrics = telemetry?.metrics.as_ref()?;
+    let pattern = metrics.route_stat_name.as_deref()?;
+    if pattern.is_empty() {
+        return None;
+    }
+
     let ResourceMetadata {
         kind,
         name,
         namespace,
         section_name,
         ..
-    } = of?;
+    } = route?;
     let rule = if section_name.is_empty() { "-" } else { section_name };
-    let values = [name, namespace, kind, rule];
-    Some(
-        COMMANDS
-            .iter()
-            .zip(values)
-            .fold(pattern.to_owned(), |text, (command, value)| {
-                text.replace(command, value)
-            }),
-    )
+    Some(replace_commands(pattern, [name, namespace, kind, rule]))
 }

@@ -7,21 +7,20 @@ use crate::policies::cluster_settings::FaultCollector;
 
 pub(super) fn upgrades(specs: &[Spec], faults: &mut FaultCollector<'_>) -> Vec<HttpUpgradeConfig> {
     for (index, spec) in specs.iter().enumerate() {
-        if specs
-            .iter()
-            .take(index)
-            .any(|before| before.r#type.eq_ignore_ascii_case(&spec.r#type))
-        {
+        let mut earlier = specs.iter().take(index);
+        if earlier.any(|other| other.r#type.eq_ignore_ascii_case(&spec.r#type)) {
             faults.reject(&["httpUpgrade"], format!("lists {} twice", spec.r#type));
         }
     }
-    specs
-        .iter()
-        .map(|Spec { r#type, connect }| HttpUpgradeConfig {
-            r#type: r#type.clone(),
-            connect: connect.as_ref().map(|ConnectSpec { terminate }| ConnectConfig {
-                terminate: terminate.unwrap_or_default(),
-            }),
-        })
-        .collect()
+    specs.iter().map(upgrade).collect()
+}
+
+fn upgrade(spec: &Spec) -> HttpUpgradeConfig {
+    let Spec { r#type, connect } = spec;
+    HttpUpgradeConfig {
+        r#type: r#type.clone(),
+        connect: connect.as_ref().map(|ConnectSpec { terminate }| ConnectConfig {
+            terminate: terminate.unwrap_or_default(),
+        }),
+    }
 }

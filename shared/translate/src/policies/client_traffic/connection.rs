@@ -5,15 +5,14 @@ use gateway_api::client_traffic_policy::connection::{
     ClientConnection as ConnectionSpec, ClientTimeout as TimeoutSpec, ConnectionLimit as LimitSpec,
     HttpClientTimeout as HttpTimeoutSpec, TcpClientTimeout as TcpTimeoutSpec,
 };
-use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_api::diagnostic::Diagnostic;
 use gateway_ir::listener::client_connection::{
     ClientConnection, ClientTimeout, ConnectionLimit, HttpClientTimeout, TcpClientTimeout, TcpKeepalive,
 };
 use gateway_ir::listener::client_settings::ProxyProtocolSettings;
 
 use crate::listeners::ir_listener::IrListener;
-use crate::policies::attachment::spec::INVALID;
-use crate::policies::cluster_settings::{FaultCollector, bytes, keepalive};
+use crate::policies::cluster_settings::{FaultCollector, keepalive};
 
 /// What HTTP and TCP listeners have in common.
 #[derive(Debug, Default)]
@@ -27,23 +26,21 @@ pub(super) struct ConnectionSettings {
 impl ConnectionSettings {
     /// Applies the settings to a listener.
     pub(super) fn apply_to(self, listener: &mut IrListener) {
-        let (keepalive, connection, proxy_protocol, timeout) = match listener {
-            IrListener::Http(it) => (
-                &mut it.tcp_keepalive,
-                &mut it.connection,
-                &mut it.proxy_protocol,
-                &mut it.timeout,
-            ),
-            IrListener::Tcp(it) => (
-                &mut it.tcp_keepalive,
-                &mut it.connection,
-                &mut it.proxy_protocol,
-                &mut it.timeout,
-            ),
-            IrListener::Udp(_) => return,
-        };
-        (*keepalive, *connection) = (self.keepalive, self.connection);
-        (*proxy_protocol, *timeout) = (self.proxy_protocol, self.timeout);
+        match listener {
+            IrListener::Http(listener) => {
+                listener.tcp_keepalive = self.keepalive;
+                listener.connection = self.connection;
+                listener.proxy_protocol = self.proxy_protocol;
+                listener.timeout = self.timeout;
+            }
+            IrListener::Tcp(listener) => {
+                listener.tcp_keepalive = self.keepalive;
+                listener.connection = self.connection;
+                listener.proxy_protocol = self.proxy_protocol;
+                listener.timeout = self.timeout;
+            }
+            IrListener::Udp(_) => {}
+        }
     }
 }
 
@@ -53,36 +50,31 @@ pub(super) fn connection_settings(spec: &ClientTrafficPolicySpec, faults: &mut V
         Some(settings) => Some(ProxyProtocolSettings {
             optional: settings.optional == Some(true),
         }),
-        None => (spec.enable_proxy_protocol == Some(true)).then(ProxyProtocolSettings::default),
+        None if spec.enable_proxy_protocol == Some(true) => Some(ProxyProtocolSettings::default()),
+        None => None,
     };
     ConnectionSettings {
         keepalive: spec.tcp_keepalive.as_ref().map(keepalive),
-        connection: spec.connection.as_ref().map(|it| connection(it, faults)),
+        connection: spec
+            .connection
+            .as_ref()
+            .map(|spec| connection(spec, &mut FaultCollector(faults))),
         proxy_protocol,
         timeout: spec.timeout.as_ref().map(timeout),
     }
 }
 
 /// `socketBufferLimit` has no effect in Envoy Gateway either.
-fn connection(spec: &ConnectionSpec, faults: &mut Vec<Diagnostic>) -> ClientConnection {
+fn connection(spec: &ConnectionSpec, faults: &mut FaultCollector<'_>) -> ClientConnection {
     let ConnectionSpec {
         connection_limit,
         buffer_limit,
         socket_buffer_limit: _,
         max_accept_per_socket_event,
     } = spec;
-    let limit = connection_limit
-        .as_ref()
-        .map(|spec| limit(spec, &mut FaultCollector(faults)));
-    let refuse = |message| {
-        let path = FieldPath::field("bufferLimit").within("connection").within("spec");
-        faults.push(Diagnostic::new(path, INVALID, message));
-    };
     ClientConnection {
-        limit,
-        buffer_limit: buffer_limit
-            .as_ref()
-            .and_then(|limit| bytes(limit).map_err(refuse).ok()),
+        limit: connection_limit.as_ref().map(|spec| limit(spec, faults)),
+        buffer_limit: faults.check_bytes(&["spec", "connection", "bufferLimit"], buffer_limit.as_ref()),
         max_accept_per_socket_event: *max_accept_per_socket_event,
     }
 }
@@ -116,32 +108,36 @@ fn limit(spec: &LimitSpec, faults: &mut FaultCollector<'_>) -> ConnectionLimit {
 
 fn timeout(spec: &TimeoutSpec) -> ClientTimeout {
     let TimeoutSpec { tcp, http } = spec;
-    let tcp = tcp.as_ref().map(
-        |TcpTimeoutSpec {
-             idle_timeout,
-             tls_handshake_timeout,
-             connection_inspection_timeout,
-         }| {
-            TcpClientTimeout {
-                idle_timeout: *idle_timeout,
-                tls_handshake_timeout: *tls_handshake_timeout,
-                connection_inspection_timeout: *connection_inspection_timeout,
-            }
-        },
-    );
-    let http = http.as_ref().map(|spec| {
-        let HttpTimeoutSpec {
-            request_received_timeout,
-            request_headers_received_timeout,
-            idle_timeout,
-            stream_idle_timeout,
-        } = spec;
-        HttpClientTimeout {
-            request_received_timeout: *request_received_timeout,
-            request_headers_received_timeout: *request_headers_received_timeout,
-            idle_timeout: *idle_timeout,
-            stream_idle_timeout: *stream_idle_timeout,
-        }
-    });
-    ClientTimeout { tcp, http }
+    ClientTimeout {
+        tcp: tcp.as_ref().map(tcp_timeout),
+        http: http.as_ref().map(http_timeout),
+    }
+}
+
+fn tcp_timeout(spec: &TcpTimeoutSpec) -> TcpClientTimeout {
+    let TcpTimeoutSpec {
+        idle_timeout,
+        tls_handshake_timeout,
+        connection_inspection_timeout,
+    } = spec;
+    TcpClientTimeout {
+        idle_timeout: *idle_timeout,
+        tls_handshake_timeout: *tls_handshake_timeout,
+        connection_inspection_timeout: *connection_inspection_timeout,
+    }
+}
+
+fn http_timeout(spec: &HttpTimeoutSpec) -> HttpClientTimeout {
+    let HttpTimeoutSpec {
+        request_received_timeout,
+        request_headers_received_timeout,
+        idle_timeout,
+        stream_idle_timeout,
+    } = spec;
+    HttpClientTimeout {
+        request_received_timeout: *request_received_timeout,
+        request_headers_received_timeout: *request_headers_received_timeout,
+        idle_timeout: *idle_timeout,
+        stream_idle_timeout: *stream_idle_timeout,
+    }
 }

@@ -24,46 +24,63 @@ pub(crate) fn take_from_routes(listener: &mut HttpListener) {
     if !is_from_routes(listener) {
         return;
     }
+    let http10 = only_precise_hostname(listener).map(|host| Http10Settings {
+        default_host: Some(host.to_owned()),
+        host_from_routes: false,
+    });
+    if let Some(http1) = &mut listener.http1 {
+        http1.http10 = http10;
+    }
+}
+
+/// The hostname without a wildcard, if the listener's routes have exactly one.
+fn only_precise_hostname(listener: &HttpListener) -> Option<&str> {
     let mut hostnames = listener
         .routes
         .iter()
         .map(|route| &*route.hostname)
         .filter(|name| !name.contains('*'));
-    let only = hostnames
-        .next()
-        .filter(|first| hostnames.all(|other| other == *first))
-        .map(str::to_owned);
-    if let Some(http1) = &mut listener.http1 {
-        http1.http10 = only.map(|host| Http10Settings {
-            default_host: Some(host),
-            host_from_routes: false,
-        });
+    let first = hostnames.next()?;
+    if hostnames.all(|other| other == first) {
+        Some(first)
+    } else {
+        None
     }
 }
 
 /// `decisions` with an error for each listener of `xds` that got no default host; `None` if all got one.
 pub(crate) fn with_faults(decisions: &[PolicyDecision], xds: &Xds) -> Option<Vec<PolicyDecision>> {
-    let lacks_it = |name: &&String| xds.http.iter().any(|it| it.core.name == **name && http10(it).is_none());
-    decisions
-        .iter()
-        .flat_map(|decision| &decision.default_host_from_routes)
-        .find(lacks_it)?;
-    let fault = |listener: &String| {
-        let path = FieldPath::field("useDefaultHost")
-            .within("http10")
-            .within("http1")
-            .within("spec");
-        let message = format!(
-            "listener {listener} needs a hostname without a wildcard, or its routes need exactly one; until then it \
-             rejects HTTP/1.0 requests"
-        );
-        Diagnostic::new(path, INVALID, message)
-    };
+    let mut listeners = decisions.iter().flat_map(|decision| &decision.default_host_from_routes);
+    if !listeners.any(|listener| lacks_default_host(xds, listener)) {
+        return None;
+    }
+
     let mut decisions = decisions.to_vec();
     for decision in &mut decisions {
-        decision
-            .faults
-            .extend(decision.default_host_from_routes.iter().filter(lacks_it).map(fault));
+        for listener in &decision.default_host_from_routes {
+            if lacks_default_host(xds, listener) {
+                decision.faults.push(missing_host_fault(listener));
+            }
+        }
     }
     Some(decisions)
+}
+
+/// Whether the listener with this IR name got no default host from its routes.
+fn lacks_default_host(xds: &Xds, name: &str) -> bool {
+    xds.http
+        .iter()
+        .any(|listener| listener.core.name == name && http10(listener).is_none())
+}
+
+fn missing_host_fault(listener: &str) -> Diagnostic {
+    let path = FieldPath::field("useDefaultHost")
+        .within("http10")
+        .within("http1")
+        .within("spec");
+    let message = format!(
+        "listener {listener} needs a hostname without a wildcard, or its routes need exactly one; until then it \
+         rejects HTTP/1.0 requests"
+    );
+    Diagnostic::new(path, INVALID, message)
 }

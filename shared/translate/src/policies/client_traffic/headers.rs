@@ -4,10 +4,11 @@ use gateway_api::client_traffic_policy::requests::{
     RequestIdAction, WithUnderscoresAction, XfccCertData, XfccForwardMode,
 };
 use gateway_api::client_traffic_policy::{
-    EnvoyHttpHeaderFilter, HeaderSettings as RawObject, XForwardedClientCert as CertSpec,
+    EnvoyHttpHeaderFilter, HeaderSettings as Spec, XForwardedClientCert as CertSpec,
 };
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::envoy_version::{EnvoyFeature, EnvoyVersion};
+use gateway_api::gateway_api::http_route_rule_filter::HttpHeader;
 use gateway_api::kubernetes::quantity::Quantity;
 use gateway_ir::listener::client_settings::{HeaderSettings, HostSettings, MAX_HTTP2_FIELD_KIB, XForwardedClientCert};
 use gateway_ir::listener::header_mutation::HeaderMutation;
@@ -27,12 +28,12 @@ const MAX_HEADER_KIB: u32 = 8192;
 /// Applies the header settings to a listener whose oldest proxy is `envoy`. Returns a warning if `Retry-After` is left
 /// out: a header that only informs clients is no reason to fail their requests.
 pub(super) fn apply(
-    settings: &RawObject,
+    settings: &Spec,
     envoy: impl Fn() -> EnvoyVersion,
     listener: &mut HttpListener,
     faults: &mut Vec<Diagnostic>,
 ) -> Option<Diagnostic> {
-    let RawObject {
+    let Spec {
         enable_envoy_headers,
         disable_rate_limit_headers,
         disable_retry_after_header,
@@ -45,31 +46,35 @@ pub(super) fn apply(
         late_response_headers,
         host,
     } = settings;
-    let early = early_request_headers
-        .as_ref()
-        .map(|it| changes("earlyRequestHeaders", it, faults))
-        .unwrap_or_default();
-    let late = late_response_headers
-        .as_ref()
-        .map(|it| changes("lateResponseHeaders", it, faults))
-        .unwrap_or_default();
-    let preserved = (*preserve_x_request_id == Some(true)).then_some(RequestIdAction::PreserveOrGenerate);
-    let mut refused = |fault: Diagnostic| faults.push(fault.within("headers").within("spec"));
-    let certificate = x_forwarded_client_cert.as_ref().and_then(|it| {
-        forwarded_certificate(it, &envoy)
-            .map_err(|fault| refused(fault.within("xForwardedClientCert")))
-            .ok()
-    });
-    let limit = max_request_header_limit
-        .as_ref()
-        .and_then(|limit| kibibytes(limit).map_err(&mut refused).ok());
+    let early = changes("earlyRequestHeaders", early_request_headers.as_ref(), faults);
+    let late = changes("lateResponseHeaders", late_response_headers.as_ref(), faults);
+
+    let mut certificate = None;
+    if let Some(spec) = x_forwarded_client_cert {
+        match forwarded_certificate(spec, &envoy) {
+            Ok(translated) => certificate = Some(translated),
+            Err(fault) => faults.push(in_headers(fault.within("xForwardedClientCert"))),
+        }
+    }
+    let mut max_request_headers_kb = None;
+    if let Some(limit) = max_request_header_limit {
+        match kibibytes(limit) {
+            Ok(kibibytes) => max_request_headers_kb = Some(kibibytes),
+            Err(fault) => faults.push(in_headers(fault)),
+        }
+    }
+    let request_id = match request_id {
+        None if *preserve_x_request_id == Some(true) => Some(RequestIdAction::PreserveOrGenerate),
+        action => *action,
+    };
+
     listener.headers = Some(HeaderSettings {
         enable_envoy_headers: *enable_envoy_headers == Some(true),
         disable_rate_limit_headers: *disable_rate_limit_headers == Some(true),
         x_forwarded_client_cert: certificate,
         with_underscores_action: Some(with_underscores_action.unwrap_or(WithUnderscoresAction::RejectRequest)),
-        request_id: request_id.or(preserved),
-        max_request_headers_kb: limit,
+        request_id,
+        max_request_headers_kb,
         early_request_header_mutations: early.ordered,
         early_add_request_headers: early.add,
         early_remove_request_headers: early.remove,
@@ -79,30 +84,43 @@ pub(super) fn apply(
         late_remove_response_headers: late.remove,
         late_remove_response_headers_on_match: late.remove_on_match,
     });
-    listener.host = host
-        .as_ref()
-        .and_then(|host| host.strip_trailing_host_dot)
-        .map(|strip_trailing_host_dot| HostSettings {
-            strip_trailing_host_dot,
-        });
-    let is_wanted = !(*disable_retry_after_header)?;
-    let too_old = is_wanted
-        .then(|| envoy().require(EnvoyFeature::RetryAfter).err())
-        .flatten();
-    listener.retry_after = is_wanted && too_old.is_none();
-    let path = FieldPath::field("disableRetryAfterHeader")
-        .within("headers")
-        .within("spec");
-    too_old.map(|message| Diagnostic::new(path, "UnsupportedEnvoyVersion", format!("Retry-After {message}")))
+    let strip_dot = host.as_ref().and_then(|host| host.strip_trailing_host_dot);
+    listener.host = strip_dot.map(|strip_trailing_host_dot| HostSettings {
+        strip_trailing_host_dot,
+    });
+
+    apply_retry_after(*disable_retry_after_header, envoy, listener)
+}
+
+/// Applies `disableRetryAfterHeader`, if it is set. Returns a warning if the proxies are too old to send the header.
+fn apply_retry_after(
+    is_disabled: Option<bool>,
+    envoy: impl Fn() -> EnvoyVersion,
+    listener: &mut HttpListener,
+) -> Option<Diagnostic> {
+    if is_disabled? {
+        listener.retry_after = false;
+        return None;
+    }
+
+    let support = envoy().require(EnvoyFeature::RetryAfter);
+    listener.retry_after = support.is_ok();
+    let message = format!("Retry-After {}", support.err()?);
+    let path = FieldPath::field("disableRetryAfterHeader");
+    Some(in_headers(Diagnostic::new(path, "UnsupportedEnvoyVersion", message)))
+}
+
+/// Prefixes the path of a fault with `spec.headers`.
+fn in_headers(fault: Diagnostic) -> Diagnostic {
+    fault.within("headers").within("spec")
 }
 
 /// A warning if the listener's header limit is above what HTTP/2 accepts in one header.
 pub(super) fn http2_field_limit_warning(listener: &HttpListener) -> Option<Diagnostic> {
-    let limit = listener
-        .headers
-        .as_ref()?
-        .max_request_headers_kb
-        .filter(|limit| *limit > MAX_HTTP2_FIELD_KIB)?;
+    let limit = listener.headers.as_ref()?.max_request_headers_kb?;
+    if limit <= MAX_HTTP2_FIELD_KIB {
+        return None;
+    }
     let message = format!(
         "the limit of {limit}Ki applies to all headers together; Envoy closes an HTTP/2 connection if a single header \
          is larger than {MAX_HTTP2_FIELD_KIB}Ki after compression"
@@ -116,11 +134,17 @@ pub(super) fn http2_field_limit_warning(listener: &HttpListener) -> Option<Diagn
 /// `maxRequestHeaderLimit`, rounded up.
 fn kibibytes(limit: &Quantity) -> Result<u32, Diagnostic> {
     let bytes = limit.value().and_then(|bytes| u32::try_from(bytes).ok());
-    let bytes = bytes.filter(|bytes| (1024..=MAX_HEADER_KIB * 1024).contains(bytes));
-    bytes.map(|bytes| bytes.div_ceil(1024)).ok_or_else(|| {
-        let message = format!("{limit} must be a size from 1Ki to {MAX_HEADER_KIB}Ki, such as 96Ki");
-        Diagnostic::new(FieldPath::field("maxRequestHeaderLimit"), INVALID, message)
-    })
+    if let Some(bytes) = bytes
+        && (1024..=MAX_HEADER_KIB * 1024).contains(&bytes)
+    {
+        return Ok(bytes.div_ceil(1024));
+    }
+    let message = format!("{limit} must be a size from 1Ki to {MAX_HEADER_KIB}Ki, such as 96Ki");
+    Err(Diagnostic::new(
+        FieldPath::field("maxRequestHeaderLimit"),
+        INVALID,
+        message,
+    ))
 }
 
 /// Certificate details are kept only in the modes that write them to the XFCC header.
@@ -139,13 +163,11 @@ fn forwarded_certificate(
     } else {
         Vec::new()
     };
-    if let Some(index) = details.iter().position(|detail| *detail == XfccCertData::Issuer) {
-        envoy()
-            .require(EnvoyFeature::ClientCertificateIssuer)
-            .map_err(|message| {
-                Diagnostic::new(FieldPath::root(), INVALID, format!("Issuer {message}"))
-                    .within_item("certDetailsToAdd", index)
-            })?;
+    if let Some(index) = details.iter().position(|detail| *detail == XfccCertData::Issuer)
+        && let Err(message) = envoy().require(EnvoyFeature::ClientCertificateIssuer)
+    {
+        let path = FieldPath::root().within_item("certDetailsToAdd", index);
+        return Err(Diagnostic::new(path, INVALID, format!("Issuer {message}")));
     }
     Ok(XForwardedClientCert {
         mode: Some(mode),
@@ -162,7 +184,10 @@ struct HeaderChanges {
 }
 
 /// The header mutations in `field`. Outside `mutations`, the first entry for a header wins; names are case-insensitive.
-fn changes(field: &'static str, settings: &EnvoyHttpHeaderFilter, faults: &mut Vec<Diagnostic>) -> HeaderChanges {
+fn changes(field: &'static str, filter: Option<&EnvoyHttpHeaderFilter>, faults: &mut Vec<Diagnostic>) -> HeaderChanges {
+    let Some(filter) = filter else {
+        return HeaderChanges::default();
+    };
     let EnvoyHttpHeaderFilter {
         mutations,
         set,
@@ -170,59 +195,94 @@ fn changes(field: &'static str, settings: &EnvoyHttpHeaderFilter, faults: &mut V
         add_if_absent,
         remove,
         remove_on_match,
-    } = settings;
-    let mut refused = |fault: Diagnostic| faults.push(fault.within(field).within("headers").within("spec"));
-    let mut translated = HeaderChanges::default();
+    } = filter;
+    let mut report = |fault: Diagnostic| faults.push(in_headers(fault.within(field)));
+    let mut changes = HeaderChanges::default();
+
     for (index, spec) in mutations.iter().enumerate() {
-        translated.ordered.extend(
-            mutation(spec)
-                .map_err(|fault| refused(fault.within_item("mutations", index)))
-                .ok(),
-        );
+        match mutation(spec) {
+            Ok(mutation) => changes.ordered.push(mutation),
+            Err(fault) => report(fault.within_item("mutations", index)),
+        }
     }
-    for (list, headers, append, absent) in [
-        ("add", add, true, false),
-        ("set", set, false, false),
-        ("addIfAbsent", add_if_absent, false, true),
-    ] {
+    changes.add_headers(HeaderList::Add, add, &mut report);
+    changes.add_headers(HeaderList::Set, set, &mut report);
+    changes.add_headers(HeaderList::AddIfAbsent, add_if_absent, &mut report);
+    changes.remove_headers(remove, &mut report);
+    changes.remove_on_match = string_matches("removeOnMatch", "", remove_on_match, &mut report);
+
+    if mutations.is_empty() && changes.add.is_empty() && changes.remove.is_empty() && changes.remove_on_match.is_empty()
+    {
+        let message = "changes no header; specify a header, or remove the field";
+        report(Diagnostic::new(FieldPath::root(), INVALID, message));
+    }
+    changes
+}
+
+/// The lists of a filter that add headers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum HeaderList {
+    Add,
+    Set,
+    AddIfAbsent,
+}
+
+impl HeaderList {
+    const fn field(self) -> &'static str {
+        match self {
+            Self::Add => "add",
+            Self::Set => "set",
+            Self::AddIfAbsent => "addIfAbsent",
+        }
+    }
+}
+
+impl HeaderChanges {
+    /// Adds the headers of one list, except those that an earlier entry names. Invalid ones are passed to `report`.
+    fn add_headers(&mut self, list: HeaderList, headers: &[HttpHeader], mut report: impl FnMut(Diagnostic)) {
         for (index, header) in headers.iter().enumerate() {
-            match header_to_add(header, append) {
-                Err((part, message)) => {
-                    let suggestion = header_value::suggestion(&header.value).filter(|_| part == "value");
-                    let fault = Diagnostic::new(FieldPath::field(part), INVALID, message).with_suggestion(suggestion);
-                    refused(fault.within_item(list, index));
-                }
-                Ok(header)
-                    if translated
+            match added_header(list, header) {
+                Ok(added) => {
+                    if !self
                         .add
                         .iter()
-                        .any(|it| it.name.eq_ignore_ascii_case(&header.name)) => {}
-                Ok(header) => translated.add.push(AddHeader {
-                    add_if_absent: absent,
-                    ..header
-                }),
+                        .any(|earlier| earlier.name.eq_ignore_ascii_case(&added.name))
+                    {
+                        self.add.push(added);
+                    }
+                }
+                Err(fault) => report(fault.within_item(list.field(), index)),
             }
         }
     }
-    for (index, name) in remove.iter().enumerate() {
-        if name.is_empty() {
-            let message = "the header has no name";
-            refused(Diagnostic::new(FieldPath::root(), INVALID, message).within_item("remove", index));
-        } else if !translated.remove.iter().any(|it| it.eq_ignore_ascii_case(name)) {
-            translated.remove.push(name.clone());
+
+    /// Adds the names in `remove`, each once. Invalid ones are passed to `report`.
+    fn remove_headers(&mut self, names: &[String], mut report: impl FnMut(Diagnostic)) {
+        for (index, name) in names.iter().enumerate() {
+            if name.is_empty() {
+                let path = FieldPath::root().within_item("remove", index);
+                report(Diagnostic::new(path, INVALID, "the header has no name"));
+            } else if !self.remove.iter().any(|earlier| earlier.eq_ignore_ascii_case(name)) {
+                self.remove.push(name.clone());
+            }
         }
     }
-    translated.remove_on_match = string_matches("removeOnMatch", "", remove_on_match, &mut refused);
-    if mutations.is_empty()
-        && translated.add.is_empty()
-        && translated.remove.is_empty()
-        && translated.remove_on_match.is_empty()
-    {
-        refused(Diagnostic::new(
-            FieldPath::root(),
-            INVALID,
-            "changes no header; specify a header, or remove the field",
-        ));
+}
+
+/// Translates one entry of `list`. The path of a fault is relative to the entry.
+fn added_header(list: HeaderList, header: &HttpHeader) -> Result<AddHeader, Diagnostic> {
+    let append = list == HeaderList::Add;
+    match header_to_add(header, append) {
+        Ok(added) => Ok(AddHeader {
+            add_if_absent: list == HeaderList::AddIfAbsent,
+            ..added
+        }),
+        Err((field, message)) => {
+            let mut fault = Diagnostic::new(FieldPath::field(field), INVALID, message);
+            if field == "value" {
+                fault = fault.with_suggestion(header_value::suggestion(&header.value));
+            }
+            Err(fault)
+        }
     }
-    translated
 }

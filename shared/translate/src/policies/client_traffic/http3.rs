@@ -28,14 +28,15 @@ pub(super) fn obstacle(
         let cause = format!("client certificate validation over QUIC {message}");
         return Some(warning("UnsupportedHTTP3ClientValidation", cause));
     }
-    tls.certificates.iter().find_map(|certificate| {
-        let key = match quic_key_support(certificate)? {
-            QuicKeySupport::Always => return None,
-            QuicKeySupport::LargerCurve if envoy().has(EnvoyFeature::QuicLargerCurves) => return None,
-            QuicKeySupport::LargerCurve => "a P-384 or P-521 key, which QUIC supports since Envoy 1.40",
-            QuicKeySupport::Never => "an Ed25519 key, which Envoy does not support over QUIC",
+    for certificate in &tls.certificates {
+        let key = match quic_key_support(certificate) {
+            None | Some(QuicKeySupport::Always) => continue,
+            Some(QuicKeySupport::LargerCurve) if envoy().has(EnvoyFeature::QuicLargerCurves) => continue,
+            Some(QuicKeySupport::LargerCurve) => "a P-384 or P-521 key, which QUIC supports since Envoy 1.40",
+            Some(QuicKeySupport::Never) => "an Ed25519 key, which Envoy does not support over QUIC",
         };
         let cause = format!("Secret {} has {key}; use an RSA or P-256 key", certificate.name);
-        Some(warning("UnsupportedHTTP3Certificate", cause))
-    })
+        return Some(warning("UnsupportedHTTP3Certificate", cause));
+    }
+    None
 }

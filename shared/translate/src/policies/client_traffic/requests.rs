@@ -27,53 +27,62 @@ pub(super) fn apply(
     faults: &mut Vec<Diagnostic>,
 ) {
     listener.client_ip_detection.clone_from(&spec.client_ip_detection);
-    let trusted = spec
-        .client_ip_detection
-        .iter()
-        .flat_map(|it| &it.x_forwarded_for)
-        .flat_map(|it| &it.trusted_cidrs);
-    for (index, range) in trusted
-        .enumerate()
-        .filter(|(_, range)| AddressRange::read(range).is_none())
+    if let Some(detection) = &spec.client_ip_detection
+        && let Some(forwarded_for) = &detection.x_forwarded_for
     {
-        let fault = Diagnostic::new(
-            FieldPath::root(),
-            INVALID,
-            format!("{range:?} {}", address_range::INVALID_CIDR_MESSAGE),
-        );
-        let fault = fault
-            .within_item("trustedCIDRs", index)
-            .within("xForwardedFor")
-            .within("clientIPDetection");
-        faults.push(fault.within("spec"));
+        check_trusted_cidrs(&forwarded_for.trusted_cidrs, faults);
     }
-    listener.forward_proto_config = spec
-        .proxy_protocol
-        .as_ref()
-        .and_then(|it| it.forward_proto_config.clone());
+
+    let proxy_protocol = spec.proxy_protocol.as_ref();
+    listener.forward_proto_config = proxy_protocol.and_then(|settings| settings.forward_proto_config.clone());
     if let Some(config) = &listener.forward_proto_config {
         check_forward_proto(config, &mut FaultCollector(faults));
     }
+
     listener.health_check.clone_from(&spec.health_check);
     listener.match_backend_scheme = spec.scheme == Some(SchemeHeaderTransform::MatchBackend);
-    if let Some(PathSpec {
-        escaped_slashes_action,
-        disable_merge_slashes,
-    }) = &spec.path
-    {
-        listener.path.merge_slashes = *disable_merge_slashes != Some(true);
-        listener.path.escaped_slashes_action = escaped_slashes_action.or(listener.path.escaped_slashes_action);
+    if let Some(path) = &spec.path {
+        apply_path_settings(path, listener);
     }
     if let Some(grpc) = &spec.grpc {
         listener.grpc.get_or_insert_default().enable_grpc_web = grpc.enable_web;
     }
+
     listener.http1 = spec
         .http1
         .as_ref()
-        .map(|http1| self::http1(http1, connection, &listener.hostnames, faults));
-    let mut found = Vec::new();
-    listener.http2 = spec.http2.as_ref().and_then(|it| http2(it, &mut found));
-    faults.extend(found.into_iter().map(|fault| fault.within("spec")));
+        .map(|settings| http1(settings, connection, &listener.hostnames, faults));
+    let mut http2_faults = Vec::new();
+    listener.http2 = spec
+        .http2
+        .as_ref()
+        .and_then(|settings| http2(settings, &mut http2_faults));
+    faults.extend(http2_faults.into_iter().map(|fault| fault.within("spec")));
+}
+
+fn check_trusted_cidrs(ranges: &[String], faults: &mut Vec<Diagnostic>) {
+    for (index, range) in ranges.iter().enumerate() {
+        if AddressRange::read(range).is_none() {
+            let path = FieldPath::root()
+                .within_item("trustedCIDRs", index)
+                .within("xForwardedFor")
+                .within("clientIPDetection")
+                .within("spec");
+            let message = format!("{range:?} {}", address_range::INVALID_CIDR_MESSAGE);
+            faults.push(Diagnostic::new(path, INVALID, message));
+        }
+    }
+}
+
+fn apply_path_settings(spec: &PathSpec, listener: &mut HttpListener) {
+    let PathSpec {
+        escaped_slashes_action,
+        disable_merge_slashes,
+    } = spec;
+    listener.path.merge_slashes = *disable_merge_slashes != Some(true);
+    if escaped_slashes_action.is_some() {
+        listener.path.escaped_slashes_action = *escaped_slashes_action;
+    }
 }
 
 fn check_forward_proto(config: &ForwardProtoConfig, faults: &mut FaultCollector<'_>) {
@@ -115,29 +124,31 @@ fn http1(
         disable_safe_max_connection_duration,
         ignored_upgrade_types,
     } = spec;
-    let has_duration = connection
-        .and_then(|it| it.limit.as_ref()?.max_connection_duration)
-        .is_some();
-    let at = |fault: Diagnostic| fault.within("http1").within("spec");
-    let ignored_upgrade_types = string_matches("ignoredUpgradeTypes", "", ignored_upgrade_types, |fault| {
-        faults.push(at(fault))
-    });
-    let http10 = http10.as_ref().map(|Http10Spec { use_default_host }| {
-        let is_wanted = *use_default_host == Some(true);
-        let default_host = hostnames
-            .iter()
-            .find(|hostname| is_wanted && !hostname.contains('*'))
-            .cloned();
-        Http10Settings {
-            host_from_routes: is_wanted && default_host.is_none(),
-            default_host,
-        }
-    });
+    let limit = connection.and_then(|connection| connection.limit.as_ref());
+    let has_max_duration = limit.is_some_and(|limit| limit.max_connection_duration.is_some());
+    let report = |fault: Diagnostic| faults.push(fault.within("http1").within("spec"));
     Http1Settings {
         enable_trailers: *enable_trailers == Some(true),
         preserve_header_case: *preserve_header_case == Some(true),
-        http10,
-        disable_safe_max_connection_duration: has_duration && *disable_safe_max_connection_duration == Some(true),
-        ignored_upgrade_types,
+        http10: http10.as_ref().map(|spec| http10_settings(spec, hostnames)),
+        disable_safe_max_connection_duration: has_max_duration && *disable_safe_max_connection_duration == Some(true),
+        ignored_upgrade_types: string_matches("ignoredUpgradeTypes", "", ignored_upgrade_types, report),
+    }
+}
+
+/// With `useDefaultHost`, the default host is the listener's first hostname without a wildcard, or else comes from its
+/// routes.
+fn http10_settings(spec: &Http10Spec, hostnames: &[String]) -> Http10Settings {
+    let Http10Spec { use_default_host } = spec;
+    if *use_default_host != Some(true) {
+        return Http10Settings {
+            default_host: None,
+            host_from_routes: false,
+        };
+    }
+    let default_host = hostnames.iter().find(|hostname| !hostname.contains('*')).cloned();
+    Http10Settings {
+        host_from_routes: default_host.is_none(),
+        default_host,
     }
 }

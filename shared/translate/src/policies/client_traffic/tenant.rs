@@ -5,7 +5,6 @@
 use gateway_api::backend::tls::TlsVersion;
 use gateway_api::client_traffic_policy::tls::ClientTlsSettings;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
-use gateway_ir::listener::client_connection::{ClientConnection, ClientTimeout};
 use gateway_ir::tls::TlsConfig;
 
 use super::connection::ConnectionSettings;
@@ -31,30 +30,41 @@ pub(super) fn keep_client_validation(
     owner: &TlsConfig,
     settings: Option<&ClientTlsSettings>,
     config: &mut TlsConfig,
-    (faults, warnings): (&mut Vec<Diagnostic>, &mut Vec<Diagnostic>),
+    faults: &mut Vec<Diagnostic>,
+    warnings: &mut Vec<Diagnostic>,
 ) {
-    let is_set = settings.is_some_and(|it| it.client_validation.is_some());
-    if !owner.client_validation_enabled || is_set && is_at_least_as_strict(config, owner) {
+    if !owner.client_validation_enabled {
         return;
     }
-    if is_set {
+
+    let has_own_validation = settings.is_some_and(|settings| settings.client_validation.is_some());
+    if has_own_validation {
+        if is_at_least_as_strict(config, owner) {
+            return;
+        }
         let fact = format!("the Gateway's client certificate validation takes precedence on listener {listener}");
-        let at = path("tls.clientValidation");
+        let path = path("tls.clientValidation");
         if requires_certificate(config) && !is_at_least_as_strict(owner, config) {
             let message = format!(
                 "{fact}, and accepts clients that this policy rejects; remove clientValidation, or use the Gateway's \
                  CA certificates and restrictions"
             );
-            faults.push(Diagnostic::new(at, OVERRIDDEN, message));
+            faults.push(Diagnostic::new(path, OVERRIDDEN, message));
         } else {
             warnings.push(Diagnostic::new(
-                at,
+                path,
                 OVERRIDDEN,
                 format!("{fact}; remove clientValidation"),
             ));
         }
     }
-    let own = std::mem::take(config);
+
+    copy_client_validation(owner, config);
+}
+
+/// Replaces the client validation in `config` with that of `owner`.
+fn copy_client_validation(owner: &TlsConfig, config: &mut TlsConfig) {
+    let other_settings = std::mem::take(config);
     *config = TlsConfig {
         ca_certificate: owner.ca_certificate.clone(),
         require_client_certificate: owner.require_client_certificate,
@@ -65,7 +75,7 @@ pub(super) fn keep_client_validation(
         verify_certificate_hash: owner.verify_certificate_hash.clone(),
         crl: owner.crl.clone(),
         match_typed_subject_alt_names: owner.match_typed_subject_alt_names.clone(),
-        ..own
+        ..other_settings
     };
 }
 
@@ -92,13 +102,15 @@ pub(super) fn replaced_client_validation(
     Some(Diagnostic::new(path("tls.clientValidation"), OVERRIDES, message))
 }
 
-fn has_same_ca(one: &TlsConfig, other: &TlsConfig) -> bool {
-    let ca = |tls: &TlsConfig| {
-        tls.ca_certificate
-            .as_ref()
-            .map(|ca| (ca.certificate.as_slice().trim_ascii().to_vec(), ca.sds.clone()))
-    };
-    ca(one) == ca(other)
+fn has_same_ca(first: &TlsConfig, second: &TlsConfig) -> bool {
+    match (&first.ca_certificate, &second.ca_certificate) {
+        (Some(first), Some(second)) => {
+            first.certificate.as_slice().trim_ascii() == second.certificate.as_slice().trim_ascii()
+                && first.sds == second.sds
+        }
+        (None, None) => true,
+        _ => false,
+    }
 }
 
 const fn has_pins(tls: &TlsConfig) -> bool {
@@ -108,37 +120,58 @@ const fn has_pins(tls: &TlsConfig) -> bool {
 /// Whether Envoy rejects clients without a certificate.
 const fn requires_certificate(tls: &TlsConfig) -> bool {
     tls.require_client_certificate
-        || !tls.accept_untrusted && (has_pins(tls) || !tls.match_typed_subject_alt_names.is_empty())
+        || (!tls.accept_untrusted && (has_pins(tls) || !tls.match_typed_subject_alt_names.is_empty()))
 }
 
-/// Whether `one` rejects every client that `other` rejects.
-fn is_at_least_as_strict(one: &TlsConfig, other: &TlsConfig) -> bool {
-    if requires_certificate(other) && !requires_certificate(one) {
+/// Whether `config` rejects every client that `baseline` rejects.
+fn is_at_least_as_strict(config: &TlsConfig, baseline: &TlsConfig) -> bool {
+    if requires_certificate(baseline) && !requires_certificate(config) {
         return false;
     }
-    if other.accept_untrusted {
+    if baseline.accept_untrusted {
         return true;
     }
-    let crl = |tls: &TlsConfig| {
-        tls.crl
-            .as_ref()
-            .map(|crl| (crl.data.clone(), crl.only_verify_leaf_certificate))
-    };
-    let names = &one.match_typed_subject_alt_names;
-    let allowed = &other.match_typed_subject_alt_names;
-    let pins_are_among = has_pins(one)
-        && is_subset(&one.verify_certificate_spki, &other.verify_certificate_spki)
-        && is_subset(&one.verify_certificate_hash, &other.verify_certificate_hash);
-    !one.accept_untrusted
-        && has_same_ca(one, other)
-        && (other.allow_expired_certificate || !one.allow_expired_certificate)
-        && (other.crl.is_none() || crl(one) == crl(other))
-        && (allowed.is_empty() || !names.is_empty() && is_subset(names, allowed))
-        && (!has_pins(other) || pins_are_among)
+
+    let keeps_expiry_check = baseline.allow_expired_certificate || !config.allow_expired_certificate;
+    !config.accept_untrusted
+        && has_same_ca(config, baseline)
+        && keeps_expiry_check
+        && keeps_crl(config, baseline)
+        && is_at_least_as_narrow(
+            &config.match_typed_subject_alt_names,
+            &baseline.match_typed_subject_alt_names,
+        )
+        && keeps_pins(config, baseline)
 }
 
-fn is_subset<T: PartialEq>(some: &[T], all: &[T]) -> bool {
-    some.iter().all(|it| all.contains(it))
+/// Whether `config` checks the revocation list of `baseline` in the same way, if that has one.
+fn keeps_crl(config: &TlsConfig, baseline: &TlsConfig) -> bool {
+    match (&config.crl, &baseline.crl) {
+        (_, None) => true,
+        (None, Some(_)) => false,
+        (Some(crl), Some(required)) => {
+            crl.data == required.data && crl.only_verify_leaf_certificate == required.only_verify_leaf_certificate
+        }
+    }
+}
+
+/// Whether `config` accepts only certificates that `baseline` pins, if that pins any.
+fn keeps_pins(config: &TlsConfig, baseline: &TlsConfig) -> bool {
+    if !has_pins(baseline) {
+        return true;
+    }
+    has_pins(config)
+        && is_subset(&config.verify_certificate_spki, &baseline.verify_certificate_spki)
+        && is_subset(&config.verify_certificate_hash, &baseline.verify_certificate_hash)
+}
+
+/// Whether the allow-list `list` allows nothing that `baseline` doesn't. An empty list allows everything.
+fn is_at_least_as_narrow<T: PartialEq>(list: &[T], baseline: &[T]) -> bool {
+    baseline.is_empty() || (!list.is_empty() && is_subset(list, baseline))
+}
+
+fn is_subset<T: PartialEq>(subset: &[T], superset: &[T]) -> bool {
+    subset.iter().all(|item| superset.contains(item))
 }
 
 /// Keeps the minimum version, ciphers, curves and signature algorithms that the owner's policy sets. The tenant's may
@@ -156,103 +189,104 @@ pub(super) fn keep_tls_restrictions(
         );
         warnings.push(Diagnostic::new(path(&format!("tls.{field}")), OVERRIDDEN, message));
     };
-    let lowest = |version: &Option<TlsVersion>| {
-        version
-            .clone()
-            .filter(|it| *it != TlsVersion::Auto)
-            .unwrap_or(TlsVersion::V1_2)
-    };
-    let floor = lowest(&owner.min_version);
-    if owner.min_version.is_some() && lowest(&config.min_version) < floor {
-        if settings.is_some_and(|it| it.min_version.is_some()) {
+    let floor = effective_min_version(owner.min_version.as_ref());
+    if owner.min_version.is_some() && effective_min_version(config.min_version.as_ref()) < floor {
+        if settings.is_some_and(|settings| settings.min_version.is_some()) {
             warn("minVersion");
         }
-        if config
-            .max_version
-            .as_ref()
-            .is_some_and(|max| *max != TlsVersion::Auto && *max < floor)
+        if let Some(max_version) = &config.max_version
+            && *max_version != TlsVersion::Auto
+            && *max_version < floor
         {
             warn("maxVersion");
             config.max_version = Some(floor.clone());
         }
         config.min_version = Some(floor);
     }
-    for (field, allowed, own) in [
-        ("ciphers", &owner.ciphers, &mut config.ciphers),
-        ("ecdhCurves", &owner.ecdh_curves, &mut config.ecdh_curves),
-        (
-            "signatureAlgorithms",
-            &owner.signature_algorithms,
-            &mut config.signature_algorithms,
-        ),
-    ] {
-        if allowed.is_empty() || !own.is_empty() && is_subset(own, allowed) {
-            continue;
-        }
-        if !own.is_empty() {
-            warn(field);
-        }
-        own.clone_from(allowed);
+
+    if restrict_list(&mut config.ciphers, &owner.ciphers) {
+        warn("ciphers");
+    }
+    if restrict_list(&mut config.ecdh_curves, &owner.ecdh_curves) {
+        warn("ecdhCurves");
+    }
+    if restrict_list(&mut config.signature_algorithms, &owner.signature_algorithms) {
+        warn("signatureAlgorithms");
     }
 }
 
-/// Removes the settings from `own` that Envoy would also apply to the owner's listener `other` on the same port.
+/// The lowest version that a listener with this `minVersion` accepts.
+fn effective_min_version(version: Option<&TlsVersion>) -> TlsVersion {
+    match version {
+        None | Some(TlsVersion::Auto) => TlsVersion::V1_2,
+        Some(version) => version.clone(),
+    }
+}
+
+/// Replaces the tenant's `list` with `allowed` if it allows more. Returns whether that overrides entries of the tenant.
+fn restrict_list(list: &mut Vec<String>, allowed: &[String]) -> bool {
+    if is_at_least_as_narrow(list, allowed) {
+        return false;
+    }
+    let had_entries = !list.is_empty();
+    *list = allowed.to_vec();
+    had_entries
+}
+
+/// Removes the settings from `tenant` that Envoy would also apply to `owner_listener`, which is on the same port.
 /// Values that the Gateway's policy has too, in `owner`, stay.
 pub(super) fn keep_socket(
-    other: &str,
+    owner_listener: &str,
     owner: &ConnectionSettings,
-    own: &mut ConnectionSettings,
+    tenant: &mut ConnectionSettings,
     warnings: &mut Vec<Diagnostic>,
 ) {
-    /// Clears `own` if it is set to another value than `owner`, and returns whether it did.
-    fn clear<T: PartialEq>(own: Option<&mut Option<T>>, owner: Option<&T>) -> bool {
-        own.is_some_and(|own| own.take_if(|own| Some(&*own) != owner).is_some())
-    }
-    let connection: Option<&ClientConnection> = owner.connection.as_ref();
-    let timeout = owner.timeout.as_ref().and_then(|it: &ClientTimeout| it.tcp.as_ref());
-    let cleared = [
-        (
-            "proxyProtocol",
-            clear(Some(&mut own.proxy_protocol), owner.proxy_protocol.as_ref()),
-        ),
-        (
-            "tcpKeepalive",
-            clear(Some(&mut own.keepalive), owner.keepalive.as_ref()),
-        ),
-        (
-            "connection.bufferLimit",
-            clear(
-                own.connection.as_mut().map(|it| &mut it.buffer_limit),
-                connection.and_then(|it| it.buffer_limit.as_ref()),
-            ),
-        ),
-        (
-            "connection.maxAcceptPerSocketEvent",
-            clear(
-                // An API server fills in the default, 1.
-                own.connection
-                    .as_mut()
-                    .map(|it| &mut it.max_accept_per_socket_event)
-                    .filter(|it| **it != Some(1)),
-                connection.and_then(|it| it.max_accept_per_socket_event.as_ref()),
-            ),
-        ),
-        (
-            "timeout.tcp.connectionInspectionTimeout",
-            clear(
-                own.timeout
-                    .as_mut()
-                    .and_then(|it| it.tcp.as_mut())
-                    .map(|it| &mut it.connection_inspection_timeout),
-                timeout.and_then(|it| it.connection_inspection_timeout.as_ref()),
-            ),
-        ),
-    ];
-    for (field, _) in cleared.into_iter().filter(|(_, is_cleared)| *is_cleared) {
+    let mut warn = |field: &str| {
         let message = format!(
-            "{field} is ignored, because it would also apply to the Gateway's listener {other} on the same port; \
-             remove it, or move the listener to its own port"
+            "{field} is ignored, because it would also apply to the Gateway's listener {owner_listener} on the same \
+             port; remove it, or move the listener to its own port"
         );
         warnings.push(Diagnostic::new(path(field), OVERRIDDEN, message));
+    };
+
+    if clear_if_different(&mut tenant.proxy_protocol, owner.proxy_protocol.as_ref()) {
+        warn("proxyProtocol");
     }
+    if clear_if_different(&mut tenant.keepalive, owner.keepalive.as_ref()) {
+        warn("tcpKeepalive");
+    }
+
+    if let Some(connection) = &mut tenant.connection {
+        let owner_connection = owner.connection.as_ref();
+        let owner_limit = owner_connection.and_then(|owner| owner.buffer_limit.as_ref());
+        if clear_if_different(&mut connection.buffer_limit, owner_limit) {
+            warn("connection.bufferLimit");
+        }
+
+        // An API server fills in the default, 1.
+        let is_default = connection.max_accept_per_socket_event == Some(1);
+        let owner_max_accept = owner_connection.and_then(|owner| owner.max_accept_per_socket_event.as_ref());
+        if !is_default && clear_if_different(&mut connection.max_accept_per_socket_event, owner_max_accept) {
+            warn("connection.maxAcceptPerSocketEvent");
+        }
+    }
+
+    if let Some(timeout) = &mut tenant.timeout
+        && let Some(tcp) = &mut timeout.tcp
+    {
+        let owner_tcp = owner.timeout.as_ref().and_then(|owner| owner.tcp.as_ref());
+        let owner_timeout = owner_tcp.and_then(|owner| owner.connection_inspection_timeout.as_ref());
+        if clear_if_different(&mut tcp.connection_inspection_timeout, owner_timeout) {
+            warn("timeout.tcp.connectionInspectionTimeout");
+        }
+    }
+}
+
+/// Clears `setting` if it is set to another value than the owner's, and returns whether it did.
+fn clear_if_different<T: PartialEq>(setting: &mut Option<T>, owner: Option<&T>) -> bool {
+    let is_different = setting.is_some() && setting.as_ref() != owner;
+    if is_different {
+        *setting = None;
+    }
+    is_different
 }

@@ -42,31 +42,41 @@ pub(super) fn apply(
         fingerprints,
         session,
     } = settings;
-    let at = |fault: Diagnostic| fault.within("tls").within("spec");
+    let in_tls = |fault: Diagnostic| fault.within("tls").within("spec");
+
     if let Some(protocols) = alpn_protocols {
         config.alpn_protocols = Some(protocols.iter().map(ToString::to_string).collect());
     }
-    config.min_version = min_version.clone().or(config.min_version.take());
-    config.max_version = max_version.clone().or(config.max_version.take());
+    if let Some(version) = min_version {
+        config.min_version = Some(version.clone());
+    }
+    if let Some(version) = max_version {
+        config.max_version = Some(version.clone());
+    }
+
     if let Some(fault) = tls_parameters::fault(ciphers, ecdh_curves, signature_algorithms, INVALID) {
-        return faults.push(at(fault));
+        faults.push(in_tls(fault));
+        return;
     }
     config.ciphers.clone_from(ciphers);
     config.ecdh_curves.clone_from(ecdh_curves);
     config.signature_algorithms.clone_from(signature_algorithms);
     config.fingerprints.clone_from(fingerprints);
+
     if let Some(validation) = client_validation
-        && let Err(fault) = validate(view, owner, validation, config)
+        && let Err(fault) = apply_client_validation(view, owner, validation, config)
     {
-        return faults.push(at(fault.within("clientValidation")));
+        faults.push(in_tls(fault.within("clientValidation")));
+        return;
     }
+
     let resumption = session.as_ref().and_then(|session| session.resumption.as_ref());
-    config.stateless_session_resumption = resumption.is_some_and(|it| it.stateless.is_some());
-    config.stateful_session_resumption = resumption.is_some_and(|it| it.stateful.is_some());
+    config.stateless_session_resumption = resumption.is_some_and(|resumption| resumption.stateless.is_some());
+    config.stateful_session_resumption = resumption.is_some_and(|resumption| resumption.stateful.is_some());
 }
 
 /// Configures client certificate validation.
-fn validate(
+fn apply_client_validation(
     view: &TrackedResources<'_>,
     owner: &ObjectKey,
     settings: &ClientValidationContext,
@@ -82,11 +92,11 @@ fn validate(
         crl,
         allow_expired_certificate,
     } = settings;
-    let mode = mode.unwrap_or(if *optional {
-        Mode::VerifyIfGiven
-    } else {
-        Mode::RequireAndVerify
-    });
+    let mode = match mode {
+        Some(mode) => *mode,
+        None if *optional => Mode::VerifyIfGiven,
+        None => Mode::RequireAndVerify,
+    };
     config.client_validation_enabled = true;
     config.require_client_certificate = matches!(mode, Mode::RequireAny | Mode::RequireAndVerify);
     config.accept_untrusted = matches!(mode, Mode::Request | Mode::RequireAny);
@@ -115,11 +125,10 @@ fn validate(
     if let Some(names) = subject_alt_names {
         add_san_matchers(names, config).map_err(|fault| fault.within("subjectAltNames"))?;
     }
-    config.crl = crl
-        .as_ref()
-        .map(|crl| revocation_list(view, from, owner, crl))
-        .transpose()?
-        .flatten();
+    config.crl = match crl {
+        Some(crl) => revocation_list(view, from, owner, crl)?,
+        None => None,
+    };
     Ok(())
 }
 
@@ -157,7 +166,10 @@ fn revocation_list(
             .map_err(|message| at(Diagnostic::new(FieldPath::root(), INVALID, message)))?;
         data.extend(list);
     }
-    Ok((!data.is_empty()).then(|| TlsCrl {
+    if data.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(TlsCrl {
         name: format!("{owner}/{CRL_KEY}"),
         data: data.into(),
         only_verify_leaf_certificate: *only_verify_leaf_certificate == Some(true),
@@ -173,21 +185,22 @@ fn add_san_matchers(settings: &SubjectAltNames, config: &mut TlsConfig) -> Resul
         uris,
         other_names,
     } = settings;
-    let mut refused = None;
-    for (field, name, matches) in [
-        ("dnsNames", "DNS", dns_names),
-        ("emailAddresses", "EMAIL", email_addresses),
-        ("ipAddresses", "IP_ADDRESS", ip_addresses),
-        ("uris", "URI", uris),
-    ] {
-        let found = string_matches(field, name, matches, |fault| refused = refused.take().or(Some(fault)));
-        config.match_typed_subject_alt_names.extend(found);
-    }
+    let matchers = &mut config.match_typed_subject_alt_names;
+    let mut faults = Vec::new();
+    let mut report = |fault| faults.push(fault);
+    matchers.extend(string_matches("dnsNames", "DNS", dns_names, &mut report));
+    matchers.extend(string_matches("emailAddresses", "EMAIL", email_addresses, &mut report));
+    matchers.extend(string_matches("ipAddresses", "IP_ADDRESS", ip_addresses, &mut report));
+    matchers.extend(string_matches("uris", "URI", uris, &mut report));
+
     for (index, other) in other_names.iter().enumerate() {
-        let found = string_match(&other.oid, &other.string_match);
-        config
-            .match_typed_subject_alt_names
-            .push(found.map_err(|fault| fault.within_item("otherNames", index))?);
+        let matcher =
+            string_match(&other.oid, &other.string_match).map_err(|fault| fault.within_item("otherNames", index))?;
+        matchers.push(matcher);
     }
-    refused.map_or(Ok(()), Err)
+
+    match faults.into_iter().next() {
+        Some(fault) => Err(fault),
+        None => Ok(()),
+    }
 }

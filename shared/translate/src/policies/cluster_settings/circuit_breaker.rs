@@ -27,13 +27,15 @@ pub(super) fn circuit_breaker(spec: &Spec, faults: &mut FaultCollector<'_>) -> C
         max_parallel_requests: limit("maxParallelRequests", *max_parallel_requests),
         max_requests_per_connection: limit("maxRequestsPerConnection", *max_requests_per_connection),
         max_parallel_retries: limit("maxParallelRetries", *max_parallel_retries),
-        per_endpoint: per_endpoint
-            .as_ref()
-            .map(|PerEndpointSpec { max_connections }| PerEndpointCircuitBreakers {
-                max_connections: faults
-                    .check_u32(&["circuitBreaker", "perEndpoint", "maxConnections"], *max_connections),
-            }),
+        per_endpoint: per_endpoint.as_ref().map(|spec| per_endpoint_limits(spec, faults)),
         retry_budget: retry_budget.as_ref().map(|spec| budget(spec, faults)),
+    }
+}
+
+fn per_endpoint_limits(spec: &PerEndpointSpec, faults: &mut FaultCollector<'_>) -> PerEndpointCircuitBreakers {
+    let PerEndpointSpec { max_connections } = spec;
+    PerEndpointCircuitBreakers {
+        max_connections: faults.check_u32(&["circuitBreaker", "perEndpoint", "maxConnections"], *max_connections),
     }
 }
 

@@ -6,7 +6,6 @@ use gateway_api::backend::connection::{
 };
 use gateway_api::backend::dns::Dns as DnsSpec;
 use gateway_api::duration::Duration;
-use gateway_api::kubernetes::quantity::Quantity;
 use gateway_ir::listener::client_connection::TcpKeepalive;
 use gateway_ir::traffic::connection::{BackendConnection, Dns, Preconnect, ProxyProtocol};
 
@@ -22,39 +21,24 @@ pub(super) fn connection(spec: &ConnectionSpec, faults: &mut FaultCollector<'_>)
         socket_buffer_limit: _,
         preconnect,
     } = spec;
-    let buffer_limit = buffer_limit.as_ref().and_then(|limit| {
-        bytes(limit)
-            .map_err(|message| faults.reject(&["connection", "bufferLimit"], message))
-            .ok()
-    });
-    let preconnect = preconnect.as_ref().map(
-        |PreconnectPolicy {
-             per_endpoint_percent,
-             predictive_percent,
-         }| {
-            let percents = [
-                ("perEndpointPercent", per_endpoint_percent),
-                ("predictivePercent", predictive_percent),
-            ];
-            for (field, percent) in percents {
-                faults.check_range(&["connection", "preconnect", field], *percent, 100..=300);
-            }
-            Preconnect {
-                per_endpoint_percent: *per_endpoint_percent,
-                predictive_percent: *predictive_percent,
-            }
-        },
-    );
     BackendConnection {
-        buffer_limit,
-        preconnect,
+        buffer_limit: faults.check_bytes(&["connection", "bufferLimit"], buffer_limit.as_ref()),
+        preconnect: preconnect.as_ref().map(|spec| preconnect_policy(spec, faults)),
     }
 }
 
-/// Converts a limit to bytes, or returns an error message.
-pub(in crate::policies) fn bytes(limit: &Quantity) -> Result<u32, String> {
-    let bytes = limit.whole().and_then(|bytes| u32::try_from(bytes).ok());
-    bytes.ok_or_else(|| format!("{limit} must be a number of bytes below 4Gi, such as 32Ki"))
+fn preconnect_policy(spec: &PreconnectPolicy, faults: &mut FaultCollector<'_>) -> Preconnect {
+    let &PreconnectPolicy {
+        per_endpoint_percent,
+        predictive_percent,
+    } = spec;
+    let path = |field| ["connection", "preconnect", field];
+    faults.check_range(&path("perEndpointPercent"), per_endpoint_percent, 100..=300);
+    faults.check_range(&path("predictivePercent"), predictive_percent, 100..=300);
+    Preconnect {
+        per_endpoint_percent,
+        predictive_percent,
+    }
 }
 
 /// Linux's maximums (`MAX_TCP_KEEPCNT`, `MAX_TCP_KEEPIDLE` and `MAX_TCP_KEEPINTVL`).

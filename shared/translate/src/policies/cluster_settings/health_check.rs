@@ -44,11 +44,11 @@ pub(in crate::policies) fn choose_protocol(check: &mut HealthCheck, conventions:
         return;
     };
     let conventions = conventions();
-    let auto = Some(HttpHealthCheckProtocol::Auto);
-    http.protocol = http
-        .protocol
-        .or(auto.filter(|_| conventions.health_checks_follow_backend));
-    http.may_negotiate = http.protocol == auto && conventions.envoy.has(EnvoyFeature::NegotiatedHealthChecks);
+    if http.protocol.is_none() && conventions.health_checks_follow_backend {
+        http.protocol = Some(HttpHealthCheckProtocol::Auto);
+    }
+    let is_auto = http.protocol == Some(HttpHealthCheckProtocol::Auto);
+    http.may_negotiate = is_auto && conventions.envoy.has(EnvoyFeature::NegotiatedHealthChecks);
 }
 
 /// The field that selects a gRPC check, relative to the cluster settings.
@@ -85,8 +85,8 @@ fn passive(spec: &PassiveSpec, faults: &mut FaultCollector<'_>) -> OutlierDetect
     let path = |field| ["healthCheck", "passive", field];
     faults.check_positive(&path("interval"), *interval);
     faults.check_positive(&path("baseEjectionTime"), *base_ejection_time);
-    let most = faults.check_u32(&path("maxEjectionPercent"), max_ejection_percent.map(i64::from));
-    faults.check_range(&path("maxEjectionPercent"), most, 0..=100);
+    let max_ejection_percent = faults.check_u32(&path("maxEjectionPercent"), max_ejection_percent.map(i64::from));
+    faults.check_range(&path("maxEjectionPercent"), max_ejection_percent, 0..=100);
     faults.check_range(
         &path("failurePercentageThreshold"),
         *failure_percentage_threshold,
@@ -99,7 +99,7 @@ fn passive(spec: &PassiveSpec, faults: &mut FaultCollector<'_>) -> OutlierDetect
         consecutive_gateway_errors: *consecutive_gateway_errors,
         consecutive_5xx_errors: *consecutive5_xx_errors,
         base_ejection_time: *base_ejection_time,
-        max_ejection_percent: most,
+        max_ejection_percent,
         failure_percentage_threshold: *failure_percentage_threshold,
         always_eject_one_endpoint: *always_eject_one_endpoint,
     }
@@ -123,47 +123,54 @@ fn active(spec: &ActiveSpec, faults: &mut FaultCollector<'_>) -> ActiveHealthChe
     let path = |field| ["healthCheck", "active", field];
     faults.check_positive(&path("timeout"), *timeout);
     faults.check_positive(&path("interval"), *interval);
-    let is = |kind| *r#type == kind;
-    ActiveHealthCheck {
+    let mut check = ActiveHealthCheck {
         timeout: *timeout,
         interval: *interval,
         initial_jitter: *initial_jitter,
         unhealthy_threshold: *unhealthy_threshold,
         healthy_threshold: *healthy_threshold,
         disable_connection_reuse: *disable_connection_reuse,
-        http: http
-            .as_ref()
-            .filter(|_| is(ActiveHealthCheckerType::Http))
-            .map(http_checker),
-        tcp: tcp
-            .as_ref()
-            .filter(|_| is(ActiveHealthCheckerType::Tcp))
-            .map(|TcpSpec { send, receive }| TcpHealthChecker {
-                send: send.as_ref().map(payload),
-                receive: receive.as_ref().map(payload),
-            }),
-        grpc: is(ActiveHealthCheckerType::Grpc).then(|| {
-            let GrpcSpec { service, hostname } = grpc.clone().unwrap_or_default();
-            GrpcHealthChecker {
-                service,
-                authority: hostname,
-            }
-        }),
-        overrides: overrides.as_ref().map(|OverridesSpec { port }| {
-            let port = port
-                .and_then(|port| u32::try_from(port).ok())
-                .filter(|port| (1..=65_535).contains(port));
-            if port.is_none() {
-                faults.reject(
-                    &["healthCheck", "active", "overrides", "port"],
-                    "must be a port from 1 to 65535",
-                );
-            }
-            HealthCheckOverrides {
-                port: port.unwrap_or_default(),
-            }
-        }),
+        http: None,
+        tcp: None,
+        grpc: None,
+        overrides: overrides.as_ref().map(|spec| port_override(spec, faults)),
         backend_health_check_log: health_check_log.as_ref().map(health_check_log::translate),
+    };
+
+    // Only the checker of the type is used. That of gRPC needs no settings.
+    match r#type {
+        ActiveHealthCheckerType::Http => check.http = http.as_ref().map(http_checker),
+        ActiveHealthCheckerType::Tcp => check.tcp = tcp.as_ref().map(tcp_checker),
+        ActiveHealthCheckerType::Grpc => check.grpc = Some(grpc_checker(grpc.as_ref())),
+    }
+    check
+}
+
+fn port_override(spec: &OverridesSpec, faults: &mut FaultCollector<'_>) -> HealthCheckOverrides {
+    let OverridesSpec { port } = spec;
+    let port = port.and_then(|port| u16::try_from(port).ok()).unwrap_or(0);
+    if port == 0 {
+        faults.reject(
+            &["healthCheck", "active", "overrides", "port"],
+            "must be a port from 1 to 65535",
+        );
+    }
+    HealthCheckOverrides { port: port.into() }
+}
+
+fn tcp_checker(spec: &TcpSpec) -> TcpHealthChecker {
+    let TcpSpec { send, receive } = spec;
+    TcpHealthChecker {
+        send: send.as_ref().map(payload),
+        receive: receive.as_ref().map(payload),
+    }
+}
+
+fn grpc_checker(spec: Option<&GrpcSpec>) -> GrpcHealthChecker {
+    let GrpcSpec { service, hostname } = spec.cloned().unwrap_or_default();
+    GrpcHealthChecker {
+        service,
+        authority: hostname,
     }
 }
 

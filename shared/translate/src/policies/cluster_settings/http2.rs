@@ -25,37 +25,46 @@ pub(in crate::policies) fn http2(spec: &Http2Spec, faults: &mut Vec<Diagnostic>)
         on_invalid_message,
         connection_keepalive,
     } = spec;
-    let before = faults.len();
+    let earlier_faults = faults.len();
     let mut faults = FaultCollector(faults);
-    let mut window = |field: &'static str, size: Option<&Quantity>| {
-        let size = size?;
-        let bytes = size
-            .whole()
-            .filter(|bytes| WINDOW.contains(bytes))
-            .and_then(|bytes| u32::try_from(bytes).ok());
-        if bytes.is_none() {
-            let message = format!("{size} isn't between {} and {} bytes", WINDOW.start(), WINDOW.end());
-            faults.reject(&["http2", field], message);
-        }
-        bytes
-    };
-    let initial_stream_window_size = window("initialStreamWindowSize", initial_stream_window_size.as_ref());
-    let initial_connection_window_size = window("initialConnectionWindowSize", initial_connection_window_size.as_ref());
+
+    let stream_window = initial_stream_window_size.as_ref();
+    let connection_window = initial_connection_window_size.as_ref();
+    let stream_bytes = window_bytes("initialStreamWindowSize", stream_window, &mut faults);
+    let connection_bytes = window_bytes("initialConnectionWindowSize", connection_window, &mut faults);
     faults.check_range(
         &["http2", "maxConcurrentStreams"],
         *max_concurrent_streams,
         1..=MAX_STREAMS,
     );
-    let settings = Http2Settings {
-        initial_stream_window_size,
-        initial_connection_window_size,
+    let pings = connection_keepalive
+        .as_ref()
+        .map(|spec| keepalive_pings(spec, &mut faults));
+    if faults.0.len() > earlier_faults {
+        return None;
+    }
+
+    Some(Http2Settings {
+        initial_stream_window_size: stream_bytes,
+        initial_connection_window_size: connection_bytes,
         max_concurrent_streams: *max_concurrent_streams,
         reset_stream_on_error: on_invalid_message.map(|action| action == InvalidMessageAction::TerminateStream),
-        connection_keepalive: connection_keepalive
-            .as_ref()
-            .map(|spec| keepalive_pings(spec, &mut faults)),
-    };
-    (faults.0.len() == before).then_some(settings)
+        connection_keepalive: pings,
+    })
+}
+
+/// The window size in `field`, in bytes; records a fault if it is out of range.
+fn window_bytes(field: &str, size: Option<&Quantity>, faults: &mut FaultCollector<'_>) -> Option<u32> {
+    let size = size?;
+    if let Some(bytes) = size.whole()
+        && WINDOW.contains(&bytes)
+        && let Ok(bytes) = u32::try_from(bytes)
+    {
+        return Some(bytes);
+    }
+    let message = format!("{size} isn't between {} and {} bytes", WINDOW.start(), WINDOW.end());
+    faults.reject(&["http2", field], message);
+    None
 }
 
 fn keepalive_pings(spec: &PingSpec, faults: &mut FaultCollector<'_>) -> Http2KeepaliveSettings {

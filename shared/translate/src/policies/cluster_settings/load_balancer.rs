@@ -27,10 +27,9 @@ pub(super) fn load_balancer(spec: &Spec, faults: &mut FaultCollector<'_>) -> Opt
         slow_start,
         zone_aware,
     } = spec;
-    let slow_start = slow_start
-        .as_ref()
-        .and_then(|SlowStartSpec { window }| *window)
-        .map(|window| SlowStart { window: Some(window) });
+    let window = slow_start.as_ref().and_then(|SlowStartSpec { window }| *window);
+    let slow_start = window.map(|window| SlowStart { window: Some(window) });
+
     let mut translated = LoadBalancer::default();
     match r#type {
         LoadBalancerType::ConsistentHash => translated.consistent_hash = Some(hash(consistent_hash.as_ref(), faults)),
@@ -46,48 +45,59 @@ pub(super) fn load_balancer(spec: &Spec, faults: &mut FaultCollector<'_>) -> Opt
         }
         LoadBalancerType::DynamicModule => return None,
     }
-    if let Some(ZoneAware {
-        prefer_local,
-        weighted_zones,
-    }) = zone_aware
-    {
-        translated.prefer_local = prefer_local.as_ref().map(|spec| {
-            let PreferSpec {
-                force,
-                min_endpoints_threshold,
-                fail_traffic_on_panic,
-                percentage_enabled,
-            } = spec;
-            PreferLocalZone {
-                force: force.as_ref().map(
-                    |ForceSpec {
-                         min_endpoints_in_zone_threshold,
-                     }| ForceLocalZone {
-                        min_endpoints_in_zone_threshold: *min_endpoints_in_zone_threshold,
-                    },
-                ),
-                min_endpoints_threshold: *min_endpoints_threshold,
-                fail_traffic_on_panic: *fail_traffic_on_panic,
-                percentage_enabled: *percentage_enabled,
-            }
-        });
-        translated.weighted_zones = weighted_zones
-            .iter()
-            .map(|ZoneSpec { zone, weight }| WeightedZoneConfig {
-                zone: zone.clone(),
-                weight: *weight,
-            })
-            .collect();
+    if let Some(spec) = zone_aware {
+        let ZoneAware {
+            prefer_local,
+            weighted_zones,
+        } = spec;
+        translated.prefer_local = prefer_local.as_ref().map(local_zone_preference);
+        translated.weighted_zones = weighted_zones.iter().map(weighted_zone).collect();
     }
-    translated.endpoint_override = endpoint_override
-        .as_ref()
-        .map(|OverrideSpec { extract_from }| EndpointOverride {
-            extract_from: extract_from
-                .iter()
-                .map(|FromSpec { header }| EndpointOverrideExtractFrom { header: header.clone() })
-                .collect(),
-        });
+    translated.endpoint_override = endpoint_override.as_ref().map(override_headers);
     Some(translated)
+}
+
+fn local_zone_preference(spec: &PreferSpec) -> PreferLocalZone {
+    let PreferSpec {
+        force,
+        min_endpoints_threshold,
+        fail_traffic_on_panic,
+        percentage_enabled,
+    } = spec;
+    PreferLocalZone {
+        force: force.as_ref().map(force_local_zone),
+        min_endpoints_threshold: *min_endpoints_threshold,
+        fail_traffic_on_panic: *fail_traffic_on_panic,
+        percentage_enabled: *percentage_enabled,
+    }
+}
+
+fn force_local_zone(spec: &ForceSpec) -> ForceLocalZone {
+    let ForceSpec {
+        min_endpoints_in_zone_threshold,
+    } = spec;
+    ForceLocalZone {
+        min_endpoints_in_zone_threshold: *min_endpoints_in_zone_threshold,
+    }
+}
+
+fn weighted_zone(spec: &ZoneSpec) -> WeightedZoneConfig {
+    let ZoneSpec { zone, weight } = spec;
+    WeightedZoneConfig {
+        zone: zone.clone(),
+        weight: *weight,
+    }
+}
+
+/// The headers with which a request can choose its endpoint.
+fn override_headers(spec: &OverrideSpec) -> EndpointOverride {
+    let OverrideSpec { extract_from } = spec;
+    EndpointOverride {
+        extract_from: extract_from
+            .iter()
+            .map(|FromSpec { header }| EndpointOverrideExtractFrom { header: header.clone() })
+            .collect(),
+    }
 }
 
 fn utilization(spec: &UtilizationSpec) -> BackendUtilization {
@@ -108,19 +118,20 @@ fn utilization(spec: &UtilizationSpec) -> BackendUtilization {
         metric_names_for_computing_utilization: metric_names_for_computing_utilization.clone(),
         slow_start: None,
         keep_response_headers: Some(keep_response_headers.unwrap_or_default()),
-        out_of_band: out_of_band.as_ref().map(
-            |ReportingSpec {
-                 reporting_period,
-                 port,
-                 authority,
-             }| {
-                OutOfBandReporting {
-                    reporting_period: *reporting_period,
-                    port: *port,
-                    authority: authority.clone(),
-                }
-            },
-        ),
+        out_of_band: out_of_band.as_ref().map(out_of_band_reporting),
+    }
+}
+
+fn out_of_band_reporting(spec: &ReportingSpec) -> OutOfBandReporting {
+    let ReportingSpec {
+        reporting_period,
+        port,
+        authority,
+    } = spec;
+    OutOfBandReporting {
+        reporting_period: *reporting_period,
+        port: *port,
+        authority: authority.clone(),
     }
 }
 
@@ -138,17 +149,15 @@ fn hash(spec: Option<&HashSpec>, faults: &mut FaultCollector<'_>) -> ConsistentH
         faults.reject(&PATH, "is required: set the request attribute to hash on");
         return ConsistentHash::default();
     };
-    if let Some(size) = table_size.filter(|size| *size > MAX_TABLE_SIZE || !is_prime(*size)) {
-        let message = format!("{size} must be a prime number no larger than {MAX_TABLE_SIZE}");
-        // Users often pick a power of two; suggest the next prime.
-        let next = (size..=MAX_TABLE_SIZE).find(|size| is_prime(*size));
-        faults.reject_with_suggestion(&["loadBalancer", "consistentHash", "tableSize"], message, next);
+    if let Some(size) = table_size {
+        check_table_size(*size, faults);
     }
+
     let mut translated = ConsistentHash {
         table_size: *table_size,
         ..ConsistentHash::default()
     };
-    let named = match r#type {
+    let has_names = match r#type {
         ConsistentHashType::SourceIp => {
             translated.source_ip = Some(true);
             true
@@ -170,14 +179,25 @@ fn hash(spec: Option<&HashSpec>, faults: &mut FaultCollector<'_>) -> ConsistentH
             all_named(&translated.query_params, |QueryParam { name }| name)
         }
     };
-    if !named {
+    if !has_names {
         faults.reject(&PATH, format!("type {} requires a name to hash on", r#type.as_str()));
     }
     translated
 }
 
-fn all_named<T>(of: &[T], name: fn(&T) -> &String) -> bool {
-    !of.is_empty() && of.iter().all(|one| !name(one).is_empty())
+fn check_table_size(size: u64, faults: &mut FaultCollector<'_>) {
+    if size <= MAX_TABLE_SIZE && is_prime(size) {
+        return;
+    }
+    let message = format!("{size} must be a prime number no larger than {MAX_TABLE_SIZE}");
+    // Users often pick a power of two; suggest the next prime.
+    let next_prime = (size..=MAX_TABLE_SIZE).find(|candidate| is_prime(*candidate));
+    faults.reject_with_suggestion(&["loadBalancer", "consistentHash", "tableSize"], message, next_prime);
+}
+
+/// Whether there are attributes to hash on, and each has a name.
+fn all_named<T>(attributes: &[T], name: fn(&T) -> &String) -> bool {
+    !attributes.is_empty() && attributes.iter().all(|attribute| !name(attribute).is_empty())
 }
 
 fn is_prime(number: u64) -> bool {

@@ -12,11 +12,12 @@ mod timeout;
 
 use std::sync::Arc;
 
-pub(in crate::policies) use connection::{bytes, keepalive};
+pub(in crate::policies) use connection::keepalive;
 use gateway_api::backend::cluster_settings::ClusterSettings;
 use gateway_api::backend::health_check::ActiveHealthCheckerType;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::duration::Duration;
+use gateway_api::kubernetes::quantity::Quantity;
 use gateway_ir::destination::{AppProtocol, DestinationSetting, RouteDestination};
 use gateway_ir::traffic::{ClusterTrafficFeatures, TrafficFeatures};
 pub(in crate::policies) use health_check::{choose_protocol, grpc_check_fault, grpc_check_path};
@@ -42,32 +43,34 @@ pub(crate) fn features(settings: &ClusterSettings, faults: &mut Vec<Diagnostic>)
         http2,
     } = settings;
     let mut faults = FaultCollector(faults);
-    let active = health_check.as_ref().and_then(|check| check.active.as_ref());
-    if http1.is_some() && active.is_some_and(|active| active.r#type == ActiveHealthCheckerType::Grpc) {
+    if http1.is_some() && has_grpc_health_check(settings) {
         faults.reject(&["http1"], "can't be used with a gRPC health check, which needs HTTP/2");
     }
+    let cluster = ClusterTrafficFeatures {
+        load_balancer: load_balancer
+            .as_ref()
+            .and_then(|spec| load_balancer::load_balancer(spec, &mut faults)),
+        proxy_protocol: proxy_protocol.as_ref().map(connection::proxy_protocol),
+        health_check: health_check
+            .as_ref()
+            .map(|spec| health_check::health_check(spec, &mut faults)),
+        admission_control: None,
+        circuit_breaker: circuit_breaker
+            .as_ref()
+            .map(|spec| circuit_breaker::circuit_breaker(spec, &mut faults)),
+        timeout: timeout.as_ref().map(|spec| timeout::timeout(spec, &mut faults)),
+        tcp_keepalive: tcp_keepalive.as_ref().map(keepalive),
+        backend_connection: connection
+            .as_ref()
+            .map(|spec| connection::connection(spec, &mut faults)),
+        http1: http1.as_ref().map(http1::http1),
+        http2: http2.as_ref().and_then(|spec| self::http2(spec, faults.0)),
+        http3: None,
+        dns: dns.as_ref().map(|spec| connection::dns(spec, &mut faults)),
+    };
     TrafficFeatures {
-        cluster: ClusterTrafficFeatures {
-            load_balancer: load_balancer
-                .as_ref()
-                .and_then(|it| load_balancer::load_balancer(it, &mut faults)),
-            proxy_protocol: proxy_protocol.as_ref().map(connection::proxy_protocol),
-            health_check: health_check
-                .as_ref()
-                .map(|it| health_check::health_check(it, &mut faults)),
-            admission_control: None,
-            circuit_breaker: circuit_breaker
-                .as_ref()
-                .map(|it| circuit_breaker::circuit_breaker(it, &mut faults)),
-            timeout: timeout.as_ref().map(|it| timeout::timeout(it, &mut faults)),
-            tcp_keepalive: tcp_keepalive.as_ref().map(keepalive),
-            backend_connection: connection.as_ref().map(|it| connection::connection(it, &mut faults)),
-            http1: http1.as_ref().map(http1::http1),
-            http2: http2.as_ref().and_then(|it| self::http2(it, faults.0)),
-            http3: None,
-            dns: dns.as_ref().map(|it| connection::dns(it, &mut faults)),
-        },
-        retry: retry.as_ref().map(|it| Box::new(retry::retry(it, &mut faults))),
+        cluster,
+        retry: retry.as_ref().map(|spec| Box::new(retry::retry(spec, &mut faults))),
         ..TrafficFeatures::default()
     }
 }
@@ -95,24 +98,28 @@ pub(crate) fn check_service_health_check(
     settings: Option<&ClusterSettings>,
     destination: Option<&RouteDestination>,
 ) -> Result<(), Diagnostic> {
-    let active = settings.and_then(|settings| settings.health_check.as_ref()?.active.as_ref());
-    if active.is_none_or(|active| active.r#type != ActiveHealthCheckerType::Grpc) {
+    if !settings.is_some_and(has_grpc_health_check) {
         return Ok(());
     }
+    // A server that is given only by its URL gets HTTP/1.1.
     let Some(destination) = destination else {
         return Err(grpc_check_fault(None).within("backendSettings"));
     };
     if destination.settings.iter().any(DestinationSetting::speaks_http2) {
         return Ok(());
     }
-    match destination
-        .settings
-        .iter()
-        .find(|it| it.protocol == Some(AppProtocol::Tcp) || !it.can_use_http2())
-    {
-        Some(backend) => Err(grpc_check_fault(Some(backend)).within("backendSettings")),
-        None => Ok(()),
+
+    for backend in &destination.settings {
+        if backend.protocol == Some(AppProtocol::Tcp) || !backend.can_use_http2() {
+            return Err(grpc_check_fault(Some(backend)).within("backendSettings"));
+        }
     }
+    Ok(())
+}
+
+fn has_grpc_health_check(settings: &ClusterSettings) -> bool {
+    let active = settings.health_check.as_ref().and_then(|check| check.active.as_ref());
+    active.is_some_and(|active| active.r#type == ActiveHealthCheckerType::Grpc)
 }
 
 /// Translates `rateLimit.serviceSettings` of the configuration.
@@ -122,9 +129,10 @@ pub(crate) fn check_service_health_check(
 pub fn of_rate_limit_service(settings: &ClusterSettings) -> Result<ClusterTrafficFeatures, Diagnostic> {
     let mut faults = Vec::new();
     let cluster = features(settings, &mut faults).cluster;
-    faults.into_iter().next().map_or(Ok(cluster), |fault| {
-        Err(fault.within("serviceSettings").within("rateLimit"))
-    })
+    match faults.into_iter().next() {
+        Some(fault) => Err(fault.within("serviceSettings").within("rateLimit")),
+        None => Ok(cluster),
+    }
 }
 
 /// Collects faults about invalid fields.
@@ -143,12 +151,11 @@ impl FaultCollector<'_> {
         message: impl Into<String>,
         suggestion: Option<impl Into<Value>>,
     ) {
-        let path = path
-            .iter()
-            .rev()
-            .fold(FieldPath::root(), |path, name| path.within(*name));
-        self.0
-            .push(Diagnostic::new(path, INVALID, message).with_suggestion(suggestion));
+        let mut fault = Diagnostic::new(FieldPath::root(), INVALID, message).with_suggestion(suggestion);
+        for field in path.iter().rev() {
+            fault = fault.within(*field);
+        }
+        self.0.push(fault);
     }
 
     /// Rejects a duration that isn't positive, as Envoy does.
@@ -168,6 +175,19 @@ impl FaultCollector<'_> {
         number
     }
 
+    /// `size` in bytes; records a fault if that is no `u32`.
+    pub(in crate::policies) fn check_bytes(&mut self, path: &[&str], size: Option<&Quantity>) -> Option<u32> {
+        let size = size?;
+        let bytes = size.whole().and_then(|bytes| u32::try_from(bytes).ok());
+        if bytes.is_none() {
+            self.reject(
+                path,
+                format!("{size} must be a number of bytes below 4Gi, such as 32Ki"),
+            );
+        }
+        bytes
+    }
+
     /// Rejects a value outside `allowed`.
     pub(in crate::policies) fn check_range(
         &mut self,
@@ -175,7 +195,9 @@ impl FaultCollector<'_> {
         value: Option<u32>,
         allowed: std::ops::RangeInclusive<u32>,
     ) {
-        if let Some(value) = value.filter(|value| !allowed.contains(value)) {
+        if let Some(value) = value
+            && !allowed.contains(&value)
+        {
             self.reject(
                 path,
                 format!("{value} isn't between {} and {}", allowed.start(), allowed.end()),

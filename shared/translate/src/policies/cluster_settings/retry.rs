@@ -45,7 +45,10 @@ fn retry_conditions(spec: &OnSpec, faults: &mut FaultCollector<'_>) -> Option<Re
         .iter()
         .filter_map(|code| u16::try_from(*code).ok())
         .collect();
-    (!triggers.is_empty() || !statuses.is_empty()).then(|| RetryOn {
+    if triggers.is_empty() && statuses.is_empty() {
+        return None;
+    }
+    Some(RetryOn {
         triggers,
         http_status_codes: statuses.into_iter().collect(),
     })
@@ -54,7 +57,10 @@ fn retry_conditions(spec: &OnSpec, faults: &mut FaultCollector<'_>) -> Option<Re
 fn per_attempt(spec: &PerRetrySpec, faults: &mut FaultCollector<'_>) -> Option<PerRetryPolicy> {
     let PerRetrySpec { timeout, back_off } = spec;
     let back_off = back_off.as_ref().and_then(|spec| back_off_policy(spec, faults));
-    (timeout.is_some() || back_off.is_some()).then_some(PerRetryPolicy {
+    if timeout.is_none() && back_off.is_none() {
+        return None;
+    }
+    Some(PerRetryPolicy {
         timeout: *timeout,
         back_off,
     })

@@ -8,33 +8,36 @@ use super::FaultCollector;
 /// Translates the backend timeouts.
 pub(super) fn timeout(spec: &Spec, faults: &mut FaultCollector<'_>) -> Timeout {
     let Spec { tcp, http } = spec;
-    // Envoy Gateway leaves an empty object out.
-    let tcp = tcp
-        .as_ref()
-        .filter(|tcp| tcp.connect_timeout.is_some())
-        .map(|TcpSpec { connect_timeout }| {
-            faults.check_positive(&["timeout", "tcp", "connectTimeout"], *connect_timeout);
-            TcpTimeout {
-                connect_timeout: *connect_timeout,
-            }
-        });
-    let http = http.as_ref().map(|spec| {
-        let HttpSpec {
-            connection_idle_timeout,
-            max_connection_duration,
-            request_timeout,
-            max_stream_duration,
-            stream_idle_timeout,
-        } = spec;
-        HttpTimeout {
-            cluster: ClusterHttpTimeout {
-                connection_idle_timeout: *connection_idle_timeout,
-                max_connection_duration: *max_connection_duration,
-                max_stream_duration: *max_stream_duration,
-            },
-            request_timeout: *request_timeout,
-            stream_idle_timeout: *stream_idle_timeout,
-        }
-    });
-    Timeout { tcp, http }
+    Timeout {
+        tcp: tcp.as_ref().and_then(|spec| tcp_timeout(spec, faults)),
+        http: http.as_ref().map(http_timeout),
+    }
+}
+
+/// `None` for an empty object, which Envoy Gateway leaves out.
+fn tcp_timeout(spec: &TcpSpec, faults: &mut FaultCollector<'_>) -> Option<TcpTimeout> {
+    let TcpSpec { connect_timeout } = spec;
+    faults.check_positive(&["timeout", "tcp", "connectTimeout"], *connect_timeout);
+    connect_timeout.map(|timeout| TcpTimeout {
+        connect_timeout: Some(timeout),
+    })
+}
+
+fn http_timeout(spec: &HttpSpec) -> HttpTimeout {
+    let HttpSpec {
+        connection_idle_timeout,
+        max_connection_duration,
+        request_timeout,
+        max_stream_duration,
+        stream_idle_timeout,
+    } = spec;
+    HttpTimeout {
+        cluster: ClusterHttpTimeout {
+            connection_idle_timeout: *connection_idle_timeout,
+            max_connection_duration: *max_connection_duration,
+            max_stream_duration: *max_stream_duration,
+        },
+        request_timeout: *request_timeout,
+        stream_idle_timeout: *stream_idle_timeout,
+    }
 }

@@ -1,6 +1,7 @@
 //! Dynamic module filters: shared libraries that the EnvoyProxy must allow.
 
 use gateway_api::diagnostic::Diagnostic;
+use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::envoy_proxy::dynamic_module::{
     DynamicModule as Spec, DynamicModuleEntry, DynamicModuleSource, DynamicModuleSourceType, LocalDynamicModuleSource,
 };
@@ -9,7 +10,7 @@ use gateway_ir::extensions::dynamic_module::{DynamicModule, RemoteDynamicModuleS
 use super::{PolicyInput, invalid, name};
 use crate::policies::security::external_service::protocol;
 
-/// The filter.
+/// Translates one `dynamicModule` entry.
 pub(super) fn dynamic_module(
     input: &PolicyInput<'_, '_, '_>,
     index: usize,
@@ -21,43 +22,14 @@ pub(super) fn dynamic_module(
         config,
         terminal_filter,
     } = spec;
-    let allowed = input
-        .source
-        .context
-        .envoy_proxy
-        .map(|proxy| proxy.spec.dynamic_modules.as_slice())
-        .unwrap_or_default();
-    let fault =
-        |message: &str| invalid(format!("dynamicModules of the EnvoyProxy {message} {module:?}")).within("name");
-    let entry = allowed
-        .iter()
-        .find(|entry| entry.name == *module)
-        .ok_or_else(|| fault("has no module"))?;
     let DynamicModuleEntry {
         name: _,
         source,
         do_not_close,
         load_globally,
-    } = entry;
-    let DynamicModuleSource { r#type, local, remote } = source;
-    let (path, remote) = match (r#type, local, remote) {
-        (None | Some(DynamicModuleSourceType::Local), Some(LocalDynamicModuleSource { path }), _) => {
-            (path.clone(), None)
-        }
-        (Some(DynamicModuleSourceType::Remote), _, Some(remote)) => {
-            if protocol(&remote.url).is_err() || remote.sha256.is_empty() {
-                return Err(fault("has no URL or no checksum for module"));
-            }
-            (
-                String::new(),
-                Some(RemoteDynamicModuleSource {
-                    url: remote.url.clone(),
-                    sha256: remote.sha256.clone(),
-                }),
-            )
-        }
-        _ => return Err(fault("has no source for module")),
-    };
+    } = allowed_module(input.source.context.envoy_proxy, module)?;
+    let (path, remote) = location(module, source)?;
+
     Ok(DynamicModule {
         name: name(input.source.owner("dynamicModule"), "dynamic-module", index),
         path,
@@ -68,4 +40,39 @@ pub(super) fn dynamic_module(
         load_globally: *load_globally == Some(true),
         terminal_filter: *terminal_filter == Some(true),
     })
+}
+
+/// The EnvoyProxy's entry for `module`.
+fn allowed_module<'p>(proxy: Option<&'p EnvoyProxy>, module: &str) -> Result<&'p DynamicModuleEntry, Diagnostic> {
+    let entry = proxy.and_then(|proxy| proxy.spec.dynamic_modules.iter().find(|entry| entry.name == module));
+    entry.ok_or_else(|| entry_fault("has no module", module))
+}
+
+/// Where proxies load a module from: the path of a local one, or an empty path and the source of a remote one.
+fn location(
+    module: &str,
+    source: &DynamicModuleSource,
+) -> Result<(String, Option<RemoteDynamicModuleSource>), Diagnostic> {
+    let DynamicModuleSource { r#type, local, remote } = source;
+    match (r#type, local, remote) {
+        (None | Some(DynamicModuleSourceType::Local), Some(LocalDynamicModuleSource { path }), _) => {
+            Ok((path.clone(), None))
+        }
+        (Some(DynamicModuleSourceType::Remote), _, Some(remote)) => {
+            if protocol(&remote.url).is_err() || remote.sha256.is_empty() {
+                return Err(entry_fault("has no URL or no checksum for module", module));
+            }
+            let remote = RemoteDynamicModuleSource {
+                url: remote.url.clone(),
+                sha256: remote.sha256.clone(),
+            };
+            Ok((String::new(), Some(remote)))
+        }
+        _ => Err(entry_fault("has no source for module", module)),
+    }
+}
+
+/// The fault for a module that the EnvoyProxy doesn't provide.
+fn entry_fault(problem: &str, module: &str) -> Diagnostic {
+    invalid(format!("dynamicModules of the EnvoyProxy {problem} {module:?}")).within("name")
 }

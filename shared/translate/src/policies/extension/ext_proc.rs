@@ -10,7 +10,7 @@ use gateway_ir::extensions::ext_proc::ExtProc;
 
 use super::{PolicyInput, destination_metadata, invalid, name};
 use crate::backends::external_service::destination;
-use crate::policies::attachment::spec::INVALID;
+use crate::policies::attachment::source::backend_fault;
 use crate::policies::cluster_settings;
 
 /// The longest message timeout that Envoy accepts.
@@ -39,12 +39,8 @@ pub(super) fn ext_proc(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spe
     let name = name(owner, "extproc", index);
     let referrer = input.source.context.referrer(owner, AppProtocol::Grpc);
     let destination =
-        destination(input.view, &referrer, destination_metadata(owner), &name, backend_refs).map_err(|fault| {
-            Diagnostic {
-                reason: INVALID,
-                ..fault.diagnostic
-            }
-        })?;
+        destination(input.view, &referrer, destination_metadata(owner), &name, backend_refs).map_err(backend_fault)?;
+
     let ExtProcProcessingMode {
         request,
         response,

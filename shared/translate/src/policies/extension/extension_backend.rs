@@ -14,19 +14,19 @@ use gateway_ir::extensions::extension_backend::ExtensionBackend;
 
 use super::{PolicyInput, destination_metadata, invalid};
 use crate::backends::{BackendTarget, resolve};
-use crate::policies::attachment::source::PolicySource;
-use crate::policies::attachment::spec::{self, INVALID};
+use crate::policies::attachment::source::{PolicySource, backend_fault};
+use crate::policies::attachment::spec::ParsedSpec;
 use crate::policies::cluster_settings;
 
 /// The entries that apply, and the policy that has them. Unlike other lists, an empty one inherits the parent's.
 pub(super) fn effective_backends<'s>(source: &PolicySource<'s>, merged: &[Spec]) -> (&'s RawObject, Vec<Spec>) {
-    match source.parent_policy {
-        Some(above) if merged.is_empty() => (
-            above,
-            spec::ParsedSpec::<EnvoyExtensionPolicySpec>::of(above).value.backends,
-        ),
-        _ => (source.owner("backends"), merged.to_vec()),
+    if merged.is_empty()
+        && let Some(parent_policy) = source.parent_policy
+    {
+        let parent_spec = ParsedSpec::<EnvoyExtensionPolicySpec>::from_policy(parent_policy).value;
+        return (parent_policy, parent_spec.backends);
     }
+    (source.owner("backends"), merged.to_vec())
 }
 
 /// Translates one `backends` entry of `owner`.
@@ -49,66 +49,78 @@ pub(super) fn backend(
     if let Some(fault) = backend_settings.as_ref().and_then(unsupported) {
         return Err(fault.within("backendSettings"));
     }
+    let destination = destination(input, owner, alias, BackendTarget::from(backend_ref))
+        .map_err(|fault| fault.within("backendRef"))?;
+    cluster_settings::check_service_health_check(backend_settings.as_ref(), Some(&destination))?;
+    Ok(ExtensionBackend {
+        name: alias.clone(),
+        destination,
+        traffic: cluster_settings::backend_settings_features(backend_settings.as_ref())?,
+    })
+}
+
+/// Resolves the reference of the entry `alias`. The path of a fault is relative to the reference.
+fn destination(
+    input: &PolicyInput<'_, '_, '_>,
+    owner: &RawObject,
+    alias: &str,
+    target: BackendTarget<'_>,
+) -> Result<RouteDestination, Diagnostic> {
     let context = input.source.context;
-    let key = &owner.id.key;
     let referrer = context.referrer(owner, AppProtocol::Http);
-    let setting = resolve(input.view, &referrer, &BackendTarget::from(backend_ref)).map_err(|fault| {
-        Diagnostic {
-            reason: INVALID,
-            ..fault.diagnostic
-        }
-        .within("backendRef")
-    })?;
+    let resolved = resolve(input.view, &referrer, &target).map_err(backend_fault)?;
+
     // Merged Gateways share their clusters, but each has its own client certificate.
     let gateway = context
         .gateway
         .map(|gateway| gateway.key().to_string())
         .unwrap_or_default();
-    let name = format!("envoyextensionpolicy/{key}/backend/{alias}/gateway/{gateway}/0");
-    let named = |setting| DestinationSetting {
-        name: format!("{name}/backend/0").into(),
-        weight: Some(1),
-        ..setting
+    let name = format!(
+        "envoyextensionpolicy/{}/backend/{alias}/gateway/{gateway}/0",
+        owner.id.key
+    );
+    let settings = match resolved {
+        Some(setting) => vec![DestinationSetting {
+            name: format!("{name}/backend/0").into(),
+            weight: Some(1),
+            ..setting
+        }],
+        None => Vec::new(),
     };
+
     let destination = RouteDestination {
-        name: name.as_str().into(),
-        settings: setting.map(named).into_iter().collect(),
+        name: name.into(),
+        settings,
         metadata: Some(Arc::new(destination_metadata(owner))),
         ..RouteDestination::default()
     };
     if destination.has_mixed_endpoints() {
-        let fault = invalid("the backend mixes FQDNs and IP addresses: all endpoints must have the same address type");
-        return Err(fault.within("backendRef"));
+        let message = "the backend mixes FQDNs and IP addresses: all endpoints must have the same address type";
+        return Err(invalid(message));
     }
-    cluster_settings::check_service_health_check(backend_settings.as_ref(), Some(&destination))?;
-    let traffic = cluster_settings::backend_settings_features(backend_settings.as_ref())?;
-    Ok(ExtensionBackend {
-        name: alias.clone(),
-        destination,
-        traffic,
-    })
+    Ok(destination)
 }
 
 /// The first setting that can't apply to requests that an extension makes itself.
 fn unsupported(settings: &ClusterSettings) -> Option<Diagnostic> {
-    let http = settings.timeout.as_ref().and_then(|timeout| timeout.http.as_ref());
-    let balancer = settings.load_balancer.as_ref();
-    let fields: [(&[&str], bool); 4] = [
-        (&["retry"], settings.retry.is_some()),
-        (
-            &["timeout", "http", "requestTimeout"],
-            http.is_some_and(|http| http.request_timeout.is_some()),
-        ),
-        (
-            &["timeout", "http", "streamIdleTimeout"],
-            http.is_some_and(|http| http.stream_idle_timeout.is_some()),
-        ),
-        (
-            &["loadBalancer"],
-            balancer.is_some_and(|balancer| balancer.r#type == LoadBalancerType::DynamicModule),
-        ),
-    ];
-    let (path, _) = fields.into_iter().find(|(_, is_set)| *is_set)?;
-    let fault = invalid("this setting is not supported for the backends of extensions: remove it");
-    Some(path.iter().rev().fold(fault, |fault, field| fault.within(*field)))
+    let fault = || invalid("this setting is not supported for the backends of extensions: remove it");
+    if settings.retry.is_some() {
+        return Some(fault().within("retry"));
+    }
+    if let Some(timeout) = &settings.timeout
+        && let Some(http) = &timeout.http
+    {
+        if http.request_timeout.is_some() {
+            return Some(fault().within("requestTimeout").within("http").within("timeout"));
+        }
+        if http.stream_idle_timeout.is_some() {
+            return Some(fault().within("streamIdleTimeout").within("http").within("timeout"));
+        }
+    }
+    if let Some(load_balancer) = &settings.load_balancer
+        && load_balancer.r#type == LoadBalancerType::DynamicModule
+    {
+        return Some(fault().within("loadBalancer"));
+    }
+    None
 }

@@ -3,8 +3,11 @@
 
 use gateway_api::diagnostic::{Diagnostic, Remedy};
 use gateway_api::envoy_extension_policy::{Lua as Spec, LuaValueType};
+use gateway_api::envoy_gateway::behavior::Conventions;
+use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::envoy_proxy::lua::{LuaValidation, LuaValidationConfig, StrictValidation};
 use gateway_api::gateway_api::references::{LocalObjectReference, SecretObjectReference};
+use gateway_api::raw_object::RawObject;
 use gateway_ir::extensions::lua::Lua;
 use gateway_ir::values::lua_script::{self, LuaCheck};
 
@@ -14,7 +17,7 @@ use crate::secrets::policy_refs;
 /// The ConfigMap key that holds a script.
 const ENTRY: &str = "lua";
 
-/// The script.
+/// Translates one `lua` entry.
 pub(super) fn lua(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) -> Result<Lua, Diagnostic> {
     if !input.view.config().lua_enabled {
         let fault = invalid("Lua is disabled: set extensionApis.enableLua in the EnvoyGateway configuration");
@@ -27,47 +30,21 @@ pub(super) fn lua(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) ->
         filter_context,
     } = spec;
     let owner = input.source.owner("lua");
-    let (field, code) = match (r#type, inline, value_ref) {
-        (Some(LuaValueType::ValueRef), _, Some(LocalObjectReference { group: _, kind, name })) => {
-            let reference = SecretObjectReference {
-                kind: Some(kind.clone()),
-                name: name.clone(),
-                ..SecretObjectReference::default()
-            };
-            let fault = |fault: Diagnostic| fault.within("valueRef");
-            let code = policy_refs::value(input.view, reference_from(owner), &reference, ENTRY).map_err(fault)?;
-            (
-                "valueRef",
-                String::from_utf8(code).map_err(|_| fault(invalid("the script is not valid UTF-8")))?,
-            )
+
+    let (field, code) = match r#type {
+        None | Some(LuaValueType::Inline) => {
+            let code = inline.clone().ok_or_else(|| invalid("is required: set the script"));
+            ("inline", code)
         }
-        (None | Some(LuaValueType::Inline), Some(code), _) => ("inline", code.clone()),
-        (Some(LuaValueType::ValueRef), _, None) => {
-            return Err(invalid("is required: refer to a ConfigMap").within("valueRef"));
-        }
-        (None | Some(LuaValueType::Inline), None, _) => {
-            return Err(invalid("is required: set the script").within("inline"));
-        }
+        Some(LuaValueType::ValueRef) => ("valueRef", referenced_script(input, owner, value_ref.as_ref())),
     };
-    let place = input.source.context;
-    let conventions = input.view.conventions(place.gateway, place.envoy_proxy);
-    let proxy = place.envoy_proxy.map(|proxy| &proxy.spec);
-    let LuaValidationConfig {
-        validation_type,
-        strict_validation,
-    } = proxy.and_then(|proxy| proxy.lua.clone()).unwrap_or_default();
-    let allowed = strict_validation.or_else(|| conventions.lua_allowlist.then(StrictValidation::default));
-    let check = match validation_type.or_else(|| proxy?.lua_validation) {
-        None | Some(LuaValidation::Strict) => LuaCheck::Run(allowed.as_ref()),
-        // Even with validation disabled, a script that fails to load would break the listener for other routes.
-        Some(LuaValidation::InsecureSyntax | LuaValidation::Disabled) => LuaCheck::Syntax,
-    };
-    lua_script::check(&code, check).map_err(|error| {
-        let suggestion = lua_script::with_entry_points_corrected(&code).filter(|_| field == "inline");
-        invalid(error)
-            .with_suggestion(suggestion.filter(|code| lua_script::check(code, check).is_ok()))
-            .within(field)
-    })?;
+    let code = code.map_err(|fault| fault.within(field))?;
+
+    let context = input.source.context;
+    let conventions = input.view.conventions(context.gateway, context.envoy_proxy);
+    let is_inline = field == "inline";
+    check_script(&code, is_inline, context.envoy_proxy, &conventions).map_err(|fault| fault.within(field))?;
+
     let name = name(owner, "lua", index);
     let shared_vm_id = conventions.lua_slots.then(|| name.clone());
     Ok(Lua {
@@ -76,4 +53,56 @@ pub(super) fn lua(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) ->
         filter_context: filter_context.clone(),
         shared_vm_id,
     })
+}
+
+/// The script in the object that `valueRef` of `owner` refers to.
+fn referenced_script(
+    input: &PolicyInput<'_, '_, '_>,
+    owner: &RawObject,
+    value_ref: Option<&LocalObjectReference>,
+) -> Result<String, Diagnostic> {
+    let Some(LocalObjectReference { group: _, kind, name }) = value_ref else {
+        return Err(invalid("is required: refer to a ConfigMap"));
+    };
+    let reference = SecretObjectReference {
+        kind: Some(kind.clone()),
+        name: name.clone(),
+        ..SecretObjectReference::default()
+    };
+    let code = policy_refs::value(input.view, reference_from(owner), &reference, ENTRY)?;
+    String::from_utf8(code).map_err(|_| invalid("the script is not valid UTF-8"))
+}
+
+/// Validates a script as the EnvoyProxy configures it. The fault of an inline script may suggest a corrected one.
+fn check_script(
+    code: &str,
+    is_inline: bool,
+    proxy: Option<&EnvoyProxy>,
+    conventions: &Conventions,
+) -> Result<(), Diagnostic> {
+    let LuaValidationConfig {
+        validation_type,
+        strict_validation,
+    } = proxy.and_then(|proxy| proxy.spec.lua.clone()).unwrap_or_default();
+    let validation_type = validation_type.or(proxy.and_then(|proxy| proxy.spec.lua_validation));
+    let allow_lists = match strict_validation {
+        None if conventions.lua_allowlist => Some(StrictValidation::default()),
+        configured => configured,
+    };
+    let check = match validation_type {
+        None | Some(LuaValidation::Strict) => LuaCheck::Run(allow_lists.as_ref()),
+        // Even with validation disabled, a script that fails to load would break the listener for other routes.
+        Some(LuaValidation::InsecureSyntax | LuaValidation::Disabled) => LuaCheck::Syntax,
+    };
+
+    let Err(error) = lua_script::check(code, check) else {
+        return Ok(());
+    };
+    if is_inline
+        && let Some(corrected) = lua_script::with_entry_points_corrected(code)
+        && lua_script::check(&corrected, check).is_ok()
+    {
+        return Err(invalid(error).with_suggestion(Some(corrected)));
+    }
+    Err(invalid(error))
 }

@@ -30,6 +30,49 @@ pub(super) struct Extensions {
 /// Translates a policy.
 pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) -> Extensions {
     let ParsedSpec { value: spec, faults } = source.read::<EnvoyExtensionPolicySpec>();
+    let mut found = ExtensionFaults {
+        closes: !faults.is_empty(),
+        faults,
+    };
+
+    let features = if source.context.is_layer4 {
+        reject_on_layer4(&spec, &mut found);
+        EnvoyExtensionFeatures::default()
+    } else {
+        features(&PolicyInput { view, source }, &spec, &mut found)
+    };
+
+    let ExtensionFaults { faults, closes } = found;
+    Extensions {
+        features,
+        faults,
+        closes,
+    }
+}
+
+/// Adds a fault for each list that isn't empty: no extension can run on a TLS, TCP or UDP route.
+fn reject_on_layer4(spec: &EnvoyExtensionPolicySpec, found: &mut ExtensionFaults) {
+    let lengths = [
+        ("wasm", spec.wasm.len()),
+        ("extProc", spec.ext_proc.len()),
+        ("lua", spec.lua.len()),
+        ("dynamicModule", spec.dynamic_module.len()),
+        ("backends", spec.backends.len()),
+    ];
+    for (field, length) in lengths {
+        if length > 0 {
+            let fault = invalid("applies only to HTTP requests, but the route forwards connections");
+            found.add_closing(fault.within(field));
+        }
+    }
+}
+
+/// The extensions that can run on an HTTP route.
+fn features(
+    input: &PolicyInput<'_, '_, '_>,
+    spec: &EnvoyExtensionPolicySpec,
+    found: &mut ExtensionFaults,
+) -> EnvoyExtensionFeatures {
     let EnvoyExtensionPolicySpec {
         target_ref: _,
         target_refs: _,
@@ -40,55 +83,47 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
         lua,
         dynamic_module,
         backends,
-    } = &spec;
-    let mut found = ExtensionFaults {
-        closes: !faults.is_empty(),
-        faults,
+    } = spec;
+    let (owner, backends) = extension_backend::effective_backends(input.source, backends);
+    let mut features = EnvoyExtensionFeatures {
+        ext_procs: Vec::with_capacity(ext_proc.len()),
+        wasms: Vec::with_capacity(wasm.len()),
+        luas: Vec::with_capacity(lua.len()),
+        dynamic_modules: Vec::with_capacity(dynamic_module.len()),
+        backends: Vec::with_capacity(backends.len()),
     };
-    if source.context.is_layer4 {
-        let are_set = [
-            ("wasm", !wasm.is_empty()),
-            ("extProc", !ext_proc.is_empty()),
-            ("lua", !lua.is_empty()),
-            ("dynamicModule", !dynamic_module.is_empty()),
-            ("backends", !backends.is_empty()),
-        ];
-        for (field, _) in are_set.iter().filter(|(_, is_set)| *is_set) {
-            let fault = invalid("applies only to HTTP requests, but the route forwards connections");
-            found.add(fault.within(*field), false);
+
+    for (index, spec) in ext_proc.iter().enumerate() {
+        match ext_proc::ext_proc(input, index, spec) {
+            Ok(extension) => features.ext_procs.push(extension),
+            Err(fault) => found.add(fault.within_item("extProc", index), spec.fail_open),
         }
-        let ExtensionFaults { faults, closes } = found;
-        return Extensions {
-            features: EnvoyExtensionFeatures::default(),
-            faults,
-            closes,
-        };
     }
-    let input = PolicyInput { view, source };
-    let (owner, backends) = extension_backend::effective_backends(source, backends);
-    let features = EnvoyExtensionFeatures {
-        ext_procs: found.translate_each("extProc", ext_proc, |index, spec| {
-            ext_proc::ext_proc(&input, index, spec).map_err(|fault| (fault, spec.fail_open))
-        }),
-        wasms: found.translate_each("wasm", wasm, |index, spec| {
-            wasm::wasm(&input, index, spec).map_err(|fault| (fault, spec.fail_open))
-        }),
-        luas: found.translate_each("lua", lua, |index, spec| {
-            lua::lua(&input, index, spec).map_err(|fault| (fault, None))
-        }),
-        dynamic_modules: found.translate_each("dynamicModule", dynamic_module, |index, spec| {
-            dynamic_module::dynamic_module(&input, index, spec).map_err(|fault| (fault, None))
-        }),
-        backends: found.translate_each("backends", &backends, |_, spec| {
-            extension_backend::backend(&input, owner, spec).map_err(|fault| (fault, None))
-        }),
-    };
-    let ExtensionFaults { faults, closes } = found;
-    Extensions {
-        features,
-        faults,
-        closes,
+    for (index, spec) in wasm.iter().enumerate() {
+        match wasm::wasm(input, index, spec) {
+            Ok(extension) => features.wasms.push(extension),
+            Err(fault) => found.add(fault.within_item("wasm", index), spec.fail_open),
+        }
     }
+    for (index, spec) in lua.iter().enumerate() {
+        match lua::lua(input, index, spec) {
+            Ok(extension) => features.luas.push(extension),
+            Err(fault) => found.add_closing(fault.within_item("lua", index)),
+        }
+    }
+    for (index, spec) in dynamic_module.iter().enumerate() {
+        match dynamic_module::dynamic_module(input, index, spec) {
+            Ok(extension) => features.dynamic_modules.push(extension),
+            Err(fault) => found.add_closing(fault.within_item("dynamicModule", index)),
+        }
+    }
+    for (index, spec) in backends.iter().enumerate() {
+        match extension_backend::backend(input, owner, spec) {
+            Ok(backend) => features.backends.push(backend),
+            Err(fault) => found.add_closing(fault.within_item("backends", index)),
+        }
+    }
+    features
 }
 
 /// The faults collected so far.
@@ -98,32 +133,20 @@ struct ExtensionFaults {
 }
 
 impl ExtensionFaults {
-    /// The extensions in the list `field` that can run; a broken one doesn't affect the others.
-    fn translate_each<S, T>(
-        &mut self,
-        field: &'static str,
-        specs: &[S],
-        translate_one: impl Fn(usize, &S) -> Result<T, (Diagnostic, Option<bool>)>,
-    ) -> Vec<T> {
-        let mut extensions = Vec::with_capacity(specs.len());
-        for (index, spec) in specs.iter().enumerate() {
-            match translate_one(index, spec) {
-                Ok(extension) => extensions.push(extension),
-                Err((fault, fail_open)) => self.add(fault.within_item(field, index), fail_open == Some(true)),
-            }
+    /// Adds the fault of an extension. It closes the policy's targets, unless the extension sets `failOpen`.
+    fn add(&mut self, fault: Diagnostic, fail_open: Option<bool>) {
+        if fail_open == Some(true) {
+            self.faults.push(fault.within("spec"));
+        } else {
+            self.add_closing(fault);
         }
-        extensions
     }
 
-    fn add(&mut self, fault: Diagnostic, fails_open: bool) {
-        // The fault that closes the targets is reported first.
-        let place = if fails_open || self.closes {
-            self.faults.len()
-        } else {
-            0
-        };
-        self.faults.insert(place, fault.within("spec"));
-        self.closes |= !fails_open;
+    /// Adds a fault that closes the policy's targets. The first such fault is reported before all others.
+    fn add_closing(&mut self, fault: Diagnostic) {
+        let position = if self.closes { self.faults.len() } else { 0 };
+        self.faults.insert(position, fault.within("spec"));
+        self.closes = true;
     }
 }
 

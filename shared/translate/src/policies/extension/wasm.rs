@@ -35,18 +35,17 @@ pub(super) fn wasm(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) -
     } = spec;
     let owner = input.source.owner("wasm");
     let name = name(owner, "wasm", index);
-    let (code, path) = match (code, wasm_name) {
-        (Some(code), _) => (
-            Some(remote_code(input, owner, &name, code).map_err(|fault| fault.within("code"))?),
-            None,
-        ),
-        (None, Some(module)) => (None, Some(local(input, module).map_err(|fault| fault.within("name"))?)),
-        (None, None) => {
-            return Err(
-                invalid("is required, unless name selects a module in wasmModules of the EnvoyProxy").within("code"),
-            );
-        }
-    };
+    let mut http_wasm_code = None;
+    let mut path = None;
+    if let Some(code) = code {
+        http_wasm_code = Some(remote_code(input, owner, &name, code).map_err(|fault| fault.within("code"))?);
+    } else if let Some(module) = wasm_name {
+        path = Some(local_path(input, module).map_err(|fault| fault.within("name"))?);
+    } else {
+        let message = "is required, unless name selects a module in wasmModules of the EnvoyProxy";
+        return Err(invalid(message).within("code"));
+    }
+
     let host_keys = env.as_ref().map(|env| env.host_keys.clone()).unwrap_or_default();
     let is_shared = *vm_sharing_scope == Some(WasmVmSharingScope::Namespace);
     Ok(Wasm {
@@ -54,7 +53,7 @@ pub(super) fn wasm(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) -
         wasm_name: wasm_name.clone().unwrap_or_else(|| name.clone()),
         config: config.clone(),
         fail_open: *fail_open == Some(true),
-        http_wasm_code: code,
+        http_wasm_code,
         shared_vm_id: is_shared.then(|| shared_vm_id(owner, path.as_deref(), &host_keys)),
         path,
         host_keys,
@@ -63,27 +62,19 @@ pub(super) fn wasm(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) -
 }
 
 /// The path of the module `name` of the EnvoyProxy.
-fn local(input: &PolicyInput<'_, '_, '_>, name: &str) -> Result<String, Diagnostic> {
-    let modules = input
-        .source
-        .context
-        .envoy_proxy
-        .map(|proxy| proxy.spec.wasm_modules.as_slice())
-        .unwrap_or_default();
-    match modules
-        .iter()
-        .find(|module| module.name == name)
-        .map(|module| &module.source)
-    {
-        Some(WasmModuleSource {
-            r#type: _,
-            local: Some(LocalWasmModuleSource { path }),
-        }) if path.starts_with('/') => Ok(path.clone()),
-        Some(_) => Err(invalid(format!(
+fn local_path(input: &PolicyInput<'_, '_, '_>, name: &str) -> Result<String, Diagnostic> {
+    let proxy = input.source.context.envoy_proxy;
+    let module = proxy.and_then(|proxy| proxy.spec.wasm_modules.iter().find(|module| module.name == name));
+    let Some(module) = module else {
+        let message = format!("wasmModules of the EnvoyProxy has no module {name:?}: add it there, or set code");
+        return Err(invalid(message));
+    };
+
+    let WasmModuleSource { r#type: _, local } = &module.source;
+    match local {
+        Some(LocalWasmModuleSource { path }) if path.starts_with('/') => Ok(path.clone()),
+        _ => Err(invalid(format!(
             "wasmModules of the EnvoyProxy has no absolute path for module {name:?}"
-        ))),
-        None => Err(invalid(format!(
-            "wasmModules of the EnvoyProxy has no module {name:?}: add it there, or set code"
         ))),
     }
 }
@@ -111,100 +102,116 @@ fn remote_code(
         image,
         pull_policy,
     } = code;
-    let (field, source) = match (r#type, http, image) {
-        (WasmCodeSourceType::Http, Some(HttpWasmCodeSource { url, sha256, tls }), _) => {
-            let ca_pem = trusted_cas(input, owner, tls.as_ref()).map_err(|fault| fault.within("http"))?;
-            (
-                "http",
-                CodeSource {
-                    url: url.clone(),
-                    sha256,
-                    ca_pem,
-                    login: None,
-                },
-            )
-        }
-        (
-            WasmCodeSourceType::Image,
-            _,
-            Some(ImageWasmCodeSource {
-                url,
-                sha256,
-                pull_secret_ref,
-                tls,
-            }),
-        ) => {
-            let ca_pem = trusted_cas(input, owner, tls.as_ref()).map_err(|fault| fault.within("image"))?;
-            let login = pull_secret_ref
-                .as_ref()
-                .map(|reference| pull_credentials(input, owner, reference))
-                .transpose();
-            let login = login.map_err(|fault| fault.within("pullSecretRef").within("image"))?;
-            (
-                "image",
-                CodeSource {
-                    url: image_url(url),
-                    sha256,
-                    ca_pem,
-                    login,
-                },
-            )
-        }
-        (WasmCodeSourceType::Http, None, _) => return Err(invalid("is required for type HTTP").within("http")),
-        (WasmCodeSourceType::Image, _, None) => return Err(invalid("is required for type Image").within("image")),
+    let (field, source) = match r#type {
+        WasmCodeSourceType::Http => ("http", http_source(input, owner, http.as_ref())),
+        WasmCodeSourceType::Image => ("image", image_source(input, owner, image.as_ref())),
     };
-    let CodeSource {
-        url,
-        sha256,
-        ca_pem,
-        login,
-    } = source;
-    let is_latest = url.starts_with(OCI_SCHEME) && url.ends_with(":latest");
+    let source = source.map_err(|fault| fault.within(field))?;
+
     let is_refetched = match pull_policy {
         Some(policy) => *policy == ImagePullPolicy::Always,
-        None => is_latest,
+        None => source.url.starts_with(OCI_SCHEME) && source.url.ends_with(":latest"),
     };
+    // Code with a checksum can't change.
+    let may_change = is_refetched && source.sha256.is_none();
     let request = ModuleSource {
         extension: extension.into(),
-        url: url.as_str().into(),
-        sha256: sha256.as_ref().map(|digits| digits.to_ascii_lowercase().into()),
-        authorities: ca_pem,
-        login,
-        revision: (is_refetched && sha256.is_none()).then(|| revision(owner).into()),
+        url: source.url.as_str().into(),
+        sha256: source.sha256.map(|digits| digits.to_ascii_lowercase().into()),
+        authorities: source.ca_pem,
+        login: source.login,
+        revision: may_change.then(|| revision(owner).into()),
     };
-    let fault = |message: String| invalid(message).within(field);
-    match input.view.wasm_module(request) {
-        None => Err(fault(format!("the Wasm module {url} has not been downloaded yet")).with_remedy(Remedy::Ask)),
-        Some(Err(error)) => Err(fault(format!("the Wasm module {url} can't be downloaded: {error}"))),
-        Some(Ok(module)) => {
-            let WasmModule {
-                url: elsewhere,
-                sha256: of_module,
-                image_sha256,
-                is_checked,
-            } = &**module;
-            let found = image_sha256.as_ref().unwrap_or(of_module);
-            // An already verified module may be the previous one, which stays in use until the new one is fetched.
-            if !is_checked
-                && sha256
-                    .as_ref()
-                    .is_some_and(|wanted| !wanted.eq_ignore_ascii_case(found))
-            {
-                return Err(invalid(format!(
-                    "does not match the downloaded module, which has the checksum {found}"
-                ))
-                .within("sha256")
-                .within(field));
-            }
-            Ok(HttpWasmCode {
-                serving_url: elsewhere
-                    .clone()
-                    .unwrap_or_else(|| agent_module_url(input.view.config(), of_module)),
-                sha256: of_module.clone(),
-                original_downloading_url: url,
-            })
+    let module = downloaded_module(input, request, &source.url).map_err(|fault| fault.within(field))?;
+    served_code(input.view.config(), module, source.url, source.sha256).map_err(|fault| fault.within(field))
+}
+
+/// Reads `code.http`.
+fn http_source<'s>(
+    input: &PolicyInput<'_, '_, '_>,
+    owner: &RawObject,
+    spec: Option<&'s HttpWasmCodeSource>,
+) -> Result<CodeSource<'s>, Diagnostic> {
+    let Some(HttpWasmCodeSource { url, sha256, tls }) = spec else {
+        return Err(invalid("is required for type HTTP"));
+    };
+    Ok(CodeSource {
+        url: url.clone(),
+        sha256: sha256.as_deref(),
+        ca_pem: trusted_cas(input, owner, tls.as_ref())?,
+        login: None,
+    })
+}
+
+/// Reads `code.image`.
+fn image_source<'s>(
+    input: &PolicyInput<'_, '_, '_>,
+    owner: &RawObject,
+    spec: Option<&'s ImageWasmCodeSource>,
+) -> Result<CodeSource<'s>, Diagnostic> {
+    let Some(spec) = spec else {
+        return Err(invalid("is required for type Image"));
+    };
+    let ImageWasmCodeSource {
+        url,
+        sha256,
+        pull_secret_ref,
+        tls,
+    } = spec;
+    let ca_pem = trusted_cas(input, owner, tls.as_ref())?;
+    let login = match pull_secret_ref {
+        Some(reference) => {
+            Some(pull_credentials(input, owner, reference).map_err(|fault| fault.within("pullSecretRef"))?)
         }
+        None => None,
+    };
+    Ok(CodeSource {
+        url: image_url(url),
+        sha256: sha256.as_deref(),
+        ca_pem,
+        login,
+    })
+}
+
+/// The result of the download that `request` asks for. Messages call the module `url`.
+fn downloaded_module<'v>(
+    input: &PolicyInput<'_, 'v, '_>,
+    request: ModuleSource,
+    url: &str,
+) -> Result<&'v WasmModule, Diagnostic> {
+    match input.view.wasm_module(request) {
+        Some(Ok(module)) => Ok(module),
+        Some(Err(error)) => Err(invalid(format!("the Wasm module {url} can't be downloaded: {error}"))),
+        None => Err(invalid(format!("the Wasm module {url} has not been downloaded yet")).with_remedy(Remedy::Ask)),
     }
+}
+
+/// Where proxies get a downloaded module, if it has the checksum that the policy expects.
+fn served_code(
+    config: &Config,
+    module: &WasmModule,
+    original_url: String,
+    expected_sha256: Option<&str>,
+) -> Result<HttpWasmCode, Diagnostic> {
+    let WasmModule {
+        url,
+        sha256,
+        image_sha256,
+        is_checked,
+    } = module;
+
+    // An already verified module may be the previous one, which stays in use until the new one is fetched.
+    let actual = image_sha256.as_ref().unwrap_or(sha256);
+    if !is_checked && expected_sha256.is_some_and(|expected| !expected.eq_ignore_ascii_case(actual)) {
+        let message = format!("does not match the downloaded module, which has the checksum {actual}");
+        return Err(invalid(message).within("sha256"));
+    }
+
+    Ok(HttpWasmCode {
+        serving_url: url.clone().unwrap_or_else(|| agent_module_url(config, sha256)),
+        sha256: sha256.clone(),
+        original_downloading_url: original_url,
+    })
 }
 
 /// The URL at which the agent serves the module with this checksum. In host mode, proxies are configured to reach that
@@ -228,7 +235,7 @@ fn agent_module_url(config: &Config, sha256: &str) -> String {
 /// The code's source, as the policy specifies it.
 struct CodeSource<'s> {
     url: String,
-    sha256: &'s Option<String>,
+    sha256: Option<&'s str>,
     ca_pem: Arc<str>,
     login: Option<RegistryCredentials>,
 }

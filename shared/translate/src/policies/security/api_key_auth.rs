@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use gateway_api::diagnostic::Diagnostic;
-use gateway_api::security_policy::{ApiKeyAuth as Spec, ExtractFrom as PlaceSpec};
+use gateway_api::gateway_api::references::SecretObjectReference;
+use gateway_api::security_policy::{ApiKeyAuth as Spec, ExtractFrom as LocationSpec};
 use gateway_ir::security::api_key_auth::{ApiKeyAuth, ApiKeyCredential, ExtractFrom};
 use gateway_ir::serialization::bytes::PrivateBytes;
 
 use super::{PolicyInput, check_header, invalid};
 
-/// Translates API key authentication: each Secret entry is a client ID and its key. The first entry for a client wins;
-/// a key shared by two clients is an error.
+/// Translates API key authentication.
 pub(super) fn api_key_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<ApiKeyAuth, Diagnostic> {
     let Spec {
         credential_refs,
@@ -18,36 +18,49 @@ pub(super) fn api_key_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Resu
         forward_client_id_header,
         sanitize,
     } = spec;
-    for (is_missing, field, what) in [
-        (
-            credential_refs.is_empty(),
-            "credentialRefs",
-            "is required: refer to a Secret with API keys",
-        ),
-        (
-            extract_from.is_empty(),
-            "extractFrom",
-            "is required: set where requests carry the API key",
-        ),
-    ] {
-        if is_missing {
-            return Err(invalid(what.to_owned()).within(field));
-        }
+    if credential_refs.is_empty() {
+        return Err(invalid("is required: refer to a Secret with API keys").within("credentialRefs"));
     }
+    if extract_from.is_empty() {
+        return Err(invalid("is required: set where requests carry the API key").within("extractFrom"));
+    }
+
+    let credentials = credentials(input, credential_refs)?;
+    if let Some(header) = forward_client_id_header {
+        check_header(header).map_err(|fault| fault.within("forwardClientIDHeader"))?;
+    }
+    let mut locations = Vec::with_capacity(extract_from.len());
+    for (index, spec) in extract_from.iter().enumerate() {
+        locations.push(key_location(spec).map_err(|fault| fault.within_item("extractFrom", index))?);
+    }
+
+    Ok(ApiKeyAuth {
+        credentials,
+        extract_from: locations,
+        forward_client_id_header: forward_client_id_header.clone(),
+        sanitize: *sanitize,
+    })
+}
+
+/// The API keys in the referenced Secrets: each entry is a client ID and its key. The first entry for a client wins; a
+/// key shared by two clients is an error.
+fn credentials(
+    input: &PolicyInput<'_, '_, '_>,
+    references: &[SecretObjectReference],
+) -> Result<Vec<ApiKeyCredential>, Diagnostic> {
     let owner = input.source.owner("apiKeyAuth/credentialRefs");
-    let mut credentials: Vec<ApiKeyCredential> = Vec::new();
+    let mut credentials = Vec::new();
     let mut clients = BTreeSet::new();
     let mut keys = BTreeSet::new();
-    for (index, reference) in credential_refs.iter().enumerate() {
-        let fault = |fault: Diagnostic| fault.within_item("credentialRefs", index);
-        for (client, key) in input.entries(owner, reference).map_err(fault)? {
+    for (index, reference) in references.iter().enumerate() {
+        let in_item = |fault: Diagnostic| fault.within_item("credentialRefs", index);
+        for (client, key) in input.entries(owner, reference).map_err(in_item)? {
             if !clients.insert(client.clone()) {
                 continue;
             }
             if !keys.insert(key.clone()) {
-                return Err(fault(invalid(format!(
-                    "client {client} has the same API key as another client"
-                ))));
+                let message = format!("client {client} has the same API key as another client");
+                return Err(in_item(invalid(message)));
             }
             credentials.push(ApiKeyCredential {
                 client: client.into(),
@@ -55,45 +68,30 @@ pub(super) fn api_key_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Resu
             });
         }
     }
+
     if credentials.is_empty() {
-        return Err(
-            invalid("these Secrets contain no API key; add one for each client".to_owned()).within("credentialRefs"),
-        );
+        return Err(invalid("these Secrets contain no API key; add one for each client").within("credentialRefs"));
     }
-    if let Some(header) = forward_client_id_header {
-        check_header(header).map_err(|fault| fault.within("forwardClientIDHeader"))?;
+    Ok(credentials)
+}
+
+/// Translates one entry of `extractFrom`.
+fn key_location(spec: &LocationSpec) -> Result<ExtractFrom, Diagnostic> {
+    let LocationSpec {
+        headers,
+        params,
+        cookies,
+    } = spec;
+    for header in headers {
+        check_header(header).map_err(|fault| fault.within("headers"))?;
     }
-    for (index, place) in extract_from.iter().enumerate() {
-        let PlaceSpec {
-            headers,
-            params,
-            cookies,
-        } = place;
-        let checked: Result<(), Diagnostic> = headers.iter().try_for_each(|header| check_header(header));
-        checked.map_err(|fault| fault.within("headers").within_item("extractFrom", index))?;
-        if [headers, params, cookies]
-            .into_iter()
-            .filter(|names| !names.is_empty())
-            .count()
-            > 1
-        {
-            let message = "set only one of headers, params and cookies".to_owned();
-            return Err(invalid(message).within_item("extractFrom", index));
-        }
+    let lists = [headers, params, cookies];
+    if lists.iter().filter(|names| !names.is_empty()).count() > 1 {
+        return Err(invalid("set only one of headers, params and cookies"));
     }
-    let place = |PlaceSpec {
-                     headers,
-                     params,
-                     cookies,
-                 }: &PlaceSpec| ExtractFrom {
+    Ok(ExtractFrom {
         headers: headers.clone(),
         params: params.clone(),
         cookies: cookies.clone(),
-    };
-    Ok(ApiKeyAuth {
-        credentials,
-        extract_from: extract_from.iter().map(place).collect(),
-        forward_client_id_header: forward_client_id_header.clone(),
-        sanitize: *sanitize,
     })
 }

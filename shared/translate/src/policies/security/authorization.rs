@@ -6,54 +6,62 @@ use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::http_route::PathMatchType;
 use gateway_api::raw_object::RawObject;
 use gateway_api::security_policy::authorization::{
-    Authorization as Spec, AuthorizationAction, AuthorizationRule as RuleSpec, Operation, Principal as PrincipalSpec,
+    Authorization as Spec, AuthorizationAction, AuthorizationRule as RuleSpec, PathMatch, Principal as PrincipalSpec,
 };
-use gateway_api::security_policy::jwt::Jwt;
+use gateway_api::security_policy::jwt::{Jwt, JwtProvider};
 use gateway_documents::similar::similar;
 use gateway_ir::security::authorization::{Authorization, AuthorizationRule, Principal};
 use gateway_ir::traffic::rate_limit::CidrMatch;
-use gateway_ir::values::{RegularExpression, cel};
+use gateway_ir::values::cel;
 
 use super::{PolicyInput, check_header, invalid, name};
+use crate::policies::string_match::regular_expression;
+
+/// Translates the authorization rules for HTTP routes. `jwt` is the policy's JWT authentication, after merging.
+pub(super) fn http_authorization(
+    input: &PolicyInput<'_, '_, '_>,
+    spec: &Spec,
+    jwt: Option<&Jwt>,
+) -> Result<Authorization, Diagnostic> {
+    check_providers(input, spec, jwt)?;
+    authorization(input, spec)
+}
+
+/// Whether a rule matches on the claims or scopes of a JWT.
+pub(super) fn uses_jwt(authorization: &Authorization) -> bool {
+    authorization.rules.iter().any(|rule| rule.principal.jwt.is_some())
+}
 
 /// Translates authorization rules. The default action is to deny.
-pub(super) fn authorization(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Authorization, Diagnostic> {
+fn authorization(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Authorization, Diagnostic> {
     let Spec { rules, default_action } = spec;
     let owner = input.source.owner("authorization/rules");
-    let rules = rules
-        .iter()
-        .enumerate()
-        .map(|(index, rule)| self::rule(owner, index, rule).map_err(|fault| fault.within_item("rules", index)));
+    let mut translated = Vec::with_capacity(rules.len());
+    for (index, spec) in rules.iter().enumerate() {
+        translated.push(rule(owner, index, spec).map_err(|fault| fault.within_item("rules", index))?);
+    }
     Ok(Authorization {
-        rules: rules.collect::<Result<_, _>>()?,
+        rules: translated,
         default_action: default_action.unwrap_or(AuthorizationAction::Deny),
     })
 }
 
 /// Checks the JWT providers that rules name against `jwt`, both after merging. A rule with an unknown provider never
 /// matches, so a `Deny` rule would let requests through.
-pub(super) fn check_providers(
-    input: &PolicyInput<'_, '_, '_>,
-    spec: &Spec,
-    jwt: Option<&Jwt>,
-) -> Result<(), Diagnostic> {
-    let known = || {
-        jwt.into_iter()
-            .flat_map(|jwt| &jwt.providers)
-            .map(|provider| provider.name.as_str())
-    };
-    let rules = spec.rules.iter().enumerate();
-    let mut named = rules.filter_map(|(index, rule)| Some((index, &rule.principal.as_ref()?.jwt.as_ref()?.provider)));
-    let Some((index, name)) = named.find(|(_, name)| known().all(|it| it != name.as_str())) else {
+fn check_providers(input: &PolicyInput<'_, '_, '_>, spec: &Spec, jwt: Option<&Jwt>) -> Result<(), Diagnostic> {
+    let providers = jwt.map(|jwt| jwt.providers.as_slice()).unwrap_or_default();
+    let Some((index, name)) = first_unknown_provider(&spec.rules, providers) else {
         return Ok(());
     };
+    // Envoy Gateway 1.9 accepts any name if the policy has providers.
     if jwt.is_some() && !input.conventions().known_jwt_providers {
         return Ok(());
     }
     let message = format!(
         "there is no JWT provider {name}; add it to jwt.providers of this policy or of the policy it is merged with"
     );
-    let fault = invalid(message).with_suggestion(similar(name, known()).first().copied());
+    let similar_names = similar(name, providers.iter().map(|provider| provider.name.as_str()));
+    let fault = invalid(message).with_suggestion(similar_names.first().copied());
     Err(fault
         .within("provider")
         .within("jwt")
@@ -61,7 +69,20 @@ pub(super) fn check_providers(
         .within_item("rules", index))
 }
 
-/// Like `authorization`, for a non-HTTP route, where only the client's address is available.
+/// The index of the first rule that names a provider which isn't among `providers`, and that name.
+fn first_unknown_provider<'r>(rules: &'r [RuleSpec], providers: &[JwtProvider]) -> Option<(usize, &'r str)> {
+    for (index, rule) in rules.iter().enumerate() {
+        if let Some(principal) = &rule.principal
+            && let Some(jwt) = &principal.jwt
+            && !providers.iter().any(|provider| provider.name == jwt.provider)
+        {
+            return Some((index, &jwt.provider));
+        }
+    }
+    None
+}
+
+/// Translates the authorization rules for a non-HTTP route, where only the client's address is available.
 pub(super) fn layer4_authorization(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Authorization, Diagnostic> {
     for (index, rule) in spec.rules.iter().enumerate() {
         let PrincipalSpec {
@@ -74,7 +95,7 @@ pub(super) fn layer4_authorization(input: &PolicyInput<'_, '_, '_>, spec: &Spec)
         if needs_http || rule.cel.is_some() || rule.operation.is_some() {
             let message =
                 "matches on more than the client IP address, but the route forwards connections, not HTTP requests";
-            return Err(invalid(message.to_owned()).within_item("rules", index));
+            return Err(invalid(message).within_item("rules", index));
         }
     }
     authorization(input, spec)
@@ -82,69 +103,78 @@ pub(super) fn layer4_authorization(input: &PolicyInput<'_, '_, '_>, spec: &Spec)
 
 fn rule(owner: &RawObject, index: usize, spec: &RuleSpec) -> Result<AuthorizationRule, Diagnostic> {
     let RuleSpec {
-        name: own,
+        name: rule_name,
         action,
         operation,
         principal,
         cel,
     } = spec;
-    check_path(operation.as_ref())?;
+    if let Some(operation) = operation
+        && let Some(path) = &operation.path
+    {
+        check_path(path).map_err(|fault| fault.within("path").within("operation"))?;
+    }
     if let Some(expression) = cel {
         cel::check(expression)
             .map_err(|error| invalid(format!("is not a valid CEL expression: {error}")).within("cel"))?;
     }
+    let principal =
+        self::principal(principal.clone().unwrap_or_default()).map_err(|fault| fault.within("principal"))?;
+
+    let name = match rule_name {
+        Some(rule_name) if !rule_name.is_empty() => rule_name.clone(),
+        _ => format!("{}/authorization/rule/{index}", name(owner)),
+    };
+    Ok(AuthorizationRule {
+        name,
+        action: *action,
+        operation: operation.clone(),
+        principal,
+        cel: cel.clone(),
+    })
+}
+
+fn principal(spec: PrincipalSpec) -> Result<Principal, Diagnostic> {
     let PrincipalSpec {
         client_cid_rs,
         jwt,
         headers,
         client_ip_geo_locations,
-    } = principal.clone().unwrap_or_default();
-    let ranges = client_cid_rs.iter().enumerate().map(|(index, cidr)| {
-        CidrMatch::of(cidr).ok_or_else(|| {
-            let message = format!("{cidr:?} is not a valid CIDR, such as 10.0.0.0/8");
-            // For a bare address, suggest the single-address CIDR.
-            let address: Option<IpAddr> = cidr.parse().ok();
-            let suggestion = address.map(|address| format!("{address}/{}", if address.is_ipv4() { 32 } else { 128 }));
-            invalid(message)
-                .with_suggestion(suggestion)
-                .within_item("clientCIDRs", index)
-                .within("principal")
-        })
-    });
+    } = spec;
     for (index, header) in headers.iter().enumerate() {
-        let within = |fault: Diagnostic| fault.within("name").within_item("headers", index).within("principal");
-        check_header(&header.name).map_err(within)?;
+        check_header(&header.name).map_err(|fault| fault.within("name").within_item("headers", index))?;
     }
-    let own = own.clone().filter(|name| !name.is_empty());
-    Ok(AuthorizationRule {
-        name: own.unwrap_or_else(|| format!("{}/authorization/rule/{index}", name(owner))),
-        action: *action,
-        operation: operation.clone(),
-        principal: Principal {
-            client_cidrs: ranges.collect::<Result<_, _>>()?,
-            jwt,
-            headers,
-            client_ip_geo_locations,
-        },
-        cel: cel.clone(),
+    let mut client_cidrs = Vec::with_capacity(client_cid_rs.len());
+    for (index, cidr) in client_cid_rs.iter().enumerate() {
+        client_cidrs.push(client_range(cidr).map_err(|fault| fault.within_item("clientCIDRs", index))?);
+    }
+    Ok(Principal {
+        client_cidrs,
+        jwt,
+        headers,
+        client_ip_geo_locations,
     })
 }
 
-fn check_path(operation: Option<&Operation>) -> Result<(), Diagnostic> {
-    let Some(path) = operation.and_then(|operation| operation.path.as_ref()) else {
-        return Ok(());
+/// Parses a CIDR. For a bare address, the fault suggests the CIDR of that single address.
+fn client_range(cidr: &str) -> Result<CidrMatch, Diagnostic> {
+    if let Some(range) = CidrMatch::parse(cidr) {
+        return Ok(range);
+    }
+    let suggestion = match cidr.parse::<IpAddr>() {
+        Ok(IpAddr::V4(address)) => Some(format!("{address}/32")),
+        Ok(IpAddr::V6(address)) => Some(format!("{address}/128")),
+        Err(_) => None,
     };
-    let error = match &path.r#type {
-        None | Some(PathMatchType::PathPrefix | PathMatchType::Exact) => return Ok(()),
-        Some(PathMatchType::RegularExpression) => match RegularExpression::new(path.value.as_str()) {
-            Ok(_) => return Ok(()),
-            Err(error) => invalid(error)
-                .with_suggestion(RegularExpression::suggest_correction(&path.value).map(String::from))
-                .within("value"),
-        },
+    Err(invalid(format!("{cidr:?} is not a valid CIDR, such as 10.0.0.0/8")).with_suggestion(suggestion))
+}
+
+fn check_path(path: &PathMatch) -> Result<(), Diagnostic> {
+    match &path.r#type {
+        None | Some(PathMatchType::PathPrefix | PathMatchType::Exact) => Ok(()),
+        Some(PathMatchType::RegularExpression) => regular_expression(&path.value).map(drop),
         Some(PathMatchType::Other(kind)) => {
-            invalid(format!("{kind:?} is not a supported path match type")).within("type")
+            Err(invalid(format!("{kind:?} is not a supported path match type")).within("type"))
         }
-    };
-    Err(error.within("path").within("operation"))
+    }
 }

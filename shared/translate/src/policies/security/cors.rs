@@ -20,13 +20,13 @@ pub(super) fn cors(spec: &Spec) -> Result<Cors, Diagnostic> {
         max_age,
         allow_credentials,
     } = spec;
-    let expressions = allow_origin_regexes
-        .iter()
-        .enumerate()
-        .map(|(index, text)| expression(text).map_err(|fault| fault.within_item("allowOriginRegexes", index)));
-    let origins = allow_origins.iter().map(|origin| Ok(origin_match(origin)));
+    let mut origins: Vec<StringMatch> = allow_origins.iter().map(|origin| origin_match(origin)).collect();
+    for (index, pattern) in allow_origin_regexes.iter().enumerate() {
+        origins.push(expression(pattern).map_err(|fault| fault.within_item("allowOriginRegexes", index))?);
+    }
+
     Ok(Cors {
-        allow_origins: origins.chain(expressions).collect::<Result<_, _>>()?,
+        allow_origins: origins,
         allow_methods: allow_methods.clone(),
         allow_headers: allow_headers.clone(),
         expose_headers: expose_headers.clone(),
@@ -47,8 +47,6 @@ fn expression(text: &str) -> Result<StringMatch, Diagnostic> {
         Some(true) => Err(invalid(format!(
             "{text:?} matches the text \"*\", so Envoy would allow every origin; start it with the scheme, such as https://"
         ))),
-        None => Err(invalid(
-            "the regular expression is too large; split it into several".to_owned(),
-        )),
+        None => Err(invalid("the regular expression is too large; split it into several")),
     }
 }

@@ -12,12 +12,17 @@ pub(super) fn csrf(spec: &Spec) -> Csrf {
         additional_origins,
     } = spec;
     // Envoy compares host and port alone.
-    let hosts = additional_origins
-        .iter()
-        .map(|origin| origin.split_once("://").map_or(origin.as_str(), |(_, it)| it));
+    let hosts = additional_origins.iter().map(|origin| without_scheme(origin));
     Csrf {
         shadow_fraction: shadow_fraction.clone(),
         additional_origins: hosts.map(origin_match).collect(),
+    }
+}
+
+fn without_scheme(origin: &str) -> &str {
+    match origin.split_once("://") {
+        Some((_scheme, host)) => host,
+        None => origin,
     }
 }
 
@@ -35,10 +40,10 @@ mod tests {
         assert_eq!(
             origins
                 .first()
-                .and_then(|it| it.safe_regex.as_ref())
-                .map(|it| it.as_str()),
+                .and_then(|origin| origin.safe_regex.as_ref())
+                .map(|expression| expression.as_str()),
             Some(r".*\.a\.com:8443")
         );
-        assert_eq!(origins.last().and_then(|it| it.exact.as_deref()), Some("b.com"));
+        assert_eq!(origins.last().and_then(|origin| origin.exact.as_deref()), Some("b.com"));
     }
 }

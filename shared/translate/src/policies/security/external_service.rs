@@ -8,22 +8,27 @@ use gateway_api::gateway_api::references::BackendObjectReference;
 use gateway_ir::destination::AppProtocol;
 use gateway_ir::values::local_address;
 use http::Uri;
+use http::uri::Authority;
 
 /// The protocol for the server at `url`.
 pub(in crate::policies) fn protocol(url: &str) -> Result<AppProtocol, String> {
-    // `port()` is `None` for an invalid port too, so without a port the authority must end with the host.
-    let is_server = |uri: &Uri| {
-        let authority = uri.authority();
-        authority.is_some_and(|it| is_host(it.host()) && (it.port().is_some() || it.as_str().ends_with(it.host())))
-    };
-    let uri: Option<Uri> = url.parse().ok().filter(|uri| url.is_ascii() && is_server(uri));
-    match uri.as_ref().and_then(Uri::scheme_str) {
+    let invalid = || format!("{url:?} is not a valid HTTP or HTTPS URL, such as https://example.com/keys");
+    let uri: Uri = url.parse().map_err(|_| invalid())?;
+    if !url.is_ascii() || !uri.authority().is_some_and(is_host_and_port) {
+        return Err(invalid());
+    }
+    match uri.scheme_str() {
         Some("https") => Ok(AppProtocol::Https),
         Some("http") => Ok(AppProtocol::Http),
-        _ => Err(format!(
-            "{url:?} is not a valid HTTP or HTTPS URL, such as https://example.com/keys"
-        )),
+        _ => Err(invalid()),
     }
+}
+
+/// Whether an authority has a valid host, and a valid port or none.
+fn is_host_and_port(authority: &Authority) -> bool {
+    // `port()` is `None` for an invalid port too, so without a port the authority must end with the host.
+    let has_valid_port = authority.port().is_some() || authority.as_str().ends_with(authority.host());
+    is_host(authority.host()) && has_valid_port
 }
 
 /// Checks a URL that proxies connect to. In a pod, loopback has Envoy's admin interface.
@@ -46,9 +51,10 @@ pub(super) fn check_destination(url: &str, config: &Config) -> Result<(), String
 /// Checks an issuer URL, which has no credentials, query or fragment (OpenID Connect Discovery 1.0, section 3). With a
 /// query, the path of the discovery document would be the author's choice.
 pub(super) fn check_issuer(url: &str) -> Result<(), String> {
-    let has_credentials = url
-        .parse::<Uri>()
-        .is_ok_and(|uri| uri.authority().is_some_and(|it| it.as_str().contains('@')));
+    let has_credentials = url.parse::<Uri>().is_ok_and(|uri| {
+        uri.authority()
+            .is_some_and(|authority| authority.as_str().contains('@'))
+    });
     if has_credentials || url.contains(['?', '#']) {
         return Err(
             "must not have credentials, a query or a fragment; write it like https://login.example.com/realm"
@@ -60,12 +66,11 @@ pub(super) fn check_issuer(url: &str) -> Result<(), String> {
 
 /// Whether Envoy accepts this as the host of a URL; it is stricter than RFC 3986.
 fn is_host(host: &str) -> bool {
-    match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
-        Some(address) => address.parse::<Ipv6Addr>().is_ok(),
-        None => {
-            (1..=254).contains(&host.len()) && host.chars().all(|it| it.is_ascii_alphanumeric() || "-._".contains(it))
-        }
+    if let Some(address) = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        return address.parse::<Ipv6Addr>().is_ok();
     }
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-._".contains(character);
+    (1..=254).contains(&host.len()) && host.chars().all(is_allowed)
 }
 
 /// Converts a single `backendRef` into an entry of `backendRefs`.

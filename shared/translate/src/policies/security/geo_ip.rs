@@ -18,31 +18,19 @@ pub type Databases = Result<GeoIpMaxMindProvider, &'static str>;
 /// The GeoIP databases for a listener. Client addresses must be reliable, so a policy must configure client IP
 /// detection.
 pub(crate) fn databases(envoy_proxy: Option<&EnvoyProxy>, detection: Option<&ClientIpDetectionSettings>) -> Databases {
-    let ClientIpDetectionSettings {
-        x_forwarded_for,
-        custom_header,
-        direct_source_ip,
-    } = detection.ok_or("geolocation requires a ClientTrafficPolicy that sets clientIPDetection on the listener")?;
-    let ways = [
-        x_forwarded_for.is_some(),
-        custom_header.is_some(),
-        direct_source_ip.is_some(),
-    ];
-    if ways.iter().filter(|is_set| **is_set).count() != 1 {
-        return Err("geolocation requires exactly one method in clientIPDetection of the ClientTrafficPolicy");
-    }
-    if matches!(ClientTrust::of(detection), Ok(ClientTrust::Ranges(_)) | Err(_)) {
-        return Err("geolocation does not support clientIPDetection.xForwardedFor.trustedCIDRs; use numTrustedHops");
-    }
+    check_client_ip_detection(detection)?;
+
     let geo_ip = envoy_proxy.and_then(|proxy| proxy.spec.geo_ip.as_ref());
-    let databases = geo_ip.and_then(|geo_ip| geo_ip.provider.max_mind.as_ref());
+    let Some(max_mind) = geo_ip.and_then(|geo_ip| geo_ip.provider.max_mind.as_ref()) else {
+        return Err("geolocation requires GeoIP databases: set geoIP in the EnvoyProxy");
+    };
     let GeoIpMaxMind {
         city_db_source,
         country_db_source,
         asn_db_source,
         isp_db_source,
         anonymous_ip_db_source,
-    } = databases.ok_or("geolocation requires GeoIP databases: set geoIP in the EnvoyProxy")?;
+    } = max_mind;
     let path = |source: &Option<GeoIpdbSource>| source.as_ref().map(|source| source.local.path.clone());
     Ok(GeoIpMaxMindProvider {
         city_db_path: path(city_db_source),
@@ -51,6 +39,30 @@ pub(crate) fn databases(envoy_proxy: Option<&EnvoyProxy>, detection: Option<&Cli
         isp_db_path: path(isp_db_source),
         anonymous_ip_db_path: path(anonymous_ip_db_source),
     })
+}
+
+/// Checks that a listener detects the client's address in one way, which Envoy's GeoIP filter supports.
+fn check_client_ip_detection(detection: Option<&ClientIpDetectionSettings>) -> Result<(), &'static str> {
+    let ClientIpDetectionSettings {
+        x_forwarded_for,
+        custom_header,
+        direct_source_ip,
+    } = detection.ok_or("geolocation requires a ClientTrafficPolicy that sets clientIPDetection on the listener")?;
+    let methods = [
+        x_forwarded_for.is_some(),
+        custom_header.is_some(),
+        direct_source_ip.is_some(),
+    ];
+    if methods.iter().filter(|is_set| **is_set).count() != 1 {
+        return Err("geolocation requires exactly one method in clientIPDetection of the ClientTrafficPolicy");
+    }
+    if matches!(
+        ClientTrust::from_settings(detection),
+        Ok(ClientTrust::Ranges(_)) | Err(_)
+    ) {
+        return Err("geolocation does not support clientIPDetection.xForwardedFor.trustedCIDRs; use numTrustedHops");
+    }
+    Ok(())
 }
 
 /// Why `rules` can't be enforced with `databases`, if they can't.
@@ -77,6 +89,23 @@ pub(crate) fn fault(rules: &Authorization, databases: &Databases) -> Option<Diag
 
 /// The first database that the rules need and that isn't configured.
 fn missing_database(rules: &Authorization, databases: &GeoIpMaxMindProvider) -> Option<&'static str> {
+    rules
+        .rules
+        .iter()
+        .flat_map(|rule| &rule.principal.client_ip_geo_locations)
+        .find_map(|location| missing_database_for(location, databases))
+}
+
+/// The EnvoyProxy field of the first database that `location` needs and that isn't configured.
+fn missing_database_for(location: &ClientIpGeoLocation, databases: &GeoIpMaxMindProvider) -> Option<&'static str> {
+    let ClientIpGeoLocation {
+        country,
+        region,
+        city,
+        asn,
+        isp,
+        anonymous,
+    } = location;
     let GeoIpMaxMindProvider {
         city_db_path,
         country_db_path,
@@ -84,42 +113,21 @@ fn missing_database(rules: &Authorization, databases: &GeoIpMaxMindProvider) -> 
         isp_db_path,
         anonymous_ip_db_path,
     } = databases;
-    let places = || {
-        rules
-            .rules
-            .iter()
-            .flat_map(|rule| &rule.principal.client_ip_geo_locations)
-    };
-    let missing = |ClientIpGeoLocation {
-                       country,
-                       region,
-                       city,
-                       asn,
-                       isp,
-                       anonymous,
-                   }: &ClientIpGeoLocation| {
-        let wanted = [
-            (
-                country.is_some() && country_db_path.is_none() && city_db_path.is_none(),
-                "countryDbSource",
-            ),
-            (
-                (region.is_some() || city.is_some()) && city_db_path.is_none(),
-                "cityDbSource",
-            ),
-            (asn.is_some() && asn_db_path.is_none(), "asnDbSource"),
-            (isp.is_some() && isp_db_path.is_none(), "ispDbSource"),
-            (
-                anonymous.is_some() && anonymous_ip_db_path.is_none(),
-                "anonymousIpDbSource",
-            ),
-        ];
-        wanted
-            .into_iter()
-            .find(|(is_missing, _)| *is_missing)
-            .map(|(_, field)| field)
-    };
-    places().find_map(missing)
+
+    // The database of cities has countries too.
+    if country.is_some() && country_db_path.is_none() && city_db_path.is_none() {
+        Some("countryDbSource")
+    } else if (region.is_some() || city.is_some()) && city_db_path.is_none() {
+        Some("cityDbSource")
+    } else if asn.is_some() && asn_db_path.is_none() {
+        Some("asnDbSource")
+    } else if isp.is_some() && isp_db_path.is_none() {
+        Some("ispDbSource")
+    } else if anonymous.is_some() && anonymous_ip_db_path.is_none() {
+        Some("anonymousIpDbSource")
+    } else {
+        None
+    }
 }
 
 /// Removes the GeoIP provider from a listener if none of its routes needs it.

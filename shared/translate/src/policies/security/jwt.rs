@@ -2,7 +2,7 @@
 
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::envoy_proxy::envoy_version::EnvoyFeature;
-use gateway_api::gateway_api::references::SecretObjectReference;
+use gateway_api::gateway_api::references::{LocalObjectReference, SecretObjectReference};
 use gateway_api::security_policy::jwt::{
     ClaimToHeader, Jwt as Spec, JwtProvider as ProviderSpec, LocalJwks, LocalJwksType, RemoteJwks as RemoteSpec,
 };
@@ -23,28 +23,46 @@ pub(super) fn jwt(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Jwt, D
         providers,
     } = spec;
     if providers.is_empty() {
-        return Err(invalid("at least one JWT provider is required".to_owned()).within("providers"));
+        return Err(invalid("at least one JWT provider is required").within("providers"));
     }
-    let translated = providers.iter().enumerate().map(|(index, provider)| {
-        let twice = providers.iter().take(index).any(|other| other.name == provider.name);
-        let translated = if provider.name.is_empty() {
-            Err(invalid("a provider needs a name".to_owned()).within("name"))
-        } else if twice {
-            Err(invalid(format!("another provider has the name {:?}", provider.name)).within("name"))
-        } else {
-            self::provider(input, index, provider)
-        };
-        translated.map_err(|fault| fault.within_item("providers", index))
-    });
-    let policy = &input.source.policy.id.key;
-    let above = input.source.parent_policy;
-    let of_policy = || above.map_or_else(|| policy.to_string(), |above| format!("{policy}+{}", above.id.key));
+    let requirement_name = requirement_name(input);
+
+    let mut translated: Vec<JwtProvider> = Vec::with_capacity(providers.len());
+    for (index, spec) in providers.iter().enumerate() {
+        let in_item = |fault: Diagnostic| fault.within_item("providers", index);
+        check_name(&spec.name, &translated).map_err(|fault| in_item(fault.within("name")))?;
+        translated.push(provider(input, index, spec).map_err(in_item)?);
+    }
+
     Ok(Jwt {
-        requirement_name: input.conventions().jwt_requirements_by_policy.then(of_policy),
+        requirement_name,
         allow_missing: optional.unwrap_or_default(),
         allow_missing_or_failed: fail_open.unwrap_or_default(),
-        providers: translated.collect::<Result<_, _>>()?,
+        providers: translated,
     })
+}
+
+/// The name of the JWT requirement, if the conventions name it after the policy and the one it is merged with.
+fn requirement_name(input: &PolicyInput<'_, '_, '_>) -> Option<String> {
+    if !input.conventions().jwt_requirements_by_policy {
+        return None;
+    }
+    let policy = &input.source.policy.id.key;
+    Some(match input.source.parent_policy {
+        Some(parent_policy) => format!("{policy}+{}", parent_policy.id.key),
+        None => policy.to_string(),
+    })
+}
+
+/// Checks that a provider has a name, which no `earlier` provider has.
+fn check_name(name: &str, earlier: &[JwtProvider]) -> Result<(), Diagnostic> {
+    if name.is_empty() {
+        return Err(invalid("a provider needs a name"));
+    }
+    if earlier.iter().any(|provider| provider.name == name) {
+        return Err(invalid(format!("another provider has the name {name:?}")));
+    }
+    Ok(())
 }
 
 fn provider(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &ProviderSpec) -> Result<JwtProvider, Diagnostic> {
@@ -62,20 +80,23 @@ fn provider(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &ProviderSpec) 
     for (index, claim) in claim_to_headers.iter().enumerate() {
         check_claim(input, claim).map_err(|fault| fault.within_item("claimToHeaders", index))?;
     }
-    for (index, place) in extract_from.iter().flat_map(|places| &places.headers).enumerate() {
-        let within = |fault: Diagnostic| fault.within("name").within_item("headers", index).within("extractFrom");
-        check_header(&place.name).map_err(within)?;
+    if let Some(extractor) = extract_from {
+        for (index, header) in extractor.headers.iter().enumerate() {
+            check_header(&header.name)
+                .map_err(|fault| fault.within("name").within_item("headers", index).within("extractFrom"))?;
+        }
     }
+
     let (remote_jwks, local_jwks) = match (remote_jwks, local_jwks) {
-        (Some(remote), None) => (
-            Some(remote_keys(input, index, remote).map_err(|fault| fault.within("remoteJWKS"))?),
-            None,
-        ),
-        (None, Some(local)) => (
-            None,
-            Some(local_keys(input, local).map_err(|fault| fault.within("localJWKS"))?),
-        ),
-        _ => return Err(invalid("set remoteJWKS or localJWKS".to_owned())),
+        (Some(spec), None) => {
+            let keys = remote_keys(input, index, spec).map_err(|fault| fault.within("remoteJWKS"))?;
+            (Some(keys), None)
+        }
+        (None, Some(spec)) => {
+            let keys = local_keys(input, spec).map_err(|fault| fault.within("localJWKS"))?;
+            (None, Some(keys))
+        }
+        _ => return Err(invalid("set remoteJWKS or localJWKS")),
     };
     Ok(JwtProvider {
         name: name.clone(),
@@ -96,35 +117,49 @@ fn check_claim(input: &PolicyInput<'_, '_, '_>, spec: &ClaimToHeader) -> Result<
         claim_path,
     } = spec;
     check_header(header).map_err(|fault| fault.within("header"))?;
-    let (checked, field) = match (claim.as_deref(), claim_path.as_slice()) {
-        (None | Some(""), []) => (Err("a claim name is required".to_owned()), "claim"),
-        (Some(_), []) => return Ok(()),
-        (Some(_), _) => (Err("set claim or claimPath, not both".to_owned()), "claimPath"),
-        (None, keys) if keys.iter().any(String::is_empty) => (Err("a key must not be empty".to_owned()), "claimPath"),
-        (None, _) => (input.conventions().envoy.require(EnvoyFeature::ClaimPath), "claimPath"),
-    };
-    checked.map_err(|error| invalid(error).within(field))
+    if claim_path.is_empty() {
+        if claim.as_deref().is_none_or(str::is_empty) {
+            return Err(invalid("a claim name is required").within("claim"));
+        }
+        return Ok(());
+    }
+
+    if claim.is_some() {
+        return Err(invalid("set claim or claimPath, not both").within("claimPath"));
+    }
+    if claim_path.iter().any(String::is_empty) {
+        return Err(invalid("a key must not be empty").within("claimPath"));
+    }
+    let support = input.conventions().envoy.require(EnvoyFeature::ClaimPath);
+    support.map_err(|message| invalid(message).within("claimPath"))
 }
 
 /// An issuer with a colon must be a URI, and one with an at sign an email address (RFC 7519, 4.1.1).
 fn check_issuer(issuer: &str) -> Result<(), String> {
-    if let Some((scheme, rest)) = issuer.split_once(':') {
-        let is_scheme = scheme.starts_with(|first: char| first.is_ascii_alphabetic())
-            && scheme
-                .chars()
-                .all(|it| it.is_ascii_alphanumeric() || "+-.".contains(it));
-        return if is_scheme && !rest.is_empty() && !rest.contains(|it: char| it.is_whitespace() || it.is_control()) {
-            Ok(())
-        } else {
-            Err(format!("{issuer:?} contains a colon, so it must be a URI"))
-        };
-    }
-    match issuer.split_once('@') {
-        Some((name, host)) if name.is_empty() || host.is_empty() || host.contains('@') => {
-            Err(format!("{issuer:?} contains an @, so it must be an email address"))
+    if issuer.contains(':') {
+        if !is_uri(issuer) {
+            return Err(format!("{issuer:?} contains a colon, so it must be a URI"));
         }
-        _ => Ok(()),
+    } else if issuer.contains('@') && !is_email_address(issuer) {
+        return Err(format!("{issuer:?} contains an @, so it must be an email address"));
     }
+    Ok(())
+}
+
+fn is_uri(text: &str) -> bool {
+    let Some((scheme, rest)) = text.split_once(':') else {
+        return false;
+    };
+    let is_scheme_character = |character: char| character.is_ascii_alphanumeric() || "+-.".contains(character);
+    let has_scheme =
+        scheme.starts_with(|first: char| first.is_ascii_alphabetic()) && scheme.chars().all(is_scheme_character);
+    let is_forbidden = |character: char| character.is_whitespace() || character.is_control();
+    has_scheme && !rest.is_empty() && !rest.contains(is_forbidden)
+}
+
+fn is_email_address(text: &str) -> bool {
+    text.split_once('@')
+        .is_some_and(|(name, host)| !name.is_empty() && !host.is_empty() && !host.contains('@'))
 }
 
 fn remote_keys(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &RemoteSpec) -> Result<RemoteJwks, Diagnostic> {
@@ -158,34 +193,49 @@ fn local_keys(input: &PolicyInput<'_, '_, '_>, spec: &LocalJwks) -> Result<Strin
         inline,
         value_ref,
     } = spec;
-    let (keys, field) = match r#type {
-        None | Some(LocalJwksType::Inline) => (
-            inline
-                .clone()
-                .ok_or_else(|| invalid("the JWKS is missing".to_owned()).within("inline"))?,
-            "inline",
-        ),
+    match r#type {
+        None | Some(LocalJwksType::Inline) => inline_keys(inline.as_deref()).map_err(|fault| fault.within("inline")),
         Some(LocalJwksType::ValueRef) => {
-            let missing = || invalid("the name of a ConfigMap is missing".to_owned()).within("valueRef");
-            let reference = value_ref.as_ref().ok_or_else(missing)?;
-            let reference = SecretObjectReference {
-                kind: Some("ConfigMap".to_owned()),
-                name: reference.name.clone(),
-                ..SecretObjectReference::default()
-            };
-            let owner = input.source.owner("jwt/providers");
-            let keys = input
-                .secret_or_only(owner, &reference, KEY)
-                .map_err(|fault| fault.within("valueRef"))?;
-            (String::from_utf8_lossy(&keys).into_owned(), "valueRef")
+            referenced_keys(input, value_ref.as_ref()).map_err(|fault| fault.within("valueRef"))
         }
+    }
+}
+
+/// The JWKS in the policy itself. Its fault may suggest a corrected one.
+fn inline_keys(keys: Option<&str>) -> Result<String, Diagnostic> {
+    let Some(keys) = keys else {
+        return Err(invalid("the JWKS is missing"));
     };
-    let suggestion = || suggested_jwks(&keys).filter(|_| field == "inline");
-    let checked = check_keys(&keys)
-        .and_then(|set| json_web_keys::check(&set))
-        .and_then(|()| json_web_keys::check_text(&keys));
-    checked.map_err(|error| invalid(error).with_suggestion(suggestion()).within(field))?;
+    check_jwks(keys).map_err(|error| invalid(error).with_suggestion(suggested_jwks(keys)))?;
+    Ok(keys.to_owned())
+}
+
+/// The JWKS in the ConfigMap that `valueRef` names.
+fn referenced_keys(
+    input: &PolicyInput<'_, '_, '_>,
+    value_ref: Option<&LocalObjectReference>,
+) -> Result<String, Diagnostic> {
+    let Some(value_ref) = value_ref else {
+        return Err(invalid("the name of a ConfigMap is missing"));
+    };
+    let reference = SecretObjectReference {
+        kind: Some("ConfigMap".to_owned()),
+        name: value_ref.name.clone(),
+        ..SecretObjectReference::default()
+    };
+    let owner = input.source.owner("jwt/providers");
+    let bytes = input.secret_or_only(owner, &reference, KEY)?;
+
+    let keys = String::from_utf8_lossy(&bytes).into_owned();
+    check_jwks(&keys).map_err(invalid)?;
     Ok(keys)
+}
+
+/// Checks that Envoy can use a JWKS.
+fn check_jwks(keys: &str) -> Result<(), String> {
+    let set = check_keys(keys)?;
+    json_web_keys::check(&set)?;
+    json_web_keys::check_text(keys)
 }
 
 /// Checks that the JWKS contains keys. With an unparsable JWKS, Envoy rejects every token without reporting why.

@@ -26,7 +26,9 @@ use http::HeaderName;
 
 use crate::backends::external_service::destination;
 use crate::engine::view::TrackedResources;
-use crate::policies::attachment::source::{PolicyInput, PolicySource, destination_metadata, reference_from};
+use crate::policies::attachment::source::{
+    PolicyInput, PolicySource, backend_fault, destination_metadata, reference_from,
+};
 use crate::policies::attachment::spec::{INVALID, ParsedSpec};
 use crate::secrets::policy_refs;
 
@@ -48,10 +50,21 @@ pub(super) struct SecurityEffect {
 
 /// Translates a policy.
 pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) -> SecurityEffect {
-    let ParsedSpec {
-        value: spec,
-        mut faults,
-    } = source.read::<SecurityPolicySpec>();
+    let ParsedSpec { value: spec, faults } = source.read::<SecurityPolicySpec>();
+    let input = PolicyInput { view, source };
+    if source.context.is_layer4 {
+        translate_for_connections(&input, &spec, faults)
+    } else {
+        translate_for_requests(&input, &spec, faults)
+    }
+}
+
+/// Translates a policy for a TLS, TCP or UDP route, where only `authorization` applies. `faults` are those of parsing.
+fn translate_for_connections(
+    input: &PolicyInput<'_, '_, '_>,
+    spec: &SecurityPolicySpec,
+    mut faults: Vec<Diagnostic>,
+) -> SecurityEffect {
     let SecurityPolicySpec {
         target_ref: _,
         target_refs: _,
@@ -65,94 +78,104 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
         oidc,
         ext_auth,
         authorization,
-    } = &spec;
-    let input = PolicyInput { view, source };
-    if source.context.is_layer4 {
-        let are_set = [
-            api_key_auth.is_some(),
-            basic_auth.is_some(),
-            cors.is_some(),
-            csrf.is_some(),
-            ext_auth.is_some(),
-            jwt.is_some(),
-            oidc.is_some(),
-        ];
-        faults.extend(
-            HTTP_ONLY_FIELDS
-                .iter()
-                .zip(are_set)
-                .filter(|(_, is_set)| *is_set)
-                .map(|(field, _)| {
-                    invalid("applies only to HTTP requests, but the route forwards connections".to_owned())
-                        .within(*field)
-                        .within("spec")
-                }),
-        );
-        let authorization = translate_section(
-            "authorization",
-            authorization.as_ref(),
-            |spec| authorization::layer4_authorization(&input, spec),
-            &mut faults,
-        );
-        let features = SecurityFeatures {
-            authorization,
-            ..SecurityFeatures::default()
-        };
-        // Leaving out CORS grants no extra access.
-        let closes = faults.iter().any(|fault| fault.path.to_string() != "spec.cors");
-        return SecurityEffect {
-            features,
-            faults,
-            closes,
-            concerns_connections: true,
-        };
+    } = spec;
+
+    // In the order of `HTTP_ONLY_FIELDS`.
+    let are_set = [
+        api_key_auth.is_some(),
+        basic_auth.is_some(),
+        cors.is_some(),
+        csrf.is_some(),
+        ext_auth.is_some(),
+        jwt.is_some(),
+        oidc.is_some(),
+    ];
+    for (field, is_set) in HTTP_ONLY_FIELDS.into_iter().zip(are_set) {
+        if is_set {
+            let fault = invalid("applies only to HTTP requests, but the route forwards connections");
+            faults.push(fault.within(field).within("spec"));
+        }
     }
-    faults.extend(oidc::check_pass_through(&spec).err().map(|fault| fault.within("spec")));
-    let mut features = SecurityFeatures {
-        cors: translate_section("cors", cors.as_ref(), cors::cors, &mut faults),
-        csrf: csrf.as_ref().map(|spec| Box::new(csrf::csrf(spec))),
-        jwt: translate_section("jwt", jwt.as_ref(), |spec| jwt::jwt(&input, spec), &mut faults),
-        oidc: translate_section("oidc", oidc.as_ref(), |spec| oidc::oidc(&input, spec), &mut faults),
-        api_key_auth: translate_section(
-            "apiKeyAuth",
-            api_key_auth.as_ref(),
-            |spec| api_key_auth::api_key_auth(&input, spec),
-            &mut faults,
-        ),
-        basic_auth: translate_section(
-            "basicAuth",
-            basic_auth.as_ref(),
-            |spec| basic_auth::basic_auth(&input, spec),
-            &mut faults,
-        ),
-        ext_auth: None,
-        authorization: translate_section(
-            "authorization",
-            authorization.as_ref(),
-            |spec| {
-                authorization::check_providers(&input, spec, jwt.as_ref())?;
-                authorization::authorization(&input, spec)
-            },
-            &mut faults,
-        ),
-    };
+
+    let mut features = SecurityFeatures::default();
+    if let Some(spec) = authorization {
+        let rules = authorization::layer4_authorization(input, spec);
+        features.authorization = keep_valid("authorization", rules, &mut faults);
+    }
+
+    // Leaving out CORS grants no extra access.
+    let closes = faults.iter().any(|fault| fault.path.to_string() != "spec.cors");
+    SecurityEffect {
+        features,
+        faults,
+        closes,
+        concerns_connections: true,
+    }
+}
+
+/// Translates a policy for HTTP routes. `faults` are those of parsing; the others follow in the order of the steps.
+fn translate_for_requests(
+    input: &PolicyInput<'_, '_, '_>,
+    spec: &SecurityPolicySpec,
+    mut faults: Vec<Diagnostic>,
+) -> SecurityEffect {
+    let SecurityPolicySpec {
+        target_ref: _,
+        target_refs: _,
+        target_selectors: _,
+        merge_type: _,
+        api_key_auth,
+        cors,
+        csrf,
+        basic_auth,
+        jwt,
+        oidc,
+        ext_auth,
+        authorization,
+    } = spec;
+    if let Err(fault) = oidc::check_pass_through(spec) {
+        faults.push(fault.within("spec"));
+    }
+
+    let mut features = SecurityFeatures::default();
+    if let Some(spec) = cors {
+        features.cors = keep_valid("cors", cors::cors(spec), &mut faults);
+    }
+    if let Some(spec) = csrf {
+        features.csrf = Some(Box::new(csrf::csrf(spec)));
+    }
+    if let Some(spec) = jwt {
+        features.jwt = keep_valid("jwt", jwt::jwt(input, spec), &mut faults);
+    }
+    if let Some(spec) = oidc {
+        features.oidc = keep_valid("oidc", oidc::oidc(input, spec), &mut faults);
+    }
+    if let Some(spec) = api_key_auth {
+        features.api_key_auth = keep_valid("apiKeyAuth", api_key_auth::api_key_auth(input, spec), &mut faults);
+    }
+    if let Some(spec) = basic_auth {
+        features.basic_auth = keep_valid("basicAuth", basic_auth::basic_auth(input, spec), &mut faults);
+    }
+    if let Some(spec) = authorization {
+        let rules = authorization::http_authorization(input, spec, jwt.as_ref());
+        features.authorization = keep_valid("authorization", rules, &mut faults);
+    }
+
     // Without the JWT filter no claim matches, and clients would get 403 instead of the closed route's 500.
-    if jwt.is_some() && features.jwt.is_none() {
-        features
-            .authorization
-            .take_if(|it| it.rules.iter().any(|rule| rule.principal.jwt.is_some()));
+    let is_jwt_invalid = jwt.is_some() && features.jwt.is_none();
+    if is_jwt_invalid && features.authorization.as_deref().is_some_and(authorization::uses_jwt) {
+        features.authorization = None;
     }
+
     // `failOpen` also lets requests pass when `extAuth` itself can't be translated, but doesn't excuse other faults.
     let mut closes = !faults.is_empty();
-    let known = faults.len();
-    features.ext_auth = translate_section(
-        "extAuth",
-        ext_auth.as_ref(),
-        |spec| ext_auth::ext_auth(&input, spec),
-        &mut faults,
-    );
-    let fails_open = ext_auth.as_ref().is_some_and(|spec| spec.fail_open == Some(true));
-    closes |= faults.len() > known && !fails_open;
+    if let Some(spec) = ext_auth {
+        features.ext_auth = keep_valid("extAuth", ext_auth::ext_auth(input, spec), &mut faults);
+        if features.ext_auth.is_none() && spec.fail_open != Some(true) {
+            closes = true;
+        }
+    }
+
     let lacks_rules = authorization.is_some() && features.authorization.is_none();
     let concerns_connections = lacks_rules || !faults.iter().all(is_http_only_fault);
     SecurityEffect {
@@ -178,15 +201,11 @@ fn is_http_only_fault(fault: &Diagnostic) -> bool {
     part.is_some_and(|part| HTTP_ONLY_FIELDS.contains(&part))
 }
 
-/// Translates one part of a policy; a fault in it doesn't affect the other parts.
-fn translate_section<S, T>(
-    field: &str,
-    spec: Option<&S>,
-    translate_spec: impl FnOnce(&S) -> Result<T, Diagnostic>,
-    faults: &mut Vec<Diagnostic>,
-) -> Option<Box<T>> {
-    match translate_spec(spec?) {
-        Ok(translate_spec) => Some(Box::new(translate_spec)),
+/// The translation of the part `field` of a policy, if it is valid. Otherwise its fault is added to `faults`, and
+/// doesn't affect the other parts.
+fn keep_valid<T>(field: &str, translated: Result<T, Diagnostic>, faults: &mut Vec<Diagnostic>) -> Option<Box<T>> {
+    match translated {
+        Ok(feature) => Some(Box::new(feature)),
         Err(fault) => {
             faults.push(fault.within(field).within("spec"));
             None
@@ -194,16 +213,16 @@ fn translate_section<S, T>(
     }
 }
 
-fn invalid(message: String) -> Diagnostic {
+fn invalid(message: impl Into<String>) -> Diagnostic {
     Diagnostic::new(FieldPath::root(), INVALID, message)
 }
 
 /// Validates a header name: an invalid one makes Envoy reject the whole shared listener.
 fn check_header(name: &str) -> Result<(), Diagnostic> {
-    let checked = HeaderName::from_bytes(name.as_bytes());
-    checked
-        .map(drop)
-        .map_err(|_| invalid(format!("{name:?} is not a valid header name")))
+    match HeaderName::from_bytes(name.as_bytes()) {
+        Ok(_) => Ok(()),
+        Err(_) => Err(invalid(format!("{name:?} is not a valid header name"))),
+    }
 }
 
 /// A policy's IR name.
@@ -245,13 +264,13 @@ impl PolicyInput<'_, '_, '_> {
     /// The value under `key` of the Secret `name` in the controller namespace.
     fn control_plane_secret(&self, name: &str, key: &str) -> Result<Vec<u8>, Diagnostic> {
         let object = ObjectKey::new(&self.view.config().controller_namespace, name);
-        let value = self
-            .view
-            .secret(&object)
-            .and_then(|secret| secret.value(key).map(<[u8]>::to_vec));
-        value.filter(|value| !value.is_empty()).ok_or_else(|| {
-            invalid(format!("Secret {object} has no {key}, which signs cookies; run `gateway-agent certgen` in a cluster, or add the Secret to the files"))
-        })
+        match self.view.secret(&object).and_then(|secret| secret.value(key)) {
+            Some(value) if !value.is_empty() => Ok(value.to_vec()),
+            _ => Err(invalid(format!(
+                "Secret {object} has no {key}, which signs cookies; run `gateway-agent certgen` in a cluster, or add \
+                 the Secret to the files"
+            ))),
+        }
     }
 
     /// The endpoints behind the `backendRefs` of `owner`; none where there are no references.
@@ -266,17 +285,9 @@ impl PolicyInput<'_, '_, '_> {
             return Ok(None);
         }
         let referrer = self.source.context.referrer(owner, app_protocol);
-        destination(
-            self.view,
-            &referrer,
-            destination_metadata(owner),
-            &format!("{}/{suffix}", name(owner)),
-            references,
-        )
-        .map(Some)
-        .map_err(|fault| Diagnostic {
-            reason: INVALID,
-            ..fault.diagnostic
-        })
+        let name = format!("{}/{suffix}", name(owner));
+        let destination =
+            destination(self.view, &referrer, destination_metadata(owner), &name, references).map_err(backend_fault)?;
+        Ok(Some(destination))
     }
 }

@@ -1,10 +1,12 @@
 //! OpenID Connect authentication.
 
 use gateway_api::config::SecretKey;
-use gateway_api::diagnostic::{Diagnostic, FieldPath, Remedy};
+use gateway_api::diagnostic::{Diagnostic, Remedy};
 use gateway_api::duration::Duration;
 use gateway_api::envoy_proxy::envoy_version::EnvoyFeature;
+use gateway_api::gateway_api::references::SecretObjectReference;
 use gateway_api::names::OIDC_HMAC_SECRET;
+use gateway_api::raw_object::RawObject;
 use gateway_api::security_policy::SecurityPolicySpec;
 use gateway_api::security_policy::jwt::Jwt;
 use gateway_api::security_policy::oidc::{
@@ -30,7 +32,6 @@ const HMAC_KEY: &str = "hmac-secret";
 
 /// The default redirect URL.
 const REDIRECT_URL: &str = "%REQ(x-forwarded-proto)%://%REQ(:authority)%/oauth2/callback";
-const REDIRECT_PATH: &str = "/oauth2/callback";
 const LOGOUT_PATH: &str = "/logout";
 
 /// Translates the OIDC settings.
@@ -59,25 +60,18 @@ pub(super) fn oidc(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Oidc,
         disable_token_encryption,
         pass_through_auth_header,
     } = spec;
-    let source = input.source;
+    let owner = input.source.owner("oidc");
+
+    // The provider, and the client's credentials for it.
     let provider = self::provider(input, provider).map_err(|fault| fault.within("provider"))?;
-    let client_id = match (client_id, client_id_ref) {
-        (Some(id), _) => id.clone(),
-        (None, Some(reference)) => {
-            let id = input.secret(source.owner("oidc/clientIDRef"), reference, CLIENT_ID);
-            String::from_utf8_lossy(&id.map_err(|fault| fault.within("clientIDRef"))?).into_owned()
-        }
-        (None, None) => return Err(invalid("set clientID or clientIDRef".to_owned())),
-    };
-    let owner = source.owner("oidc");
+    let client_id = resolve_client_id(input, client_id.as_deref(), client_id_ref.as_ref())?;
     let client_secret = input
         .secret(owner, client_secret, CLIENT_SECRET)
         .map_err(|fault| fault.within("clientSecret"))?;
-    let redirect_path = match redirect_url {
-        Some(url) => redirect_path(url).map_err(|error| invalid(error).within("redirectURL"))?,
-        None => REDIRECT_PATH.to_owned(),
-    };
+
+    // Login and logout.
     let redirect_url = redirect_url.as_deref().unwrap_or(REDIRECT_URL);
+    let redirect_path = redirect_path(redirect_url).map_err(|error| invalid(error).within("redirectURL"))?;
     SubstitutionFormat::new(redirect_url).map_err(|error| invalid(error).within("redirectURL"))?;
     if let Some(forwarding) = forward_id_token {
         check_header(&forwarding.header).map_err(|fault| fault.within("header").within("forwardIDToken"))?;
@@ -87,44 +81,24 @@ pub(super) fn oidc(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Oidc,
         None => None,
     };
     if code_verifier_ttl.is_some_and(|time| time < Duration::from_secs(1)) {
-        return Err(invalid("must be at least 1s, or no login can complete".to_owned()).within("codeVerifierTTL"));
+        return Err(invalid("must be at least 1s, or no login can complete").within("codeVerifierTTL"));
     }
-    // An object from a file has no uid.
-    let uid = owner.metadata.uid.as_deref().filter(|uid| !uid.is_empty());
-    let cookie_suffix = uid.map_or_else(|| cookie_suffix(&owner.id.key.to_string()), cookie_suffix);
+
+    // Cookies.
+    let cookie_suffix = policy_cookie_suffix(owner);
     if let Some(names) = cookie_names {
         check_cookie_names(names, &cookie_suffix).map_err(|fault| fault.within("cookieNames"))?;
     }
-    let mut scopes = scopes.clone();
-    if !scopes.iter().any(|scope| scope == "openid") {
-        scopes.push("openid".to_owned());
-    }
-    let shared_key = input
-        .control_plane_secret(OIDC_HMAC_SECRET, HMAC_KEY)
-        .or_else(|missing| {
-            let config = input.view.config();
-            // Offline, the key that the control plane will have is unknown. Any stand-in must be secret too.
-            let stand_in = || config.input_lacks_control_plane.then(|| client_secret.clone());
-            config
-                .oidc_hmac_key
-                .as_ref()
-                .map(|SecretKey(key)| key.to_vec())
-                .or_else(stand_in)
-                .ok_or(missing)
-        })?;
-    // Envoy's session signature covers the domain but not the provider, so with a shared key any login would be
-    // valid for every policy.
-    let login = format!("{} {} {client_id}", owner.id.key.namespace, provider.token_endpoint);
-    let hmac_secret = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &shared_key), login.as_bytes())
-        .as_ref()
-        .to_vec();
+    let shared_key = shared_hmac_key(input, &client_secret)?;
+    let hmac_secret = login_hmac_key(&shared_key, owner, &provider, &client_id);
+
     Ok(Oidc {
         name: name(owner),
         provider,
         client_id,
         client_secret: PrivateBytes::from(client_secret),
         hmac_secret: PrivateBytes::from(hmac_secret),
-        scopes,
+        scopes: with_openid_scope(scopes),
         resources: resources.clone(),
         redirect_url: redirect_url.to_owned(),
         redirect_path,
@@ -148,6 +122,67 @@ pub(super) fn oidc(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Oidc,
     })
 }
 
+/// `clientID`, or else the value that `clientIDRef` refers to.
+fn resolve_client_id(
+    input: &PolicyInput<'_, '_, '_>,
+    client_id: Option<&str>,
+    reference: Option<&SecretObjectReference>,
+) -> Result<String, Diagnostic> {
+    if let Some(client_id) = client_id {
+        return Ok(client_id.to_owned());
+    }
+    let Some(reference) = reference else {
+        return Err(invalid("set clientID or clientIDRef"));
+    };
+    let owner = input.source.owner("oidc/clientIDRef");
+    let client_id = input
+        .secret(owner, reference, CLIENT_ID)
+        .map_err(|fault| fault.within("clientIDRef"))?;
+    Ok(String::from_utf8_lossy(&client_id).into_owned())
+}
+
+/// `scopes`, and `openid` if they lack it.
+fn with_openid_scope(scopes: &[String]) -> Vec<String> {
+    let mut scopes = scopes.to_vec();
+    if !scopes.iter().any(|scope| scope == "openid") {
+        scopes.push("openid".to_owned());
+    }
+    scopes
+}
+
+/// The key from which all keys that sign cookies are derived: the control plane's Secret, or else the configured one.
+fn shared_hmac_key(input: &PolicyInput<'_, '_, '_>, client_secret: &[u8]) -> Result<Vec<u8>, Diagnostic> {
+    let missing_secret = match input.control_plane_secret(OIDC_HMAC_SECRET, HMAC_KEY) {
+        Ok(key) => return Ok(key),
+        Err(fault) => fault,
+    };
+    let config = input.view.config();
+    if let Some(SecretKey(key)) = &config.oidc_hmac_key {
+        return Ok(key.to_vec());
+    }
+    // Offline, the key that the control plane will have is unknown. Any stand-in must be secret too.
+    if config.input_lacks_control_plane {
+        return Ok(client_secret.to_vec());
+    }
+    Err(missing_secret)
+}
+
+/// The key that signs the cookies of one namespace, provider and client. Envoy's session signature covers the domain
+/// but not the provider, so with a shared key any login would be valid for every policy.
+fn login_hmac_key(shared_key: &[u8], owner: &RawObject, provider: &OidcProvider, client_id: &str) -> Vec<u8> {
+    let login = format!("{} {} {client_id}", owner.id.key.namespace, provider.token_endpoint);
+    let key = hmac::Key::new(hmac::HMAC_SHA256, shared_key);
+    hmac::sign(&key, login.as_bytes()).as_ref().to_vec()
+}
+
+/// The cookie suffix from a policy's uid. An object from a file has none, so its namespace and name are used.
+fn policy_cookie_suffix(policy: &RawObject) -> String {
+    match policy.metadata.uid.as_deref() {
+        None | Some("") => cookie_suffix(&policy.id.key.to_string()),
+        Some(uid) => cookie_suffix(uid),
+    }
+}
+
 /// Whether large tokens are split across cookies. Every proxy of the fleet must be able to join them again.
 fn chunks_cookies(input: &PolicyInput<'_, '_, '_>) -> bool {
     let conventions = input.conventions();
@@ -163,11 +198,11 @@ fn chunks_cookies(input: &PolicyInput<'_, '_, '_>) -> bool {
 fn check_cookie_names(names: &OidcCookieNames, suffix: &str) -> Result<(), Diagnostic> {
     // A cookie name has the syntax of a header name.
     let check = |name: &str| check_header(name).map_err(|_| invalid(format!("{name:?} is not valid in a cookie name")));
-    names
-        .suffix
-        .as_deref()
-        .map_or(Ok(()), check)
-        .map_err(|fault| fault.within("suffix"))?;
+    if let Some(suffix) = &names.suffix {
+        check(suffix).map_err(|fault| fault.within("suffix"))?;
+    }
+
+    // The first two are `accessToken` and `idToken`.
     let resolved = names.resolved(suffix);
     for (index, (field, name)) in resolved.iter().enumerate().skip(2) {
         check(name).map_err(|fault| fault.within(*field))?;
@@ -187,15 +222,10 @@ fn logout_redirect(
 ) -> Result<Option<OidcPostLogoutRedirect>, Diagnostic> {
     let OidcPostLogoutRedirect { uri, disabled } = spec;
     // A merged policy can have both fields. Its own takes precedence over its parent's.
-    let own = |field: &str| {
-        input
-            .source
-            .policy
-            .spec
-            .pointer(&format!("/oidc/postLogoutRedirect/{field}"))
-            .is_some()
-    };
-    if *disabled == Some(true) && (own("disabled") || !own("uri")) {
+    let own_spec = &input.source.policy.spec;
+    let sets_disabled = own_spec.pointer("/oidc/postLogoutRedirect/disabled").is_some();
+    let sets_uri = own_spec.pointer("/oidc/postLogoutRedirect/uri").is_some();
+    if *disabled == Some(true) && (sets_disabled || !sets_uri) {
         return Ok(Some(OidcPostLogoutRedirect {
             uri: None,
             disabled: Some(true),
@@ -211,19 +241,20 @@ fn logout_redirect(
 
 /// The URI is sent to the browser, so its command operators may read only the request's headers.
 fn check_logout_uri(uri: &str) -> Result<(), String> {
-    if !["http://", "https://", "%REQ("]
-        .iter()
-        .any(|start| uri.starts_with(start))
-    {
+    let prefixes = ["http://", "https://", "%REQ("];
+    if !prefixes.iter().any(|prefix| uri.starts_with(prefix)) {
         return Err("must start with http://, https:// or %REQ(header)%".to_owned());
     }
     SubstitutionFormat::new(uri)?;
-    let is_allowed = |operator: &str| operator.is_empty() || operator.starts_with("REQ(") && operator.ends_with(')');
-    if uri.split('%').skip(1).step_by(2).all(is_allowed) {
-        Ok(())
-    } else {
-        Err("may contain only the command operator %REQ(header)%; write %% for a percent sign".to_owned())
+
+    // Every second part is between two percent signs. An empty one is an escaped percent sign.
+    for operator in uri.split('%').skip(1).step_by(2) {
+        let reads_header = operator.starts_with("REQ(") && operator.ends_with(')');
+        if !operator.is_empty() && !reads_header {
+            return Err("may contain only the command operator %REQ(header)%; write %% for a percent sign".to_owned());
+        }
     }
+    Ok(())
 }
 
 fn provider(input: &PolicyInput<'_, '_, '_>, spec: &ProviderSpec) -> Result<OidcProvider, Diagnostic> {
@@ -232,45 +263,36 @@ fn provider(input: &PolicyInput<'_, '_, '_>, spec: &ProviderSpec) -> Result<Oidc
         backend_refs,
         backend_settings,
         issuer,
+        // Read by `endpoints`.
+        authorization_endpoint: _,
+        token_endpoint,
+        end_session_endpoint: _,
+    } = spec;
+    external_service::check_issuer(issuer).map_err(|error| invalid(error).within("issuer"))?;
+
+    // Proxies connect to the token endpoint. Unless it is configured, the issuer's URL stands for it.
+    let (server_url, server_field) = match token_endpoint {
+        Some(url) => (url, "tokenEndpoint"),
+        None => (issuer, "issuer"),
+    };
+    let app_protocol = external_service::protocol(server_url).map_err(|error| invalid(error).within(server_field))?;
+    let owner = input.source.owner("oidc/provider/backendRefs");
+    let destination = input.service(owner, app_protocol, backend_refs, "oidc/0")?;
+
+    let OidcEndpoints {
         authorization_endpoint,
         token_endpoint,
         end_session_endpoint,
-    } = spec;
-    external_service::check_issuer(issuer).map_err(|error| invalid(error).within("issuer"))?;
-    let (url, field) = token_endpoint
-        .as_ref()
-        .map_or((issuer, "issuer"), |url| (url, "tokenEndpoint"));
-    let app_protocol = external_service::protocol(url).map_err(|error| invalid(error).within(field))?;
-    let owner = input.source.owner("oidc/provider/backendRefs");
-    let destination = input.service(owner, app_protocol, backend_refs, "oidc/0")?;
-    let configured = |url: &Option<String>| url.clone().filter(|url| !url.is_empty());
-    let authorization = configured(authorization_endpoint);
-    let token = configured(token_endpoint);
-    let end = configured(end_session_endpoint);
-    // Configured endpoints take precedence over discovered ones; discovery runs only if a required one is missing.
-    let (authorization_endpoint, token_endpoint, end_session_endpoint) = match (authorization, token) {
-        (Some(authorization), Some(token)) => (authorization, token, end),
-        (authorization, token) => {
-            let found = discover(input, issuer, destination.as_ref());
-            let found = found.map_err(|fault| fault.within("issuer"))?;
-            (
-                authorization.unwrap_or_else(|| found.authorization_endpoint.clone()),
-                token.unwrap_or_else(|| found.token_endpoint.clone()),
-                end.or_else(|| found.end_session_endpoint.clone()),
-            )
-        }
-    };
+    } = endpoints(input, spec, destination.as_ref())?;
     // An invalid URL makes Envoy reject the whole shared listener.
-    for (url, field) in [
-        (&authorization_endpoint, "authorizationEndpoint"),
-        (&token_endpoint, "tokenEndpoint"),
-    ] {
-        external_service::protocol(url).map_err(|error| invalid(error).within(field))?;
-    }
+    external_service::protocol(&authorization_endpoint)
+        .map_err(|error| invalid(error).within("authorizationEndpoint"))?;
+    external_service::protocol(&token_endpoint).map_err(|error| invalid(error).within("tokenEndpoint"))?;
     if destination.is_none() {
         external_service::check_destination(&token_endpoint, input.view.config())
-            .map_err(|error| invalid(error).within(field))?;
+            .map_err(|error| invalid(error).within(server_field))?;
     }
+
     cluster_settings::check_service_health_check(backend_settings.as_ref(), destination.as_ref())?;
     Ok(OidcProvider {
         destination: destination.map(Into::into),
@@ -281,23 +303,45 @@ fn provider(input: &PolicyInput<'_, '_, '_>, spec: &ProviderSpec) -> Result<Oidc
     })
 }
 
+/// A provider's endpoints. Configured ones take precedence over discovered ones; discovery runs only if a required one
+/// is missing.
+fn endpoints(
+    input: &PolicyInput<'_, '_, '_>,
+    spec: &ProviderSpec,
+    service: Option<&RouteDestination>,
+) -> Result<OidcEndpoints, Diagnostic> {
+    let configured = |url: &Option<String>| url.clone().filter(|url| !url.is_empty());
+    let end_session_endpoint = configured(&spec.end_session_endpoint);
+    match (
+        configured(&spec.authorization_endpoint),
+        configured(&spec.token_endpoint),
+    ) {
+        (Some(authorization_endpoint), Some(token_endpoint)) => Ok(OidcEndpoints {
+            authorization_endpoint,
+            token_endpoint,
+            end_session_endpoint,
+        }),
+        (authorization, token) => {
+            let discovered = discover(input, &spec.issuer, service).map_err(|fault| fault.within("issuer"))?;
+            Ok(OidcEndpoints {
+                authorization_endpoint: authorization.unwrap_or_else(|| discovered.authorization_endpoint.clone()),
+                token_endpoint: token.unwrap_or_else(|| discovered.token_endpoint.clone()),
+                end_session_endpoint: end_session_endpoint.or_else(|| discovered.end_session_endpoint.clone()),
+            })
+        }
+    }
+}
+
 /// The issuer's endpoints from OIDC discovery. If `service` has CA certificates, they are used for the issuer too.
 fn discover<'v>(
     input: &PolicyInput<'_, 'v, '_>,
     issuer: &str,
     service: Option<&RouteDestination>,
 ) -> Result<&'v OidcEndpoints, Diagnostic> {
-    let tls = service
-        .into_iter()
-        .flat_map(|service| &service.settings)
-        .find_map(|setting| setting.tls.as_ref());
-    let authorities = tls.and_then(|tls| tls.tls.ca_certificate.as_ref());
-    let authorities = authorities
-        .map(|it| String::from_utf8_lossy(it.certificate.as_slice()))
-        .unwrap_or_default();
+    let ca_pem = service.and_then(ca_certificates).unwrap_or_default();
     let request = Issuer {
         url: issuer.into(),
-        authorities: (&*authorities).into(),
+        authorities: String::from_utf8_lossy(ca_pem).into(),
     };
     match input.view.issuer(request) {
         Some(Ok(endpoints)) => Ok(endpoints),
@@ -307,6 +351,12 @@ fn discover<'v>(
         ))
         .with_remedy(Remedy::Ask)),
     }
+}
+
+/// The CA certificates of the first backend of `service` that uses TLS.
+fn ca_certificates(service: &RouteDestination) -> Option<&[u8]> {
+    let upstream = service.settings.iter().find_map(|setting| setting.tls.as_ref())?;
+    Some(upstream.tls.ca_certificate.as_ref()?.certificate.as_slice())
 }
 
 /// The path of a redirect URL as a browser requests it. Envoy matches it without the query and the fragment. `/` is
@@ -354,39 +404,41 @@ fn cookie_suffix(uid: &str) -> String {
 
 /// Validates `passThroughAuthHeader`: requests with a token may skip the login only if `jwt` verifies the token.
 pub(super) fn check_pass_through(spec: &SecurityPolicySpec) -> Result<(), Diagnostic> {
-    let Some(oidc) = spec
-        .oidc
-        .as_ref()
-        .filter(|oidc| oidc.pass_through_auth_header == Some(true))
-    else {
+    let Some(oidc) = &spec.oidc else { return Ok(()) };
+    if oidc.pass_through_auth_header != Some(true) {
         return Ok(());
-    };
-    let fault = |message: &str| {
-        let path = FieldPath::field("passThroughAuthHeader").within("oidc");
-        Err(Diagnostic {
-            path,
-            ..invalid(message.to_owned())
-        })
-    };
-    let Some(Jwt { providers, .. }) = &spec.jwt else {
-        return fault("requires jwt, which validates the tokens that bypass the OIDC login");
-    };
-    let headers = |of: &gateway_api::security_policy::jwt::JwtProvider| match &of.extract_from {
-        None => vec!["Authorization".to_owned()],
-        Some(places) => places.headers.iter().map(|header| header.name.clone()).collect(),
-    };
-    let headers: Vec<String> = providers.iter().flat_map(headers).collect();
-    if headers.is_empty() {
-        return fault("requires a jwt provider that extracts tokens from a header");
     }
-    let forwarded = oidc
-        .forward_id_token
-        .as_ref()
-        .map(|forwarding| forwarding.header.as_str());
-    if forwarded.is_some_and(|forwarded| headers.iter().any(|header| header.eq_ignore_ascii_case(forwarded))) {
-        return fault("can't be used when forwardIDToken sets a header that jwt reads");
+    let fault = |message: &str| invalid(message).within("passThroughAuthHeader").within("oidc");
+
+    let Some(jwt) = &spec.jwt else {
+        return Err(fault(
+            "requires jwt, which validates the tokens that bypass the OIDC login",
+        ));
+    };
+    let headers = token_headers(jwt);
+    if headers.is_empty() {
+        return Err(fault("requires a jwt provider that extracts tokens from a header"));
+    }
+    if let Some(forwarding) = &oidc.forward_id_token
+        && headers
+            .iter()
+            .any(|header| header.eq_ignore_ascii_case(&forwarding.header))
+    {
+        return Err(fault("can't be used when forwardIDToken sets a header that jwt reads"));
     }
     Ok(())
+}
+
+/// The headers from which the providers of `jwt` extract tokens.
+fn token_headers(jwt: &Jwt) -> Vec<&str> {
+    let mut headers = Vec::new();
+    for provider in &jwt.providers {
+        match &provider.extract_from {
+            Some(extractor) => headers.extend(extractor.headers.iter().map(|header| header.name.as_str())),
+            None => headers.push("Authorization"),
+        }
+    }
+    headers
 }
 
 #[cfg(test)]
@@ -397,7 +449,7 @@ mod tests {
     fn redirect_path_is_extracted_from_valid_redirect_url() {
         for (url, path) in [
             ("https://a.com/x/callback", "/x/callback"),
-            (REDIRECT_URL, REDIRECT_PATH),
+            (REDIRECT_URL, "/oauth2/callback"),
             ("https://a.com/back?next=/a%%2Fb#top", "/back"),
             ("https://a.com/back#a?b", "/back"),
             ("https://%REQ(x-forwarded-host?:authority)%/a%%20b?c", "/a%20b"),
