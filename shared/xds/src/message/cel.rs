@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
-use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedEntryExpr, IdedExpr, LiteralValue, operators};
+use cel::common::ast::{
+    CallExpr, EntryExpr, Expr, IdedEntryExpr, IdedExpr, ListExpr, LiteralValue, MapExpr, SelectExpr, operators,
+};
 use cel::parser::pratt_parser::{Lexer, TokenKind};
 use prost::{Message, Name};
 
@@ -61,14 +63,14 @@ pub(crate) fn cel_matcher(expression: &str) -> Result<CelMatcher, String> {
 /// Parses `expression`, with the source position of each node, as Envoy Gateway's parser does.
 fn parsed(expression: &str) -> Result<ParsedExpr, String> {
     let tree = gateway_ir::values::cel::parse(expression)?;
-    let mut places = TokenPositions::new(expression);
-    let expr = places.expression(&tree)?;
+    let mut tokens = TokenPositions::new(expression);
+    let expr = tokens.expression(&tree)?;
     Ok(ParsedExpr {
         expr: Some(expr),
         source_info: Some(SourceInfo {
             location: "<input>".to_owned(),
             line_offsets: line_offsets(expression),
-            positions: places.positions,
+            positions: tokens.positions,
             ..SourceInfo::default()
         }),
     })
@@ -76,17 +78,16 @@ fn parsed(expression: &str) -> Result<ParsedExpr, String> {
 
 /// Where each line ends, in characters from the beginning.
 fn line_offsets(expression: &str) -> Vec<i32> {
+    let mut offsets = Vec::new();
     let mut offset = 0;
-    expression
-        .split('\n')
-        .map(|line| {
-            offset += number(line.chars().count() + 1);
-            offset
-        })
-        .collect()
+    for line in expression.split('\n') {
+        offset += saturating_i32(line.chars().count() + 1);
+        offsets.push(offset);
+    }
+    offsets
 }
 
-fn number(value: usize) -> i32 {
+fn saturating_i32(value: usize) -> i32 {
     i32::try_from(value).unwrap_or(i32::MAX)
 }
 
@@ -108,7 +109,7 @@ impl TokenPositions {
                 TokenKind::TokWhitespace | TokenKind::TokComment => {}
                 kind => {
                     let before = expression.get(..token.start).unwrap_or_default();
-                    tokens.push((kind, number(before.chars().count())));
+                    tokens.push((kind, saturating_i32(before.chars().count())));
                 }
             }
         }
@@ -119,82 +120,29 @@ impl TokenPositions {
         }
     }
 
-    /// Records the position of the next token of this kind as that of the node `id`.
-    fn record_position(&mut self, id: u64, is: impl Fn(TokenKind) -> bool) -> i64 {
-        let id = id.cast_signed();
-        while let Some((kind, place)) = self.tokens.pop() {
-            if is(kind) {
-                self.positions.insert(id, place);
+    /// Skips to the next token that `is_wanted`, and records its position as that of the node `id`.
+    fn record_position(&mut self, id: u64, is_wanted: impl Fn(TokenKind) -> bool) {
+        while let Some((kind, position)) = self.tokens.pop() {
+            if is_wanted(kind) {
+                self.positions.insert(id.cast_signed(), position);
                 break;
             }
         }
-        id
     }
 
+    /// Converts a node and its children, and records their positions.
     fn expression(&mut self, tree: &IdedExpr) -> Result<EnvoyExpr, String> {
-        let (id, kind) = match &tree.expr {
+        let id = tree.id;
+        let kind = match &tree.expr {
             Expr::Ident(name) => {
-                let id = self.record_position(tree.id, |kind| kind == TokenKind::TokIdent);
-                (id, ExprKind::IdentExpr(Ident { name: name.clone() }))
+                self.record_position(id, |kind| kind == TokenKind::TokIdent);
+                ExprKind::IdentExpr(Ident { name: name.clone() })
             }
-            Expr::Literal(value) => {
-                let negative = match value {
-                    LiteralValue::Int(value) => *value.inner() < 0,
-                    LiteralValue::Double(value) => value.inner().is_sign_negative(),
-                    _ => false,
-                };
-                let id = self.record_position(tree.id, |kind| match kind {
-                    TokenKind::TokMinus => negative,
-                    kind => is_literal(kind),
-                });
-                (
-                    id,
-                    ExprKind::ConstExpr(Constant {
-                        constant_kind: Some(constant(value)),
-                    }),
-                )
-            }
-            Expr::Select(select) => {
-                let operand = self.expression(&select.operand)?;
-                let id = self.record_position(tree.id, |kind| kind == TokenKind::TokDot);
-                self.tokens.pop();
-                let select = Select {
-                    operand: Some(operand.into()),
-                    field: select.field.clone(),
-                    test_only: select.test,
-                };
-                (id, ExprKind::SelectExpr(select.into()))
-            }
-            Expr::Call(call) => {
-                let (id, call) = self.call(tree.id, call)?;
-                (id, ExprKind::CallExpr(call.into()))
-            }
-            Expr::List(list) => {
-                let id = self.record_position(tree.id, |kind| kind == TokenKind::TokLeftBracket);
-                let optional_indices = list.optional_indices.iter().copied().map(number).collect();
-                (
-                    id,
-                    ExprKind::ListExpr(CreateList {
-                        elements: self.all(&list.elements)?,
-                        optional_indices,
-                    }),
-                )
-            }
-            Expr::Map(map) => {
-                let id = self.record_position(tree.id, |kind| kind == TokenKind::TokLeftBrace);
-                let entries = map
-                    .entries
-                    .iter()
-                    .map(|entry| self.entry(entry))
-                    .collect::<Result<_, _>>()?;
-                (
-                    id,
-                    ExprKind::StructExpr(CreateStruct {
-                        entries,
-                        ..CreateStruct::default()
-                    }),
-                )
-            }
+            Expr::Literal(value) => ExprKind::ConstExpr(self.literal(id, value)),
+            Expr::Select(select) => ExprKind::SelectExpr(self.select(id, select)?.into()),
+            Expr::Call(call) => ExprKind::CallExpr(self.call(id, call)?.into()),
+            Expr::List(list) => ExprKind::ListExpr(self.list(id, list)?),
+            Expr::Map(map) => ExprKind::StructExpr(self.map(id, map)?),
             Expr::Struct(_) | Expr::Comprehension(_) | Expr::Unspecified => {
                 return Err(
                     "it uses message construction or a comprehension, which Envoy does not support here".to_owned(),
@@ -202,65 +150,98 @@ impl TokenPositions {
             }
         };
         Ok(EnvoyExpr {
-            id,
+            id: id.cast_signed(),
             expr_kind: Some(kind),
         })
     }
 
-    fn all(&mut self, trees: &[IdedExpr]) -> Result<Vec<EnvoyExpr>, String> {
+    fn expressions(&mut self, trees: &[IdedExpr]) -> Result<Vec<EnvoyExpr>, String> {
         trees.iter().map(|tree| self.expression(tree)).collect()
     }
 
+    /// A negative number's position is that of its minus sign.
+    fn literal(&mut self, id: u64, value: &LiteralValue) -> Constant {
+        let is_negative = match value {
+            LiteralValue::Int(value) => *value.inner() < 0,
+            LiteralValue::Double(value) => value.inner().is_sign_negative(),
+            _ => false,
+        };
+        self.record_position(id, |kind| {
+            is_literal(kind) || (is_negative && kind == TokenKind::TokMinus)
+        });
+        Constant {
+            constant_kind: Some(constant(value)),
+        }
+    }
+
+    fn select(&mut self, id: u64, select: &SelectExpr) -> Result<Select, String> {
+        let operand = self.expression(&select.operand)?;
+        self.record_position(id, |kind| kind == TokenKind::TokDot);
+        // Skip the field's name, which has no node.
+        self.tokens.pop();
+        Ok(Select {
+            operand: Some(operand.into()),
+            field: select.field.clone(),
+            test_only: select.test,
+        })
+    }
+
+    fn list(&mut self, id: u64, list: &ListExpr) -> Result<CreateList, String> {
+        self.record_position(id, |kind| kind == TokenKind::TokLeftBracket);
+        Ok(CreateList {
+            elements: self.expressions(&list.elements)?,
+            optional_indices: list.optional_indices.iter().copied().map(saturating_i32).collect(),
+        })
+    }
+
+    fn map(&mut self, id: u64, map: &MapExpr) -> Result<CreateStruct, String> {
+        self.record_position(id, |kind| kind == TokenKind::TokLeftBrace);
+        let mut entries = Vec::with_capacity(map.entries.len());
+        for entry in &map.entries {
+            entries.push(self.entry(entry)?);
+        }
+        Ok(CreateStruct {
+            entries,
+            ..CreateStruct::default()
+        })
+    }
+
     /// A call's position is that of its operator, or of the parenthesis before its arguments.
-    fn call(&mut self, id: u64, call: &CallExpr) -> Result<(i64, Call), String> {
+    fn call(&mut self, id: u64, call: &CallExpr) -> Result<Call, String> {
         let CallExpr {
             func_name,
             target,
             args,
         } = call;
-        let function = func_name.clone();
-        if let Some(target) = target {
-            let target = self.expression(target)?;
-            let id = self.record_position(id, |kind| kind == TokenKind::TokLeftParen);
-            return Ok((
-                id,
-                Call {
-                    target: Some(target.into()),
-                    function,
-                    args: self.all(args)?,
-                },
-            ));
-        }
-        let operator = match func_name.as_str() {
-            operators::IN => "in",
-            operators::INDEX => "[",
-            operators::CONDITIONAL => "?",
-            name => name.trim_matches('_'),
+        let target = match target {
+            Some(target) => Some(Box::new(self.expression(target)?)),
+            None => None,
         };
-        if operator.starts_with(char::is_alphanumeric) && func_name != operators::IN {
-            let id = self.record_position(id, |kind| kind == TokenKind::TokLeftParen);
-            return Ok((
-                id,
-                Call {
-                    target: None,
-                    function,
-                    args: self.all(args)?,
-                },
-            ));
-        }
+
+        let args = match operator_token(func_name) {
+            Some(operator) if target.is_none() => self.operands(id, operator, args)?,
+            _ => {
+                self.record_position(id, |kind| kind == TokenKind::TokLeftParen);
+                self.expressions(args)?
+            }
+        };
+        Ok(Call {
+            target,
+            function: func_name.clone(),
+            args,
+        })
+    }
+
+    /// Converts the operands of `operator`, and records its position as that of the node `id`.
+    fn operands(&mut self, id: u64, operator: &str, operands: &[IdedExpr]) -> Result<Vec<EnvoyExpr>, String> {
         // A unary operator precedes its operand; all others follow their first operand.
-        let (before, after) = args.split_at(usize::from(args.len() > 1));
-        let mut args = self.all(before)?;
-        let id = self.record_position(id, |kind| kind.as_str() == operator);
-        args.extend(self.all(after)?);
-        Ok((
-            id,
-            Call {
-                target: None,
-                function,
-                args,
-            },
-        ))
+        let count_before = if operands.len() > 1 { 1 } else { 0 };
+        let (before, after) = operands.split_at(count_before);
+
+        let mut converted = self.expressions(before)?;
+        self.record_position(id, |kind| kind.as_str() == operator);
+        converted.extend(self.expressions(after)?);
+        Ok(converted)
     }
 
     fn entry(&mut self, entry: &IdedEntryExpr) -> Result<Entry, String> {
@@ -268,14 +249,31 @@ impl TokenPositions {
             return Err("it uses message construction, which Envoy does not support here".to_owned());
         };
         let key = self.expression(&pair.key)?;
-        let id = self.record_position(entry.id, |kind| kind == TokenKind::TokColon);
-        let value = Some(self.expression(&pair.value)?);
+        self.record_position(entry.id, |kind| kind == TokenKind::TokColon);
+        let value = self.expression(&pair.value)?;
         Ok(Entry {
-            id,
-            value,
+            id: entry.id.cast_signed(),
+            value: Some(value),
             optional_entry: pair.optional,
             key_kind: Some(KeyKind::MapKey(key)),
         })
+    }
+}
+
+/// The token of the operator that the parser calls `function`, such as `==` for `_==_`. `None` for a real function.
+fn operator_token(function: &str) -> Option<&str> {
+    match function {
+        operators::IN => Some("in"),
+        operators::INDEX => Some("["),
+        operators::CONDITIONAL => Some("?"),
+        _ => {
+            let token = function.trim_matches('_');
+            if token.starts_with(char::is_alphanumeric) {
+                None
+            } else {
+                Some(token)
+            }
+        }
     }
 }
 

@@ -56,30 +56,33 @@ pub fn put_field_head(buffer: &mut Vec<u8>, tag: u32, len: usize) {
 
 /// Adds a length-delimited field whose content is written by `content`.
 pub(super) fn put_message(buffer: &mut Vec<u8>, tag: u32, content: impl FnOnce(&mut Vec<u8>)) {
-    // Most lengths take one byte.
+    // The length is only known afterwards. Most lengths take one byte, so reserve that.
     put_field_head(buffer, tag, 0);
     let start = buffer.len();
     content(buffer);
+
     let len = buffer.len() - start;
-    if let (Ok(short @ ..0x80), Some(place)) = (u8::try_from(len), buffer.get_mut(start - 1)) {
-        *place = short;
+    if let Ok(one_byte @ ..0x80) = u8::try_from(len)
+        && let Some(reserved) = buffer.get_mut(start - 1)
+    {
+        *reserved = one_byte;
     } else {
-        let mut long = Vec::new();
-        encode_varint(len as u64, &mut long);
-        buffer.splice(start - 1..start, long);
+        let mut several_bytes = Vec::new();
+        encode_varint(len as u64, &mut several_bytes);
+        buffer.splice(start - 1..start, several_bytes);
     }
 }
 
 /// Inserts a length-delimited field into `message`, after the last field whose number satisfies `comes_before`.
 pub fn insert_field(message: &mut Vec<u8>, tag: u32, content: &[u8], comes_before: impl Fn(u32) -> bool) {
-    let at = fields(message)
-        .filter(|field| comes_before(field.number))
-        .last()
-        .map_or(0, |field| field.whole.end);
+    let last_before = fields(message).filter(|field| comes_before(field.number)).last();
+    let position = last_before.map_or(0, |field| field.whole.end);
+
+    // Append the field, and then rotate it to its position.
     let len = field_len(tag, content.len());
     message.reserve_exact(len);
     put_field(message, tag, content);
-    if let Some(tail) = message.get_mut(at..) {
+    if let Some(tail) = message.get_mut(position..) {
         tail.rotate_right(len);
     }
 }
@@ -91,65 +94,66 @@ pub fn field_len(tag: u32, len: usize) -> usize {
 
 /// Puts the map entries inside one encoded message in order. Bytes that don't parse are left as they are.
 fn sort_maps(bytes: &mut [u8], shape: usize) {
-    let Some((_, fields)) = SHAPES.get(shape) else { return };
-    // The entries of a map are contiguous.
-    let mut run = 0..0;
-    let mut run_number = 0;
+    let Some((_, shape_fields)) = SHAPES.get(shape) else {
+        return;
+    };
+    // The entries of a map are contiguous, so they are complete when the field number changes.
+    let mut map_entries = 0..0;
+    let mut current_number = 0;
     let mut position = 0;
     while position < bytes.len() {
-        let Some(found) = next_field(bytes, position) else {
+        let Some(field) = next_field(bytes, position) else {
             return;
         };
-        position = found.whole.end;
-        if found.number != run_number {
-            sort_entries(bytes.get_mut(run).unwrap_or_default());
-            run = found.whole.start..found.whole.start;
-            run_number = found.number;
+        position = field.whole.end;
+
+        if field.number != current_number {
+            sort_entries(bytes.get_mut(map_entries).unwrap_or_default());
+            map_entries = field.whole.start..field.whole.start;
+            current_number = field.number;
         }
-        let Some((_, field)) = fields.iter().find(|(number, _)| *number == found.number) else {
+
+        let Some((_, kind)) = shape_fields.iter().find(|(number, _)| *number == field.number) else {
             continue;
         };
-        let Some(content) = found.content else { continue };
-        match *field {
-            Field::Message(inner) => {
-                if let Some(slice) = bytes.get_mut(content) {
-                    sort_maps(slice, inner);
-                }
-            }
+        let Some(content) = field.content.and_then(|range| bytes.get_mut(range)) else {
+            continue;
+        };
+        match *kind {
+            Field::Message(inner_shape) => sort_maps(content, inner_shape),
             Field::Map(value_shape) => {
-                if let (Some(inner), Some(entry)) = (value_shape, bytes.get_mut(content)) {
-                    sort_value(entry, inner);
+                if let Some(value_shape) = value_shape {
+                    sort_value(content, value_shape);
                 }
-                run.end = found.whole.end;
+                map_entries.end = field.whole.end;
             }
         }
     }
-    sort_entries(bytes.get_mut(run).unwrap_or_default());
+    sort_entries(bytes.get_mut(map_entries).unwrap_or_default());
 }
 
 /// Puts the maps inside the value of one map entry in order.
 fn sort_value(entry: &mut [u8], shape: usize) {
+    /// The field number of the value in a map entry.
+    const VALUE: u32 = 2;
     let mut position = 0;
-    while position < entry.len() {
-        let Some(found) = next_field(entry, position) else {
-            return;
-        };
-        position = found.whole.end;
-        if let (2, Some(content)) = (found.number, found.content)
-            && let Some(slice) = entry.get_mut(content)
+    while let Some(field) = next_field(entry, position) {
+        position = field.whole.end;
+        if field.number == VALUE
+            && let Some(value) = field.content.and_then(|range| entry.get_mut(range))
         {
-            sort_maps(slice, shape);
+            sort_maps(value, shape);
         }
     }
 }
 
 /// Sorts the encoded entries of one map.
 pub(super) fn sort_entries(entries: &mut [u8]) {
-    let each = || fields(entries).filter_map(|entry| entries.get(entry.whole));
-    if each().is_sorted() {
+    let each_entry = || fields(entries).filter_map(|entry| entries.get(entry.whole));
+    if each_entry().is_sorted() {
         return;
     }
-    let mut sorted: Vec<&[u8]> = each().collect();
+    let mut sorted: Vec<&[u8]> = each_entry().collect();
     sorted.sort_unstable();
     let sorted = sorted.concat();
     if sorted.len() == entries.len() {
@@ -167,32 +171,52 @@ pub(crate) struct EncodedField {
     pub(crate) content: Option<Range<usize>>,
 }
 
+impl EncodedField {
+    /// The content of a length-delimited field of `message`.
+    pub(crate) fn content_in<'m>(&self, message: &'m [u8]) -> Option<&'m [u8]> {
+        message.get(self.content.clone()?)
+    }
+}
+
 /// The fields of an encoded message, one after the other.
 pub(crate) fn fields(message: &[u8]) -> impl Iterator<Item = EncodedField> {
     let mut position = 0;
     std::iter::from_fn(move || {
-        let found = next_field(message, position).filter(|_| position < message.len())?;
-        position = found.whole.end;
-        Some(found)
+        let field = next_field(message, position)?;
+        position = field.whole.end;
+        Some(field)
     })
 }
 
-/// The field that begins at `start`, if it parses.
+/// The field that begins at `start`; `None` at the end of `bytes`, or if it doesn't parse.
 fn next_field(bytes: &[u8], start: usize) -> Option<EncodedField> {
+    // Protobuf's wire types, which are the low three bits of a key.
+    const VARINT: u64 = 0;
+    const FIXED_64: u64 = 1;
+    const LENGTH_DELIMITED: u64 = 2;
+    const FIXED_32: u64 = 5;
+
     let (key, after_key) = varint(bytes, start)?;
     let number = u32::try_from(key >> 3).ok()?;
-    let (end, content) = match key & 7 {
-        0 => (varint(bytes, after_key)?.1, None),
-        1 => (after_key.checked_add(8)?, None),
-        5 => (after_key.checked_add(4)?, None),
-        2 => {
-            let (len, begin) = varint(bytes, after_key)?;
-            let end = begin.checked_add(usize::try_from(len).ok()?)?;
-            (end, Some(begin..end))
+    let (end, content) = match key & 0b111 {
+        VARINT => {
+            let (_, end) = varint(bytes, after_key)?;
+            (end, None)
+        }
+        FIXED_64 => (after_key.checked_add(8)?, None),
+        FIXED_32 => (after_key.checked_add(4)?, None),
+        LENGTH_DELIMITED => {
+            let (len, content_start) = varint(bytes, after_key)?;
+            let end = content_start.checked_add(usize::try_from(len).ok()?)?;
+            (end, Some(content_start..end))
         }
         _ => return None,
     };
-    (end <= bytes.len()).then_some(EncodedField {
+
+    if end > bytes.len() {
+        return None;
+    }
+    Some(EncodedField {
         number,
         whole: start..end,
         content,
@@ -222,7 +246,7 @@ mod tests {
 
     use super::*;
 
-    fn text(value: &str) -> Value {
+    fn string_value(value: &str) -> Value {
         Value {
             kind: Some(Kind::StringValue(value.to_owned())),
         }
@@ -231,7 +255,7 @@ mod tests {
     fn fields() -> HashMap<String, Value> {
         ["kind", "name", "namespace", "sectionName", "annotations"]
             .into_iter()
-            .map(|key| (key.to_owned(), text(key)))
+            .map(|key| (key.to_owned(), string_value(key)))
             .collect()
     }
 

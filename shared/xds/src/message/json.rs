@@ -3,6 +3,7 @@
 //! Decoding Envoy's descriptors takes tens of milliseconds and megabytes, so it happens once and only where JSON is
 //! asked for.
 
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::OnceLock;
 
@@ -129,25 +130,31 @@ fn any_json(message: &DynamicMessage, naming: FieldNaming) -> Result<Value, Stri
 
 /// The type URL of an `Any` and the message inside; none where it is empty.
 fn unpacked(any: &DynamicMessage) -> Result<Option<(String, DynamicMessage)>, String> {
-    let text = |name| {
-        any.get_field_by_name(name)
-            .and_then(|value| value.as_str().map(str::to_owned))
-    };
-    let type_url = text("type_url").unwrap_or_default();
+    let url_field = any.get_field_by_name("type_url");
+    let type_url = url_field
+        .as_deref()
+        .and_then(prost_reflect::Value::as_str)
+        .unwrap_or_default();
     if type_url.is_empty() {
         return Ok(None);
     }
-    let name = type_url.rsplit('/').next().unwrap_or_default();
-    let pool = any.descriptor().parent_pool().clone();
-    let packed = pool
-        .get_message_by_name(name)
-        .ok_or_else(|| format!("Envoy has no type {name}"))?;
-    let bytes = any
-        .get_field_by_name("value")
+
+    let name = message_name(type_url);
+    let Some(descriptor) = any.descriptor().parent_pool().get_message_by_name(name) else {
+        return Err(format!("Envoy has no type {name}"));
+    };
+
+    let value_field = any.get_field_by_name("value");
+    let bytes = value_field
         .and_then(|value| value.as_bytes().cloned())
         .unwrap_or_default();
-    let inner = DynamicMessage::decode(packed, bytes).map_err(|reason| reason.to_string())?;
-    Ok(Some((type_url, inner)))
+    let inner = DynamicMessage::decode(descriptor, bytes).map_err(|reason| reason.to_string())?;
+    Ok(Some((type_url.to_owned(), inner)))
+}
+
+/// The full name of the message that a type URL refers to.
+fn message_name(type_url: &str) -> &str {
+    type_url.rsplit('/').next().unwrap_or_default()
 }
 
 /// A placeholder type URL for an empty `Any` while JSON is parsed, since the library rejects an empty one there too.
@@ -157,21 +164,17 @@ const EMPTY_ANY_URL: &str = "nothing/envoy.config.route.v3.FilterConfig";
 fn mark_empty_any(json: &mut Value, message: &MessageDescriptor) {
     let Value::Object(fields) = json else { return };
     if message.full_name() != "google.protobuf.Any" {
-        return mark_in_fields(fields, message);
-    }
-    if fields.is_empty() {
+        mark_in_fields(fields, message);
+    } else if fields.is_empty() {
         fields.insert("@type".to_owned(), Value::from(EMPTY_ANY_URL));
-        return;
-    }
-    let name = fields
-        .get("@type")
-        .and_then(Value::as_str)
-        .and_then(|url| url.rsplit('/').next());
-    if let Some(packed) = name.and_then(|name| message.parent_pool().get_message_by_name(name)) {
+    } else if let Some(type_url) = fields.get("@type").and_then(Value::as_str)
+        && let Some(packed) = message.parent_pool().get_message_by_name(message_name(type_url))
+    {
         mark_in_fields(fields, &packed);
     }
 }
 
+/// Applies [`mark_empty_any`] to each message in the `fields` of `message`.
 fn mark_in_fields(fields: &mut Map<String, Value>, message: &MessageDescriptor) {
     if message.full_name().starts_with("google.protobuf.") {
         return;
@@ -180,17 +183,25 @@ fn mark_in_fields(fields: &mut Map<String, Value>, message: &MessageDescriptor) 
         let field = message
             .get_field_by_json_name(name)
             .or_else(|| message.get_field_by_name(name));
-        let Some((field, Kind::Message(inner))) = field.map(|field| (field.clone(), field.kind())) else {
+        let Some(field) = field else { continue };
+        let Kind::Message(field_type) = field.kind() else {
             continue;
         };
+
         match value {
             Value::Object(entries) if field.is_map() => {
-                if let Kind::Message(inner) = inner.map_entry_value_field().kind() {
-                    entries.values_mut().for_each(|value| mark_empty_any(value, &inner));
+                if let Kind::Message(value_type) = field_type.map_entry_value_field().kind() {
+                    for entry in entries.values_mut() {
+                        mark_empty_any(entry, &value_type);
+                    }
                 }
             }
-            Value::Array(items) => items.iter_mut().for_each(|item| mark_empty_any(item, &inner)),
-            value => mark_empty_any(value, &inner),
+            Value::Array(items) => {
+                for item in items {
+                    mark_empty_any(item, &field_type);
+                }
+            }
+            single => mark_empty_any(single, &field_type),
         }
     }
 }
@@ -198,29 +209,46 @@ fn mark_in_fields(fields: &mut Map<String, Value>, message: &MessageDescriptor) 
 /// Re-encodes every `Any` inside `message`, so that equal messages have equal bytes.
 fn normalize(message: &mut DynamicMessage) -> Result<(), String> {
     if message.descriptor().full_name() == "google.protobuf.Any" {
-        if let Some((type_url, mut inner)) = unpacked(message)? {
-            if type_url == EMPTY_ANY_URL {
-                ["type_url", "value"]
-                    .iter()
-                    .for_each(|field| message.clear_field_by_name(field));
-                return Ok(());
-            }
-            normalize(&mut inner)?;
-            message.set_field_by_name("value", prost_reflect::Value::Bytes(encode_dynamic(&inner).into()));
-        }
-        return Ok(());
+        return normalize_any(message);
     }
-    message.fields_mut().try_for_each(|(_, value)| normalize_value(value))
+    for (_, value) in message.fields_mut() {
+        normalize_value(value)?;
+    }
+    Ok(())
+}
+
+/// Re-encodes the message inside `any`, or empties `any` if it has [`EMPTY_ANY_URL`].
+fn normalize_any(any: &mut DynamicMessage) -> Result<(), String> {
+    let Some((type_url, mut inner)) = unpacked(any)? else {
+        return Ok(());
+    };
+    if type_url == EMPTY_ANY_URL {
+        any.clear_field_by_name("type_url");
+        any.clear_field_by_name("value");
+    } else {
+        normalize(&mut inner)?;
+        any.set_field_by_name("value", prost_reflect::Value::Bytes(encode_dynamic(&inner).into()));
+    }
+    Ok(())
 }
 
 fn normalize_value(value: &mut prost_reflect::Value) -> Result<(), String> {
     use prost_reflect::Value as Proto;
     match value {
-        Proto::Message(message) => normalize(message),
-        Proto::List(values) => values.iter_mut().try_for_each(normalize_value),
-        Proto::Map(entries) => entries.values_mut().try_for_each(normalize_value),
-        _ => Ok(()),
+        Proto::Message(message) => normalize(message)?,
+        Proto::List(items) => {
+            for item in items {
+                normalize_value(item)?;
+            }
+        }
+        Proto::Map(entries) => {
+            for entry in entries.values_mut() {
+                normalize_value(entry)?;
+            }
+        }
+        _ => {}
     }
+    Ok(())
 }
 
 fn value_json(value: &prost_reflect::Value, kind: &Kind, naming: FieldNaming) -> Result<Value, String> {
@@ -241,41 +269,48 @@ fn value_json(value: &prost_reflect::Value, kind: &Kind, naming: FieldNaming) ->
             None => Value::from(*number),
         },
         Proto::Message(message) => message_json(message, naming)?,
-        Proto::List(values) => Value::Array(
-            values
-                .iter()
-                .map(|value| value_json(value, kind, naming))
-                .collect::<Result<_, _>>()?,
-        ),
-        Proto::Map(entries) => {
-            let value_kind = kind.as_message().map(|entry| entry.map_entry_value_field().kind());
-            let mut sorted: Vec<(String, &Proto)> = entries.iter().map(|(key, value)| (key_text(key), value)).collect();
-            sorted.sort_by(|a, b| a.0.cmp(&b.0));
-            let mut object = Map::new();
-            for (key, value) in sorted {
-                object.insert(key, value_json(value, value_kind.as_ref().unwrap_or(kind), naming)?);
-            }
-            Value::Object(object)
+        Proto::List(items) => {
+            let items = items.iter().map(|item| value_json(item, kind, naming));
+            Value::Array(items.collect::<Result<_, _>>()?)
         }
+        Proto::Map(entries) => map_json(entries, kind, naming)?,
     })
 }
 
+/// A map as a JSON object with sorted keys. `kind` is the type of its entries.
+fn map_json(
+    entries: &HashMap<MapKey, prost_reflect::Value>,
+    kind: &Kind,
+    naming: FieldNaming,
+) -> Result<Value, String> {
+    let value_kind = kind.as_message().map(|entry| entry.map_entry_value_field().kind());
+    let value_kind = value_kind.as_ref().unwrap_or(kind);
+
+    let mut sorted: Vec<_> = entries.iter().map(|(key, value)| (key_text(key), value)).collect();
+    sorted.sort_by(|(a, _), (b, _)| a.cmp(b));
+
+    let mut object = Map::new();
+    for (key, value) in sorted {
+        object.insert(key, value_json(value, value_kind, naming)?);
+    }
+    Ok(Value::Object(object))
+}
+
+/// A float as JSON. The number is parsed from `text`, because an `f32` gains digits when it is converted to an `f64`.
 fn float_json(value: f64, text: String) -> Value {
-    // The shorter text of an f32, not its digits as an f64.
-    let number = text.parse().ok().and_then(serde_json::Number::from_f64);
-    number.map_or_else(
-        || {
-            let name = if value.is_nan() {
-                "NaN"
-            } else if value > 0.0 {
-                "Infinity"
-            } else {
-                "-Infinity"
-            };
-            Value::String(name.to_owned())
-        },
-        Value::Number,
-    )
+    if let Ok(parsed) = text.parse()
+        && let Some(number) = serde_json::Number::from_f64(parsed)
+    {
+        return Value::Number(number);
+    }
+    let name = if value.is_nan() {
+        "NaN"
+    } else if value > 0.0 {
+        "Infinity"
+    } else {
+        "-Infinity"
+    };
+    Value::String(name.to_owned())
 }
 
 fn key_text(key: &MapKey) -> String {
@@ -294,19 +329,15 @@ fn key_text(key: &MapKey) -> String {
 /// # Errors
 /// When the JSON has unknown fields, wrong types or no name.
 pub fn from_json(kind: ResourceType, json: &Value) -> Result<Resource, JsonError> {
-    let names: &[&str] = if kind == ResourceType::Endpoints {
-        &["clusterName", "cluster_name"]
-    } else {
-        &["name"]
+    let Some(name) = resource_name(kind, json) else {
+        return Err(JsonError {
+            message: format!("a {} needs a name", kind.label()),
+        });
     };
-    let name = names.iter().find_map(|name| json.get(*name)).and_then(Value::as_str);
-    let name = name.filter(|name| !name.is_empty());
-    let name = name.ok_or_else(|| JsonError {
-        message: format!("a {} needs a name", kind.label()),
-    })?;
     let error = |reason: &dyn fmt::Display| JsonError {
         message: format!("{} {name}: {reason}", kind.label()),
     };
+
     let descriptor = descriptor(kind)?;
     let mut json = json.clone();
     mark_empty_any(&mut json, &descriptor);
@@ -314,6 +345,16 @@ pub fn from_json(kind: ResourceType, json: &Value) -> Result<Resource, JsonError
         .map_err(|reason| error(&reason))?;
     normalize(&mut message).map_err(|reason| error(&reason))?;
     Ok(Resource::new(name, encode_dynamic(&message)))
+}
+
+/// The name in the JSON of a resource, unless it is missing or empty.
+fn resource_name(kind: ResourceType, json: &Value) -> Option<&str> {
+    let field = if kind == ResourceType::Endpoints {
+        json.get("clusterName").or(json.get("cluster_name"))
+    } else {
+        json.get("name")
+    };
+    field?.as_str().filter(|name| !name.is_empty())
 }
 
 /// Re-encodes a message of this type in our deterministic encoding.
@@ -331,7 +372,7 @@ pub(crate) fn normalized(message: &str, encoded: &[u8]) -> Result<Vec<u8>, JsonE
 
 /// The message descriptor of a resource type.
 fn descriptor(kind: ResourceType) -> Result<MessageDescriptor, JsonError> {
-    message_descriptor(kind.type_url().rsplit('/').next().unwrap_or_default())
+    message_descriptor(message_name(kind.type_url()))
 }
 
 /// One of Envoy's messages by its full name.

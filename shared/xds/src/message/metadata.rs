@@ -31,79 +31,102 @@ pub(crate) enum MetadataOwner {
     Cluster = 25,
 }
 
+impl MetadataOwner {
+    /// Whether prost writes the owner's field with this `number` before the metadata.
+    fn writes_before_metadata(self, number: u32) -> bool {
+        number < self as u32 || (matches!(self, Self::Route) && number == DIRECT_RESPONSE)
+    }
+}
+
 /// Adds metadata that refers to `source` to an encoded `message`.
 pub(crate) fn with_metadata(mut message: Vec<u8>, owner: MetadataOwner, source: Option<&ResourceMetadata>) -> Vec<u8> {
-    if let Some(source) = source {
-        let mut metadata = Vec::with_capacity(256);
-        entry(&mut metadata, NAMESPACE, |out| sorted(out, |out| lists(out, source)));
-        insert_field(&mut message, owner as u32, &metadata, |other| {
-            other < owner as u32 || matches!((owner, other), (MetadataOwner::Route, DIRECT_RESPONSE))
-        });
-    }
+    let Some(source) = source else { return message };
+    let mut metadata = Vec::with_capacity(256);
+    put_entry(&mut metadata, NAMESPACE, |out| put_namespace(out, source));
+    insert_field(&mut message, owner as u32, &metadata, |number| {
+        owner.writes_before_metadata(number)
+    });
     message
 }
 
-fn lists(out: &mut Vec<u8>, source: &ResourceMetadata) {
+/// Writes the content of the namespace: `{resources: [OBJECT], policies: [POLICY, …]}`.
+fn put_namespace(out: &mut Vec<u8>, source: &ResourceMetadata) {
+    put_sorted(out, |out| {
+        put_list_entry(out, "resources", std::slice::from_ref(source), put_resource);
+        if !source.policies.is_empty() {
+            put_list_entry(out, "policies", &source.policies, put_policy);
+        }
+    });
+}
+
+/// Writes the entries that describe the object.
+fn put_resource(out: &mut Vec<u8>, source: &ResourceMetadata) {
     let ResourceMetadata {
         kind,
         name,
         namespace,
         annotations,
         section_name,
-        policies,
+        policies: _,
     } = source;
-    list(out, "resources", &[()], |out, ()| {
-        texts(out, [("kind", &**kind), ("name", name), ("namespace", namespace)]);
-        if !annotations.is_empty() {
-            let each = annotations.iter().map(|it| (&*it.key, &*it.value));
-            entry(out, "annotations", |out| structure(out, |out| texts(out, each)));
-        }
-        if !section_name.is_empty() {
-            texts(out, [("sectionName", &**section_name)]);
-        }
-    });
-    if !policies.is_empty() {
-        list(
-            out,
-            "policies",
-            policies,
-            |out, PolicyMetadata { kind, name, namespace }| {
-                texts(out, [("kind", &**kind), ("name", name), ("namespace", namespace)]);
-            },
-        );
+    put_string_entry(out, "kind", kind);
+    put_string_entry(out, "name", name);
+    put_string_entry(out, "namespace", namespace);
+
+    if !annotations.is_empty() {
+        let put_annotations = |out: &mut Vec<u8>| {
+            for annotation in annotations {
+                put_string_entry(out, &annotation.key, &annotation.value);
+            }
+        };
+        put_entry(out, "annotations", |out| put_struct_value(out, put_annotations));
+    }
+    if !section_name.is_empty() {
+        put_string_entry(out, "sectionName", section_name);
     }
 }
 
-/// An entry that is a list, with a struct for each of `items`.
-fn list<T>(out: &mut Vec<u8>, key: &str, items: &[T], entries: impl Fn(&mut Vec<u8>, &T)) {
-    let values = |out: &mut Vec<u8>| {
+/// Writes the entries that describe a policy.
+fn put_policy(out: &mut Vec<u8>, source: &PolicyMetadata) {
+    let PolicyMetadata { kind, name, namespace } = source;
+    put_string_entry(out, "kind", kind);
+    put_string_entry(out, "name", name);
+    put_string_entry(out, "namespace", namespace);
+}
+
+/// Writes an entry whose value is a list, with a struct for each of `items`.
+fn put_list_entry<T>(out: &mut Vec<u8>, key: &str, items: &[T], put_item_entries: fn(&mut Vec<u8>, &T)) {
+    let put_items = |out: &mut Vec<u8>| {
         for item in items {
-            put_message(out, ITEMS, |out| structure(out, |out| entries(out, item)));
+            put_message(out, ITEMS, |out| {
+                put_struct_value(out, |out| put_item_entries(out, item))
+            });
         }
     };
-    entry(out, key, |out| put_message(out, LIST, values));
+    put_entry(out, key, |out| put_message(out, LIST, put_items));
 }
 
-fn texts<'t>(out: &mut Vec<u8>, entries: impl IntoIterator<Item = (&'t str, &'t str)>) {
-    for (key, text) in entries {
-        entry(out, key, |out| put_field(out, STRING, text.as_bytes()));
-    }
+fn put_string_entry(out: &mut Vec<u8>, key: &str, value: &str) {
+    put_entry(out, key, |out| put_field(out, STRING, value.as_bytes()));
 }
 
-fn entry(out: &mut Vec<u8>, key: &str, value: impl FnOnce(&mut Vec<u8>)) {
+/// Writes one entry of a map.
+fn put_entry(out: &mut Vec<u8>, key: &str, put_value: impl FnOnce(&mut Vec<u8>)) {
     put_message(out, ITEMS, |out| {
         put_field(out, KEY, key.as_bytes());
-        put_message(out, VALUE, value);
+        put_message(out, VALUE, put_value);
     });
 }
 
-fn structure(out: &mut Vec<u8>, entries: impl FnOnce(&mut Vec<u8>)) {
-    put_message(out, STRUCT, |out| sorted(out, entries));
+/// Writes a `Value` that is a struct.
+fn put_struct_value(out: &mut Vec<u8>, put_entries: impl FnOnce(&mut Vec<u8>)) {
+    put_message(out, STRUCT, |out| put_sorted(out, put_entries));
 }
 
-fn sorted(out: &mut Vec<u8>, entries: impl FnOnce(&mut Vec<u8>)) {
+/// Writes the entries of a map, and then sorts them.
+fn put_sorted(out: &mut Vec<u8>, put_entries: impl FnOnce(&mut Vec<u8>)) {
     let start = out.len();
-    entries(out);
+    put_entries(out);
     sort_entries(out.get_mut(start..).unwrap_or_default());
 }
 

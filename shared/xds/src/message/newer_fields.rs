@@ -78,28 +78,42 @@ pub fn pack_with_token_cookie_chunking(config: &OAuth2PerRoute) -> Any {
 /// Adds `token_cookie_chunking` and its message to the package's descriptors.
 fn describe_token_cookie_chunking(set: &mut FileDescriptorSet) {
     const PACKAGE: &str = "envoy.extensions.filters.http.oauth2.v3";
-    let field = |name: &str, number: i32, message: &str| FieldDescriptorProto {
+    const UINT32: &str = ".google.protobuf.UInt32Value";
+    for file in set.file.iter_mut().filter(|file| file.package() == PACKAGE) {
+        let Some(config) = file
+            .message_type
+            .iter_mut()
+            .find(|message| message.name() == "OAuth2Config")
+        else {
+            continue;
+        };
+        let type_name = format!(".{PACKAGE}.TokenCookieChunking");
+        config.field.push(message_field(
+            "token_cookie_chunking",
+            TOKEN_COOKIE_CHUNKING.into(),
+            &type_name,
+        ));
+
+        file.message_type.push(DescriptorProto {
+            name: Some("TokenCookieChunking".to_owned()),
+            field: vec![
+                message_field("max_cookie_size", 1, UINT32),
+                message_field("max_chunks", 2, UINT32),
+            ],
+            ..DescriptorProto::default()
+        });
+    }
+}
+
+/// The descriptor of a field whose value is a message.
+fn message_field(name: &str, number: i32, type_name: &str) -> FieldDescriptorProto {
+    FieldDescriptorProto {
         name: Some(name.to_owned()),
         number: Some(number),
         label: Some(Label::Optional.into()),
         r#type: Some(Type::Message.into()),
-        type_name: Some(message.to_owned()),
+        type_name: Some(type_name.to_owned()),
         ..FieldDescriptorProto::default()
-    };
-    for file in set.file.iter_mut().filter(|file| file.package() == PACKAGE) {
-        let Some(config) = file.message_type.iter_mut().find(|it| it.name() == "OAuth2Config") else {
-            continue;
-        };
-        let message = format!(".{PACKAGE}.TokenCookieChunking");
-        config
-            .field
-            .push(field("token_cookie_chunking", TOKEN_COOKIE_CHUNKING.into(), &message));
-        let limit = |name, number| field(name, number, ".google.protobuf.UInt32Value");
-        file.message_type.push(DescriptorProto {
-            name: Some("TokenCookieChunking".to_owned()),
-            field: vec![limit("max_cookie_size", 1), limit("max_chunks", 2)],
-            ..DescriptorProto::default()
-        });
     }
 }
 
@@ -111,13 +125,12 @@ fn append_within(message: &[u8], path: &[u32], field: &[u8], out: &mut Vec<u8>) 
         return;
     };
     for found in fields(message) {
-        match found
-            .content
-            .filter(|_| found.number == *number)
-            .and_then(|content| message.get(content))
+        if found.number == *number
+            && let Some(inner) = found.content_in(message)
         {
-            Some(inner) => put_message(out, *number, |out| append_within(inner, deeper, field, out)),
-            None => out.extend_from_slice(message.get(found.whole).unwrap_or_default()),
+            put_message(out, *number, |out| append_within(inner, deeper, field, out));
+        } else {
+            out.extend_from_slice(message.get(found.whole).unwrap_or_default());
         }
     }
 }
@@ -125,33 +138,31 @@ fn append_within(message: &[u8], path: &[u32], field: &[u8], out: &mut Vec<u8>) 
 /// Adds the fields to the package's descriptors.
 pub(super) fn describe(set: &mut FileDescriptorSet) {
     describe_token_cookie_chunking(set);
-    for NewerField {
-        package,
-        message,
-        name,
-        number,
-        kind,
-    } in ALL
-    {
-        let Some((outermost, nested)) = message.split_first() else {
+    for field in ALL {
+        let Some(message) = find_message(set, field.package, field.message) else {
             continue;
         };
-        let files = set.file.iter_mut().filter(|file| file.package() == package);
-        let mut found = files
-            .flat_map(|file| &mut file.message_type)
-            .find(|it| it.name() == *outermost);
-        for inner in nested {
-            found = found.and_then(|outer| outer.nested_type.iter_mut().find(|it| it.name() == *inner));
-        }
-        let Some(found) = found else { continue };
-        found.field.push(FieldDescriptorProto {
-            name: Some(name.to_owned()),
-            number: Some(number.into()),
+        message.field.push(FieldDescriptorProto {
+            name: Some(field.name.to_owned()),
+            number: Some(field.number.into()),
             label: Some(Label::Optional.into()),
-            r#type: Some(kind.into()),
+            r#type: Some(field.kind.into()),
             ..FieldDescriptorProto::default()
         });
     }
+}
+
+/// The message of `package` at `path`, which begins with the outermost message.
+fn find_message<'s>(set: &'s mut FileDescriptorSet, package: &str, path: &[&str]) -> Option<&'s mut DescriptorProto> {
+    let (outermost, nested) = path.split_first()?;
+    let files = set.file.iter_mut().filter(|file| file.package() == package);
+    let mut message = files
+        .flat_map(|file| &mut file.message_type)
+        .find(|message| message.name() == *outermost)?;
+    for name in nested {
+        message = message.nested_type.iter_mut().find(|inner| inner.name() == *name)?;
+    }
+    Some(message)
 }
 
 #[cfg(test)]

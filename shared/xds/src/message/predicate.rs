@@ -7,20 +7,21 @@ use super::pb::cncf::r#type::matcher::v3::matcher::matcher_list::Predicate;
 use super::pb::cncf::r#type::matcher::v3::matcher::matcher_list::predicate::{
     MatchType, PredicateList, SinglePredicate, single_predicate,
 };
+use super::pb::cncf::r#type::matcher::v3::matcher::{OnMatch, on_match};
 use super::pb::cncf::r#type::matcher::v3::string_matcher::MatchPattern;
 use super::pb::cncf::r#type::matcher::v3::{RegexMatcher, StringMatcher, regex_matcher};
 use super::pb::matcher::HttpRequestHeaderMatchInput;
 use super::pb::wkt::Any;
 
 /// The OR of the predicates; `None` if there are none.
-pub(crate) fn any(predicates: Vec<Predicate>) -> Option<Predicate> {
+pub(crate) fn any_of(predicates: Vec<Predicate>) -> Option<Predicate> {
     combine(predicates, |predicate| {
         MatchType::OrMatcher(PredicateList { predicate })
     })
 }
 
 /// The AND of the predicates; `None` if there are none.
-pub(crate) fn all(predicates: Vec<Predicate>) -> Option<Predicate> {
+pub(crate) fn all_of(predicates: Vec<Predicate>) -> Option<Predicate> {
     combine(predicates, |predicate| {
         MatchType::AndMatcher(PredicateList { predicate })
     })
@@ -67,6 +68,7 @@ pub(crate) fn header_matches(name: &str, matcher: StringMatcher) -> Predicate {
     single("http_header", input, single_predicate::Matcher::ValueMatch(matcher))
 }
 
+/// A predicate that applies `matcher` to the input with this name and `config`.
 pub(crate) fn single(input: &str, config: Any, matcher: single_predicate::Matcher) -> Predicate {
     let single = SinglePredicate {
         input: Some(extension(input, config)),
@@ -81,6 +83,14 @@ pub(crate) fn extension(name: &str, config: Any) -> TypedExtensionConfig {
     TypedExtensionConfig {
         name: name.to_owned(),
         typed_config: Some(config),
+    }
+}
+
+/// What a matcher does on a match: the action with this `name` and `config`.
+pub(crate) fn action(name: &str, config: Any) -> OnMatch {
+    OnMatch {
+        on_match: Some(on_match::OnMatch::Action(extension(name, config))),
+        ..OnMatch::default()
     }
 }
 

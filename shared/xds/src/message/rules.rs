@@ -103,21 +103,24 @@ pub(crate) fn violation(message: &str, encoded: &[u8]) -> Option<String> {
     if message == ANY {
         return any_violation(encoded);
     }
-    message_violation(TABLE.fields(*TABLE.indexes.get(message)?)?, encoded)
+    let index = *TABLE.indexes.get(message)?;
+    message_violation(TABLE.fields(index)?, encoded)
 }
 
 /// Like `violation`, for a message inside an `Any`.
 fn any_violation(any: &[u8]) -> Option<String> {
-    let part = |wanted| match values(any).find(|(number, _)| *number == wanted) {
-        Some((_, WireValue::Bytes(bytes))) => bytes,
+    let bytes_field = |number| match field_values(any, number).next() {
+        Some(WireValue::Bytes(bytes)) => bytes,
         _ => &[],
     };
-    let url = std::str::from_utf8(part(1)).ok()?;
-    violation(url.rsplit('/').next()?, part(2))
+    let type_url = std::str::from_utf8(bytes_field(1)).ok()?;
+    let message = type_url.rsplit('/').next()?;
+    violation(message, bytes_field(2))
 }
 
 /// Like `violation`, for a message with these fields. Nearly all messages are valid, so that case has to be fast.
 fn message_violation(fields: &[FieldRules], encoded: &[u8]) -> Option<String> {
+    // Check each value, and note which fields have one.
     let mut present = 0_u128;
     for (number, value) in values(encoded) {
         let Ok(index) = fields.binary_search_by_key(&number, |field| field.number) else {
@@ -126,30 +129,29 @@ fn message_violation(fields: &[FieldRules], encoded: &[u8]) -> Option<String> {
         present |= presence_bit(index);
         let Some(field) = fields.get(index) else { continue };
         if let Some(wrong) = field.field_type.value_violation(&field.rules, value) {
-            let dot = if matches!(field.field_type, FieldType::Message(_) | FieldType::Any) {
-                "."
-            } else {
-                " "
-            };
-            return Some(format!("{}{dot}{wrong}", field.path_segment(encoded, value)));
+            // The violation of a message begins with the rest of the path.
+            let is_message = matches!(field.field_type, FieldType::Message(_) | FieldType::Any);
+            let separator = if is_message { "." } else { " " };
+            return Some(format!("{}{separator}{wrong}", field.path_segment(encoded, value)));
         }
     }
-    fields
-        .iter()
-        .enumerate()
-        .filter(|(_, field)| field.has_field_level_rules)
-        .find_map(|(index, field)| {
-            let wrong = field.field_level_violation(encoded, present & presence_bit(index) != 0)?;
-            Some(format!("{} {wrong}", field.name))
-        })
+
+    // Check each field as a whole.
+    for (index, field) in fields.iter().enumerate() {
+        if !field.has_field_level_rules {
+            continue;
+        }
+        let is_present = present & presence_bit(index) != 0;
+        if let Some(wrong) = field.field_level_violation(encoded, is_present) {
+            return Some(format!("{} {wrong}", field.name));
+        }
+    }
+    None
 }
 
-/// The presence bit of the field at this index.
+/// The presence bit of the field at this index; 0 if the mask has no bit for it.
 fn presence_bit(index: usize) -> u128 {
-    u32::try_from(index)
-        .ok()
-        .and_then(|index| 1_u128.checked_shl(index))
-        .unwrap_or_default()
+    if index < u128::BITS as usize { 1 << index } else { 0 }
 }
 
 impl FieldRules {
@@ -158,50 +160,40 @@ impl FieldRules {
         if !self.is_list {
             return self.name.to_owned();
         }
-        let mut all = values(encoded).filter(|(number, _)| *number == self.number);
-        format!(
-            "{}[{}]",
-            self.name,
-            all.position(|(_, other)| other == value).unwrap_or_default()
-        )
+        let index = field_values(encoded, self.number).position(|item| item == value);
+        format!("{}[{}]", self.name, index.unwrap_or_default())
     }
 
     /// Checks the field as a whole: its presence, and the number and uniqueness of its values.
     fn field_level_violation(&self, encoded: &[u8], is_present: bool) -> Option<String> {
-        let Self {
-            number,
-            name: _,
-            optional,
-            is_list,
-            has_field_level_rules: _,
-            field_type,
-            rules,
-        } = self;
-        let all = || values(encoded).filter(|(at, _)| at == number).map(|(_, value)| value);
-        let wrong = rules.iter().find_map(|rule| match rule {
-            Rule::Required if !is_present => Some("is missing".to_owned()),
-            Rule::OneOf(fields) if !values(encoded).any(|(at, _)| fields.contains(&at)) => {
-                Some("is missing".to_owned())
-            }
-            Rule::MinItems(fewest) if all().count() < *fewest => {
-                Some(format!("has too few items: the minimum is {fewest}"))
-            }
-            Rule::MaxItems(most) if is_present && encoded.len() > *most && all().count() > *most => {
-                Some(format!("has too many items: the maximum is {most}"))
-            }
-            Rule::Unique if is_present && all().collect::<BTreeSet<_>>().len() < all().count() => {
-                Some("has duplicate items".to_owned())
-            }
-            _ => None,
-        });
-        let absent = || {
-            if is_present || *is_list || *optional {
-                None
-            } else {
-                field_type.value_violation(rules, field_type.default_value()?)
-            }
-        };
-        wrong.or_else(absent)
+        let items = || field_values(encoded, self.number);
+        for rule in &self.rules {
+            let wrong = match rule {
+                Rule::Required if !is_present => "is missing".to_owned(),
+                Rule::OneOf(numbers) if !values(encoded).any(|(number, _)| numbers.contains(&number)) => {
+                    "is missing".to_owned()
+                }
+                Rule::MinItems(fewest) if items().count() < *fewest => {
+                    format!("has too few items: the minimum is {fewest}")
+                }
+                // A message has fewer items than bytes, so a short one needs no counting.
+                Rule::MaxItems(most) if is_present && encoded.len() > *most && items().count() > *most => {
+                    format!("has too many items: the maximum is {most}")
+                }
+                Rule::Unique if is_present && items().collect::<BTreeSet<_>>().len() < items().count() => {
+                    "has duplicate items".to_owned()
+                }
+                _ => continue,
+            };
+            return Some(wrong);
+        }
+
+        if is_present || self.is_list || self.optional {
+            return None;
+        }
+        // Protobuf doesn't encode a default value, but the rules apply to it.
+        let default = self.field_type.default_value()?;
+        self.field_type.value_violation(&self.rules, default)
     }
 }
 
@@ -215,6 +207,7 @@ impl FieldType {
         }
     }
 
+    /// Checks one value of a field of this type.
     fn value_violation(self, rules: &[Rule], value: WireValue<'_>) -> Option<String> {
         match (self, value) {
             (Self::Message(index), WireValue::Bytes(encoded)) => message_violation(TABLE.fields(index)?, encoded),
@@ -223,16 +216,20 @@ impl FieldType {
             (Self::Text, WireValue::Bytes(text)) => text_violation(rules, text),
             (Self::Duration, WireValue::Bytes(duration)) => number_violation(rules, nanoseconds(duration)),
             (_, WireValue::Bytes(wrapper)) => {
-                let inner = values(wrapper).find(|(number, _)| *number == 1).map(|(_, value)| value);
-                self.value_violation(rules, inner.or(self.default_value())?)
+                let wrapped = field_values(wrapper, 1).next().or(self.default_value())?;
+                self.value_violation(rules, wrapped)
             }
-            (Self::Signed, WireValue::Number(value)) => number_violation(rules, float(value.cast_signed())),
-            (Self::Double, WireValue::Number(value)) => number_violation(rules, f64::from_bits(value)),
-            (Self::Float, WireValue::Number(value)) => number_violation(
-                rules,
-                f64::from(f32::from_bits(u32::try_from(value).unwrap_or_default())),
-            ),
-            (_, WireValue::Number(value)) => number_violation(rules, float(value.try_into().unwrap_or(i64::MAX))),
+            (_, WireValue::Number(bits)) => number_violation(rules, self.decode_number(bits)),
+        }
+    }
+
+    /// The number that `bits` encode in a field of this type.
+    fn decode_number(self, bits: u64) -> f64 {
+        match self {
+            Self::Signed => float(bits.cast_signed()),
+            Self::Double => f64::from_bits(bits),
+            Self::Float => f32::from_bits(u32::try_from(bits).unwrap_or_default()).into(),
+            _ => float(bits.try_into().unwrap_or(i64::MAX)),
         }
     }
 }
@@ -246,53 +243,65 @@ const fn float(value: i64) -> f64 {
 }
 
 fn nanoseconds(duration: &[u8]) -> f64 {
-    let part = |wanted| match values(duration).find(|(number, _)| *number == wanted) {
-        Some((_, WireValue::Number(value))) => float(value.cast_signed()),
+    let number_field = |number| match field_values(duration, number).next() {
+        Some(WireValue::Number(value)) => float(value.cast_signed()),
         _ => 0.0,
     };
-    part(1).mul_add(1e9, part(2))
+    let seconds = number_field(1);
+    let nanos = number_field(2);
+    seconds.mul_add(1e9, nanos)
+}
+
+/// Whether the rules don't apply to an empty text or to zero.
+fn ignores_empty(rules: &[Rule]) -> bool {
+    rules.iter().any(|rule| matches!(rule, Rule::IgnoreEmpty))
 }
 
 fn text_violation(rules: &[Rule], bytes: &[u8]) -> Option<String> {
-    if rules.is_empty() || bytes.is_empty() && rules.iter().any(|rule| matches!(rule, Rule::IgnoreEmpty)) {
+    if rules.is_empty() || (bytes.is_empty() && ignores_empty(rules)) {
         return None;
     }
+    // Most rules need only the bytes.
     let text = LazyCell::new(|| String::from_utf8_lossy(bytes));
-    let length = || text.chars().count();
-    let has = |bad: fn(char) -> bool| text.contains(bad);
-    rules.iter().find_map(|rule| {
+    for rule in rules {
         let wrong = match rule {
             Rule::MinLen(_) if bytes.is_empty() => "is empty".to_owned(),
-            Rule::MinLen(shortest) if *shortest > 1 && length() < *shortest => {
+            Rule::MinLen(shortest) if *shortest > 1 && text.chars().count() < *shortest => {
                 format!("is shorter than {shortest} characters")
             }
-            Rule::MaxLen(longest) if length() > *longest => format!("is longer than {longest} characters"),
+            Rule::MaxLen(longest) if text.chars().count() > *longest => format!("is longer than {longest} characters"),
             Rule::MaxBytes(most) if bytes.len() > *most => format!("is longer than {most} bytes"),
             Rule::HeaderName { strict: true } if !is_header_name(&text) => "is not a valid header name".to_owned(),
-            Rule::HeaderName { .. } | Rule::HeaderValue { .. } if has(|c| matches!(c, '\0' | '\r' | '\n')) => {
+            Rule::HeaderName { .. } | Rule::HeaderValue { .. } if text.contains(['\0', '\r', '\n']) => {
                 "has a line break".to_owned()
             }
-            Rule::HeaderValue { strict: true } if has(|c| c.is_ascii_control() && c != '\t') => {
-                "has a control character".to_owned()
-            }
+            Rule::HeaderValue { strict: true } if has_control_character(&text) => "has a control character".to_owned(),
             Rule::Prefix(prefix) if !text.starts_with(prefix) => format!("doesn't begin with {prefix}"),
             Rule::Suffix(suffix) if !text.ends_with(suffix) => format!("doesn't end with {suffix}"),
-            Rule::Pattern(pattern, compiled) => {
-                let fits = compiled
-                    .get_or_init(|| Regex::new(pattern).ok())
-                    .as_ref()
-                    .is_none_or(|it| it.is_match(&text));
-                if fits {
-                    return None;
-                }
+            Rule::Pattern(pattern, compiled) if !matches_pattern(&text, pattern, compiled) => {
                 format!("doesn't match {pattern}")
             }
             Rule::In(allowed) if !allowed.contains(&&**text) => format!("is not one of {}", allowed.join(", ")),
-            Rule::NotIn(bad) if bad.contains(&&**text) => format!("can't be {:?}", *text),
-            _ => return None,
+            Rule::NotIn(forbidden) if forbidden.contains(&&**text) => format!("can't be {:?}", *text),
+            _ => continue,
         };
-        Some(wrong)
-    })
+        return Some(wrong);
+    }
+    None
+}
+
+/// Whether `text` has a control character other than a tab.
+fn has_control_character(text: &str) -> bool {
+    text.chars()
+        .any(|character| character.is_ascii_control() && character != '\t')
+}
+
+/// Whether `text` matches `pattern`, which is compiled on first use. A test checks that all patterns compile.
+fn matches_pattern(text: &str, pattern: &str, compiled: &OnceLock<Option<Regex>>) -> bool {
+    match compiled.get_or_init(|| Regex::new(pattern).ok()) {
+        Some(regex) => regex.is_match(text),
+        None => true,
+    }
 }
 
 /// A token, which may begin with a colon.
@@ -305,63 +314,80 @@ fn is_header_name(text: &str) -> bool {
 }
 
 fn number_violation(rules: &[Rule], value: f64) -> Option<String> {
-    if value == 0.0 && rules.iter().any(|rule| matches!(rule, Rule::IgnoreEmpty)) {
+    if value == 0.0 && ignores_empty(rules) {
         return None;
     }
-    let is = |allowed: &[&str]| allowed.iter().any(|it| it.parse() == Ok(value));
-    rules.iter().find_map(|rule| {
+    let is_among = |numbers: &[&str]| numbers.iter().any(|number| number.parse() == Ok(value));
+    for rule in rules {
         let wrong = match rule {
             Rule::Above(bound) if value <= *bound => format!("isn't above {bound}"),
             Rule::AtLeast(bound) if value < *bound => format!("is below {bound}"),
             Rule::Below(bound) if value >= *bound => format!("isn't below {bound}"),
             Rule::AtMost(bound) if value > *bound => format!("is above {bound}"),
-            Rule::In(allowed) if !is(allowed) => "has a value that Envoy does not define".to_owned(),
-            Rule::NotIn(bad) if is(bad) => "has a value that is not allowed here".to_owned(),
-            _ => return None,
+            Rule::In(allowed) if !is_among(allowed) => "has a value that Envoy does not define".to_owned(),
+            Rule::NotIn(forbidden) if is_among(forbidden) => "has a value that is not allowed here".to_owned(),
+            _ => continue,
         };
-        Some(wrong)
-    })
+        return Some(wrong);
+    }
+    None
 }
 
 /// The fields of an encoded message, each with its number. Stops at malformed input.
 fn values(mut rest: &[u8]) -> impl Iterator<Item = (u32, WireValue<'_>)> {
-    std::iter::from_fn(move || {
-        if rest.is_empty() {
-            return None;
+    std::iter::from_fn(move || read_field(&mut rest))
+}
+
+/// The values of the field with this `number` in an encoded message.
+fn field_values(encoded: &[u8], number: u32) -> impl Iterator<Item = WireValue<'_>> {
+    values(encoded)
+        .filter(move |(found, _)| *found == number)
+        .map(|(_, value)| value)
+}
+
+/// Reads the first field of `rest`, and advances `rest` past it.
+fn read_field<'w>(rest: &mut &'w [u8]) -> Option<(u32, WireValue<'w>)> {
+    if rest.is_empty() {
+        return None;
+    }
+    let (number, wire_type) = decode_key(rest).ok()?;
+    let value = match wire_type {
+        WireType::Varint => WireValue::Number(decode_varint(rest).ok()?),
+        WireType::SixtyFourBit => {
+            let bytes = rest.split_off(..8)?.try_into().ok()?;
+            WireValue::Number(u64::from_le_bytes(bytes))
         }
-        let (number, kind) = decode_key(&mut rest).ok()?;
-        let mut take = |length: usize| {
-            let (taken, remainder) = rest.split_at_checked(length)?;
-            rest = remainder;
-            Some(taken)
-        };
-        let value = match kind {
-            WireType::Varint => WireValue::Number(decode_varint(&mut rest).ok()?),
-            WireType::SixtyFourBit => WireValue::Number(u64::from_le_bytes(take(8)?.try_into().ok()?)),
-            WireType::ThirtyTwoBit => WireValue::Number(u32::from_le_bytes(take(4)?.try_into().ok()?).into()),
-            WireType::LengthDelimited => {
-                let length = usize::try_from(decode_varint(&mut rest).ok()?).ok()?;
-                let (taken, remainder) = rest.split_at_checked(length)?;
-                rest = remainder;
-                WireValue::Bytes(taken)
-            }
-            WireType::StartGroup | WireType::EndGroup => return None,
-        };
-        Some((number, value))
-    })
+        WireType::ThirtyTwoBit => {
+            let bytes = rest.split_off(..4)?.try_into().ok()?;
+            WireValue::Number(u32::from_le_bytes(bytes).into())
+        }
+        WireType::LengthDelimited => {
+            let length = usize::try_from(decode_varint(rest).ok()?).ok()?;
+            WireValue::Bytes(rest.split_off(..length)?)
+        }
+        WireType::StartGroup | WireType::EndGroup => return None,
+    };
+    Some((number, value))
 }
 
 impl RuleTable {
+    /// Splits `text` into messages. Their fields are parsed on first use.
     fn parse(text: &'static str) -> Self {
         let mut table = Self::default();
-        let mut start = 0;
-        let ends = text.match_indices('\n').map(|(at, _)| at + 1).chain([text.len()]);
-        for end in ends.filter(|end| text.as_bytes().get(*end) != Some(&b' ')) {
-            if let Some((name, lines)) = text.get(start..end).and_then(|message| message.split_once('\n')) {
-                table.indexes.insert(name, table.messages.len());
-                table.messages.push((lines, OnceLock::new()));
+        let mut message_start = 0;
+        let line_ends = text.match_indices('\n').map(|(index, _)| index + 1).chain([text.len()]);
+        for line_end in line_ends {
+            let next_line_is_field = text.as_bytes().get(line_end) == Some(&b' ');
+            if next_line_is_field {
+                continue;
             }
-            start = end;
+            if let Some(message) = text.get(message_start..line_end)
+                && let Some((name, field_lines)) = message.split_once('\n')
+            {
+                table.indexes.insert(name, table.messages.len());
+                table.messages.push((field_lines, OnceLock::new()));
+            }
+            message_start = line_end;
         }
         table
     }
@@ -369,14 +395,17 @@ impl RuleTable {
     /// The fields of the message at this index.
     fn fields(&self, index: usize) -> Option<&[FieldRules]> {
         let (lines, fields) = self.messages.get(index)?;
-        Some(fields.get_or_init(|| {
-            let mut read: Box<[FieldRules]> = lines
-                .lines()
-                .filter_map(|line| parse_field(line.trim_start(), &self.indexes))
-                .collect();
-            read.sort_by_key(|field| field.number);
-            read
-        }))
+        Some(fields.get_or_init(|| self.parse_fields(lines)))
+    }
+
+    /// Parses the lines of one message, and sorts its fields by number.
+    fn parse_fields(&self, lines: &'static str) -> Box<[FieldRules]> {
+        let mut fields: Box<[FieldRules]> = lines
+            .lines()
+            .filter_map(|line| parse_field(line.trim_start(), &self.indexes))
+            .collect();
+        fields.sort_by_key(|field| field.number);
+        fields
     }
 }
 
@@ -385,55 +414,70 @@ fn parse_field(line: &'static str, indexes: &FxHashMap<&'static str, usize>) -> 
     let mut words = line.splitn(4, ' ');
     let number = words.next()?.parse().ok()?;
     let name = words.next()?;
-    let field_type = words.next()?;
-    let (optional, field_type) = field_type
-        .strip_prefix('?')
-        .map_or((false, field_type), |rest| (true, rest));
-    let (is_list, field_type) = field_type
-        .strip_prefix("[]")
-        .map_or((false, field_type), |rest| (true, rest));
-    let field_type = match field_type {
+    let (optional, type_name) = strip_marker(words.next()?, "?");
+    let (is_list, type_name) = strip_marker(type_name, "[]");
+    let mut field = FieldRules {
+        number,
+        name,
+        optional,
+        is_list,
+        has_field_level_rules: true,
+        field_type: parse_field_type(type_name, indexes)?,
+        rules: parse_rules(words.next().unwrap_or_default())?,
+    };
+
+    let limits_items = field
+        .rules
+        .iter()
+        .any(|rule| matches!(rule, Rule::MaxItems(_) | Rule::Unique));
+    let must_be_present = field.field_level_violation(&[], false).is_some();
+    field.has_field_level_rules = limits_items || must_be_present;
+    Some(field)
+}
+
+/// Whether `word` begins with `marker`, and `word` without it.
+fn strip_marker<'w>(word: &'w str, marker: &str) -> (bool, &'w str) {
+    match word.strip_prefix(marker) {
+        Some(rest) => (true, rest),
+        None => (false, word),
+    }
+}
+
+fn parse_field_type(name: &str, indexes: &FxHashMap<&'static str, usize>) -> Option<FieldType> {
+    Some(match name {
         "text" => FieldType::Text,
         "whole" => FieldType::Unsigned,
         "signed" => FieldType::Signed,
         "double" => FieldType::Double,
         "float" => FieldType::Float,
         "duration" => FieldType::Duration,
-        message => match message.strip_prefix('.')? {
-            ANY => FieldType::Any,
-            name => indexes
-                .get(name)
-                .map_or(FieldType::Unchecked, |index| FieldType::Message(*index)),
-        },
-    };
-    // A pattern may contain spaces, so it comes last.
-    let rules = words.next().unwrap_or_default();
-    let (rules, pattern) = rules
-        .split_once("pattern=")
-        .map_or((rules, None), |(rules, it)| (rules, Some(it)));
-    let pattern = pattern.map(|pattern| Some(Rule::Pattern(pattern, OnceLock::new())));
-    let rules = rules
-        .split_ascii_whitespace()
-        .map(parse_rule)
-        .chain(pattern)
-        .collect::<Option<_>>()?;
-    let field = FieldRules {
-        number,
-        name,
-        optional,
-        is_list,
-        has_field_level_rules: true,
-        field_type,
-        rules,
-    };
-    let counts = field
-        .rules
-        .iter()
-        .any(|rule| matches!(rule, Rule::MaxItems(_) | Rule::Unique));
-    Some(FieldRules {
-        has_field_level_rules: counts || field.field_level_violation(&[], false).is_some(),
-        ..field
+        _ => {
+            let message = name.strip_prefix('.')?;
+            if message == ANY {
+                FieldType::Any
+            } else if let Some(index) = indexes.get(message) {
+                FieldType::Message(*index)
+            } else {
+                FieldType::Unchecked
+            }
+        }
     })
+}
+
+/// Parses the rules of a field, which are separated by spaces. A pattern may contain spaces, so it comes last.
+fn parse_rules(text: &'static str) -> Option<Box<[Rule]>> {
+    let (words, pattern) = match text.split_once("pattern=") {
+        Some((words, pattern)) => (words, Some(pattern)),
+        None => (text, None),
+    };
+    let mut rules = Vec::new();
+    for word in words.split_ascii_whitespace() {
+        rules.push(parse_rule(word)?);
+    }
+    if let Some(pattern) = pattern {
+        rules.push(Rule::Pattern(pattern, OnceLock::new()));
+    }
+    Some(rules.into_boxed_slice())
 }
 
 fn parse_rule(word: &'static str) -> Option<Rule> {
@@ -442,12 +486,10 @@ fn parse_rule(word: &'static str) -> Option<Rule> {
     let bound = || value.parse().ok();
     Some(match name {
         "needed" => Rule::Required,
-        "one" => Rule::OneOf(
-            value
-                .split('|')
-                .map(|number| number.parse().ok())
-                .collect::<Option<_>>()?,
-        ),
+        "one" => {
+            let numbers = value.split('|').map(|number| number.parse().ok());
+            Rule::OneOf(numbers.collect::<Option<_>>()?)
+        }
         "fewest" => Rule::MinItems(size()?),
         "most" => Rule::MaxItems(size()?),
         "distinct" => Rule::Unique,
@@ -544,7 +586,7 @@ mod tests {
         assert_eq!(violation_of(&route("a\nb")), Some(format!("{wrong} has a line break")));
         let host = |domains: &[&str], names: &[&str]| VirtualHost {
             name: "a".to_owned(),
-            domains: domains.iter().map(|&it| it.to_owned()).collect(),
+            domains: domains.iter().map(|&domain| domain.to_owned()).collect(),
             routes: names.iter().copied().map(route).collect(),
             ..VirtualHost::default()
         };

@@ -57,12 +57,14 @@ pub(crate) fn substitution(pattern: matcher::RegexMatcher, substitution: &str) -
 
 /// Matches the header `names`, ignoring case; `None` if there are none.
 pub(crate) fn header_names(names: &[String]) -> Option<matcher::ListStringMatcher> {
-    let patterns = names
-        .iter()
-        .map(|name| matcher::StringMatcher {
-            ignore_case: true,
-            ..exact(name)
-        })
-        .collect();
-    (!names.is_empty()).then_some(matcher::ListStringMatcher { patterns })
+    if names.is_empty() {
+        return None;
+    }
+    let patterns = names.iter().map(|name| matcher::StringMatcher {
+        ignore_case: true,
+        ..exact(name)
+    });
+    Some(matcher::ListStringMatcher {
+        patterns: patterns.collect(),
+    })
 }

@@ -40,7 +40,7 @@ pub(crate) fn extension<M: Message + Name>(name: &str, config: &M) -> core::Type
     }
 }
 
-pub(crate) fn text(value: &str) -> wkt::Value {
+pub(crate) fn string_value(value: &str) -> wkt::Value {
     wkt::Value {
         kind: Some(wkt::value::Kind::StringValue(value.to_owned())),
     }
