@@ -14,38 +14,39 @@ const DEFAULT_BUDGET_CONCURRENCY: u32 = 3;
 
 /// The limits of a cluster. `track_remaining` adds gauges for the capacity that is left.
 pub(super) fn circuit_breakers(source: Option<&CircuitBreaker>, track_remaining: bool) -> CircuitBreakers {
-    let mut limits = Thresholds {
-        max_retries: Some(uint32(DEFAULT_RETRIES)),
+    let default = CircuitBreaker::default();
+    // `max_requests_per_connection` is set in the protocol options.
+    let CircuitBreaker {
+        max_connections,
+        max_pending_requests,
+        max_parallel_requests,
+        max_requests_per_connection: _,
+        max_parallel_retries,
+        per_endpoint,
+        retry_budget,
+    } = source.unwrap_or(&default);
+
+    let limits = Thresholds {
+        max_connections: max_connections.map(uint32),
+        max_pending_requests: max_pending_requests.map(uint32),
+        max_requests: max_parallel_requests.map(uint32),
+        max_retries: Some(uint32(max_parallel_retries.unwrap_or(DEFAULT_RETRIES))),
+        retry_budget: retry_budget.as_ref().map(budget),
         track_remaining,
         ..Thresholds::default()
     };
-    let mut per_host = Vec::new();
-    if let Some(source) = source {
-        // `max_requests_per_connection` is set in the protocol options.
-        let CircuitBreaker {
-            max_connections,
-            max_pending_requests,
-            max_parallel_requests,
-            max_requests_per_connection: _,
-            max_parallel_retries,
-            per_endpoint,
-            retry_budget,
-        } = source;
-        limits.max_connections = max_connections.map(uint32);
-        limits.max_pending_requests = max_pending_requests.map(uint32);
-        limits.max_requests = max_parallel_requests.map(uint32);
-        limits.max_retries = Some(uint32(max_parallel_retries.unwrap_or(DEFAULT_RETRIES)));
-        limits.retry_budget = retry_budget.as_ref().map(budget);
-        if let Some(connections) = per_endpoint.as_ref().and_then(|limits| limits.max_connections) {
-            per_host.push(Thresholds {
-                max_connections: Some(uint32(connections)),
-                ..Thresholds::default()
-            });
-        }
+
+    let mut per_host_thresholds = Vec::new();
+    if let Some(connections) = per_endpoint.as_ref().and_then(|limits| limits.max_connections) {
+        per_host_thresholds.push(Thresholds {
+            max_connections: Some(uint32(connections)),
+            ..Thresholds::default()
+        });
     }
+
     CircuitBreakers {
         thresholds: vec![limits],
-        per_host_thresholds: per_host,
+        per_host_thresholds,
     }
 }
 
@@ -54,10 +55,13 @@ fn budget(source: &RetryBudget) -> thresholds::RetryBudget {
         percent: share,
         min_retry_concurrency,
     } = source;
+    let min_retry_concurrency = match *min_retry_concurrency {
+        DEFAULT_BUDGET_CONCURRENCY => None,
+        other => Some(uint32(other)),
+    };
     thresholds::RetryBudget {
         budget_percent: Some(percent(*share)),
-        min_retry_concurrency: (*min_retry_concurrency != DEFAULT_BUDGET_CONCURRENCY)
-            .then(|| uint32(*min_retry_concurrency)),
+        min_retry_concurrency,
         ..thresholds::RetryBudget::default()
     }
 }

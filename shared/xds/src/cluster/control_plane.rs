@@ -12,6 +12,7 @@ use super::destination::EndpointType;
 use super::source::{ClusterSource, ClusterTraffic};
 use crate::http_filters::extensions::wasm;
 use crate::http_filters::rate_limit;
+use crate::message::pb::core::TransportSocket;
 use crate::options::XdsBuildOptions;
 use crate::problem::BuildError;
 use crate::table::resources::ResourceCollector;
@@ -28,72 +29,108 @@ pub(crate) fn add_control_plane_clusters(
     options: &XdsBuildOptions,
     resources: &mut ResourceCollector,
 ) -> Result<(), BuildError> {
-    let certificate = ir
-        .global_resources
-        .as_ref()
-        .and_then(|global| global.envoy_client_certificate.as_ref());
-    let in_cluster = certificate.filter(|_| !options.shares_host).map(control_plane_socket);
-    let limits = routes.iter().any(|route| rate_limit::global::limit(route).is_some());
-    let modules = routes
-        .iter()
-        .flat_map(|route| wasm::modules(route))
-        .any(|module| module.path.is_none());
-    let local_address = |port| {
-        options
-            .shares_host
-            .then(|| SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
-    };
-    let services = [
-        (
-            limits,
-            rate_limit::global::CLUSTER,
-            "envoy-ratelimit",
-            RATE_LIMIT_PORT,
-            local_address(RATE_LIMIT_PORT),
-        ),
-        (
-            modules,
-            wasm::CLUSTER,
-            "envoy-gateway",
-            MODULE_PORT,
-            options.module_server.or_else(|| local_address(MODULE_PORT)),
-        ),
-    ];
-    for (_, cluster, service, port, local_address) in services.into_iter().filter(|(wanted, ..)| *wanted) {
-        let (host, port, endpoint_type, socket) = match (local_address, &in_cluster) {
-            (Some(address), _) => (address.ip().to_string(), address.port(), EndpointType::Static, None),
-            (None, Some(socket)) => {
-                let host = format!("{service}.{}.svc.{}", options.controller_namespace, options.dns_domain);
-                (host, port, EndpointType::Dns, Some(socket))
-            }
-            (None, None) => continue,
-        };
-        let pods = ir.global_resources.as_ref().map(|global| &global.rate_limit_endpoints);
-        let pods =
-            pods.filter(|pods| cluster == rate_limit::global::CLUSTER && local_address.is_none() && !pods.is_empty());
-        let (endpoint_type, endpoints) = match pods {
-            Some(pods) => (EndpointType::Static, pods.clone()),
-            None => (endpoint_type, vec![DestinationEndpoint::at(host, port.into())]),
-        };
-        let settings = [DestinationSetting {
-            name: format!("{cluster}/backend/-1").into(),
-            weight: Some(1),
-            protocol: Some(AppProtocol::Grpc),
-            endpoints,
-            ..DestinationSetting::default()
-        }];
-        let traffic = ir
+    let has_global_limits = routes.iter().any(|route| rate_limit::global::limit(route).is_some());
+    if has_global_limits && let Some(service) = rate_limit_service(ir, options) {
+        let policy = ir
             .global_resources
             .as_ref()
             .and_then(|global| global.rate_limit_traffic.as_deref());
-        let source = ClusterSource {
-            traffic: ClusterTraffic::of(traffic.filter(|_| cluster == rate_limit::global::CLUSTER)),
-            endpoint_type,
-            transport_socket: socket,
-            metrics: ir.metrics.as_ref(),
-            ..ClusterSource::new(cluster, &settings)
-        };
-        add_cluster(&source, resources)?;
+        service.add_cluster(
+            rate_limit::global::CLUSTER,
+            ClusterTraffic::from_policy(policy),
+            ir,
+            resources,
+        )?;
+    }
+
+    let mut modules = routes.iter().flat_map(|route| wasm::modules(route));
+    let downloads_modules = modules.any(|module| module.path.is_none());
+    if downloads_modules && let Some(service) = module_server(ir, options) {
+        service.add_cluster(wasm::CLUSTER, ClusterTraffic::default(), ir, resources)?;
     }
     Ok(())
+}
+
+/// How proxies reach the rate limit service: by the addresses of its pods if those are known.
+fn rate_limit_service(ir: &Xds, options: &XdsBuildOptions) -> Option<ControlPlaneService> {
+    if options.shares_host {
+        return Some(ControlPlaneService::on_localhost(RATE_LIMIT_PORT));
+    }
+    let mut service = ControlPlaneService::in_cluster("envoy-ratelimit", RATE_LIMIT_PORT, ir, options)?;
+    if let Some(global) = &ir.global_resources
+        && !global.rate_limit_endpoints.is_empty()
+    {
+        service.endpoint_type = EndpointType::Static;
+        service.endpoints.clone_from(&global.rate_limit_endpoints);
+    }
+    Some(service)
+}
+
+/// How proxies reach the Wasm module server.
+fn module_server(ir: &Xds, options: &XdsBuildOptions) -> Option<ControlPlaneService> {
+    if let Some(address) = options.module_server {
+        Some(ControlPlaneService::plaintext(address))
+    } else if options.shares_host {
+        Some(ControlPlaneService::on_localhost(MODULE_PORT))
+    } else {
+        ControlPlaneService::in_cluster("envoy-gateway", MODULE_PORT, ir, options)
+    }
+}
+
+/// How proxies connect to a service of the control plane.
+struct ControlPlaneService {
+    endpoint_type: EndpointType,
+    endpoints: Vec<DestinationEndpoint>,
+    /// `None` for plaintext.
+    tls: Option<TransportSocket>,
+}
+
+impl ControlPlaneService {
+    fn plaintext(address: SocketAddr) -> Self {
+        Self {
+            endpoint_type: EndpointType::Static,
+            endpoints: vec![DestinationEndpoint::at(address.ip().to_string(), address.port().into())],
+            tls: None,
+        }
+    }
+
+    fn on_localhost(port: u16) -> Self {
+        Self::plaintext(SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
+    }
+
+    /// The Service `name` in the agent's namespace; `None` if the fleet has no client certificate.
+    fn in_cluster(name: &str, port: u16, ir: &Xds, options: &XdsBuildOptions) -> Option<Self> {
+        let certificate = ir.global_resources.as_ref()?.envoy_client_certificate.as_ref()?;
+        let host = format!("{name}.{}.svc.{}", options.controller_namespace, options.dns_domain);
+        Some(Self {
+            endpoint_type: EndpointType::Dns,
+            endpoints: vec![DestinationEndpoint::at(host, port.into())],
+            tls: Some(control_plane_socket(certificate)),
+        })
+    }
+
+    /// Adds a gRPC cluster with this `name` for the service.
+    fn add_cluster(
+        self,
+        name: &str,
+        traffic: ClusterTraffic<'_>,
+        ir: &Xds,
+        resources: &mut ResourceCollector,
+    ) -> Result<(), BuildError> {
+        let settings = [DestinationSetting {
+            name: format!("{name}/backend/-1").into(),
+            weight: Some(1),
+            protocol: Some(AppProtocol::Grpc),
+            endpoints: self.endpoints,
+            ..DestinationSetting::default()
+        }];
+        let source = ClusterSource {
+            traffic,
+            endpoint_type: self.endpoint_type,
+            transport_socket: self.tls.as_ref(),
+            metrics: ir.metrics.as_ref(),
+            ..ClusterSource::new(name, &settings)
+        };
+        add_cluster(&source, resources)
+    }
 }

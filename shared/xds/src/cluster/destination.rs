@@ -20,15 +20,13 @@ pub(crate) enum EndpointType {
 /// How the endpoints of `settings` are discovered. A mix of names and addresses, as with several collectors, uses DNS
 /// for both.
 pub(crate) fn endpoint_type(settings: &[DestinationSetting]) -> EndpointType {
-    match settings.first() {
-        Some(first) if first.is_dynamic_resolver => EndpointType::DynamicResolver,
-        _ if settings
-            .iter()
-            .any(|it| it.address_type == Some(DestinationAddressType::Fqdn)) =>
-        {
-            EndpointType::Dns
-        }
-        _ => EndpointType::Static,
+    let has_hostnames = |setting: &DestinationSetting| setting.address_type == Some(DestinationAddressType::Fqdn);
+    if settings.first().is_some_and(|first| first.is_dynamic_resolver) {
+        EndpointType::DynamicResolver
+    } else if settings.iter().any(has_hostnames) {
+        EndpointType::Dns
+    } else {
+        EndpointType::Static
     }
 }
 

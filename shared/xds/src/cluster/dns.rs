@@ -16,6 +16,7 @@ use crate::message::pb::cluster::cluster::{ClusterDiscoveryType, CustomClusterTy
 use crate::message::pb::cncf::core::v3::CidrRange;
 use crate::message::pb::core::{Metadata, address};
 use crate::message::pb::endpoint::lb_endpoint::HostIdentifier;
+use crate::message::pb::endpoint::{LbEndpoint, LocalityLbEndpoints};
 use crate::message::pb::extensions::clusters::common::dns::v3::DnsLookupFamily as CommonDnsLookupFamily;
 use crate::message::pb::extensions::clusters::dns::v3::DnsCluster;
 use crate::message::pb::extensions::clusters::dynamic_forward_proxy::v3::ClusterConfig;
@@ -53,11 +54,16 @@ pub(crate) fn ip_family(settings: &[DestinationSetting]) -> Option<IpFamily> {
         return only.ip_family;
     }
     let has = |family| settings.iter().any(|setting| setting.ip_family == Some(family));
-    match (has(IpFamily::DualStack), has(IpFamily::Ipv4), has(IpFamily::Ipv6)) {
-        (true, _, _) | (_, true, true) => Some(IpFamily::DualStack),
-        (_, true, false) => Some(IpFamily::Ipv4),
-        (_, false, true) => Some(IpFamily::Ipv6),
-        (false, false, false) => None,
+    let has_ipv4 = has(IpFamily::Ipv4);
+    let has_ipv6 = has(IpFamily::Ipv6);
+    if has(IpFamily::DualStack) || (has_ipv4 && has_ipv6) {
+        Some(IpFamily::DualStack)
+    } else if has_ipv4 {
+        Some(IpFamily::Ipv4)
+    } else if has_ipv6 {
+        Some(IpFamily::Ipv6)
+    } else {
+        None
     }
 }
 
@@ -70,17 +76,14 @@ pub(super) fn dns_cluster(family: DnsLookupFamily, dns: Option<&Dns>) -> Cluster
         DnsLookupFamily::All => CommonDnsLookupFamily::All,
         DnsLookupFamily::Auto => CommonDnsLookupFamily::Auto,
     };
-    custom_cluster_type(
-        DNS_CLUSTER,
-        pack(&DnsCluster {
-            dns_refresh_rate: Some(duration(
-                dns.and_then(|dns| dns.dns_refresh_rate).unwrap_or(DEFAULT_REFRESH),
-            )),
-            respect_dns_ttl: dns.and_then(|dns| dns.respect_dns_ttl).unwrap_or(true),
-            dns_lookup_family: common.into(),
-            ..DnsCluster::default()
-        }),
-    )
+    let refresh_rate = dns.and_then(|dns| dns.dns_refresh_rate).unwrap_or(DEFAULT_REFRESH);
+    let config = DnsCluster {
+        dns_refresh_rate: Some(duration(refresh_rate)),
+        respect_dns_ttl: dns.and_then(|dns| dns.respect_dns_ttl).unwrap_or(true),
+        dns_lookup_family: common.into(),
+        ..DnsCluster::default()
+    };
+    custom_cluster_type(DNS_CLUSTER, pack(&config))
 }
 
 /// Whether `cluster` resolves its endpoints. Patches may use the older cluster types.
@@ -99,33 +102,34 @@ fn uses_dns(cluster: &Cluster) -> bool {
 
 /// The hostnames that `cluster` resolves, each with the metadata that names its backend.
 pub fn dns_names(cluster: &Cluster) -> impl Iterator<Item = (&str, Option<&Metadata>)> {
-    let groups = cluster
-        .load_assignment
-        .iter()
-        .filter(|_| uses_dns(cluster))
-        .flat_map(|it| &it.endpoints);
-    groups.flat_map(|group| {
-        group.lb_endpoints.iter().filter_map(|endpoint| {
-            let HostIdentifier::Endpoint(endpoint) = endpoint.host_identifier.as_ref()? else {
-                return None;
-            };
-            let address::Address::SocketAddress(socket) = endpoint.address.as_ref()?.address.as_ref()? else {
-                return None;
-            };
-            socket
-                .address
-                .parse::<IpAddr>()
-                .is_err()
-                .then_some((socket.address.as_str(), group.metadata.as_ref()))
-        })
+    let localities: &[LocalityLbEndpoints] = match &cluster.load_assignment {
+        Some(assignment) if uses_dns(cluster) => &assignment.endpoints,
+        _ => &[],
+    };
+    localities.iter().flat_map(|locality| {
+        let names = locality.lb_endpoints.iter().filter_map(dns_name);
+        names.map(|name| (name, locality.metadata.as_ref()))
     })
+}
+
+/// The address of `endpoint`, if that is a hostname.
+fn dns_name(endpoint: &LbEndpoint) -> Option<&str> {
+    let HostIdentifier::Endpoint(endpoint) = endpoint.host_identifier.as_ref()? else {
+        return None;
+    };
+    let address::Address::SocketAddress(socket) = endpoint.address.as_ref()?.address.as_ref()? else {
+        return None;
+    };
+    let is_ip = socket.address.parse::<IpAddr>().is_ok();
+    if is_ip { None } else { Some(&socket.address) }
 }
 
 /// `cluster` with `wait_for_warm_on_init: false` and the same version. `None` if it doesn't use DNS, or has that field.
 pub fn without_dns_wait(cluster: &Resource) -> Option<Resource> {
-    Cluster::decode(cluster.body.as_ref())
-        .ok()
-        .filter(|it| uses_dns(it) && it.wait_for_warm_on_init.is_none())?;
+    let decoded = Cluster::decode(cluster.body.as_ref()).ok()?;
+    if !uses_dns(&decoded) || decoded.wait_for_warm_on_init.is_some() {
+        return None;
+    }
     // Appending keeps the fields that `Cluster` lacks.
     let field = encode(&Cluster {
         wait_for_warm_on_init: Some(boolean(false)),
@@ -143,15 +147,12 @@ pub(crate) fn dynamic_resolver(
     dns: Option<&Dns>,
     protected: bool,
 ) -> ClusterDiscoveryType {
-    custom_cluster_type(
-        "envoy.clusters.dynamic_forward_proxy",
-        pack(&ClusterConfig {
-            cluster_implementation_specifier: Some(ClusterImplementationSpecifier::DnsCacheConfig(dns_cache_config(
-                ip_family, dns, protected,
-            ))),
-            ..ClusterConfig::default()
-        }),
-    )
+    let cache = dns_cache_config(ip_family, dns, protected);
+    let config = ClusterConfig {
+        cluster_implementation_specifier: Some(ClusterImplementationSpecifier::DnsCacheConfig(cache)),
+        ..ClusterConfig::default()
+    };
+    custom_cluster_type("envoy.clusters.dynamic_forward_proxy", pack(&config))
 }
 
 fn custom_cluster_type(name: &str, config: crate::message::pb::wkt::Any) -> ClusterDiscoveryType {
@@ -167,32 +168,40 @@ fn custom_cluster_type(name: &str, config: crate::message::pb::wkt::Any) -> Clus
 /// A `protected` cache filters the resolved addresses, since no list of hostnames covers all that resolve to them.
 pub(crate) fn dns_cache_config(ip_family: Option<IpFamily>, dns: Option<&Dns>, protected: bool) -> DnsCacheConfig {
     let family = lookup_family(ip_family, dns);
-    let refresh = dns
-        .and_then(|dns| dns.dns_refresh_rate)
-        .filter(|rate| *rate > Duration::ZERO)
-        .unwrap_or(DEFAULT_REFRESH);
-    let suffix = dns
-        .map(|dns| dns.name.as_str())
-        .filter(|name| !name.is_empty())
-        .unwrap_or("default");
-    let guarded = if protected { "-protected" } else { "" };
-    let range = |(address, bits): (IpAddr, u32)| CidrRange {
-        address_prefix: address.to_string(),
-        prefix_len: Some(uint32(bits)),
+    let refresh_rate = match dns.and_then(|dns| dns.dns_refresh_rate) {
+        Some(rate) if rate > Duration::ZERO => rate,
+        _ => DEFAULT_REFRESH,
     };
+
+    let settings_name = match dns {
+        Some(dns) if !dns.name.is_empty() => dns.name.as_str(),
+        _ => "default",
+    };
+    let suffix = if protected { "-protected" } else { "" };
+    let name = format!(
+        "envoy-gateway-dfp-cache-{}-{}ms-{settings_name}{suffix}",
+        family.as_str_name().to_lowercase(),
+        refresh_rate.as_millis()
+    );
+
     DnsCacheConfig {
-        resolved_address_filter: protected.then(|| AddressMatcher {
-            ranges: local_address::ranges().map(range).collect(),
-            invert_match: false,
-        }),
-        name: format!(
-            "envoy-gateway-dfp-cache-{}-{}ms-{suffix}{guarded}",
-            family.as_str_name().to_lowercase(),
-            refresh.as_millis()
-        ),
+        name,
+        resolved_address_filter: protected.then(local_addresses),
         dns_lookup_family: family.into(),
-        dns_refresh_rate: Some(duration(refresh)),
+        dns_refresh_rate: Some(duration(refresh_rate)),
         ..DnsCacheConfig::default()
+    }
+}
+
+/// Matches loopback and cloud metadata addresses.
+fn local_addresses() -> AddressMatcher {
+    let ranges = local_address::ranges().map(|(address, prefix_length)| CidrRange {
+        address_prefix: address.to_string(),
+        prefix_len: Some(uint32(prefix_length)),
+    });
+    AddressMatcher {
+        ranges: ranges.collect(),
+        invert_match: false,
     }
 }
 

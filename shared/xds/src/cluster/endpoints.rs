@@ -14,7 +14,7 @@ use crate::message::pb::core::{self, HealthStatus};
 use crate::message::pb::endpoint::endpoint::HealthCheckConfig;
 use crate::message::pb::endpoint::lb_endpoint::HostIdentifier;
 use crate::message::pb::endpoint::{Endpoint, LbEndpoint, LocalityLbEndpoints};
-use crate::message::values::{structure, text, uint32};
+use crate::message::values::{string_value, structure, uint32};
 use crate::problem::BuildError;
 
 /// Field numbers of `ClusterLoadAssignment`.
@@ -28,30 +28,36 @@ pub(crate) fn load_assignment(
     health_check: Option<&HealthCheck>,
     load_balancer: Option<&LoadBalancer>,
 ) -> Result<Vec<u8>, BuildError> {
-    let weighted_zones = load_balancer.map_or(&[][..], |balancer| &balancer.weighted_zones);
-    let prefer_local = load_balancer.is_some_and(|balancer| balancer.prefer_local.is_some());
+    let weighted_zones: &[WeightedZoneConfig] = match load_balancer {
+        Some(balancer) => &balancer.weighted_zones,
+        None => &[],
+    };
+    let prefers_local_zone = load_balancer.is_some_and(|balancer| balancer.prefer_local.is_some());
+
     let mut assignment = Vec::with_capacity(512);
     put_field(&mut assignment, CLUSTER_NAME, name.as_bytes());
     for (index, setting) in settings.iter().enumerate() {
-        let marker = setting
-            .tls
-            .as_ref()
-            .map(|_| transport_socket_marker(&transport_socket_name(name, index)));
-        let endpoint = |source: &DestinationEndpoint| lb_endpoint(source, marker.clone(), health_check);
-        let mut add = |locality: &LocalityLbEndpoints| {
-            let locality = with_metadata(encode(locality), MetadataOwner::Locality, setting.metadata.as_deref());
-            put_field(&mut assignment, ENDPOINTS, &locality);
-        };
-        if !weighted_zones.is_empty() {
-            by_zone(setting, Some(weighted_zones), endpoint)?.iter().for_each(add);
-        } else if prefer_local || setting.prefer_local.is_some() {
-            by_zone(setting, None, endpoint)?.iter().for_each(add);
+        let has_tls = setting.tls.is_some();
+        let marker = has_tls.then(|| transport_socket_marker(&transport_socket_name(name, index)));
+        let build_endpoint = |source: &DestinationEndpoint| lb_endpoint(source, marker.clone(), health_check);
+
+        let groups_by_zone = !weighted_zones.is_empty() || prefers_local_zone || setting.prefer_local.is_some();
+        if groups_by_zone {
+            for locality in zone_localities(setting, weighted_zones, build_endpoint)? {
+                put_locality(&mut assignment, &locality, setting);
+            }
         } else {
-            add(&by_backend(setting, endpoint)?);
+            put_locality(&mut assignment, &backend_locality(setting, build_endpoint)?, setting);
         }
     }
     assignment.shrink_to_fit();
     Ok(assignment)
+}
+
+/// Appends `locality`, with the metadata of its backend, to an encoded assignment.
+fn put_locality(assignment: &mut Vec<u8>, locality: &LocalityLbEndpoints, backend: &DestinationSetting) {
+    let encoded = with_metadata(encode(locality), MetadataOwner::Locality, backend.metadata.as_deref());
+    put_field(assignment, ENDPOINTS, &encoded);
 }
 
 /// The name that ties endpoints of one setting to the transport socket with its TLS options.
@@ -59,71 +65,71 @@ pub(super) fn transport_socket_name(cluster: &str, setting: usize) -> String {
     format!("{cluster}/tls/{setting}")
 }
 
+/// The endpoint metadata that selects the transport socket with this `name`.
 fn transport_socket_marker(name: &str) -> core::Metadata {
+    let criteria = structure([("name", string_value(name))]);
     core::Metadata {
-        filter_metadata: [(
-            "envoy.transport_socket_match".to_owned(),
-            structure([("name", text(name))]),
-        )]
-        .into(),
+        filter_metadata: [("envoy.transport_socket_match".to_owned(), criteria)].into(),
         ..core::Metadata::default()
     }
 }
 
 /// One locality for the backend; its weight is the locality's.
-fn by_backend(
+fn backend_locality(
     setting: &DestinationSetting,
-    endpoint: impl Fn(&DestinationEndpoint) -> Result<LbEndpoint, BuildError>,
+    build_endpoint: impl Fn(&DestinationEndpoint) -> Result<LbEndpoint, BuildError>,
 ) -> Result<LocalityLbEndpoints, BuildError> {
     Ok(LocalityLbEndpoints {
         locality: Some(core::Locality {
             region: setting.name.to_string(),
             ..core::Locality::default()
         }),
-        lb_endpoints: setting.endpoints.iter().map(endpoint).collect::<Result<_, _>>()?,
+        lb_endpoints: setting.endpoints.iter().map(build_endpoint).collect::<Result<_, _>>()?,
         load_balancing_weight: Some(uint32(locality_weight(setting.weight.unwrap_or(1))?)),
         priority: setting.priority.unwrap_or_default(),
         ..LocalityLbEndpoints::default()
     })
 }
 
-/// One locality per zone, sorted by name, for zone-aware routing. Weights are set if `weights` is given.
-fn by_zone(
+/// One locality per zone, sorted by name, for zone-aware routing.
+fn zone_localities(
     setting: &DestinationSetting,
-    weights: Option<&[WeightedZoneConfig]>,
-    endpoint: impl Fn(&DestinationEndpoint) -> Result<LbEndpoint, BuildError>,
+    weights: &[WeightedZoneConfig],
+    build_endpoint: impl Fn(&DestinationEndpoint) -> Result<LbEndpoint, BuildError>,
 ) -> Result<Vec<LocalityLbEndpoints>, BuildError> {
     let mut zones: BTreeMap<&str, Vec<LbEndpoint>> = BTreeMap::new();
-    for source in &setting.endpoints {
-        zones
-            .entry(source.zone.as_deref().unwrap_or_default())
-            .or_default()
-            .push(endpoint(source)?);
+    for endpoint in &setting.endpoints {
+        let zone = endpoint.zone.as_deref().unwrap_or_default();
+        zones.entry(zone).or_default().push(build_endpoint(endpoint)?);
     }
-    // Envoy treats a zone without a weight as weight 0: it gets no traffic.
-    let weight_of = |zone: &str| {
-        let configured = weights?
-            .iter()
-            .rev()
-            .find(|weighted| weighted.zone == zone)
-            .map_or(1, |found| found.weight);
-        (configured > 0).then(|| uint32(configured))
-    };
-    zones
-        .into_iter()
-        .map(|(zone, lb_endpoints)| {
-            Ok(LocalityLbEndpoints {
-                locality: Some(core::Locality {
-                    zone: zone.to_owned(),
-                    ..core::Locality::default()
-                }),
-                lb_endpoints,
-                load_balancing_weight: weight_of(zone),
-                priority: setting.priority.unwrap_or_default(),
-                ..LocalityLbEndpoints::default()
-            })
-        })
-        .collect()
+
+    let mut localities = Vec::with_capacity(zones.len());
+    for (zone, lb_endpoints) in zones {
+        localities.push(LocalityLbEndpoints {
+            locality: Some(core::Locality {
+                zone: zone.to_owned(),
+                ..core::Locality::default()
+            }),
+            lb_endpoints,
+            load_balancing_weight: zone_weight(zone, weights).map(uint32),
+            priority: setting.priority.unwrap_or_default(),
+            ..LocalityLbEndpoints::default()
+        });
+    }
+    Ok(localities)
+}
+
+/// The weight of `zone`, if zones have `weights` at all. A zone that isn't listed has weight 1.
+fn zone_weight(zone: &str, weights: &[WeightedZoneConfig]) -> Option<u32> {
+    if weights.is_empty() {
+        return None;
+    }
+    match weights.iter().rfind(|listed| listed.zone == zone) {
+        None => Some(1),
+        // Envoy treats a zone without a weight as weight 0: it gets no traffic.
+        Some(listed) if listed.weight == 0 => None,
+        Some(listed) => Some(listed.weight),
+    }
 }
 
 fn locality_weight(weight: u32) -> Result<u32, BuildError> {
@@ -145,6 +151,11 @@ fn lb_endpoint(
         Some(path) => pipe(path)?,
         None => socket(Protocol::Tcp, &source.host, source.port, false)?,
     };
+    let health_status = if source.draining {
+        HealthStatus::Draining
+    } else {
+        HealthStatus::Unknown
+    };
     Ok(LbEndpoint {
         metadata: marker,
         host_identifier: Some(HostIdentifier::Endpoint(Endpoint {
@@ -154,31 +165,30 @@ fn lb_endpoint(
             ..Endpoint::default()
         })),
         load_balancing_weight: Some(uint32(1)),
-        health_status: if source.draining {
-            HealthStatus::Draining
-        } else {
-            HealthStatus::Unknown
-        }
-        .into(),
+        health_status: health_status.into(),
     })
 }
 
 /// The endpoint's health check overrides: its own hostname, unless the check sets a host, and a different port.
 fn health_check_config(check: &HealthCheck, source: &DestinationEndpoint) -> Option<HealthCheckConfig> {
     let active = check.active.as_ref()?;
-    let names_host = active
+    let sets_http_host = active
         .http
         .as_ref()
-        .is_some_and(|http| !http.host.is_empty() && http.host != "*")
-        || active.grpc.as_ref().is_some_and(|grpc| grpc.authority.is_some());
-    let hostname = if names_host {
-        None
+        .is_some_and(|http| !http.host.is_empty() && http.host != "*");
+    let sets_grpc_authority = active.grpc.as_ref().is_some_and(|grpc| grpc.authority.is_some());
+    let hostname = if sets_http_host || sets_grpc_authority {
+        ""
     } else {
-        source.hostname.as_deref().filter(|name| !name.is_empty())
+        source.hostname.as_deref().unwrap_or_default()
     };
     let port = active.overrides.as_ref().map(|overrides| overrides.port);
-    (hostname.is_some() || port.is_some()).then(|| HealthCheckConfig {
-        hostname: hostname.unwrap_or_default().to_owned(),
+
+    if hostname.is_empty() && port.is_none() {
+        return None;
+    }
+    Some(HealthCheckConfig {
+        hostname: hostname.to_owned(),
         port_value: port.unwrap_or_default(),
         ..HealthCheckConfig::default()
     })

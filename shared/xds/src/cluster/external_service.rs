@@ -45,7 +45,7 @@ impl ExternalService<'_> {
     pub(crate) fn cluster_name(&self) -> Result<String, BuildError> {
         match self.own_destination() {
             Some(destination) => Ok(destination.name.to_string()),
-            None => Ok(UrlServer::of(self.url)?.cluster_name()),
+            None => Ok(UrlServer::from_url(self.url)?.cluster_name()),
         }
     }
 
@@ -67,40 +67,15 @@ impl ExternalService<'_> {
 
     /// Adds its cluster with endpoints and secrets.
     pub(crate) fn add_to(&self, resources: &mut ResourceCollector) -> Result<(), BuildError> {
-        let traffic = ClusterTraffic::of(self.traffic.map(|traffic| &traffic.cluster));
-        if let Some(destination) = self.own_destination() {
-            return add_cluster(
-                &ClusterSource {
-                    traffic,
-                    ..ClusterSource::of(destination)
-                },
-                resources,
-            );
-        }
-        let server = UrlServer::of(self.url)?;
-        let name = server.cluster_name();
-        let settings = [DestinationSetting {
-            name: format!("{name}/backend/-1").into(),
-            weight: Some(1),
-            endpoints: vec![DestinationEndpoint::at(server.host.clone(), server.port)],
-            address_type: server.is_hostname().then_some(DestinationAddressType::Fqdn),
-            ..DestinationSetting::default()
-        }];
-        let endpoint_type = if server.is_hostname() {
-            EndpointType::Dns
-        } else {
-            EndpointType::Static
+        let traffic = ClusterTraffic::from_policy(self.traffic.map(|traffic| &traffic.cluster));
+        let Some(destination) = self.own_destination() else {
+            return UrlServer::from_url(self.url)?.add_cluster(traffic, resources);
         };
-        let socket = server.tls.then(|| public_socket(&server.host));
-        add_cluster(
-            &ClusterSource {
-                traffic,
-                endpoint_type,
-                transport_socket: socket.as_ref(),
-                ..ClusterSource::new(&name, &settings)
-            },
-            resources,
-        )
+        let cluster = ClusterSource {
+            traffic,
+            ..ClusterSource::for_destination(destination)
+        };
+        add_cluster(&cluster, resources)
     }
 
     fn own_destination(&self) -> Option<&RouteDestination> {
@@ -128,29 +103,54 @@ struct UrlServer {
 }
 
 impl UrlServer {
-    fn of(url: &str) -> Result<Self, BuildError> {
-        let wrong = || {
-            BuildError::new(
-                "url",
-                format!("{url:?} is not a valid HTTP or HTTPS URL, such as https://example.com/keys"),
-            )
+    fn from_url(url: &str) -> Result<Self, BuildError> {
+        let invalid_url = || {
+            let message = format!("{url:?} is not a valid HTTP or HTTPS URL, such as https://example.com/keys");
+            BuildError::new("url", message)
         };
-        let uri: Uri = url.parse().map_err(|_| wrong())?;
-        let tls = match uri.scheme_str() {
-            Some("https") => true,
-            Some("http") => false,
-            _ => return Err(wrong()),
+        let uri: Uri = url.parse().map_err(|_| invalid_url())?;
+        let (tls, default_port) = match uri.scheme_str() {
+            Some("https") => (true, 443),
+            Some("http") => (false, 80),
+            _ => return Err(invalid_url()),
         };
-        let host = uri
-            .host()
-            .map(|host| host.trim_matches(['[', ']']))
-            .filter(|host| !host.is_empty());
-        let port = uri.port_u16().unwrap_or(if tls { 443 } else { 80 });
+
+        // An IPv6 address is in brackets.
+        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        if host.is_empty() {
+            return Err(invalid_url());
+        }
         Ok(Self {
-            host: host.ok_or_else(wrong)?.to_owned(),
-            port: port.into(),
+            host: host.to_owned(),
+            port: uri.port_u16().unwrap_or(default_port).into(),
             tls,
         })
+    }
+
+    /// Adds a cluster with the server as its only endpoint.
+    fn add_cluster(&self, traffic: ClusterTraffic<'_>, resources: &mut ResourceCollector) -> Result<(), BuildError> {
+        let name = self.cluster_name();
+        let (endpoint_type, address_type) = if self.is_hostname() {
+            (EndpointType::Dns, Some(DestinationAddressType::Fqdn))
+        } else {
+            (EndpointType::Static, None)
+        };
+        let settings = [DestinationSetting {
+            name: format!("{name}/backend/-1").into(),
+            weight: Some(1),
+            endpoints: vec![DestinationEndpoint::at(self.host.clone(), self.port)],
+            address_type,
+            ..DestinationSetting::default()
+        }];
+
+        let socket = self.tls.then(|| public_socket(&self.host));
+        let cluster = ClusterSource {
+            traffic,
+            endpoint_type,
+            transport_socket: socket.as_ref(),
+            ..ClusterSource::new(&name, &settings)
+        };
+        add_cluster(&cluster, resources)
     }
 
     /// Envoy Gateway's name for the cluster, which all policies with this server share. A URL that would take the name
@@ -158,11 +158,10 @@ impl UrlServer {
     fn cluster_name(&self) -> String {
         let Self { host, port, tls } = self;
         let name = format!("{}_{port}", host.replace('.', "_"));
-        if host.contains('_') || (*tls, *port) == (false, 443) || (*tls, *port) == (true, 80) {
-            return format!(
-                "{name}~{}",
-                gateway_api::names::hash(format!("{tls} {host}").as_bytes(), 8)
-            );
+        let port_of_other_scheme = if *tls { 80 } else { 443 };
+        if host.contains('_') || *port == port_of_other_scheme {
+            let hash = gateway_api::names::hash(format!("{tls} {host}").as_bytes(), 8);
+            return format!("{name}~{hash}");
         }
         name
     }

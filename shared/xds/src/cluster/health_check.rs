@@ -12,6 +12,7 @@ use gateway_ir::traffic::health_check::{
 
 use super::protocol_options::{ProtocolRequirements, alpn_decides};
 use super::source::ClusterSource;
+use crate::message::pb::core::health_check::HealthChecker;
 use crate::message::pb::core::{self, health_check};
 use crate::message::pb::extensions::health_check::event_sinks::file::v3::HealthCheckEventFileSink;
 use crate::message::pb::types::{CodecClientType, Int64Range};
@@ -29,7 +30,6 @@ pub(super) fn health_check(
     cluster: &ClusterSource<'_>,
     requirements: ProtocolRequirements,
 ) -> core::HealthCheck {
-    use health_check::HealthChecker;
     // Overrides are set on the endpoints.
     let ActiveHealthCheck {
         timeout,
@@ -44,64 +44,86 @@ pub(super) fn health_check(
         overrides: _,
         backend_health_check_log,
     } = source;
-    let (codec, alpn) = version(source, cluster, requirements);
-    let has_tls = cluster.transport_socket.is_some() || cluster.settings.iter().any(|setting| setting.tls.is_some());
+    let version = check_version(source, cluster, requirements);
+
     let checker = if let Some(http) = http {
+        let default_host = checked_host(cluster.hostname, cluster.settings);
         Some(HealthChecker::HttpHealthCheck(http_check(
             http,
-            &checked_host(cluster.hostname, cluster.settings),
-            codec,
+            &default_host,
+            version.codec,
         )))
-    } else if let Some(TcpHealthChecker { send, receive }) = tcp {
-        Some(HealthChecker::TcpHealthCheck(health_check::TcpHealthCheck {
-            send: send.as_ref().map(payload),
-            receive: receive.iter().map(payload).filter(|it| it.payload.is_some()).collect(),
-            ..health_check::TcpHealthCheck::default()
-        }))
+    } else if let Some(tcp) = tcp {
+        Some(HealthChecker::TcpHealthCheck(tcp_check(tcp)))
     } else {
-        grpc.as_ref().map(|GrpcHealthChecker { service, authority }| {
-            HealthChecker::GrpcHealthCheck(health_check::GrpcHealthCheck {
-                service_name: service.clone().unwrap_or_default(),
-                authority: authority.clone().unwrap_or_else(|| self::authority(cluster)),
-                ..health_check::GrpcHealthCheck::default()
-            })
-        })
+        grpc.as_ref()
+            .map(|grpc| HealthChecker::GrpcHealthCheck(grpc_check(grpc, cluster)))
     };
+
     let mut check = core::HealthCheck {
-        // Envoy needs all of these.
+        // Envoy requires the timeout, the interval and both thresholds.
         timeout: Some(duration(timeout.unwrap_or(TIMEOUT))),
         interval: Some(duration(interval.unwrap_or(INTERVAL))),
-        initial_jitter: initial_jitter.map(duration),
         unhealthy_threshold: Some(uint32(unhealthy_threshold.unwrap_or(UNHEALTHY))),
         healthy_threshold: Some(uint32(healthy_threshold.unwrap_or(HEALTHY))),
+        initial_jitter: initial_jitter.map(duration),
         reuse_connection: disable_connection_reuse.map(|disabled| boolean(!disabled)),
-        tls_options: (has_tls && !alpn.is_empty()).then(|| health_check::TlsOptions {
-            alpn_protocols: alpn.iter().map(|name| (*name).to_owned()).collect(),
-        }),
+        tls_options: tls_options(cluster, version.alpn),
         health_checker: checker,
         ..core::HealthCheck::default()
     };
     if let Some(log) = backend_health_check_log.as_ref().or(cluster.health_check_log) {
-        let ProxyHealthCheckLog {
-            file_sinks,
-            always_log_health_check_failures,
-            always_log_health_check_success,
-        } = log;
-        check.always_log_health_check_failures = *always_log_health_check_failures;
-        check.always_log_health_check_success = *always_log_health_check_success;
-        check.event_logger = file_sinks
-            .iter()
-            .map(|sink| {
-                extension(
-                    "envoy.health_check.event_sinks.file",
-                    &HealthCheckEventFileSink {
-                        event_log_path: sink.path.clone(),
-                    },
-                )
-            })
-            .collect();
+        set_event_log(&mut check, log);
     }
     check
+}
+
+/// Makes a check over TLS offer the protocols in `alpn`, if there are any.
+fn tls_options(cluster: &ClusterSource<'_>, alpn: &[&str]) -> Option<health_check::TlsOptions> {
+    let has_tls = cluster.transport_socket.is_some() || cluster.settings.iter().any(|setting| setting.tls.is_some());
+    if !has_tls || alpn.is_empty() {
+        return None;
+    }
+    Some(health_check::TlsOptions {
+        alpn_protocols: alpn.iter().map(|&name| name.to_owned()).collect(),
+    })
+}
+
+/// Sets which results of `check` are logged, and to which files.
+fn set_event_log(check: &mut core::HealthCheck, log: &ProxyHealthCheckLog) {
+    let ProxyHealthCheckLog {
+        file_sinks,
+        always_log_health_check_failures,
+        always_log_health_check_success,
+    } = log;
+    check.always_log_health_check_failures = *always_log_health_check_failures;
+    check.always_log_health_check_success = *always_log_health_check_success;
+    for sink in file_sinks {
+        let config = HealthCheckEventFileSink {
+            event_log_path: sink.path.clone(),
+        };
+        check
+            .event_logger
+            .push(extension("envoy.health_check.event_sinks.file", &config));
+    }
+}
+
+fn tcp_check(source: &TcpHealthChecker) -> health_check::TcpHealthCheck {
+    let TcpHealthChecker { send, receive } = source;
+    health_check::TcpHealthCheck {
+        send: send.as_ref().map(payload),
+        receive: expected_payloads(receive.as_ref()),
+        ..health_check::TcpHealthCheck::default()
+    }
+}
+
+fn grpc_check(source: &GrpcHealthChecker, cluster: &ClusterSource<'_>) -> health_check::GrpcHealthCheck {
+    let GrpcHealthChecker { service, authority } = source;
+    health_check::GrpcHealthCheck {
+        service_name: service.clone().unwrap_or_default(),
+        authority: authority.clone().unwrap_or_else(|| default_authority(cluster)),
+        ..health_check::GrpcHealthCheck::default()
+    }
 }
 
 /// Whether the cluster's HTTP check negotiates its version by ALPN, as the cluster's requests do.
@@ -123,54 +145,78 @@ pub(super) fn only_check_needs_http2(cluster: &ClusterSource<'_>) -> bool {
     active.is_some_and(|active| active.grpc.is_some()) && cluster.settings.iter().all(gets_no_requests)
 }
 
-/// The HTTP version of a check, and the ALPN protocols that it offers instead of the backend's. By itself, Envoy sends
-/// HTTP checks as HTTP/1.1 whatever the cluster's protocol.
-fn version(
+/// The HTTP version of a check.
+struct CheckVersion {
+    codec: CodecClientType,
+    /// The ALPN protocols that it offers. If this is empty, it offers the backend's.
+    alpn: &'static [&'static str],
+}
+
+impl CheckVersion {
+    const HTTP1: Self = Self {
+        codec: CodecClientType::Http1,
+        alpn: &["http/1.1"],
+    };
+    const HTTP2: Self = Self {
+        codec: CodecClientType::Http2,
+        alpn: &["h2"],
+    };
+    const NEGOTIATED: Self = Self {
+        codec: CodecClientType::Http1,
+        alpn: &["h2", "http/1.1"],
+    };
+    const AS_CONFIGURED: Self = Self {
+        codec: CodecClientType::Http1,
+        alpn: &[],
+    };
+}
+
+/// Chooses the HTTP version of a check. By itself, Envoy sends HTTP checks as HTTP/1.1 whatever the cluster's protocol.
+fn check_version(
     source: &ActiveHealthCheck,
     cluster: &ClusterSource<'_>,
     requirements: ProtocolRequirements,
-) -> (CodecClientType, &'static [&'static str]) {
-    const HTTP1: (CodecClientType, &[&str]) = (CodecClientType::Http1, &["http/1.1"]);
-    const HTTP2: (CodecClientType, &[&str]) = (CodecClientType::Http2, &["h2"]);
-    const AS_CONFIGURED: (CodecClientType, &[&str]) = (CodecClientType::Http1, &[]);
+) -> CheckVersion {
     let Some(http) = &source.http else {
-        return if source.grpc.is_some() { HTTP2 } else { AS_CONFIGURED };
+        return if source.grpc.is_some() {
+            CheckVersion::HTTP2
+        } else {
+            CheckVersion::AS_CONFIGURED
+        };
     };
+
     let speaks_http2 = requirements.http2 && !requirements.http1_only;
     // Another port may speak another protocol.
     let is_same_port = source.overrides.as_ref().is_none_or(|overrides| overrides.port == 0);
-    let has_own_alpn = || {
-        cluster
-            .settings
-            .iter()
-            .flat_map(|it| &it.tls)
-            .any(|it| it.tls.alpn_protocols.is_some())
-    };
     match http.protocol {
-        None if speaks_http2 && is_same_port => HTTP2,
-        None => AS_CONFIGURED,
-        Some(Protocol::Http2) => HTTP2,
-        Some(Protocol::Auto) if speaks_http2 => HTTP2,
+        None if speaks_http2 && is_same_port => CheckVersion::HTTP2,
+        None => CheckVersion::AS_CONFIGURED,
+        Some(Protocol::Http2) => CheckVersion::HTTP2,
+        Some(Protocol::Auto) if speaks_http2 => CheckVersion::HTTP2,
         Some(Protocol::Auto) if check_negotiates_alpn(cluster, requirements) => {
-            match requirements.http3.is_none() && has_own_alpn() {
-                true => AS_CONFIGURED,
-                false => (CodecClientType::Http1, &["h2", "http/1.1"]),
+            if requirements.http3.is_none() && any_backend_sets_alpn(cluster) {
+                CheckVersion::AS_CONFIGURED
+            } else {
+                CheckVersion::NEGOTIATED
             }
         }
-        Some(Protocol::Auto | Protocol::Http1) => HTTP1,
+        Some(Protocol::Auto | Protocol::Http1) => CheckVersion::HTTP1,
     }
 }
 
+fn any_backend_sets_alpn(cluster: &ClusterSource<'_>) -> bool {
+    let mut upstreams = cluster.settings.iter().filter_map(|setting| setting.tls.as_ref());
+    upstreams.any(|upstream| upstream.tls.alpn_protocols.is_some())
+}
+
 /// The default `:authority` of a gRPC check. Without one Envoy sends the cluster's name, whose slashes servers reject.
-fn authority(cluster: &ClusterSource<'_>) -> String {
-    let host = checked_host(
-        if cluster.hostname.is_empty() {
-            "*"
-        } else {
-            cluster.hostname
-        },
-        cluster.settings,
-    );
+fn default_authority(cluster: &ClusterSource<'_>) -> String {
+    let hostname = if cluster.hostname.is_empty() {
+        "*"
+    } else {
+        cluster.hostname
+    };
+    let host = checked_host(hostname, cluster.settings);
     if host.contains('*') {
         String::new()
     } else {
@@ -181,9 +227,11 @@ fn authority(cluster: &ClusterSource<'_>) -> String {
 /// The default host of a health check: the route's hostname, or the backend's name if the hostname is a wildcard.
 fn checked_host<'a>(hostname: &'a str, settings: &[DestinationSetting]) -> Cow<'a, str> {
     let backend = settings.iter().find_map(|setting| setting.metadata.as_deref());
-    match backend.filter(|backend| hostname.contains('*') && !backend.name.is_empty()) {
-        Some(backend) => format!("{}.{}", backend.name, backend.namespace).into(),
-        None => hostname.into(),
+    match backend {
+        Some(backend) if hostname.contains('*') && !backend.name.is_empty() => {
+            format!("{}.{}", backend.name, backend.namespace).into()
+        }
+        _ => hostname.into(),
     }
 }
 
@@ -211,23 +259,23 @@ fn http_check(source: &HttpHealthChecker, hostname: &str, codec: CodecClientType
         .as_deref()
         .and_then(core::RequestMethod::from_str_name)
         .unwrap_or_default();
+
+    // Envoy refuses a body with any other method.
+    let send = match request_body {
+        Some(body) if METHODS_WITH_BODY.contains(&method) => Some(payload(body)),
+        _ => None,
+    };
+    let host = if host.is_empty() { hostname } else { host };
+
     health_check::HttpHealthCheck {
-        host: if host.is_empty() { hostname } else { host }.to_owned(),
+        host: host.to_owned(),
         path: path.clone(),
         method: method.into(),
         codec_client_type: codec.into(),
         expected_statuses: ranges(expected_statuses),
         retriable_statuses: ranges(retriable_statuses),
-        receive: expected_response
-            .iter()
-            .map(payload)
-            .filter(|it| it.payload.is_some())
-            .collect(),
-        // Envoy refuses a body with any other method.
-        send: request_body
-            .as_ref()
-            .filter(|_| METHODS_WITH_BODY.contains(&method))
-            .map(payload),
+        receive: expected_payloads(expected_response.as_ref()),
+        send,
         ..health_check::HttpHealthCheck::default()
     }
 }
@@ -249,22 +297,33 @@ fn ranges(statuses: &[u16]) -> Vec<Int64Range> {
     ranges
 }
 
+/// What the response must contain. An empty payload requires nothing.
+fn expected_payloads(source: Option<&HealthCheckPayload>) -> Vec<health_check::Payload> {
+    match source.map(payload) {
+        Some(expected) if expected.payload.is_some() => vec![expected],
+        _ => Vec::new(),
+    }
+}
+
 /// Envoy takes text in hexadecimal.
 fn payload(source: &HealthCheckPayload) -> health_check::Payload {
     use health_check::payload::Payload;
     let HealthCheckPayload { text, binary } = source;
-    let payload = if binary.is_empty() {
-        text.as_ref().filter(|text| !text.is_empty()).map(|text| {
-            let mut hexadecimal = String::with_capacity(text.len() * 2);
-            for byte in text.bytes() {
-                let _ = write!(hexadecimal, "{byte:02x}");
-            }
-            Payload::Text(hexadecimal)
-        })
-    } else {
-        Some(Payload::Binary(binary.as_slice().to_vec()))
+    let payload = match text {
+        _ if !binary.is_empty() => Some(Payload::Binary(binary.as_slice().to_vec())),
+        Some(text) if !text.is_empty() => Some(Payload::Text(hexadecimal(text))),
+        _ => None,
     };
     health_check::Payload { payload }
+}
+
+fn hexadecimal(text: &str) -> String {
+    let mut digits = String::with_capacity(text.len() * 2);
+    for byte in text.bytes() {
+        // Writing to a `String` can't fail.
+        let _ = write!(digits, "{byte:02x}");
+    }
+    digits
 }
 
 #[cfg(test)]

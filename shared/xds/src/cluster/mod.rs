@@ -23,6 +23,7 @@ use destination::EndpointType;
 use endpoints::{load_assignment, transport_socket_name};
 use gateway_ir::destination::{AppProtocol, DestinationSetting};
 use gateway_ir::listener::client_connection::TcpKeepalive;
+use gateway_ir::route::credential_injection::CredentialInjection;
 use gateway_ir::telemetry::metrics::Metrics;
 use gateway_ir::tls::TlsUpstreamConfig;
 use gateway_ir::traffic::connection::Preconnect;
@@ -31,7 +32,7 @@ use load_balancing::{cluster_provided, load_balancing};
 use outlier_detection::outlier_detection;
 use protocol_options::ProtocolRequirements;
 use proxy_protocol::with_proxy_header;
-use source::ClusterSource;
+use source::{ClusterSource, ClusterTraffic};
 
 use super::http_filters::admission_control;
 use super::message::encode::{encode, insert_field, pack};
@@ -43,7 +44,7 @@ use super::message::pb::core::{TcpKeepalive as EnvoyKeepalive, TransportSocket};
 use super::message::pb::extensions::filters::http::upstream_codec::v3::UpstreamCodec;
 use super::message::pb::hcm::{HttpFilter, http_filter};
 use super::message::pb::wkt;
-use super::message::values::{ads_with_default_wait, duration, percent, seconds, structure, text, uint32};
+use super::message::values::{ads_with_default_wait, duration, percent, seconds, string_value, structure, uint32};
 use super::problem::BuildError;
 use super::table::ResourceType;
 use super::table::resources::ResourceCollector;
@@ -65,11 +66,11 @@ pub(super) fn add_cluster(source: &ClusterSource<'_>, resources: &mut ResourceCo
     if source.endpoint_type == EndpointType::Static && shared_addresses::need_inline_endpoints(source.settings) {
         source.endpoint_type = EndpointType::Inline;
     }
-    let made = try_add_cluster(&source, resources);
+    let result = try_add_cluster(&source, resources);
     if !source.name.is_empty() && !resources.has(ResourceType::Cluster, source.name) {
         resources.cluster(&empty::cluster(source.name));
     }
-    made
+    result
 }
 
 /// Like `add_cluster`, without the placeholder. A cluster whose endpoints never arrive would block Envoy's warming.
@@ -80,32 +81,49 @@ fn try_add_cluster(source: &ClusterSource<'_>, resources: &mut ResourceCollector
         source.traffic.health_check,
         source.traffic.load_balancer,
     )?;
-    let requirements = protocol_requirements(source);
-    let (cluster, credential) = build(source, requirements)?;
-    let mut cluster = with_metadata(encode(&cluster), MetadataOwner::Cluster, source.metadata);
-    if check_negotiates_alpn(source, requirements) {
-        cluster = with_use_alpn_protocol(&cluster);
-    }
+    let mut cluster = encode_cluster(source)?;
     for tls in source.settings.iter().filter_map(|setting| setting.tls.as_deref()) {
         add_secrets(tls, resources)?;
     }
+
     match source.endpoint_type {
         EndpointType::Static => {
             resources.add_encoded(ResourceType::Endpoints, source.name, assignment);
-            if !resources.has(ResourceType::Endpoints, source.name) {
+            let are_endpoints_valid = resources.has(ResourceType::Endpoints, source.name);
+            if !are_endpoints_valid {
                 return Ok(());
             }
         }
         EndpointType::Dns | EndpointType::Inline => {
-            insert_field(&mut cluster, LOAD_ASSIGNMENT, &assignment, |other| {
-                other < LOAD_ASSIGNMENT
+            insert_field(&mut cluster, LOAD_ASSIGNMENT, &assignment, |number| {
+                number < LOAD_ASSIGNMENT
             });
         }
         EndpointType::DynamicResolver => {}
     }
+
     resources.add_encoded(ResourceType::Cluster, source.name, cluster);
-    resources.optional_secret(credential);
+    if let Some(injection) = credential_injection(source) {
+        resources.secret(secrets::credential(injection));
+    }
     Ok(())
+}
+
+/// The encoded cluster with its metadata, but without endpoints.
+fn encode_cluster(source: &ClusterSource<'_>) -> Result<Vec<u8>, BuildError> {
+    if source.name.is_empty() {
+        return Err(BuildError::new(
+            "destination",
+            "it has no name, which its cluster requires",
+        ));
+    }
+    let requirements = protocol_requirements(source);
+    let cluster = build(source, requirements);
+    let encoded = with_metadata(encode(&cluster), MetadataOwner::Cluster, source.metadata);
+    if check_negotiates_alpn(source, requirements) {
+        return Ok(with_use_alpn_protocol(&encoded));
+    }
+    Ok(encoded)
 }
 
 /// Adds what upstream TLS refers to: client certificates, the CA, and clusters for the external SDS servers that
@@ -119,135 +137,134 @@ fn add_secrets(upstream: &TlsUpstreamConfig, resources: &mut ResourceCollector) 
     for certificate in certificates {
         resources.optional_secret(secrets::certificate(certificate));
     }
-    match ca.filter(|_| !upstream.insecure_skip_verify) {
-        Some(system) if upstream.use_system_trust_store => resources.secret(secrets::system_ca_bundle(&system.name)),
-        Some(ca) => resources.optional_secret(secrets::ca_certificate(ca, None)),
-        None => {}
+
+    if let Some(ca) = ca
+        && !upstream.insecure_skip_verify
+    {
+        if upstream.use_system_trust_store {
+            resources.secret(secrets::system_ca_bundle(&ca.name));
+        } else {
+            resources.optional_secret(secrets::ca_certificate(ca, None));
+        }
     }
     Ok(())
 }
 
-fn build(
-    source: &ClusterSource<'_>,
-    requirements: ProtocolRequirements,
-) -> Result<(Cluster, Option<super::message::pb::tls::Secret>), BuildError> {
-    if source.name.is_empty() {
-        return Err(BuildError::new(
-            "destination",
-            "it has no name, which its cluster requires",
-        ));
-    }
-    let traffic = source.traffic;
+/// The cluster without metadata and endpoints.
+fn build(source: &ClusterSource<'_>, requirements: ProtocolRequirements) -> Cluster {
     let (transport_socket, transport_socket_matches) = transport_sockets(source, requirements);
-    let (filters, credential) = upstream_filters(source);
-    let protocol_options = protocol_options::upstream_options(source, requirements, filters)
-        .map(|options| (protocol_options::KEY.to_owned(), options));
-    let family = dns::lookup_family(source.ip_family, traffic.dns);
-    let (discovery, eds_cluster_config) = match source.endpoint_type {
-        EndpointType::DynamicResolver => (
-            dns::dynamic_resolver(source.ip_family, traffic.dns, source.dynamic_resolver_protection),
-            None,
-        ),
-        EndpointType::Dns => (dns::dns_cluster(family, traffic.dns), None),
-        EndpointType::Inline => (ClusterDiscoveryType::Type(cluster::DiscoveryType::Static.into()), None),
-        EndpointType::Static => (
-            ClusterDiscoveryType::Type(cluster::DiscoveryType::Eds.into()),
-            Some(cluster::EdsClusterConfig {
-                service_name: source.name.to_owned(),
-                eds_config: Some(ads_with_default_wait()),
-            }),
-        ),
-    };
-    let balancing = if source.endpoint_type == EndpointType::DynamicResolver {
+    let load_balancing_policy = if source.endpoint_type == EndpointType::DynamicResolver {
         Some(cluster_provided())
     } else {
-        load_balancing(traffic.load_balancer, source.settings)
+        load_balancing(source.traffic.load_balancer, source.settings)
     };
-    let cluster = Cluster {
+    let tracks_remaining = source
+        .metrics
+        .is_some_and(|metrics| metrics.enable_circuit_breaker_remaining_stats);
+    let mut cluster = Cluster {
         name: source.name.to_owned(),
         alt_stat_name: source.stat_name.unwrap_or_default().to_owned(),
-        dns_lookup_family: family.into(),
-        common_lb_config: Some(cluster::CommonLbConfig {
-            healthy_panic_threshold: traffic
-                .health_check
-                .and_then(|check| check.panic_threshold)
-                .filter(|threshold| *threshold != DEFAULT_PANIC_THRESHOLD)
-                .map(percent),
-            ..cluster::CommonLbConfig::default()
-        }),
-        per_connection_buffer_limit_bytes: Some(uint32(
-            traffic
-                .backend_connection
-                .and_then(|connection| connection.buffer_limit)
-                .unwrap_or(BUFFER_LIMIT),
-        )),
-        preconnect_policy: traffic
-            .backend_connection
-            .and_then(|connection| connection.preconnect.as_ref())
-            .and_then(preconnect),
-        // Drop an endpoint that is removed from DNS or EDS, even if its health check still passes.
-        ignore_health_on_host_removal: true,
-        connect_timeout: Some(
-            traffic
-                .timeout
-                .and_then(|timeout| timeout.tcp.as_ref()?.connect_timeout)
-                .map_or(seconds(CONNECT_SECONDS), duration),
-        ),
         track_cluster_stats: source.metrics.and_then(track_stats),
         transport_socket,
         transport_socket_matches,
-        typed_extension_protocol_options: protocol_options.into_iter().collect(),
-        load_balancing_policy: balancing,
-        health_checks: traffic
-            .health_check
-            .and_then(|check| check.active.as_ref())
-            .map(|active| health_check(active, source, requirements))
-            .into_iter()
-            .collect(),
-        outlier_detection: traffic
-            .health_check
-            .and_then(|check| check.passive.as_ref())
-            .map(outlier_detection),
-        circuit_breakers: Some(circuit_breakers(
-            traffic.circuit_breaker,
-            source
-                .metrics
-                .is_some_and(|metrics| metrics.enable_circuit_breaker_remaining_stats),
-        )),
-        upstream_connection_options: traffic.tcp_keepalive.map(keepalive),
-        cluster_discovery_type: Some(discovery),
-        eds_cluster_config,
+        load_balancing_policy,
+        circuit_breakers: Some(circuit_breakers(source.traffic.circuit_breaker, tracks_remaining)),
         ..Cluster::default()
     };
-    Ok((cluster, credential))
+
+    set_discovery(&mut cluster, source);
+    set_connection_options(&mut cluster, &source.traffic);
+    set_health_checks(&mut cluster, source, requirements);
+    if let Some(options) = protocol_options::upstream_options(source, requirements, upstream_filters(source)) {
+        cluster
+            .typed_extension_protocol_options
+            .insert(protocol_options::KEY.to_owned(), options);
+    }
+    cluster
+}
+
+/// Sets how Envoy finds the endpoints of `cluster`.
+fn set_discovery(cluster: &mut Cluster, source: &ClusterSource<'_>) {
+    let dns_settings = source.traffic.dns;
+    let family = dns::lookup_family(source.ip_family, dns_settings);
+    cluster.dns_lookup_family = family.into();
+
+    let discovery = match source.endpoint_type {
+        EndpointType::DynamicResolver => {
+            dns::dynamic_resolver(source.ip_family, dns_settings, source.dynamic_resolver_protection)
+        }
+        EndpointType::Dns => dns::dns_cluster(family, dns_settings),
+        EndpointType::Inline => ClusterDiscoveryType::Type(cluster::DiscoveryType::Static.into()),
+        EndpointType::Static => ClusterDiscoveryType::Type(cluster::DiscoveryType::Eds.into()),
+    };
+    cluster.cluster_discovery_type = Some(discovery);
+
+    if source.endpoint_type == EndpointType::Static {
+        cluster.eds_cluster_config = Some(cluster::EdsClusterConfig {
+            service_name: source.name.to_owned(),
+            eds_config: Some(ads_with_default_wait()),
+        });
+    }
+}
+
+/// Sets the buffer limit, preconnecting, connect timeout and keepalive of upstream connections.
+fn set_connection_options(cluster: &mut Cluster, traffic: &ClusterTraffic<'_>) {
+    let connection = traffic.backend_connection;
+    let buffer_limit = connection.and_then(|connection| connection.buffer_limit);
+    cluster.per_connection_buffer_limit_bytes = Some(uint32(buffer_limit.unwrap_or(BUFFER_LIMIT)));
+    cluster.preconnect_policy = connection.and_then(|connection| preconnect(connection.preconnect.as_ref()?));
+
+    let connect_timeout = traffic
+        .timeout
+        .and_then(|timeout| timeout.tcp.as_ref()?.connect_timeout);
+    cluster.connect_timeout = Some(connect_timeout.map_or(seconds(CONNECT_SECONDS), duration));
+    cluster.upstream_connection_options = traffic.tcp_keepalive.map(keepalive);
+}
+
+/// Sets the active and passive health checks, and the panic threshold.
+fn set_health_checks(cluster: &mut Cluster, source: &ClusterSource<'_>, requirements: ProtocolRequirements) {
+    // Drop an endpoint that is removed from DNS or EDS, even if its health check still passes.
+    cluster.ignore_health_on_host_removal = true;
+    let common_lb_config = cluster.common_lb_config.get_or_insert_default();
+
+    let Some(checks) = source.traffic.health_check else {
+        return;
+    };
+    if let Some(threshold) = checks.panic_threshold
+        && threshold != DEFAULT_PANIC_THRESHOLD
+    {
+        common_lb_config.healthy_panic_threshold = Some(percent(threshold));
+    }
+    if let Some(active) = &checks.active {
+        cluster.health_checks = vec![health_check(active, source, requirements)];
+    }
+    cluster.outlier_detection = checks.passive.as_ref().map(outlier_detection);
 }
 
 /// Cluster-wide protocol options derived from all settings. Auto SNI on the cluster would override the SNI of
 /// individual backends, so it is enabled only if no backend has one.
 fn protocol_requirements(source: &ClusterSource<'_>) -> ProtocolRequirements {
     let settings = source.settings;
-    let negotiation = !settings.is_empty()
-        && settings
-            .iter()
-            .all(|setting| setting.tls.is_some() && setting.protocol != Some(AppProtocol::Tcp));
-    let names_server = settings
-        .iter()
-        .filter_map(|setting| setting.tls.as_ref())
-        .any(|tls| tls.sni.is_some() || tls.auto_sni_from_endpoint_hostname);
+    let tls_configs = || settings.iter().filter_map(|setting| setting.tls.as_deref());
+
+    let is_https = |setting: &DestinationSetting| setting.tls.is_some() && setting.protocol != Some(AppProtocol::Tcp);
+    let negotiation = !settings.is_empty() && settings.iter().all(is_https);
     let http2 = settings.iter().any(DestinationSetting::speaks_http2) || only_check_needs_http2(source);
-    // When Envoy negotiates the version, it treats an empty ALPN list as unset and offers both versions.
-    let mut lists = settings
-        .iter()
-        .filter_map(|setting| setting.tls.as_ref()?.tls.alpn_protocols.as_ref());
-    let without_alpn = negotiation && !http2 && lists.any(Vec::is_empty);
     let http3 = http3::mode(source);
-    let prefers_http1 = without_alpn || (source.traffic.http1.is_some() && !http2);
+
+    // When Envoy negotiates the version, it treats an empty ALPN list as unset and offers both versions.
+    let has_empty_alpn = |upstream: &TlsUpstreamConfig| upstream.tls.alpn_protocols.as_ref().is_some_and(Vec::is_empty);
+    let disables_alpn = negotiation && tls_configs().any(has_empty_alpn);
+    let prefers_http1 = !http2 && (disables_alpn || source.traffic.http1.is_some());
+    let forces_http1 = settings.iter().any(|setting| setting.force_http1_upstream);
+
+    let has_backend_sni = tls_configs().any(|tls| tls.sni.is_some() || tls.auto_sni_from_endpoint_hostname);
     ProtocolRequirements {
         negotiation,
         http2,
         http3,
-        http1_only: (prefers_http1 && http3.is_none()) || settings.iter().any(|setting| setting.force_http1_upstream),
-        auto_sni: negotiation && !names_server,
+        http1_only: forces_http1 || (prefers_http1 && http3.is_none()),
+        auto_sni: negotiation && !has_backend_sni,
     }
 }
 
@@ -257,64 +274,76 @@ fn transport_sockets(
     source: &ClusterSource<'_>,
     requirements: ProtocolRequirements,
 ) -> (Option<TransportSocket>, Vec<TransportSocketMatch>) {
-    let proxy_protocol = source.traffic.proxy_protocol;
-    let given = source.transport_socket.cloned();
-    let mut own = match proxy_protocol {
-        Some(proxy) => Some(with_proxy_header(proxy, given, requirements.negotiation)),
-        None => given,
-    };
+    let mut default = default_socket(source, requirements);
     let mut matches = Vec::new();
     for (index, setting) in source.settings.iter().enumerate() {
         let Some(tls) = setting.tls.as_deref() else { continue };
-        let mut tls = Cow::Borrowed(tls);
-        if requirements.http1_only && !source.use_client_protocol {
-            // Don't offer h2: a backend that accepted it would still be sent HTTP/1.1.
-            tls.to_mut()
-                .tls
-                .alpn_protocols
-                .iter_mut()
-                .for_each(|offered| offered.retain(|name| name != "h2"));
-        }
-        let plain = upstream_socket(&tls, requirements.auto_sni, source.endpoint_type);
-        let socket = match proxy_protocol {
-            Some(proxy) => with_proxy_header(proxy, Some(plain), requirements.negotiation),
-            None => plain,
-        };
+        let socket = backend_socket(tls, source, requirements);
         if source.endpoint_type == EndpointType::DynamicResolver {
-            own = Some(socket);
+            default = Some(socket);
             continue;
         }
         let name = transport_socket_name(source.name, index);
         matches.push(TransportSocketMatch {
-            r#match: Some(structure([("name", text(&name))])),
+            r#match: Some(structure([("name", string_value(&name))])),
             name,
             transport_socket: Some(socket),
         });
     }
-    if requirements.negotiation && own.is_none() && proxy_protocol.is_none() {
-        own = Some(placeholder_socket());
-    }
+
     if requirements.http3.is_some() {
-        for socket in own
-            .iter_mut()
-            .chain(matches.iter_mut().flat_map(|it| &mut it.transport_socket))
-        {
-            *socket = http3::quic_socket(socket);
+        default = default.as_ref().map(http3::quic_socket);
+        for entry in &mut matches {
+            entry.transport_socket = entry.transport_socket.as_ref().map(http3::quic_socket);
         }
     }
-    (own, matches)
+    (default, matches)
 }
 
-/// The upstream HTTP filters, ending in the codec, and the secret for credential injection. A backend with filters
-/// always has its own cluster.
-fn upstream_filters(source: &ClusterSource<'_>) -> (Vec<HttpFilter>, Option<super::message::pb::tls::Secret>) {
+/// The transport socket for endpoints that select no other.
+fn default_socket(source: &ClusterSource<'_>, requirements: ProtocolRequirements) -> Option<TransportSocket> {
+    let supplied = source.transport_socket.cloned();
+    if let Some(proxy_protocol) = source.traffic.proxy_protocol {
+        Some(with_proxy_header(proxy_protocol, supplied, requirements.negotiation))
+    } else if supplied.is_none() && requirements.negotiation {
+        Some(placeholder_socket())
+    } else {
+        supplied
+    }
+}
+
+/// The transport socket for a backend with these TLS settings.
+fn backend_socket(
+    upstream: &TlsUpstreamConfig,
+    source: &ClusterSource<'_>,
+    requirements: ProtocolRequirements,
+) -> TransportSocket {
+    let mut upstream = Cow::Borrowed(upstream);
+    // Don't offer h2: a backend that accepted it would still be sent HTTP/1.1.
+    if requirements.http1_only
+        && !source.use_client_protocol
+        && let Some(offered) = &mut upstream.to_mut().tls.alpn_protocols
+    {
+        offered.retain(|name| name != "h2");
+    }
+
+    let socket = upstream_socket(&upstream, requirements.auto_sni, source.endpoint_type);
+    match source.traffic.proxy_protocol {
+        Some(proxy_protocol) => with_proxy_header(proxy_protocol, Some(socket), requirements.negotiation),
+        None => socket,
+    }
+}
+
+/// The credential that the cluster adds to requests. A backend with filters always has its own cluster.
+fn credential_injection<'a>(source: &ClusterSource<'a>) -> Option<&'a CredentialInjection> {
+    let filters = source.settings.first()?.filters.as_deref()?;
+    filters.credential_injection.as_deref()
+}
+
+/// The upstream HTTP filters, ending in the codec.
+fn upstream_filters(source: &ClusterSource<'_>) -> Vec<HttpFilter> {
     let mut filters = Vec::new();
-    let injection = source
-        .settings
-        .first()
-        .and_then(|setting| setting.filters.as_deref())
-        .and_then(|filters| filters.credential_injection.as_deref());
-    if let Some(injection) = injection {
+    if let Some(injection) = credential_injection(source) {
         filters.push(HttpFilter {
             disabled: false,
             ..credential_injector::filter(injection)
@@ -326,7 +355,7 @@ fn upstream_filters(source: &ClusterSource<'_>) -> (Vec<HttpFilter>, Option<supe
     if !filters.is_empty() {
         filters.push(upstream_codec());
     }
-    (filters, injection.map(secrets::credential))
+    filters
 }
 
 /// The end of every chain of upstream filters.
@@ -345,7 +374,10 @@ fn track_stats(source: &Metrics) -> Option<TrackClusterStats> {
         enable_circuit_breaker_remaining_stats: _,
         enable_request_response_sizes_stats,
     } = source;
-    (*enable_per_endpoint_stats || *enable_request_response_sizes_stats).then(|| TrackClusterStats {
+    if !enable_per_endpoint_stats && !enable_request_response_sizes_stats {
+        return None;
+    }
+    Some(TrackClusterStats {
         per_endpoint_stats: *enable_per_endpoint_stats,
         request_response_sizes: *enable_request_response_sizes_stats,
         ..TrackClusterStats::default()
@@ -357,10 +389,13 @@ fn preconnect(source: &Preconnect) -> Option<cluster::PreconnectPolicy> {
         per_endpoint_percent,
         predictive_percent,
     } = source;
+    if per_endpoint_percent.is_none() && predictive_percent.is_none() {
+        return None;
+    }
     let ratio = |percent: u32| wkt::DoubleValue {
         value: 0.01 * f64::from(percent),
     };
-    (per_endpoint_percent.is_some() || predictive_percent.is_some()).then(|| cluster::PreconnectPolicy {
+    Some(cluster::PreconnectPolicy {
         per_upstream_preconnect_ratio: per_endpoint_percent.map(ratio),
         predictive_preconnect_ratio: predictive_percent.map(ratio),
         ..cluster::PreconnectPolicy::default()

@@ -30,11 +30,14 @@ const CONNECTION_WINDOW: u32 = 1024 * 1024;
 /// HTTP/1 options of a listener, where it sets any.
 pub(crate) fn listener_http1(source: Option<&Http1Settings>) -> Option<Http1ProtocolOptions> {
     let source = source?;
-    let set = source.enable_trailers
+    let has_options = source.enable_trailers
         || source.preserve_header_case
         || source.http10.is_some()
         || !source.ignored_upgrade_types.is_empty();
-    set.then(|| Http1ProtocolOptions {
+    if !has_options {
+        return None;
+    }
+    Some(Http1ProtocolOptions {
         ignore_http_11_upgrade: source.ignored_upgrade_types.iter().map(string_matcher).collect(),
         ..upstream_http1(Some(source))
     })
@@ -60,22 +63,22 @@ fn upstream_http1(source: Option<&Http1Settings>) -> Http1ProtocolOptions {
         disable_safe_max_connection_duration: _,
         ignored_upgrade_types: _,
     } = source;
+    let default_host = http10.as_ref().and_then(|http10| http10.default_host.clone());
     Http1ProtocolOptions {
         enable_trailers: *enable_trailers,
-        header_key_format: preserve_header_case.then(|| http1_protocol_options::HeaderKeyFormat {
-            header_format: Some(
-                http1_protocol_options::header_key_format::HeaderFormat::StatefulFormatter(extension(
-                    "preserve_case",
-                    &PreserveCaseFormatterConfig::default(),
-                )),
-            ),
-        }),
+        header_key_format: preserve_header_case.then(preserved_header_case),
         accept_http_10: http10.is_some(),
-        default_host_for_http_10: http10
-            .as_ref()
-            .and_then(|http10| http10.default_host.clone())
-            .unwrap_or_default(),
+        default_host_for_http_10: default_host.unwrap_or_default(),
         ..Http1ProtocolOptions::default()
+    }
+}
+
+/// The format that keeps the case of header names.
+fn preserved_header_case() -> http1_protocol_options::HeaderKeyFormat {
+    use http1_protocol_options::header_key_format::HeaderFormat;
+    let formatter = extension("preserve_case", &PreserveCaseFormatterConfig::default());
+    http1_protocol_options::HeaderKeyFormat {
+        header_format: Some(HeaderFormat::StatefulFormatter(formatter)),
     }
 }
 
@@ -138,48 +141,38 @@ pub(super) fn upstream_options(
     requirements: ProtocolRequirements,
     filters: Vec<HttpFilter>,
 ) -> Option<wkt::Any> {
-    let http1_set = listener_sets_http1(source);
     let common = common_options(source);
-    let hash_policy = if source.is_route_destination {
-        Vec::new()
-    } else {
-        hash_policies(
-            source
-                .traffic
-                .load_balancer
-                .and_then(|balancer| balancer.consistent_hash.as_ref()),
-        )
+    // A route has its own hash policies.
+    let hash_policy = match source.traffic.load_balancer {
+        Some(balancer) if !source.is_route_destination => hash_policies(balancer.consistent_hash.as_ref()),
+        _ => Vec::new(),
     };
-    let wanted = source.use_client_protocol
+
+    let chooses_version = source.use_client_protocol
         || requirements.negotiation
-        || common.is_some()
-        || http1_set
         || requirements.http2
-        || !filters.is_empty()
-        || requirements.auto_sni
         || requirements.http1_only
-        || !hash_policy.is_empty();
-    wanted.then(|| {
-        pack(&HttpProtocolOptions {
-            hash_policy,
-            common_http_protocol_options: common,
-            upstream_protocol_options: Some(version(source, requirements, http1_set)),
-            upstream_http_protocol_options: server_name(source.endpoint_type, requirements),
-            http_filters: filters,
-            ..HttpProtocolOptions::default()
-        })
-    })
+        || listener_sets_http1(source);
+    let has_other_options = common.is_some() || requirements.auto_sni || !filters.is_empty() || !hash_policy.is_empty();
+    if !chooses_version && !has_other_options {
+        return None;
+    }
+
+    Some(pack(&HttpProtocolOptions {
+        hash_policy,
+        common_http_protocol_options: common,
+        upstream_protocol_options: Some(version(source, requirements)),
+        upstream_http_protocol_options: server_name(source.endpoint_type, requirements),
+        http_filters: filters,
+        ..HttpProtocolOptions::default()
+    }))
 }
 
 /// Chooses the upstream HTTP version; the first case that applies wins.
-fn version(source: &ClusterSource<'_>, requirements: ProtocolRequirements, http1_set: bool) -> UpstreamProtocolOptions {
+fn version(source: &ClusterSource<'_>, requirements: ProtocolRequirements) -> UpstreamProtocolOptions {
     let http1 = || upstream_http1(source.traffic.http1.or(source.http1));
     let http2 = || upstream_http2(source.traffic.http2);
-    let explicit = |config| {
-        UpstreamProtocolOptions::ExplicitHttpConfig(http_protocol_options::ExplicitHttpConfig {
-            protocol_config: Some(config),
-        })
-    };
+
     if source.use_client_protocol {
         UpstreamProtocolOptions::UseDownstreamProtocolConfig(http_protocol_options::UseDownstreamHttpConfig {
             http_protocol_options: Some(http1()),
@@ -202,7 +195,7 @@ fn version(source: &ClusterSource<'_>, requirements: ProtocolRequirements, http1
         })
     } else if requirements.http2 {
         explicit(ProtocolConfig::Http2ProtocolOptions(http2()))
-    } else if http1_set {
+    } else if listener_sets_http1(source) {
         explicit(ProtocolConfig::HttpProtocolOptions(http1()))
     } else if requirements.negotiation {
         UpstreamProtocolOptions::AutoConfig(http_protocol_options::AutoHttpConfig {
@@ -213,6 +206,13 @@ fn version(source: &ClusterSource<'_>, requirements: ProtocolRequirements, http1
     } else {
         explicit(ProtocolConfig::HttpProtocolOptions(Http1ProtocolOptions::default()))
     }
+}
+
+/// Uses exactly this HTTP version.
+const fn explicit(config: ProtocolConfig) -> UpstreamProtocolOptions {
+    UpstreamProtocolOptions::ExplicitHttpConfig(http_protocol_options::ExplicitHttpConfig {
+        protocol_config: Some(config),
+    })
 }
 
 /// Auto SNI. A dynamic resolver must take both the SNI and the accepted SANs from the host it resolves.
@@ -228,28 +228,21 @@ fn server_name(endpoint_type: EndpointType, requirements: ProtocolRequirements) 
 /// Connection timeouts and the request limit per connection. The maximum stream duration is set on the route, if there
 /// is one that can have it.
 fn common_options(source: &ClusterSource<'_>) -> Option<CommonOptions> {
-    let timeout = source
-        .traffic
-        .timeout
-        .and_then(|timeout| timeout.http.as_ref())
-        .map(|http| &http.cluster);
-    let options = CommonOptions {
-        idle_timeout: timeout
-            .and_then(|timeout| timeout.connection_idle_timeout)
-            .map(duration),
-        max_connection_duration: timeout
-            .and_then(|timeout| timeout.max_connection_duration)
-            .map(duration),
-        max_stream_duration: timeout
-            .filter(|_| !source.is_route_destination || source.limits_streams)
-            .and_then(|timeout| timeout.max_stream_duration)
-            .map(duration),
-        max_requests_per_connection: source
-            .traffic
-            .circuit_breaker
-            .and_then(|breaker| breaker.max_requests_per_connection)
-            .map(uint32),
-        ..CommonOptions::default()
-    };
-    (options != CommonOptions::default()).then_some(options)
+    let mut options = CommonOptions::default();
+    if let Some(http) = source.traffic.timeout.and_then(|timeout| timeout.http.as_ref()) {
+        options.idle_timeout = http.cluster.connection_idle_timeout.map(duration);
+        options.max_connection_duration = http.cluster.max_connection_duration.map(duration);
+        if !source.is_route_destination || source.limits_streams {
+            options.max_stream_duration = http.cluster.max_stream_duration.map(duration);
+        }
+    }
+    if let Some(breaker) = source.traffic.circuit_breaker {
+        options.max_requests_per_connection = breaker.max_requests_per_connection.map(uint32);
+    }
+
+    if options == CommonOptions::default() {
+        None
+    } else {
+        Some(options)
+    }
 }

@@ -47,27 +47,26 @@ pub(super) fn with_proxy_header(
     negotiates_http: bool,
 ) -> TransportSocket {
     let ProxyProtocol { version } = source;
-    let inner = inner.unwrap_or_else(|| {
-        if negotiates_http {
-            placeholder_socket()
-        } else {
-            RAW.clone()
-        }
-    });
-    let config = version.map(|version| ProxyProtocolConfig {
-        version: match version {
-            ProxyProtocolVersion::V1 => proxy_protocol_config::Version::V1,
-            ProxyProtocolVersion::V2 => proxy_protocol_config::Version::V2,
-        }
-        .into(),
+    let inner = match inner {
+        Some(inner) => inner,
+        None if negotiates_http => placeholder_socket(),
+        None => RAW.clone(),
+    };
+    let transport = ProxyProtocolUpstreamTransport {
+        config: version.map(header_config),
+        transport_socket: Some(inner),
+        ..ProxyProtocolUpstreamTransport::default()
+    };
+    packed_socket("envoy.transport_sockets.upstream_proxy_protocol", &transport)
+}
+
+fn header_config(version: ProxyProtocolVersion) -> ProxyProtocolConfig {
+    let version = match version {
+        ProxyProtocolVersion::V1 => proxy_protocol_config::Version::V1,
+        ProxyProtocolVersion::V2 => proxy_protocol_config::Version::V2,
+    };
+    ProxyProtocolConfig {
+        version: version.into(),
         ..ProxyProtocolConfig::default()
-    });
-    packed_socket(
-        "envoy.transport_sockets.upstream_proxy_protocol",
-        &ProxyProtocolUpstreamTransport {
-            config,
-            transport_socket: Some(inner),
-            ..ProxyProtocolUpstreamTransport::default()
-        },
-    )
+    }
 }

@@ -26,7 +26,8 @@ fn have_common_address(settings: &[DestinationSetting]) -> bool {
     let mut first_users = BTreeMap::new();
     for (index, setting) in settings.iter().enumerate() {
         for endpoint in &setting.endpoints {
-            if *first_users.entry(address(endpoint)).or_insert(index) != index {
+            let first_user = *first_users.entry(address(endpoint)).or_insert(index);
+            if first_user != index {
                 return true;
             }
         }
@@ -47,13 +48,21 @@ fn are_interchangeable(settings: &[DestinationSetting]) -> bool {
     })
 }
 
-/// The address, hostname and draining state of each endpoint.
-fn endpoint_set(setting: &DestinationSetting) -> BTreeSet<(Address<'_>, Option<&str>, bool)> {
-    setting
-        .endpoints
-        .iter()
-        .map(|it| (address(it), it.hostname.as_deref(), it.draining))
-        .collect()
+/// The properties of an endpoint that affect its traffic.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct EndpointIdentity<'a> {
+    address: Address<'a>,
+    hostname: Option<&'a str>,
+    draining: bool,
+}
+
+fn endpoint_set(setting: &DestinationSetting) -> BTreeSet<EndpointIdentity<'_>> {
+    let identities = setting.endpoints.iter().map(|endpoint| EndpointIdentity {
+        address: address(endpoint),
+        hostname: endpoint.hostname.as_deref(),
+        draining: endpoint.draining,
+    });
+    identities.collect()
 }
 
 fn address(endpoint: &DestinationEndpoint) -> Address<'_> {

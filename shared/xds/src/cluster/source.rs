@@ -37,7 +37,7 @@ pub(crate) struct ClusterTraffic<'a> {
 
 impl<'a> ClusterTraffic<'a> {
     /// Borrows the cluster settings of a traffic policy.
-    pub(crate) fn of(source: Option<&'a ClusterTrafficFeatures>) -> Self {
+    pub(crate) fn from_policy(source: Option<&'a ClusterTrafficFeatures>) -> Self {
         let Some(source) = source else { return Self::default() };
         let ClusterTrafficFeatures {
             load_balancer,
@@ -121,7 +121,7 @@ impl<'a> ClusterSource<'a> {
     }
 
     /// A cluster of a whole destination with default options.
-    pub(crate) fn of(destination: &'a RouteDestination) -> Self {
+    pub(crate) fn for_destination(destination: &'a RouteDestination) -> Self {
         Self {
             metadata: destination.metadata.as_deref(),
             ..Self::new(&destination.name, &destination.settings)

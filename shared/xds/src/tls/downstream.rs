@@ -4,7 +4,7 @@ use gateway_ir::route::string_match::StringMatch;
 use gateway_ir::tls::TlsConfig;
 
 use super::parameters::parameters;
-use super::sds::secret_reference;
+use super::sds::{certificate_references, secret_reference};
 use crate::message::pb::core::TransportSocket;
 use crate::message::pb::extensions::transport_sockets::quic::v3::QuicDownstreamTransport;
 use crate::message::pb::tls::certificate_validation_context::TrustChainVerification;
@@ -28,16 +28,17 @@ pub(crate) fn quic_socket(source: &TlsConfig) -> TransportSocket {
     let has_restrictions = !source.match_typed_subject_alt_names.is_empty()
         || !source.verify_certificate_hash.is_empty()
         || !source.verify_certificate_spki.is_empty();
-    // Over TCP, these make Envoy reject clients without a certificate. Over QUIC it has to be told.
+    // Over TCP, these restrictions imply that a certificate is required. Over QUIC, that must be set explicitly.
     if has_restrictions && !source.accept_untrusted {
         context.require_client_certificate = Some(boolean(true));
     }
     // QUIC doesn't validate the client's certificate again when it resumes a session.
-    let resumes = context.require_client_certificate.is_some().then(|| boolean(false));
+    let checks_clients = context.require_client_certificate.is_some();
+    let resumption = if checks_clients { Some(boolean(false)) } else { None };
     let config = QuicDownstreamTransport {
         downstream_tls_context: Some(context),
-        enable_early_data: resumes,
-        enable_resumption: resumes,
+        enable_early_data: resumption,
+        enable_resumption: resumption,
     };
     packed_socket("envoy.transport_sockets.quic", &config)
 }
@@ -51,25 +52,27 @@ pub(crate) fn alpn(source: &TlsConfig) -> Vec<String> {
 }
 
 fn context(source: &TlsConfig, alpn_protocols: Vec<String>) -> DownstreamTlsContext {
-    let validates = source.ca_certificate.is_some() || source.client_validation_enabled;
-    DownstreamTlsContext {
-        common_tls_context: Some(CommonTlsContext {
-            tls_params: parameters(source),
-            alpn_protocols,
-            tls_certificate_sds_secret_configs: source
-                .certificates
-                .iter()
-                .map(|certificate| secret_reference(&certificate.name, certificate.sds.as_ref()))
-                .collect(),
-            validation_context_type: validates.then(|| validation(source)),
-            ..CommonTlsContext::default()
-        }),
-        require_client_certificate: validates.then(|| boolean(source.require_client_certificate)),
+    let mut common = CommonTlsContext {
+        tls_params: parameters(source),
+        alpn_protocols,
+        tls_certificate_sds_secret_configs: certificate_references(&source.certificates),
+        ..CommonTlsContext::default()
+    };
+    let mut context = DownstreamTlsContext {
         disable_stateful_session_resumption: !source.stateful_session_resumption,
-        session_ticket_keys_type: (!source.stateless_session_resumption)
-            .then_some(SessionTicketKeysType::DisableStatelessSessionResumption(true)),
         ..DownstreamTlsContext::default()
+    };
+
+    if !source.stateless_session_resumption {
+        context.session_ticket_keys_type = Some(SessionTicketKeysType::DisableStatelessSessionResumption(true));
     }
+    if source.ca_certificate.is_some() || source.client_validation_enabled {
+        common.validation_context_type = Some(validation(source));
+        context.require_client_certificate = Some(boolean(source.require_client_certificate));
+    }
+
+    context.common_tls_context = Some(common);
+    context
 }
 
 fn validation(source: &TlsConfig) -> ValidationContextType {

@@ -26,18 +26,26 @@ pub(crate) fn secret_reference(name: &str, external: Option<&SdsConfig>) -> SdsS
             sds_config: Some(ads()),
         };
     };
-    let service = cluster_grpc_service(&cluster_name(&external.url()), "");
+    let server = ApiConfigSource {
+        api_type: ApiType::Grpc.into(),
+        grpc_services: vec![cluster_grpc_service(&cluster_name(&external.url()), "")],
+        ..ApiConfigSource::default()
+    };
     SdsSecretConfig {
         name: external.secret_name.clone(),
         sds_config: Some(ConfigSource {
-            config_source_specifier: Some(ConfigSourceSpecifier::ApiConfigSource(ApiConfigSource {
-                api_type: ApiType::Grpc.into(),
-                grpc_services: vec![service],
-                ..ApiConfigSource::default()
-            })),
+            config_source_specifier: Some(ConfigSourceSpecifier::ApiConfigSource(server)),
             ..ConfigSource::default()
         }),
     }
+}
+
+/// A reference to the secret of each certificate.
+pub(crate) fn certificate_references(certificates: &[TlsCertificate]) -> Vec<SdsSecretConfig> {
+    certificates
+        .iter()
+        .map(|certificate| secret_reference(&certificate.name, certificate.sds.as_ref()))
+        .collect()
 }
 
 /// The URLs of the SDS servers that provide these certificates and this CA.
@@ -63,6 +71,7 @@ pub(crate) fn server_cluster(url: &str) -> Result<Cluster, BuildError> {
         })),
         ..LbEndpoint::default()
     };
+
     #[expect(deprecated, reason = "the contents are Envoy Gateway's, which people patch")]
     Ok(Cluster {
         name: name.clone(),

@@ -24,27 +24,37 @@ pub(crate) fn certificate(source: &TlsCertificate) -> Option<Secret> {
         ocsp_staple,
         extension,
     } = source;
-    (sds.is_none() && extension.is_none()).then(|| Secret {
+    if sds.is_some() || extension.is_some() {
+        return None;
+    }
+
+    let mut content = EnvoyCertificate {
+        certificate_chain: Some(inline_bytes(certificate.as_slice())),
+        private_key: Some(inline_bytes(private_key.as_slice())),
+        ..EnvoyCertificate::default()
+    };
+    if !ocsp_staple.is_empty() {
+        content.ocsp_staple = Some(inline_bytes(ocsp_staple.as_slice()));
+    }
+    Some(Secret {
         name: name.clone(),
-        r#type: Some(secret::Type::TlsCertificate(EnvoyCertificate {
-            certificate_chain: Some(inline_bytes(certificate.as_slice())),
-            private_key: Some(inline_bytes(private_key.as_slice())),
-            ocsp_staple: (!ocsp_staple.is_empty()).then(|| inline_bytes(ocsp_staple.as_slice())),
-            ..EnvoyCertificate::default()
-        })),
+        r#type: Some(secret::Type::TlsCertificate(content)),
     })
 }
 
 /// A CA, with its revocation list.
 pub(crate) fn ca_certificate(source: &TlsCaCertificate, crl: Option<&TlsCrl>) -> Option<Secret> {
     let TlsCaCertificate { name, certificate, sds } = source;
-    let context = || CertificateValidationContext {
+    if sds.is_some() {
+        return None;
+    }
+    let context = CertificateValidationContext {
         trusted_ca: Some(inline_bytes(certificate.as_slice())),
         crl: crl.map(|crl| inline_bytes(crl.data.as_slice())),
         only_verify_leaf_cert_crl: crl.is_some_and(|crl| crl.only_verify_leaf_certificate),
         ..CertificateValidationContext::default()
     };
-    sds.is_none().then(|| validation(name, context()))
+    Some(validation(name, context))
 }
 
 /// A secret with this name for the system CA bundle.

@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
-use gateway_ir::tls::{TlsCertificate, TlsUpstreamConfig};
+use gateway_ir::tls::{SubjectAltName, TlsCertificate, TlsUpstreamConfig};
 
 use super::parameters::parameters;
-use super::sds::secret_reference;
+use super::sds::{certificate_references, secret_reference};
 use super::secrets::system_trust;
 use crate::cluster::destination::EndpointType;
 use crate::message::pb::core::{DataSource, TransportSocket, data_source};
@@ -103,41 +103,44 @@ pub(crate) fn upstream_socket(
         subject_alt_names,
         insecure_skip_verify,
     } = source;
-    let names: Vec<SubjectAltNameMatcher> = if subject_alt_names.is_empty() {
-        // Without explicit SANs, the certificate must match the SNI.
-        sni.iter().map(|name| name_matcher(SanType::Dns, name)).collect()
-    } else {
-        subject_alt_names
-            .iter()
-            .map(|name| match (&name.hostname, &name.uri) {
-                (Some(hostname), _) => name_matcher(SanType::Dns, hostname),
-                (None, uri) => name_matcher(SanType::Uri, uri.as_deref().unwrap_or_default()),
-            })
-            .collect()
+    let mut common = CommonTlsContext {
+        tls_params: parameters(tls),
+        alpn_protocols: tls.alpn_protocols.clone().unwrap_or_default(),
+        tls_certificate_sds_secret_configs: certificate_references(&tls.client_certificates),
+        ..CommonTlsContext::default()
     };
-    let knows_server_name = sni.is_some() || auto_sni || *auto_sni_from_endpoint_hostname;
+
+    let mut auto_sni_san_validation = false;
+    if !insecure_skip_verify {
+        let names = accepted_names(subject_alt_names, sni.as_deref());
+        let sends_sni = sni.is_some() || auto_sni || *auto_sni_from_endpoint_hostname;
+        // For a dynamic resolver, SANs are validated by a cluster option.
+        auto_sni_san_validation = names.is_empty() && sends_sni && endpoint_type != EndpointType::DynamicResolver;
+        common.validation_context_type = Some(validation(source, names));
+    }
+
     let context = UpstreamTlsContext {
         sni: sni.clone().unwrap_or_default(),
         auto_host_sni: *auto_sni_from_endpoint_hostname,
-        // For a dynamic resolver, SANs are validated by a cluster option.
-        auto_sni_san_validation: !insecure_skip_verify
-            && names.is_empty()
-            && knows_server_name
-            && endpoint_type != EndpointType::DynamicResolver,
-        common_tls_context: Some(CommonTlsContext {
-            tls_params: parameters(tls),
-            alpn_protocols: tls.alpn_protocols.clone().unwrap_or_default(),
-            tls_certificate_sds_secret_configs: tls
-                .client_certificates
-                .iter()
-                .map(|certificate| secret_reference(&certificate.name, certificate.sds.as_ref()))
-                .collect(),
-            validation_context_type: (!insecure_skip_verify).then(|| validation(source, names)),
-            ..CommonTlsContext::default()
-        }),
+        auto_sni_san_validation,
+        common_tls_context: Some(common),
         ..UpstreamTlsContext::default()
     };
     packed_socket("envoy.transport_sockets.tls", &context)
+}
+
+/// The names of which the backend's certificate must have one: the explicit SANs, or else the SNI.
+fn accepted_names(subject_alt_names: &[SubjectAltName], sni: Option<&str>) -> Vec<SubjectAltNameMatcher> {
+    if subject_alt_names.is_empty()
+        && let Some(sni) = sni
+    {
+        return vec![name_matcher(SanType::Dns, sni)];
+    }
+    let matchers = subject_alt_names.iter().map(|name| match &name.hostname {
+        Some(hostname) => name_matcher(SanType::Dns, hostname),
+        None => name_matcher(SanType::Uri, name.uri.as_deref().unwrap_or_default()),
+    });
+    matchers.collect()
 }
 
 fn validation(
