@@ -10,7 +10,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::values::{AddressRange, address_range};
 
 use crate::message::pb::core::header_value_option::HeaderAppendAction;
-use crate::message::pb::core::{CidrRange, HeaderValue, HeaderValueOption};
+use crate::message::pb::core::{CidrRange, HeaderValue, HeaderValueOption, TypedExtensionConfig};
 use crate::message::pb::extensions::http::original_ip_detection::custom_header::v3::CustomHeaderConfig;
 use crate::message::pb::extensions::http::original_ip_detection::xff::v3::{XffConfig, XffTrustedCidrs};
 use crate::message::pb::hcm::HttpConnectionManager;
@@ -34,11 +34,10 @@ const REQUEST_ID: &str = "x-request-id";
 /// Sets how `manager` detects the client address.
 pub(super) fn detect_client(manager: &mut HttpConnectionManager, listener: &HttpListener) -> Result<(), BuildError> {
     let trust = client_trust(listener)?;
-    let forwarded = listener
-        .client_ip_detection
-        .as_ref()
-        .and_then(|it| it.x_forwarded_for.as_ref());
-    let skip_append = forwarded.is_some_and(|it| it.disable_x_forwarded_for_append == Some(true));
+    let detection = listener.client_ip_detection.as_ref();
+    let forwarded_for = detection.and_then(|detection| detection.x_forwarded_for.as_ref());
+    let skip_append = forwarded_for.is_some_and(|settings| settings.disable_x_forwarded_for_append == Some(true));
+
     manager.use_remote_address = Some(boolean(trust.is_edge()));
     match trust {
         ClientTrust::NoProxy => manager.skip_xff_append = skip_append,
@@ -47,31 +46,37 @@ pub(super) fn detect_client(manager: &mut HttpConnectionManager, listener: &Http
             manager.skip_xff_append = skip_append;
         }
         ClientTrust::Ranges(ranges) => {
-            let config = XffConfig {
-                xff_trusted_cidrs: Some(XffTrustedCidrs {
-                    cidrs: ranges.iter().map(cidr_range).collect(),
-                }),
-                skip_xff_append: Some(boolean(skip_append)),
-                ..XffConfig::default()
-            };
-            manager.original_ip_detection_extensions =
-                vec![extension("envoy.extensions.http.original_ip_detection.xff", &config)];
+            manager.original_ip_detection_extensions = vec![detection_by_ranges(&ranges, skip_append)];
         }
         ClientTrust::Header { name, is_required } => {
-            let config = CustomHeaderConfig {
-                header_name: name,
-                reject_with_status: is_required.then(|| HttpStatus {
-                    code: StatusCode::Forbidden.into(),
-                }),
-                allow_extension_to_set_address_as_trusted: true,
-            };
-            manager.original_ip_detection_extensions = vec![extension(
-                "envoy.extensions.http.original_ip_detection.custom_header",
-                &config,
-            )];
+            manager.original_ip_detection_extensions = vec![detection_by_header(name, is_required)];
         }
     }
     Ok(())
+}
+
+/// Takes the client's address from `X-Forwarded-For`, skipping the proxies in the trusted `ranges`.
+fn detection_by_ranges(ranges: &[AddressRange], skip_append: bool) -> TypedExtensionConfig {
+    let config = XffConfig {
+        xff_trusted_cidrs: Some(XffTrustedCidrs {
+            cidrs: ranges.iter().map(cidr_range).collect(),
+        }),
+        skip_xff_append: Some(boolean(skip_append)),
+        ..XffConfig::default()
+    };
+    extension("envoy.extensions.http.original_ip_detection.xff", &config)
+}
+
+/// Takes the client's address from a header. If that `is_required`, a request without it gets 403.
+fn detection_by_header(header_name: String, is_required: bool) -> TypedExtensionConfig {
+    let config = CustomHeaderConfig {
+        header_name,
+        reject_with_status: is_required.then(|| HttpStatus {
+            code: StatusCode::Forbidden.into(),
+        }),
+        allow_extension_to_set_address_as_trusted: true,
+    };
+    extension("envoy.extensions.http.original_ip_detection.custom_header", &config)
 }
 
 /// The headers to remove before client IP detection, because Envoy doesn't remove them itself.
@@ -82,14 +87,14 @@ pub(super) fn untrusted_headers(listener: &HttpListener) -> Result<Vec<&'static 
     }
     let mut names = EDGE_HEADERS.to_vec();
     // Envoy generates an ID for a request without one.
-    if matches!(
-        listener.headers.as_ref().and_then(|it| it.request_id),
-        None | Some(RequestIdAction::Generate)
-    ) {
+    let request_id = listener.headers.as_ref().and_then(|headers| headers.request_id);
+    if matches!(request_id, None | Some(RequestIdAction::Generate)) {
         names.push(REQUEST_ID);
     }
     // An Envoy in front can name the client in one of them.
-    names.retain(|name| !trust.header().is_some_and(|trusted| trusted.eq_ignore_ascii_case(name)));
+    if let Some(trusted) = trust.header() {
+        names.retain(|name| !trusted.eq_ignore_ascii_case(name));
+    }
     Ok(names)
 }
 

@@ -25,28 +25,30 @@ pub(super) fn add_http_chain(listener: &mut Listener, source: &HcmSource<'_>, qu
     let http = source.listener;
     let manager = connection_manager(source, quic)?;
     let mut filters = Vec::with_capacity(2);
-    filters.extend(connection_limit(
-        &stat_prefix(http, source.options),
-        http.connection.as_ref(),
-    ));
+    if let Some(limit) = connection_limit(&stat_prefix(http, source.options), http.connection.as_ref()) {
+        filters.push(limit);
+    }
     filters.push(network_filter(CONNECTION_MANAGER, &manager));
+
+    let handshake_timeout = http
+        .timeout
+        .as_ref()
+        .and_then(|timeout| timeout.tcp.as_ref()?.tls_handshake_timeout);
     let mut chain = FilterChain {
         name: route_config_name(http, source.options),
         filters,
-        transport_socket_connect_timeout: http
-            .timeout
-            .as_ref()
-            .and_then(|timeout| timeout.tcp.as_ref()?.tls_handshake_timeout)
-            .map(duration),
+        transport_socket_connect_timeout: handshake_timeout.map(duration),
         ..FilterChain::default()
     };
+
     match &http.tls {
         Some(tls) => {
-            chain.transport_socket = Some(if quic {
+            let socket = if quic {
                 quic_socket(tls)
             } else {
                 downstream_socket(tls, alpn(tls))
-            });
+            };
+            chain.transport_socket = Some(socket);
             add_chain_for_names(listener, chain, &http.hostnames, &tls.fingerprints);
         }
         None => listener.default_filter_chain = Some(chain),

@@ -5,7 +5,7 @@ use gateway_api::client_traffic_policy::requests::{
     XfccForwardMode,
 };
 use gateway_api::envoy_proxy::RequestIdExtensionAction;
-use gateway_ir::listener::client_settings::{HeaderSettings, Http1Settings, MAX_HTTP2_FIELD_KIB};
+use gateway_ir::listener::client_settings::{HeaderSettings, Http1Settings, Http10Settings, MAX_HTTP2_FIELD_KIB};
 use gateway_ir::listener::http::HttpListener;
 
 use super::client_ip::{detect_client, untrusted_headers};
@@ -17,7 +17,7 @@ use crate::http_filters::http_filters;
 use crate::http_filters::security::geo_ip;
 use crate::message::encode::pack;
 use crate::message::pb::core::{
-    Http2ProtocolOptions, Http3ProtocolOptions, HttpProtocolOptions, SchemeHeaderTransformation, http_protocol_options,
+    Http2ProtocolOptions, Http3ProtocolOptions, SchemeHeaderTransformation, http_protocol_options,
 };
 use crate::message::pb::extensions::request_id::uuid::v3::UuidRequestIdConfig;
 use crate::message::pb::hcm::http_connection_manager::{
@@ -38,50 +38,73 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
     let headers = listener.headers.as_ref();
     let mut removed_headers = untrusted_headers(listener)?;
     // Strip geolocation headers from requests, or a client could spoof them when its address isn't in the database.
-    let routes = source.listeners.iter().flat_map(|chained| &chained.routes).copied();
-    removed_headers.extend(geo_ip::headers(routes));
+    removed_headers.extend(geo_ip::headers(source.routes()));
+
+    let rds = Rds {
+        config_source: Some(ads()),
+        route_config_name: source.route_config.to_owned(),
+    };
     let mut manager = HttpConnectionManager {
-        access_log: access_logs(source.access_log, AccessLogSite::Route)?,
-        codec_type: if quic { CodecType::Http3 } else { tcp_codec(listener) }.into(),
-        http3_protocol_options: quic.then(Http3ProtocolOptions::default),
         stat_prefix: stat_prefix(listener, source.options),
-        route_specifier: Some(http_connection_manager::RouteSpecifier::Rds(Rds {
-            config_source: Some(ads()),
-            route_config_name: source.route_config.to_owned(),
-        })),
-        http_protocol_options: listener_http1(http1(source).as_ref()),
-        http2_protocol_options: Some(Http2ProtocolOptions {
-            max_header_field_size_kb: headers.and_then(http2_field_limit).map(uint32),
-            ..listener_http2(listener.http2.as_ref())
-        }),
+        route_specifier: Some(http_connection_manager::RouteSpecifier::Rds(rds)),
+        access_log: access_logs(source.access_log, AccessLogSite::Route)?,
         local_reply_config: late_headers::local_reply_config(source)?,
-        // Don't set `server: envoy`.
-        server_header_transformation: http_connection_manager::ServerHeaderTransformation::PassThrough.into(),
-        forward_proto_config: listener.forward_proto_config.as_ref().map(forward_proto),
-        max_request_headers_kb: headers.and_then(|headers| headers.max_request_headers_kb).map(uint32),
-        normalize_path: Some(boolean(true)),
-        merge_slashes: listener.path.merge_slashes,
-        path_with_escaped_slashes_action: escaped_slashes(listener.path.escaped_slashes_action).into(),
-        common_http_protocol_options: Some(HttpProtocolOptions {
-            headers_with_underscores_action: underscores(headers).into(),
-            ..HttpProtocolOptions::default()
-        }),
         tracing: source.tracing.map(listener_tracing).transpose()?,
         early_header_mutation_extensions: early_mutations(headers, &removed_headers)?,
         request_id_extension: listener.request_id.and_then(request_id_extension),
-        strip_trailing_host_dot: listener.host.as_ref().is_some_and(|host| host.strip_trailing_host_dot),
-        scheme_header_transformation: listener.match_backend_scheme.then(|| SchemeHeaderTransformation {
-            match_upstream: true,
-            ..SchemeHeaderTransformation::default()
-        }),
         http_filters: http_filters(source)?,
         ..HttpConnectionManager::default()
     };
+
+    set_http_versions(&mut manager, source, quic);
+    set_url_handling(&mut manager, listener);
+    set_header_handling(&mut manager, headers);
     detect_client(&mut manager, listener)?;
     forward_client_certificate(&mut manager, headers);
-    request_ids(&mut manager, headers);
-    timeouts_and_limits(&mut manager, listener);
+    set_request_ids(&mut manager, headers);
+    set_timeouts_and_limits(&mut manager, listener);
     Ok(manager)
+}
+
+/// Sets which HTTP versions `manager` serves, and their options.
+fn set_http_versions(manager: &mut HttpConnectionManager, source: &HcmSource<'_>, quic: bool) {
+    let listener = source.listener;
+    if quic {
+        manager.codec_type = CodecType::Http3.into();
+        manager.http3_protocol_options = Some(Http3ProtocolOptions::default());
+    } else {
+        manager.codec_type = tcp_codec(listener).into();
+    }
+
+    manager.http_protocol_options = listener_http1(http1(source).as_ref());
+    manager.http2_protocol_options = Some(Http2ProtocolOptions {
+        max_header_field_size_kb: listener.headers.as_ref().and_then(http2_field_limit).map(uint32),
+        ..listener_http2(listener.http2.as_ref())
+    });
+}
+
+/// Sets how the path, host and scheme of a request are normalized.
+fn set_url_handling(manager: &mut HttpConnectionManager, listener: &HttpListener) {
+    manager.normalize_path = Some(boolean(true));
+    manager.merge_slashes = listener.path.merge_slashes;
+    manager.path_with_escaped_slashes_action = escaped_slashes(listener.path.escaped_slashes_action).into();
+    manager.strip_trailing_host_dot = listener.host.as_ref().is_some_and(|host| host.strip_trailing_host_dot);
+
+    manager.forward_proto_config = listener.forward_proto_config.as_ref().map(forward_proto);
+    if listener.match_backend_scheme {
+        manager.scheme_header_transformation = Some(SchemeHeaderTransformation {
+            match_upstream: true,
+            ..SchemeHeaderTransformation::default()
+        });
+    }
+}
+
+/// Sets which request headers are accepted, and keeps Envoy from setting `server: envoy`.
+fn set_header_handling(manager: &mut HttpConnectionManager, headers: Option<&HeaderSettings>) {
+    manager.server_header_transformation = http_connection_manager::ServerHeaderTransformation::PassThrough.into();
+    manager.max_request_headers_kb = headers.and_then(|headers| headers.max_request_headers_kb).map(uint32);
+    let common = manager.common_http_protocol_options.get_or_insert_default();
+    common.headers_with_underscores_action = underscores(headers).into();
 }
 
 /// The HTTP versions that the listener serves over TCP. Envoy completes a handshake without a common ALPN protocol, so
@@ -103,17 +126,20 @@ fn tcp_codec(listener: &HttpListener) -> CodecType {
 /// is that of the first listener by name that has one.
 fn http1(source: &HcmSource<'_>) -> Option<Http1Settings> {
     let mut settings = source.listener.http1.clone()?;
-    let all = source
-        .listeners
-        .iter()
-        .filter_map(|it| Some((&it.listener.core.name, it.listener.http1.as_ref()?.http10.as_ref()?)));
-    if let Some((_, http10)) = all
-        .filter(|(_, it)| it.default_host.is_some())
-        .min_by_key(|(name, _)| *name)
-    {
-        settings.http10 = Some(http10.clone());
+    let listeners = source.listeners.iter().map(|chained| chained.listener);
+    let first_with_host = listeners
+        .filter(|listener| http10_with_default_host(listener).is_some())
+        .min_by_key(|listener| &listener.core.name);
+    if let Some(listener) = first_with_host {
+        settings.http10 = http10_with_default_host(listener).cloned();
     }
     Some(settings)
+}
+
+/// The listener's HTTP/1.0 settings, if they have a default host.
+fn http10_with_default_host(listener: &HttpListener) -> Option<&Http10Settings> {
+    let http10 = listener.http1.as_ref()?.http10.as_ref();
+    http10.filter(|http10| http10.default_host.is_some())
 }
 
 /// The limit of one HTTP/2 header, if the limit of all headers is above Envoy's default for it.
@@ -182,11 +208,12 @@ fn forward_client_certificate(manager: &mut HttpConnectionManager, headers: Opti
         Some(XfccForwardMode::AlwaysForwardOnly) => ForwardClientCertDetails::AlwaysForwardOnly,
     };
     manager.forward_client_cert_details = mode.into();
-    let writes = matches!(
+
+    let writes_details = matches!(
         mode,
         ForwardClientCertDetails::AppendForward | ForwardClientCertDetails::SanitizeSet
     );
-    if writes && !source.cert_details_to_add.is_empty() {
+    if writes_details && !source.cert_details_to_add.is_empty() {
         let has = |data| source.cert_details_to_add.contains(&data);
         manager.set_current_client_cert_details = Some(SetCurrentClientCertDetails {
             cert: has(XfccCertData::Cert),
@@ -200,8 +227,8 @@ fn forward_client_certificate(manager: &mut HttpConnectionManager, headers: Opti
     }
 }
 
-/// Whether `x-request-id` is made and whether a client's is kept.
-fn request_ids(manager: &mut HttpConnectionManager, headers: Option<&HeaderSettings>) {
+/// Sets whether Envoy generates `x-request-id`, and whether it keeps a client's.
+fn set_request_ids(manager: &mut HttpConnectionManager, headers: Option<&HeaderSettings>) {
     let Some(action) = headers.and_then(|headers| headers.request_id) else {
         return;
     };
@@ -231,29 +258,27 @@ fn request_id_extension(action: RequestIdExtensionAction) -> Option<RequestIdExt
     })
 }
 
-fn timeouts_and_limits(manager: &mut HttpConnectionManager, listener: &HttpListener) {
-    let timeout = listener.timeout.as_ref().and_then(|timeout| timeout.http.as_ref());
-    let limit = listener
-        .connection
-        .as_ref()
-        .and_then(|connection| connection.limit.as_ref());
+fn set_timeouts_and_limits(manager: &mut HttpConnectionManager, listener: &HttpListener) {
     let common = manager.common_http_protocol_options.get_or_insert_default();
-    if let Some(timeout) = timeout {
+
+    if let Some(timeout) = listener.timeout.as_ref().and_then(|timeout| timeout.http.as_ref()) {
         common.idle_timeout = timeout.idle_timeout.map(duration);
         manager.request_timeout = timeout.request_received_timeout.map(duration);
         manager.request_headers_timeout = timeout.request_headers_received_timeout.map(duration);
         manager.stream_idle_timeout = timeout.stream_idle_timeout.map(duration);
     }
-    if let Some(limit) = limit {
+
+    if let Some(connection) = &listener.connection
+        && let Some(limit) = &connection.limit
+    {
         common.max_connection_duration = limit.max_connection_duration.map(duration);
         common.max_connection_duration_jitter = limit.max_connection_duration_jitter.map(percent);
         common.max_requests_per_connection = limit.max_requests_per_connection.map(uint32);
         common.max_stream_duration = limit.max_stream_duration.map(duration);
-        // HTTP/1 clients are told to close instead of being cut off, unless that is disabled.
-        manager.http1_safe_max_connection_duration = limit.max_connection_duration.is_some()
-            && !listener
-                .http1
-                .as_ref()
-                .is_some_and(|http1| http1.disable_safe_max_connection_duration);
+
+        // Envoy asks HTTP/1 clients to close the connection instead of cutting them off, unless that is disabled.
+        let http1 = listener.http1.as_ref();
+        let is_disabled = http1.is_some_and(|http1| http1.disable_safe_max_connection_duration);
+        manager.http1_safe_max_connection_duration = limit.max_connection_duration.is_some() && !is_disabled;
     }
 }

@@ -14,40 +14,38 @@ use crate::message::pb::core::{HeaderValue, HeaderValueOption, TypedExtensionCon
 use crate::message::pb::extensions::filters::http::header_mutation::v3::{HeaderMutation as Filter, Mutations};
 use crate::message::pb::extensions::http::early_header_mutation::header_mutation::v3::HeaderMutation as EarlyMutation;
 use crate::message::pb::hcm::HttpFilter;
-use crate::message::pb::mutation_rules::{HeaderMutation, header_mutation};
+use crate::message::pb::mutation_rules::HeaderMutation;
+use crate::message::pb::mutation_rules::header_mutation::{Action, RemoveOnMatch};
 use crate::message::string_match::string_matcher;
 use crate::message::values::extension;
 use crate::problem::BuildError;
 use crate::route::headers::added_headers;
 
-/// Request header mutations before routing. The internal headers in `ours` are removed, so that clients can't set them.
+/// Request header mutations before routing. The `internal_headers` are removed, so that clients can't set them.
 pub(super) fn early_mutations(
     headers: Option<&HeaderSettings>,
-    ours: &[&str],
+    internal_headers: &[&str],
 ) -> Result<Vec<TypedExtensionConfig>, BuildError> {
-    let mut mutations = headers
-        .map(|headers| {
-            mutations(
-                &headers.early_request_header_mutations,
-                &headers.early_add_request_headers,
-                &headers.early_remove_request_headers,
-                &headers.early_remove_request_headers_on_match,
-            )
-        })
-        .transpose()?
-        .unwrap_or_default();
-    let removed = |name: &&str| header_mutation::Action::Remove((*name).to_owned());
-    mutations.extend(
-        ours.iter()
-            .map(removed)
-            .map(|action| HeaderMutation { action: Some(action) }),
-    );
+    let mut mutations = match headers {
+        Some(headers) => mutations(
+            &headers.early_request_header_mutations,
+            &headers.early_add_request_headers,
+            &headers.early_remove_request_headers,
+            &headers.early_remove_request_headers_on_match,
+        )?,
+        None => Vec::new(),
+    };
+    for &name in internal_headers {
+        mutations.push(mutation(Action::Remove(name.to_owned())));
+    }
+
     if mutations.is_empty() {
         return Ok(Vec::new());
     }
+    let config = EarlyMutation { mutations };
     Ok(vec![extension(
         "envoy.http.early_header_mutation.header_mutation",
-        &EarlyMutation { mutations },
+        &config,
     )])
 }
 
@@ -55,23 +53,22 @@ pub(super) fn early_mutations(
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.header_mutation", late_mutations);
 
 fn late_mutations(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let response_mutations = late_response_mutations(chained.listener)?;
-    let request_mutations = Vec::from_iter(client_ip::external_address(chained.listener)?);
-    if response_mutations.is_empty() && request_mutations.is_empty() {
+    let mut mutations = Mutations {
+        response_mutations: late_response_mutations(chained.listener)?,
+        ..Mutations::default()
+    };
+    if let Some(write_address) = client_ip::external_address(chained.listener)? {
+        mutations.request_mutations.push(write_address);
+    }
+
+    if mutations.response_mutations.is_empty() && mutations.request_mutations.is_empty() {
         return Ok(Vec::new());
     }
-    let mutations = Some(Mutations {
-        request_mutations,
-        response_mutations,
-        ..Mutations::default()
-    });
-    Ok(vec![kind::filter(
-        KIND.name,
-        &Filter {
-            mutations,
-            ..Filter::default()
-        },
-    )])
+    let config = Filter {
+        mutations: Some(mutations),
+        ..Filter::default()
+    };
+    Ok(vec![kind::filter(KIND.name, &config)])
 }
 
 /// The changes that `listener` makes to every response, in order.
@@ -87,30 +84,42 @@ pub(super) fn late_response_mutations(listener: &HttpListener) -> Result<Vec<Hea
     )
 }
 
+/// Envoy's mutations for the four lists, in the order of the arguments.
 fn mutations(
     ordered: &[Ordered],
     add: &[AddHeader],
     remove: &[String],
     remove_on_match: &[StringMatch],
 ) -> Result<Vec<HeaderMutation>, BuildError> {
-    use header_mutation::{Action, RemoveOnMatch};
-    let matching = |matcher: &StringMatch| {
-        Action::RemoveOnMatch(RemoveOnMatch {
-            key_matcher: Some(string_matcher(matcher)),
-        })
-    };
-    let ordered = ordered.iter().map(|mutation| match mutation {
-        Ordered::Write(write) => Action::Append(written(write)),
-        Ordered::Remove(name) => Action::Remove(name.clone()),
-        Ordered::RemoveOnMatch(matcher) => matching(matcher),
-    });
-    let added = added_headers(add)?.into_iter().map(Action::Append);
-    let removed = remove.iter().cloned().map(Action::Remove);
-    let all = ordered
-        .chain(added)
-        .chain(removed)
-        .chain(remove_on_match.iter().map(matching));
-    Ok(all.map(|action| HeaderMutation { action: Some(action) }).collect())
+    let mut mutations = Vec::new();
+    for step in ordered {
+        let action = match step {
+            Ordered::Write(write) => Action::Append(written(write)),
+            Ordered::Remove(name) => Action::Remove(name.clone()),
+            Ordered::RemoveOnMatch(matcher) => remove_matching(matcher),
+        };
+        mutations.push(mutation(action));
+    }
+    for header in added_headers(add)? {
+        mutations.push(mutation(Action::Append(header)));
+    }
+    for name in remove {
+        mutations.push(mutation(Action::Remove(name.clone())));
+    }
+    for matcher in remove_on_match {
+        mutations.push(mutation(remove_matching(matcher)));
+    }
+    Ok(mutations)
+}
+
+const fn mutation(action: Action) -> HeaderMutation {
+    HeaderMutation { action: Some(action) }
+}
+
+fn remove_matching(name: &StringMatch) -> Action {
+    Action::RemoveOnMatch(RemoveOnMatch {
+        key_matcher: Some(string_matcher(name)),
+    })
 }
 
 fn written(source: &HeaderWrite) -> HeaderValueOption {

@@ -17,42 +17,44 @@ use crate::message::pb::accesslog::{AccessLogFilter, ComparisonFilter, StatusCod
 use crate::message::pb::core::header_value_option::HeaderAppendAction as Write;
 use crate::message::pb::core::{HeaderValueOption, RuntimeUInt32};
 use crate::message::pb::hcm::{LocalReplyConfig, ResponseMapper};
+use crate::message::pb::matcher::StringMatcher;
 use crate::message::pb::matcher::string_matcher::MatchPattern;
 use crate::message::pb::mutation_rules::header_mutation::Action;
 use crate::problem::BuildError;
 
 /// The local reply config, if the listener has late headers and a route whose responses a filter can replace.
 pub(super) fn local_reply_config(source: &HcmSource<'_>) -> Result<Option<LocalReplyConfig>, BuildError> {
-    if !source
-        .listeners
-        .iter()
-        .flat_map(|chained| &chained.routes)
-        .any(|route| may_replace_responses(route))
-    {
+    if !source.routes().any(may_replace_responses) {
         return Ok(None);
     }
-    let headers_to_add = LateHeaders::of(source.listener)?.writes(true);
-    let any_status = ComparisonFilter {
+    let headers_to_add = LateHeaders::from_listener(source.listener)?.repeatable();
+    if headers_to_add.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(LocalReplyConfig {
+        mappers: vec![ResponseMapper {
+            filter: Some(any_status()),
+            headers_to_add,
+            ..ResponseMapper::default()
+        }],
+        ..LocalReplyConfig::default()
+    }))
+}
+
+/// A filter that matches every response.
+fn any_status() -> AccessLogFilter {
+    let at_least_zero = ComparisonFilter {
         op: comparison_filter::Op::Ge.into(),
         value: Some(RuntimeUInt32 {
             default_value: 0,
             runtime_key: "late_response_headers.min_status".to_owned(),
         }),
     };
-    let filter = FilterSpecifier::StatusCodeFilter(StatusCodeFilter {
-        comparison: Some(any_status),
-    });
-    let filter = Some(AccessLogFilter {
-        filter_specifier: Some(filter),
-    });
-    Ok((!headers_to_add.is_empty()).then(|| LocalReplyConfig {
-        mappers: vec![ResponseMapper {
-            filter,
-            headers_to_add,
-            ..ResponseMapper::default()
-        }],
-        ..LocalReplyConfig::default()
-    }))
+    AccessLogFilter {
+        filter_specifier: Some(FilterSpecifier::StatusCodeFilter(StatusCodeFilter {
+            comparison: Some(at_least_zero),
+        })),
+    }
 }
 
 fn may_replace_responses(route: &HttpRoute) -> bool {
@@ -69,12 +71,10 @@ fn may_replace_responses(route: &HttpRoute) -> bool {
 pub(crate) struct LateHeaders(Vec<Action>);
 
 impl LateHeaders {
-    pub(crate) fn of(listener: &HttpListener) -> Result<Self, BuildError> {
+    pub(crate) fn from_listener(listener: &HttpListener) -> Result<Self, BuildError> {
+        let mutations = late_response_mutations(listener)?;
         Ok(Self(
-            late_response_mutations(listener)?
-                .into_iter()
-                .filter_map(|it| it.action)
-                .collect(),
+            mutations.into_iter().filter_map(|mutation| mutation.action).collect(),
         ))
     }
 
@@ -85,36 +85,37 @@ impl LateHeaders {
 
     /// The writes that are missing from the local reply config.
     pub(crate) fn appended(&self) -> Vec<HeaderValueOption> {
-        self.writes(false)
+        let headers = self.net_writes().filter(|net| !net.is_repeatable());
+        headers.flat_map(|net| net.writes).collect()
     }
 
-    /// The writes that remain after all mutations, for the headers that are, or are not, the same when written twice.
-    fn writes(&self, repeatable: bool) -> Vec<HeaderValueOption> {
+    /// The writes of the headers that are the same when written twice.
+    fn repeatable(&self) -> Vec<HeaderValueOption> {
+        let headers = self.net_writes().filter(NetWrites::is_repeatable);
+        headers.flat_map(|net| net.writes).collect()
+    }
+
+    /// The writes that remain after all mutations, for each header in the order of the names.
+    fn net_writes(&self) -> impl Iterator<Item = NetWrites> {
         let mut by_name: BTreeMap<String, NetWrites> = BTreeMap::new();
         for action in &self.0 {
             if let Action::Append(write) = action {
                 by_name.entry(name_of(write)).or_default();
             }
         }
+
         for (name, net) in &mut by_name {
             for action in &self.0 {
-                match action {
-                    Action::Append(write) if name_of(write) == *name => net.write(write),
-                    _ if removes(action, name) => {
-                        *net = NetWrites {
-                            is_present: Some(false),
-                            writes: Vec::new(),
-                        }
-                    }
-                    _ => {}
+                if let Action::Append(write) = action
+                    && name_of(write) == *name
+                {
+                    net.write(write);
+                } else if removes(action, name) {
+                    net.remove();
                 }
             }
         }
-        by_name
-            .into_values()
-            .filter(|net| net.is_repeatable() == repeatable)
-            .flat_map(|net| net.writes)
-            .collect()
+        by_name.into_values()
     }
 }
 
@@ -127,32 +128,39 @@ struct NetWrites {
 }
 
 impl NetWrites {
+    fn remove(&mut self) {
+        self.is_present = Some(false);
+        self.writes.clear();
+    }
+
     fn write(&mut self, write: &HeaderValueOption) {
         match (write.append_action(), self.is_present) {
-            (Write::AddIfAbsent, Some(true)) | (Write::OverwriteIfExists, Some(false)) => return,
-            (Write::OverwriteIfExists, None) => {
-                self.writes = vec![write.clone()];
-                return;
-            }
+            // The write has no effect.
+            (Write::AddIfAbsent, Some(true)) | (Write::OverwriteIfExists, Some(false)) => {}
+            // Whether the header is present still depends on the response.
+            (Write::OverwriteIfExists, None) => self.writes = vec![write.clone()],
+            // The earlier values stay.
             (Write::AppendIfExistsOrAdd, None | Some(true)) | (Write::AddIfAbsent, None) => {
-                self.writes.push(write.clone())
+                self.writes.push(write.clone());
+                self.is_present = Some(true);
             }
+            // The header ends up with exactly this value.
             _ => {
                 self.writes = vec![HeaderValueOption {
                     append_action: Write::OverwriteIfExistsOrAdd.into(),
                     ..write.clone()
                 }];
+                self.is_present = Some(true);
             }
         }
-        self.is_present = Some(true);
     }
 
+    /// Whether applying the writes twice gives the same header as applying them once.
     fn is_repeatable(&self) -> bool {
         match self.writes.as_slice() {
+            [] => false,
             [only] => only.append_action() != Write::AppendIfExistsOrAdd,
-            several => several
-                .first()
-                .is_some_and(|first| first.append_action() == Write::OverwriteIfExistsOrAdd),
+            [first, ..] => first.append_action() == Write::OverwriteIfExistsOrAdd,
         }
     }
 }
@@ -167,17 +175,23 @@ fn name_of(write: &HeaderValueOption) -> String {
 
 /// Whether `action` removes the header with the lower-case `name`.
 fn removes(action: &Action, name: &str) -> bool {
-    let pattern = match action {
-        Action::Remove(removed) => return removed.eq_ignore_ascii_case(name),
-        Action::RemoveOnMatch(removal) => removal.key_matcher.as_ref().and_then(|it| it.match_pattern.as_ref()),
-        Action::Append(_) => None,
-    };
-    match pattern {
+    match action {
+        Action::Remove(removed) => removed.eq_ignore_ascii_case(name),
+        Action::RemoveOnMatch(removal) => removal
+            .key_matcher
+            .as_ref()
+            .is_some_and(|matcher| matches_name(matcher, name)),
+        Action::Append(_) => false,
+    }
+}
+
+fn matches_name(matcher: &StringMatcher, name: &str) -> bool {
+    match &matcher.match_pattern {
         Some(MatchPattern::Exact(text)) => name == text,
         Some(MatchPattern::Prefix(text)) => name.starts_with(text),
         Some(MatchPattern::Suffix(text)) => name.ends_with(text),
-        Some(MatchPattern::SafeRegex(it)) => {
-            Regex::new(&format!("^(?:{})$", it.regex)).is_ok_and(|it| it.is_match(name))
+        Some(MatchPattern::SafeRegex(pattern)) => {
+            Regex::new(&format!("^(?:{})$", pattern.regex)).is_ok_and(|regex| regex.is_match(name))
         }
         _ => false,
     }

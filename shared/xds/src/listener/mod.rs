@@ -45,25 +45,22 @@ pub(super) fn tcp_listener(
     access_log: Option<&AccessLog>,
     options: &XdsBuildOptions,
 ) -> Result<Listener, BuildError> {
-    let accept = match connection.and_then(|connection| connection.max_accept_per_socket_event) {
+    let max_accepted = match connection.and_then(|connection| connection.max_accept_per_socket_event) {
+        None => Some(ACCEPT_PER_EVENT),
         // No limit.
         Some(0) => None,
-        limit => Some(uint32(limit.unwrap_or(ACCEPT_PER_EVENT))),
+        Some(limit) => Some(limit),
     };
+    let buffer_limit = connection.and_then(|connection| connection.buffer_limit);
+    let inspection_timeout = timeout.and_then(|timeout| timeout.tcp.as_ref()?.connection_inspection_timeout);
     Ok(Listener {
         name: listener_name(core, Protocol::Tcp, options),
         access_log: access_logs(access_log, access_log::AccessLogSite::Listener)?,
         socket_options: keepalive.map(keepalive_options).unwrap_or_default(),
-        per_connection_buffer_limit_bytes: Some(uint32(
-            connection
-                .and_then(|connection| connection.buffer_limit)
-                .unwrap_or(BUFFER_LIMIT),
-        )),
-        max_connections_to_accept_per_socket_event: accept,
+        per_connection_buffer_limit_bytes: Some(uint32(buffer_limit.unwrap_or(BUFFER_LIMIT))),
+        max_connections_to_accept_per_socket_event: max_accepted.map(uint32),
         address: Some(listener_address(core, Protocol::Tcp)?),
-        listener_filters_timeout: timeout
-            .and_then(|timeout| timeout.tcp.as_ref()?.connection_inspection_timeout)
-            .map(duration),
+        listener_filters_timeout: inspection_timeout.map(duration),
         ..Listener::default()
     })
 }
@@ -135,8 +132,8 @@ pub(super) fn add_chain_for_names(
     names: &[String],
     fingerprints: &[TlsFingerprintType],
 ) {
-    let named = names.first().is_some_and(|name| name != "*");
-    if named {
+    let matches_on_sni = names.first().is_some_and(|name| name != "*");
+    if matches_on_sni {
         chain.filter_chain_match = Some(FilterChainMatch {
             server_names: names.to_vec(),
             ..FilterChainMatch::default()
@@ -144,7 +141,7 @@ pub(super) fn add_chain_for_names(
     }
     // QUIC gets the SNI without the TLS inspector, and Envoy rejects a QUIC listener that has it.
     let quic = listener.udp_listener_config.is_some();
-    if !quic && (named || !fingerprints.is_empty()) {
+    if !quic && (matches_on_sni || !fingerprints.is_empty()) {
         inspect_tls(listener, fingerprints);
     }
     listener.filter_chains.push(chain);
@@ -152,29 +149,27 @@ pub(super) fn add_chain_for_names(
 
 /// Adds the TLS inspector to `listener`, or adds `fingerprints` to the one it has.
 pub(super) fn inspect_tls(listener: &mut Listener, fingerprints: &[TlsFingerprintType]) {
-    let filters = &mut listener.listener_filters;
-    let before = filters
-        .iter()
-        .position(|filter| filter.name == TLS_INSPECTOR)
-        .map(|index| filters.remove(index));
-    let mut config = match before.and_then(|filter| filter.config_type) {
-        Some(listener_filter::ConfigType::TypedConfig(config)) => {
-            TlsInspector::decode(&*config.value).unwrap_or_default()
-        }
-        _ => TlsInspector::default(),
-    };
-    let wants = |kind| fingerprints.contains(&kind).then(|| boolean(true));
-    config.enable_ja3_fingerprinting = config
-        .enable_ja3_fingerprinting
-        .or_else(|| wants(TlsFingerprintType::Ja3));
-    config.enable_ja4_fingerprinting = config
-        .enable_ja4_fingerprinting
-        .or_else(|| wants(TlsFingerprintType::Ja4));
-    filters.push(ListenerFilter {
+    let mut config = take_tls_inspector(&mut listener.listener_filters).unwrap_or_default();
+    if fingerprints.contains(&TlsFingerprintType::Ja3) {
+        config.enable_ja3_fingerprinting.get_or_insert(boolean(true));
+    }
+    if fingerprints.contains(&TlsFingerprintType::Ja4) {
+        config.enable_ja4_fingerprinting.get_or_insert(boolean(true));
+    }
+    listener.listener_filters.push(ListenerFilter {
         name: TLS_INSPECTOR.to_owned(),
         config_type: Some(listener_filter::ConfigType::TypedConfig(pack(&config))),
         ..ListenerFilter::default()
     });
+}
+
+/// Removes the TLS inspector from `filters`, and returns its config.
+fn take_tls_inspector(filters: &mut Vec<ListenerFilter>) -> Option<TlsInspector> {
+    let index = filters.iter().position(|filter| filter.name == TLS_INSPECTOR)?;
+    let listener_filter::ConfigType::TypedConfig(packed) = filters.remove(index).config_type? else {
+        return None;
+    };
+    TlsInspector::decode(&*packed.value).ok()
 }
 
 /// Keepalive socket options, with Linux's constants regardless of the system the agent runs on.
@@ -182,34 +177,44 @@ fn keepalive_options(source: &TcpKeepalive) -> Vec<SocketOption> {
     const SOL_SOCKET: i64 = 1;
     const SO_KEEPALIVE: i64 = 9;
     const IPPROTO_TCP: i64 = 6;
-    let option = |description: &str, level, name, value, state: socket_option::SocketState| SocketOption {
-        description: description.to_owned(),
-        level,
-        name,
-        value: Some(socket_option::Value::IntValue(value)),
-        state: state.into(),
-        ..SocketOption::default()
-    };
+    const TCP_KEEPIDLE: i64 = 4;
+    const TCP_KEEPINTVL: i64 = 5;
+    const TCP_KEEPCNT: i64 = 6;
     let TcpKeepalive {
         probes,
         idle_time,
         interval,
-    } = source;
-    let prebind = socket_option::SocketState::StatePrebind;
-    let values = [
-        ("socket option for keep alive probes", 6, probes),
-        ("socket option for keep alive idle time", 4, idle_time),
-        ("socket option for keep alive interval", 5, interval),
-    ];
-    std::iter::once(option(
+    } = *source;
+
+    let mut options = vec![prebind_option(
         "socket option to enable tcp keep alive",
         SOL_SOCKET,
         SO_KEEPALIVE,
         1,
-        prebind,
-    ))
-    .chain(values.into_iter().filter_map(|(description, name, value)| {
-        value.map(|value| option(description, IPPROTO_TCP, name, value.into(), prebind))
-    }))
-    .collect()
+    )];
+    if let Some(probes) = probes {
+        let description = "socket option for keep alive probes";
+        options.push(prebind_option(description, IPPROTO_TCP, TCP_KEEPCNT, probes));
+    }
+    if let Some(idle_time) = idle_time {
+        let description = "socket option for keep alive idle time";
+        options.push(prebind_option(description, IPPROTO_TCP, TCP_KEEPIDLE, idle_time));
+    }
+    if let Some(interval) = interval {
+        let description = "socket option for keep alive interval";
+        options.push(prebind_option(description, IPPROTO_TCP, TCP_KEEPINTVL, interval));
+    }
+    options
+}
+
+/// An option that Envoy sets before it binds the socket.
+fn prebind_option(description: &str, level: i64, name: i64, value: u32) -> SocketOption {
+    SocketOption {
+        description: description.to_owned(),
+        level,
+        name,
+        value: Some(socket_option::Value::IntValue(value.into())),
+        state: socket_option::SocketState::StatePrebind.into(),
+        ..SocketOption::default()
+    }
 }

@@ -30,6 +30,23 @@ pub(crate) fn ready_listener(source: &ReadyListener, options: &XdsBuildOptions) 
         port,
         path: _,
     } = source;
+    let bound_port = if options.shares_host { 0 } else { *port };
+    let ipv4_compat = matches!(ip_family, IpFamily::Ipv6 | IpFamily::DualStack);
+    let manager = network_filter("envoy.filters.network.http_connection_manager", &connection_manager());
+    Ok(Listener {
+        name: format!("envoy-gateway-proxy-ready-{address}-{port}"),
+        address: Some(socket(Protocol::Tcp, address, bound_port, ipv4_compat)?),
+        filter_chains: vec![FilterChain {
+            filters: vec![manager],
+            ..FilterChain::default()
+        }],
+        bypass_overload_manager: true,
+        ..Listener::default()
+    })
+}
+
+/// The connection manager that answers on [`PATH`], and returns 500 on any other path.
+fn connection_manager() -> HttpConnectionManager {
     let unreachable = Route {
         r#match: Some(RouteMatch {
             path_specifier: Some(route_match::PathSpecifier::Prefix("/".to_owned())),
@@ -41,7 +58,7 @@ pub(crate) fn ready_listener(source: &ReadyListener, options: &XdsBuildOptions) 
         })),
         ..Route::default()
     };
-    let manager = HttpConnectionManager {
+    HttpConnectionManager {
         stat_prefix: "eg-ready-http".to_owned(),
         route_specifier: Some(RouteSpecifier::RouteConfig(RouteConfiguration {
             name: ROUTE.to_owned(),
@@ -55,25 +72,7 @@ pub(crate) fn ready_listener(source: &ReadyListener, options: &XdsBuildOptions) 
         })),
         http_filters: vec![health_check::filter(PATH), router::filter(false, Vec::new())],
         ..HttpConnectionManager::default()
-    };
-    Ok(Listener {
-        name: format!("envoy-gateway-proxy-ready-{address}-{port}"),
-        address: Some(socket(
-            Protocol::Tcp,
-            address,
-            if options.shares_host { 0 } else { *port },
-            matches!(ip_family, IpFamily::Ipv6 | IpFamily::DualStack),
-        )?),
-        filter_chains: vec![FilterChain {
-            filters: vec![network_filter(
-                "envoy.filters.network.http_connection_manager",
-                &manager,
-            )],
-            ..FilterChain::default()
-        }],
-        bypass_overload_manager: true,
-        ..Listener::default()
-    })
+    }
 }
 
 #[cfg(test)]
@@ -100,7 +99,7 @@ mod tests {
             )
             .ok()
             .unwrap();
-            let Some(SocketAddress(socket)) = listener.address.and_then(|it| it.address) else {
+            let Some(SocketAddress(socket)) = listener.address.and_then(|address| address.address) else {
                 panic!("no socket")
             };
             assert_eq!(socket.port_specifier, Some(PortSpecifier::PortValue(port)));

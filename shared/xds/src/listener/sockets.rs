@@ -41,18 +41,12 @@ pub(crate) type PortKey<'a> = (&'a str, u32);
 pub(crate) fn listeners_by_port(ir: &Xds) -> BTreeMap<PortKey<'_>, PortListeners<'_>> {
     let mut ports: BTreeMap<PortKey<'_>, PortListeners<'_>> = BTreeMap::new();
     for listener in &ir.http {
-        ports
-            .entry((&listener.core.address, listener.core.port))
-            .or_default()
-            .http
-            .push(listener);
+        let port = ports.entry((&listener.core.address, listener.core.port)).or_default();
+        port.http.push(listener);
     }
     for listener in &ir.tcp {
-        ports
-            .entry((&listener.core.address, listener.core.port))
-            .or_default()
-            .tcp
-            .push(listener);
+        let port = ports.entry((&listener.core.address, listener.core.port)).or_default();
+        port.tcp.push(listener);
     }
     ports
 }
@@ -61,6 +55,13 @@ impl<'a> PortListeners<'a> {
     /// Whether any listener of the port serves HTTP/3.
     fn serves_http3(&self) -> bool {
         self.http.iter().any(|listener| serves_http3(listener))
+    }
+
+    /// The socket settings of each listener, HTTP listeners first.
+    fn socket_settings(&self) -> Vec<SocketSettings<'a>> {
+        let http = self.http.iter().copied().map(SocketSettings::from_http);
+        let tcp = self.tcp.iter().copied().map(SocketSettings::from_tcp);
+        http.chain(tcp).collect()
     }
 
     /// The plaintext listeners. Their connections can't be distinguished, so they share one connection manager.
@@ -88,61 +89,91 @@ pub(crate) fn build_port_listeners<'a>(
     chain_listener: impl Fn(&'a HttpListener) -> ChainListener<'a>,
     problems: &mut Vec<XdsProblem>,
 ) -> Box<[Contribution]> {
-    let mut resources = ResourceCollector::default();
-    let (mut tcp, mut quic) = match listeners_without_chains(port, ir, options) {
-        Ok(opened) => opened,
-        Err((name, invalid)) => {
-            problems.push(invalid.into_problem(name));
-            return resources.into_contributions();
+    let mut envoy = match listeners_without_chains(port, ir, options) {
+        Ok(listeners) => listeners,
+        Err(problem) => {
+            problems.push(problem);
+            return Box::default();
         }
     };
-    let mut shared_chain_made = false;
+
+    let mut resources = ResourceCollector::default();
+    let mut has_plaintext_chain = false;
     for listener in &port.http {
-        let listeners: Vec<ChainListener<'a>> = if listener.tls.is_some() {
+        let members: Vec<ChainListener<'a>> = if listener.tls.is_some() {
             vec![chain_listener(listener)]
-        } else if shared_chain_made {
+        } else if has_plaintext_chain {
             continue;
         } else {
-            shared_chain_made = true;
+            has_plaintext_chain = true;
             port.plaintext_listeners().map(&chain_listener).collect()
         };
         let source = HcmSource {
             listener,
-            listeners: &listeners,
+            listeners: &members,
             route_config: &port.route_config(listener, options),
             access_log: ir.access_log.as_ref(),
             tracing: ir.tracing.as_ref(),
             filter_order: &ir.filter_order,
             options,
         };
-        let mut made = add_http_chain(&mut tcp, &source, false);
-        if let Some(quic) = quic.as_mut().filter(|_| serves_http3(listener)) {
-            made = made.and_then(|()| add_http_chain(quic, &source, true));
-        }
-        for chained in &listeners {
-            made = made.and_then(|()| add_control_plane_clusters(&chained.routes, ir, options, &mut resources));
-        }
-        problems.extend(made.err().map(|invalid| invalid.into_problem(&listener.core.name)));
-    }
-    let context = TcpContext {
-        access_log: ir.access_log.as_ref(),
-        metrics: ir.metrics.as_ref(),
-        health_check_log: ir.health_check_log.as_ref(),
-        dynamic_resolver_protection: options.dynamic_resolver_protection,
-    };
-    // Listeners without routes come last: whether they need a chain depends on all the others.
-    let (idle, serving): (Vec<&TcpListener>, Vec<_>) = port.tcp.iter().partition(|listener| listener.routes.is_empty());
-    for listener in serving.into_iter().chain(idle) {
-        add_tcp_chains(&mut tcp, listener, &context, problems);
-    }
-    // Envoy refuses a listener without chains.
-    for listener in std::iter::once(tcp).chain(quic) {
-        if listener.default_filter_chain.is_some() || !listener.filter_chains.is_empty() {
-            resources.add(ResourceType::Listener, &listener.name, &listener);
+        if let Err(invalid) = envoy.add_http(&source, ir, &mut resources) {
+            problems.push(invalid.into_problem(&listener.core.name));
         }
     }
+    envoy.add_tcp(&port.tcp, &TcpContext::new(ir, options), problems);
+
+    envoy.add_to(&mut resources);
     problems.extend(resources.take_problems());
     resources.into_contributions()
+}
+
+/// Envoy's listeners on one port.
+#[derive(Default)]
+struct EnvoyListeners {
+    tcp: Listener,
+    /// Only if an IR listener serves HTTP/3.
+    quic: Option<Listener>,
+}
+
+impl EnvoyListeners {
+    /// Adds the filter chains of a connection manager, and the clusters of the services that its filters call.
+    fn add_http(
+        &mut self,
+        source: &HcmSource<'_>,
+        ir: &Xds,
+        resources: &mut ResourceCollector,
+    ) -> Result<(), BuildError> {
+        add_http_chain(&mut self.tcp, source, false)?;
+        if let Some(quic) = &mut self.quic
+            && serves_http3(source.listener)
+        {
+            add_http_chain(quic, source, true)?;
+        }
+        for chained in source.listeners {
+            add_control_plane_clusters(&chained.routes, ir, source.options, resources)?;
+        }
+        Ok(())
+    }
+
+    /// Adds the filter chains of TCP and TLS listeners.
+    fn add_tcp(&mut self, listeners: &[&TcpListener], context: &TcpContext<'_>, problems: &mut Vec<XdsProblem>) {
+        // Listeners without routes come last: whether they need a chain depends on all the others.
+        let with_routes = listeners.iter().filter(|listener| !listener.routes.is_empty());
+        let without_routes = listeners.iter().filter(|listener| listener.routes.is_empty());
+        for listener in with_routes.chain(without_routes) {
+            add_tcp_chains(&mut self.tcp, listener, context, problems);
+        }
+    }
+
+    /// Adds the listeners that have a filter chain to `resources`. Envoy refuses the others.
+    fn add_to(self, resources: &mut ResourceCollector) {
+        for listener in std::iter::once(self.tcp).chain(self.quic) {
+            if listener.default_filter_chain.is_some() || !listener.filter_chains.is_empty() {
+                resources.add(ResourceType::Listener, &listener.name, &listener);
+            }
+        }
+    }
 }
 
 /// The socket settings of an IR listener.
@@ -154,61 +185,86 @@ struct SocketSettings<'a> {
     proxy_protocol: Option<&'a ProxyProtocolSettings>,
 }
 
-/// A port's TCP and QUIC listeners, without chains. They are named after its first IR listener, as is the error. The
-/// order of listeners must not change behavior, so each setting comes from the first listener by name that has it, and
-/// the PROXY header is required if any listener requires it.
-fn listeners_without_chains<'a>(
-    port: &PortListeners<'a>,
+impl<'a> SocketSettings<'a> {
+    fn from_http(listener: &'a HttpListener) -> Self {
+        Self {
+            core: &listener.core,
+            keepalive: listener.tcp_keepalive.as_ref(),
+            connection: listener.connection.as_ref(),
+            timeout: listener.timeout.as_ref(),
+            proxy_protocol: listener.proxy_protocol.as_ref(),
+        }
+    }
+
+    fn from_tcp(listener: &'a TcpListener) -> Self {
+        Self {
+            core: &listener.core,
+            keepalive: listener.tcp_keepalive.as_ref(),
+            connection: listener.connection.as_ref(),
+            timeout: listener.timeout.as_ref(),
+            proxy_protocol: listener.proxy_protocol.as_ref(),
+        }
+    }
+}
+
+/// A port's TCP and QUIC listeners, without chains. They are named after its first IR listener, as is the problem.
+fn listeners_without_chains(
+    port: &PortListeners<'_>,
     ir: &Xds,
     options: &XdsBuildOptions,
-) -> Result<(Listener, Option<Listener>), (&'a str, BuildError)> {
-    macro_rules! socket {
-        ($listener:expr) => {
-            SocketSettings {
-                core: &$listener.core,
-                keepalive: $listener.tcp_keepalive.as_ref(),
-                connection: $listener.connection.as_ref(),
-                timeout: $listener.timeout.as_ref(),
-                proxy_protocol: $listener.proxy_protocol.as_ref(),
-            }
-        };
-    }
-    let mut all: Vec<SocketSettings<'a>> = port
-        .http
-        .iter()
-        .map(|it| socket!(it))
-        .chain(port.tcp.iter().map(|it| socket!(it)))
-        .collect();
-    let Some(core) = all.first().map(|first| first.core) else {
-        return Ok((Listener::default(), None));
+) -> Result<EnvoyListeners, XdsProblem> {
+    let settings = port.socket_settings();
+    let Some(core) = settings.first().map(|first| first.core) else {
+        return Ok(EnvoyListeners::default());
     };
-    all.sort_by_key(|socket| &socket.core.name);
+    let to_problem = |invalid: BuildError| invalid.into_problem(&core.name);
+
+    let tcp = merged_tcp_listener(core, settings, ir, options).map_err(to_problem)?;
+    let quic = if port.serves_http3() {
+        Some(quic_listener(core, ir.access_log.as_ref(), options).map_err(to_problem)?)
+    } else {
+        None
+    };
+    Ok(EnvoyListeners { tcp, quic })
+}
+
+/// The TCP listener for the socket settings of several IR listeners. Their order must not change behavior, so each
+/// setting comes from the first listener by name that has it.
+fn merged_tcp_listener(
+    core: &CoreListenerDetails,
+    mut sockets: Vec<SocketSettings<'_>>,
+    ir: &Xds,
+    options: &XdsBuildOptions,
+) -> Result<Listener, BuildError> {
+    sockets.sort_by_key(|socket| &socket.core.name);
     let connection = ClientConnection {
-        buffer_limit: all.iter().find_map(|it| it.connection?.buffer_limit),
-        max_accept_per_socket_event: all.iter().find_map(|it| it.connection?.max_accept_per_socket_event),
+        buffer_limit: sockets.iter().find_map(|socket| socket.connection?.buffer_limit),
+        max_accept_per_socket_event: sockets
+            .iter()
+            .find_map(|socket| socket.connection?.max_accept_per_socket_event),
         ..ClientConnection::default()
     };
-    let inspects = |timeout: &&ClientTimeout| {
-        timeout
-            .tcp
-            .as_ref()
-            .is_some_and(|it| it.connection_inspection_timeout.is_some())
-    };
-    let timeout = all.iter().filter_map(|it| it.timeout).find(inspects);
-    let keepalive = all.iter().find_map(|it| it.keepalive);
-    let access_log = ir.access_log.as_ref();
-    let named = |invalid| (core.name.as_str(), invalid);
-    let mut tcp = tcp_listener(core, keepalive, Some(&connection), timeout, access_log, options).map_err(named)?;
-    expect_proxy_protocol(
-        &mut tcp,
-        all.iter()
-            .filter_map(|it| it.proxy_protocol)
-            .min_by_key(|it| it.optional),
-    );
-    let quic = port
-        .serves_http3()
-        .then(|| quic_listener(core, access_log, options))
-        .transpose()
-        .map_err(named)?;
-    Ok((tcp, quic))
+    let mut timeouts = sockets.iter().filter_map(|socket| socket.timeout);
+    let timeout = timeouts.find(|timeout| has_inspection_timeout(timeout));
+    let keepalive = sockets.iter().find_map(|socket| socket.keepalive);
+    let mut listener = tcp_listener(
+        core,
+        keepalive,
+        Some(&connection),
+        timeout,
+        ir.access_log.as_ref(),
+        options,
+    )?;
+
+    // The PROXY header is required if any listener requires it, because `false` sorts before `true`.
+    let proxy_protocols = sockets.iter().filter_map(|socket| socket.proxy_protocol);
+    expect_proxy_protocol(&mut listener, proxy_protocols.min_by_key(|settings| settings.optional));
+    Ok(listener)
+}
+
+fn has_inspection_timeout(timeout: &ClientTimeout) -> bool {
+    timeout
+        .tcp
+        .as_ref()
+        .is_some_and(|tcp| tcp.connection_inspection_timeout.is_some())
 }

@@ -23,6 +23,13 @@ pub(crate) struct HcmSource<'a> {
     pub(crate) options: &'a XdsBuildOptions,
 }
 
+impl<'a> HcmSource<'a> {
+    /// The routes of all its listeners that need HTTP filters.
+    pub(crate) fn routes(&self) -> impl Iterator<Item = &'a HttpRoute> + Clone + use<'a> {
+        self.listeners.iter().flat_map(|chained| &chained.routes).copied()
+    }
+}
+
 /// A listener of a filter chain, with its routes that need HTTP filters. Plaintext listeners on one port share a chain,
 /// since their connections can't be distinguished.
 #[derive(Clone, Debug)]

@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::listener::tcp::{TcpListener, TcpRoute};
+use gateway_ir::security::authorization::Authorization;
 use gateway_ir::telemetry::access_log::AccessLog;
 use gateway_ir::telemetry::metrics::Metrics;
 use gateway_ir::tls::TlsConfig;
 use gateway_ir::traffic::health_check::ProxyHealthCheckLog;
 use gateway_ir::traffic::load_balancer::LoadBalancer;
+use gateway_ir::xds::Xds;
 
 use super::filter_chain::{connection_limit, network_filter};
 use super::{add_chain_for_names, inspect_tls, port_of};
@@ -27,6 +29,7 @@ use crate::message::pb::rbac::{Permission, Policy, Principal, Rbac as Rules, per
 use crate::message::pb::types::{HashPolicy, hash_policy};
 use crate::message::string_match::trusted_regex;
 use crate::message::values::duration;
+use crate::options::XdsBuildOptions;
 use crate::problem::{BuildError, XdsProblem};
 use crate::table::resources::ResourceCollector;
 use crate::telemetry::access_log::{AccessLogSite, access_logs};
@@ -48,6 +51,17 @@ pub(crate) struct TcpContext<'a> {
     pub(crate) dynamic_resolver_protection: bool,
 }
 
+impl<'a> TcpContext<'a> {
+    pub(crate) const fn new(ir: &'a Xds, options: &XdsBuildOptions) -> Self {
+        Self {
+            access_log: ir.access_log.as_ref(),
+            metrics: ir.metrics.as_ref(),
+            health_check_log: ir.health_check_log.as_ref(),
+            dynamic_resolver_protection: options.dynamic_resolver_protection,
+        }
+    }
+}
+
 /// Adds the filter chains of `source` to the shared Envoy listener. Envoy rejects a listener without chains, so a
 /// listener without routes gets a chain to an empty cluster. Envoy also rejects two chains with the same match, so that
 /// chain is left out if there already is a catch-all one.
@@ -57,27 +71,35 @@ pub(super) fn add_tcp_chains(
     context: &TcpContext<'_>,
     problems: &mut Vec<XdsProblem>,
 ) {
-    if source.routes.is_empty() {
-        if listener
-            .filter_chains
-            .iter()
-            .any(|chain| chain.filter_chain_match.is_none())
-        {
-            return;
-        }
-        let empty = TcpRoute {
-            name: empty::NAME.to_owned(),
-            destination: Some(Arc::new(RouteDestination {
-                name: empty::NAME.into(),
-                ..RouteDestination::default()
-            })),
-            ..TcpRoute::default()
-        };
-        record_problem(add_chain(listener, source, &empty, context), &empty.name, problems);
-        return;
-    }
     for route in &source.routes {
-        record_problem(add_chain(listener, source, route, context), &route.name, problems);
+        if let Err(invalid) = add_chain(listener, source, route, context) {
+            problems.push(invalid.into_problem(&route.name));
+        }
+    }
+
+    if source.routes.is_empty()
+        && !has_catch_all_chain(listener)
+        && let Err(invalid) = add_chain(listener, source, &route_to_empty_cluster(), context)
+    {
+        problems.push(invalid.into_problem(empty::NAME));
+    }
+}
+
+fn has_catch_all_chain(listener: &Listener) -> bool {
+    listener
+        .filter_chains
+        .iter()
+        .any(|chain| chain.filter_chain_match.is_none())
+}
+
+fn route_to_empty_cluster() -> TcpRoute {
+    TcpRoute {
+        name: empty::NAME.to_owned(),
+        destination: Some(Arc::new(RouteDestination {
+            name: empty::NAME.into(),
+            ..RouteDestination::default()
+        })),
+        ..TcpRoute::default()
     }
 }
 
@@ -95,29 +117,23 @@ pub(crate) fn add_tcp_resources(
         let Some(destination) = route.destination.as_deref() else {
             continue;
         };
-        if needs_own_cluster(destination) {
-            record_problem(
-                add_cluster(&cluster_source(route, destination, context), resources),
-                &route.name,
-                problems,
-            );
+        if needs_own_cluster(destination)
+            && let Err(invalid) = add_cluster(&cluster_source(route, destination, context), resources)
+        {
+            problems.push(invalid.into_problem(&route.name));
         }
+
         let Some(terminating) = route.tls.as_ref().and_then(|tls| tls.terminate.as_ref()) else {
             continue;
         };
         add_terminating_secrets(terminating, resources);
         for url in sds::servers(&terminating.certificates, terminating.ca_certificate.as_ref()) {
-            record_problem(
-                sds::server_cluster(&url).map(|cluster| resources.cluster(&cluster)),
-                &route.name,
-                problems,
-            );
+            match sds::server_cluster(&url) {
+                Ok(cluster) => resources.cluster(&cluster),
+                Err(invalid) => problems.push(invalid.into_problem(&route.name)),
+            }
         }
     }
-}
-
-fn record_problem(result: Result<(), BuildError>, object: &str, problems: &mut Vec<XdsProblem>) {
-    problems.extend(result.err().map(|invalid| invalid.into_problem(object)));
 }
 
 fn add_terminating_secrets(tls: &TlsConfig, resources: &mut ResourceCollector) {
@@ -168,10 +184,11 @@ fn cluster_source<'a>(
         health_check_log: context.health_check_log,
         is_route_destination: true,
         dynamic_resolver_protection: context.dynamic_resolver_protection,
-        ..ClusterSource::of(destination)
+        ..ClusterSource::for_destination(destination)
     }
 }
 
+/// Adds the filter chain of one route.
 fn add_chain(
     listener: &mut Listener,
     source: &TcpListener,
@@ -183,73 +200,103 @@ fn add_chain(
     };
     let inspector = route.tls.as_ref().and_then(|tls| tls.inspector.as_ref());
     let terminate = route.tls.as_ref().and_then(|tls| tls.terminate.as_ref());
-    let stat_prefix = match &route.stat_name {
-        Some(name) if !name.is_empty() => name.clone(),
-        _ => {
-            let kind = match (terminate, inspector) {
-                (Some(_), _) => "tls-terminate",
-                (None, Some(_)) => "tls-passthrough",
-                (None, None) => "tcp",
-            };
-            format!("{kind}-{}", port_of(listener))
-        }
-    };
-    let by_server_name = destination.is_dynamic_resolver() && inspector.is_some() && terminate.is_none();
-    let mut filters: Vec<Filter> = Vec::new();
-    filters.extend(connection_limit(&stat_prefix, source.connection.as_ref()));
-    if by_server_name {
+    let resolves_server_name = destination.is_dynamic_resolver() && inspector.is_some() && terminate.is_none();
+
+    let stat_prefix = stat_prefix(route, listener);
+    let mut filters = Vec::new();
+    if let Some(limit) = connection_limit(&stat_prefix, source.connection.as_ref()) {
+        filters.push(limit);
+    }
+    if resolves_server_name {
         filters.push(deny_loopback(&stat_prefix));
         filters.push(resolve_server_name(route, context.dynamic_resolver_protection));
     }
     if let Some(authorization) = &route.authorization {
-        let matcher = Some(tcp_rbac_matcher(authorization)?);
-        let rules = Rbac {
-            stat_prefix: stat_prefix.clone(),
-            matcher,
-            ..Rbac::default()
-        };
-        filters.push(network_filter("envoy.filters.network.rbac", &rules));
+        filters.push(authorization_filter(authorization, &stat_prefix)?);
     }
-    let timeout = source.timeout.as_ref().and_then(|timeout| timeout.tcp.as_ref());
-    filters.push(network_filter(
-        "envoy.filters.network.tcp_proxy",
-        &TcpProxy {
-            access_log: access_logs(context.access_log, AccessLogSite::Route)?,
-            stat_prefix,
-            cluster_specifier: Some(tcp_proxy::ClusterSpecifier::Cluster(
-                single_cluster_name(destination).to_string(),
-            )),
-            hash_policy: hash_policy_of(route.load_balancer.as_ref()),
-            idle_timeout: timeout.and_then(|timeout| timeout.idle_timeout).map(duration),
-            ..TcpProxy::default()
-        },
-    ));
+    filters.push(tcp_proxy_filter(source, route, destination, stat_prefix, context)?);
+
+    let handshake_timeout = source
+        .timeout
+        .as_ref()
+        .and_then(|timeout| timeout.tcp.as_ref()?.tls_handshake_timeout);
     let chain = FilterChain {
         name: route.name.clone(),
         filters,
         transport_socket: terminate.map(|tls| downstream_socket(tls, alpn(tls))),
-        transport_socket_connect_timeout: timeout.and_then(|timeout| timeout.tls_handshake_timeout).map(duration),
+        transport_socket_connect_timeout: handshake_timeout.map(duration),
         ..FilterChain::default()
     };
-    let names = inspector.map_or(&[][..], |inspector| &inspector.snis);
-    let fingerprints = source.tls.as_ref().map_or(&[][..], |tls| &tls.fingerprints);
-    add_chain_for_names(listener, chain, names, fingerprints);
-    if by_server_name {
+
+    let server_names = inspector.map(|inspector| inspector.snis.as_slice()).unwrap_or_default();
+    let fingerprints = source
+        .tls
+        .as_ref()
+        .map(|tls| tls.fingerprints.as_slice())
+        .unwrap_or_default();
+    add_chain_for_names(listener, chain, server_names, fingerprints);
+    if resolves_server_name {
         inspect_tls(listener, &[]);
     }
     Ok(())
 }
 
-/// Only the client's address can be hashed before anything is read.
-fn hash_policy_of(balancer: Option<&LoadBalancer>) -> Vec<HashPolicy> {
-    let by_source = balancer
-        .and_then(|balancer| balancer.consistent_hash.as_ref())
-        .and_then(|hash| hash.source_ip)
-        .unwrap_or_default();
-    let policy = HashPolicy {
-        policy_specifier: Some(hash_policy::PolicySpecifier::SourceIp(hash_policy::SourceIp {})),
+/// The prefix of the route's statistics: its own, or else its kind and the port of `listener`.
+fn stat_prefix(route: &TcpRoute, listener: &Listener) -> String {
+    if let Some(name) = &route.stat_name
+        && !name.is_empty()
+    {
+        return name.clone();
+    }
+    let kind = match &route.tls {
+        Some(tls) if tls.terminate.is_some() => "tls-terminate",
+        Some(tls) if tls.inspector.is_some() => "tls-passthrough",
+        _ => "tcp",
     };
-    by_source.then_some(policy).into_iter().collect()
+    format!("{kind}-{}", port_of(listener))
+}
+
+fn authorization_filter(source: &Authorization, stat_prefix: &str) -> Result<Filter, BuildError> {
+    let config = Rbac {
+        stat_prefix: stat_prefix.to_owned(),
+        matcher: Some(tcp_rbac_matcher(source)?),
+        ..Rbac::default()
+    };
+    Ok(network_filter("envoy.filters.network.rbac", &config))
+}
+
+/// The filter that forwards connections to `destination`.
+fn tcp_proxy_filter(
+    source: &TcpListener,
+    route: &TcpRoute,
+    destination: &RouteDestination,
+    stat_prefix: String,
+    context: &TcpContext<'_>,
+) -> Result<Filter, BuildError> {
+    let cluster = single_cluster_name(destination).to_string();
+    let idle_timeout = source
+        .timeout
+        .as_ref()
+        .and_then(|timeout| timeout.tcp.as_ref()?.idle_timeout);
+    let mut config = TcpProxy {
+        access_log: access_logs(context.access_log, AccessLogSite::Route)?,
+        stat_prefix,
+        cluster_specifier: Some(tcp_proxy::ClusterSpecifier::Cluster(cluster)),
+        idle_timeout: idle_timeout.map(duration),
+        ..TcpProxy::default()
+    };
+    if hashes_source_ip(route.load_balancer.as_ref()) {
+        config.hash_policy.push(HashPolicy {
+            policy_specifier: Some(hash_policy::PolicySpecifier::SourceIp(hash_policy::SourceIp {})),
+        });
+    }
+    Ok(network_filter("envoy.filters.network.tcp_proxy", &config))
+}
+
+/// Whether `balancer` hashes the client's address. Nothing else can be hashed before any data is read.
+pub(super) fn hashes_source_ip(balancer: Option<&LoadBalancer>) -> bool {
+    let hash = balancer.and_then(|balancer| balancer.consistent_hash.as_ref());
+    hash.is_some_and(|hash| hash.source_ip == Some(true))
 }
 
 /// The filter that resolves the SNI. It shares the DNS cache of the route's cluster, which has no IP family for TCP
@@ -279,16 +326,14 @@ fn deny_loopback(stat_prefix: &str) -> Filter {
         }],
         ..Policy::default()
     };
-    network_filter(
-        "envoy.filters.network.rbac",
-        &Rbac {
-            stat_prefix: stat_prefix.to_owned(),
-            rules: Some(Rules {
-                action: rbac::Action::Deny.into(),
-                policies: [("deny-loopback-sni".to_owned(), policy)].into(),
-                ..Rules::default()
-            }),
-            ..Rbac::default()
-        },
-    )
+    let config = Rbac {
+        stat_prefix: stat_prefix.to_owned(),
+        rules: Some(Rules {
+            action: rbac::Action::Deny.into(),
+            policies: [("deny-loopback-sni".to_owned(), policy)].into(),
+            ..Rules::default()
+        }),
+        ..Rbac::default()
+    };
+    network_filter("envoy.filters.network.rbac", &config)
 }

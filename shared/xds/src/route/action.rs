@@ -7,6 +7,7 @@ use gateway_ir::destination::{DestinationFilters, DestinationSetting, RouteDesti
 use gateway_ir::route::http::HttpRoute;
 
 use super::headers::added_headers;
+use crate::message::pb::route::weighted_cluster::cluster_weight::HostRewriteSpecifier;
 use crate::message::pb::route::{RouteAction, WeightedCluster, route_action, weighted_cluster};
 use crate::message::values::uint32;
 use crate::problem::BuildError;
@@ -23,16 +24,19 @@ pub(super) fn route_action(
     destination: &RouteDestination,
     shared: &SharedClusters,
 ) -> Result<RouteAction, BuildError> {
-    let mut known = destination
-        .backend_cluster_refs
-        .iter()
-        .filter(|reference| shared.contains(&reference.name));
-    let first_shared = known.next();
-    let count = known.count() + usize::from(first_shared.is_some()) + usize::from(!destination.settings.is_empty());
-    if count > 1 || route.needs_cluster_per_setting() {
+    let references = destination.backend_cluster_refs.iter();
+    let mut shared_backends = references.filter(|reference| shared.contains(&reference.name));
+    let first_shared = shared_backends.next();
+    let has_own_backends = !destination.settings.is_empty();
+    let has_several_clusters = first_shared.is_some() && (has_own_backends || shared_backends.next().is_some());
+    if has_several_clusters || route.needs_cluster_per_setting() {
         return weighted(destination, shared);
     }
-    let cluster = first_shared.map_or(&destination.name, |reference| &reference.name);
+
+    let cluster = match first_shared {
+        Some(reference) => &reference.name,
+        None => &destination.name,
+    };
     Ok(RouteAction {
         cluster_specifier: Some(route_action::ClusterSpecifier::Cluster(cluster.to_string())),
         ..RouteAction::default()
@@ -45,6 +49,7 @@ fn weighted(destination: &RouteDestination, shared: &SharedClusters) -> Result<R
     use route_action::ClusterNotFoundResponseCode;
     let weights = destination.backend_weights();
     let unavailable = weights.unavailable();
+
     let mut clusters = Vec::with_capacity(destination.settings.len() + 1);
     if unavailable > 0 {
         clusters.push(cluster_weight(MISSING_CLUSTER, unavailable));
@@ -55,10 +60,14 @@ fn weighted(destination: &RouteDestination, shared: &SharedClusters) -> Result<R
         }
     }
     for reference in &destination.backend_cluster_refs {
-        if let Some(weight) = reference.weight.filter(|_| shared.contains(&reference.name)) {
+        if let Some(weight) = reference.weight
+            && shared.contains(&reference.name)
+        {
             clusters.push(cluster_weight(&reference.name, weight));
         }
     }
+
+    // Envoy has one status for a cluster that doesn't exist.
     let not_found = if weights.no_endpoints > 0 {
         ClusterNotFoundResponseCode::ServiceUnavailable
     } else {
@@ -101,9 +110,10 @@ fn backend_cluster_weight(setting: &DestinationSetting) -> Result<weighted_clust
     cluster.request_headers_to_remove.clone_from(remove_request_headers);
     cluster.response_headers_to_add = added_headers(add_response_headers)?;
     cluster.response_headers_to_remove.clone_from(remove_response_headers);
-    cluster.host_rewrite_specifier = url_rewrite
-        .as_ref()
-        .and_then(|rewrite| rewrite.host.as_ref()?.name.clone())
-        .map(weighted_cluster::cluster_weight::HostRewriteSpecifier::HostRewriteLiteral);
+    if let Some(rewrite) = url_rewrite
+        && let Some(host) = &rewrite.host
+    {
+        cluster.host_rewrite_specifier = host.name.clone().map(HostRewriteSpecifier::HostRewriteLiteral);
+    }
     Ok(cluster)
 }

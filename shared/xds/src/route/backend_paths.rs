@@ -21,51 +21,90 @@ pub(crate) fn split(route: &mut Route, source: &HttpRoute) -> Vec<Route> {
     if rewrites(source).next().is_none() {
         return Vec::new();
     }
-    let Some(Action::Route(action)) = &route.action else {
+    let Some(original) = WeightedRoute::new(route, source) else {
         return Vec::new();
     };
-    let Some(ClusterSpecifier::WeightedClusters(weighted)) = &action.cluster_specifier else {
+    let clusters = &original.weighted.clusters;
+    let Some((last, others)) = clusters.split_last() else {
         return Vec::new();
     };
-    let rewrite_of = |cluster: &ClusterWeight| rewrites(source).find(|(name, _)| *name == cluster.name).map(|it| it.1);
-    let Some((last, others)) = weighted.clusters.split_last() else {
+
+    let last_rewrite = rewrite_of(last, source);
+    if others.iter().all(|cluster| rewrite_of(cluster, source) == last_rewrite) {
+        *route = original.copy_for(clusters.clone(), last_rewrite);
         return Vec::new();
-    };
-    let with_clusters = |clusters: Vec<ClusterWeight>, rewrite: Option<&ExtendedHttpPathModifier>| {
-        let cluster_specifier = Some(ClusterSpecifier::WeightedClusters(WeightedCluster {
-            clusters,
-            ..weighted.clone()
-        }));
-        let mut action = RouteAction {
-            cluster_specifier,
-            ..action.clone()
+    }
+
+    let total_weight = clusters.iter().map(weight_of).sum();
+    let mut weight_so_far = 0;
+    let mut earlier_routes = Vec::with_capacity(others.len());
+    for cluster in others {
+        weight_so_far += weight_of(cluster);
+        let mut backend_route = original.copy_for(vec![cluster.clone()], rewrite_of(cluster, source));
+        backend_route.r#match.get_or_insert_default().runtime_fraction = Some(fraction(weight_so_far, total_weight));
+        earlier_routes.push(backend_route);
+    }
+    *route = original.copy_for(vec![last.clone()], last_rewrite);
+    earlier_routes
+}
+
+/// An Envoy route that splits its requests by weight.
+struct WeightedRoute<'a> {
+    source: &'a HttpRoute,
+    route: &'a Route,
+    action: &'a RouteAction,
+    weighted: &'a WeightedCluster,
+}
+
+impl<'a> WeightedRoute<'a> {
+    /// `None` if `route` does something else.
+    fn new(route: &'a Route, source: &'a HttpRoute) -> Option<Self> {
+        let Some(Action::Route(action)) = &route.action else {
+            return None;
         };
+        let Some(ClusterSpecifier::WeightedClusters(weighted)) = &action.cluster_specifier else {
+            return None;
+        };
+        Some(Self {
+            source,
+            route,
+            action,
+            weighted,
+        })
+    }
+
+    /// A copy that sends its requests to `clusters`, with their path `rewrite`.
+    fn copy_for(&self, clusters: Vec<ClusterWeight>, rewrite: Option<&ExtendedHttpPathModifier>) -> Route {
+        let weighted = WeightedCluster {
+            clusters,
+            ..self.weighted.clone()
+        };
+        let mut action = RouteAction {
+            cluster_specifier: Some(ClusterSpecifier::WeightedClusters(weighted)),
+            ..self.action.clone()
+        };
+
         // The backend's rewrite replaces the rule's.
         if let Some(rewrite) = rewrite {
-            (action.prefix_rewrite, action.regex_rewrite) = (String::new(), None);
-            rewrite_path(&mut action, rewrite, Some(&replaced_prefix(source)));
+            action.prefix_rewrite.clear();
+            action.regex_rewrite = None;
+            rewrite_path(&mut action, rewrite, Some(&replaced_prefix(self.source)));
         }
         Route {
             action: Some(Action::Route(action)),
-            ..route.clone()
+            ..self.route.clone()
         }
-    };
-    if others.iter().all(|cluster| rewrite_of(cluster) == rewrite_of(last)) {
-        *route = with_clusters(weighted.clusters.clone(), rewrite_of(last));
-        return Vec::new();
     }
-    let weight = |cluster: &ClusterWeight| cluster.weight.map_or(0, |it| u64::from(it.value));
-    let total = weighted.clusters.iter().map(weight).sum();
-    let mut before = Vec::with_capacity(others.len());
-    let mut covered = 0;
-    for cluster in others {
-        covered += weight(cluster);
-        let mut own = with_clusters(vec![cluster.clone()], rewrite_of(cluster));
-        own.r#match.get_or_insert_default().runtime_fraction = Some(fraction(covered, total));
-        before.push(own);
-    }
-    *route = with_clusters(vec![last.clone()], rewrite_of(last));
-    before
+}
+
+fn weight_of(cluster: &ClusterWeight) -> u64 {
+    cluster.weight.map_or(0, |weight| weight.value.into())
+}
+
+/// The path rewrite of the backend with this `cluster`.
+fn rewrite_of<'a>(cluster: &ClusterWeight, source: &'a HttpRoute) -> Option<&'a ExtendedHttpPathModifier> {
+    let (_, rewrite) = rewrites(source).find(|(name, _)| *name == cluster.name)?;
+    Some(rewrite)
 }
 
 /// The path rewrite of each cluster that has one.
@@ -77,11 +116,14 @@ fn rewrites(source: &HttpRoute) -> impl Iterator<Item = (&str, &ExtendedHttpPath
 
 /// The prefix that the route matches, without a trailing slash. A route without a path match has the prefix `/`.
 fn replaced_prefix(source: &HttpRoute) -> StringMatch {
-    let prefix = source
-        .path_match
-        .as_ref()
-        .map_or(Some("/"), |path| path.prefix.as_deref());
-    let prefix = prefix.map(|prefix| prefix.strip_suffix('/').filter(|it| !it.is_empty()).unwrap_or(prefix));
+    let prefix = match &source.path_match {
+        Some(path) => path.prefix.as_deref(),
+        None => Some("/"),
+    };
+    let prefix = match prefix {
+        Some("/") | None => prefix,
+        Some(longer) => Some(longer.strip_suffix('/').unwrap_or(longer)),
+    };
     StringMatch {
         prefix: prefix.map(str::to_owned),
         ..StringMatch::default()
@@ -89,12 +131,9 @@ fn replaced_prefix(source: &HttpRoute) -> StringMatch {
 }
 
 fn fraction(part: u64, total: u64) -> RuntimeFractionalPercent {
-    let numerator = part
-        .saturating_mul(1_000_000)
-        .checked_div(total)
-        .and_then(|it| u32::try_from(it).ok());
+    let millionths = part.saturating_mul(1_000_000).checked_div(total).unwrap_or(0);
     let share = FractionalPercent {
-        numerator: numerator.unwrap_or(0),
+        numerator: u32::try_from(millionths).unwrap_or(0),
         denominator: DenominatorType::Million.into(),
     };
     RuntimeFractionalPercent {

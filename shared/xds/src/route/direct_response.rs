@@ -8,14 +8,16 @@ use crate::message::values::inline_bytes;
 
 /// The action that answers with `source`.
 pub(crate) fn direct_response(source: &CustomResponse) -> DirectResponseAction {
-    DirectResponseAction {
+    let mut action = DirectResponseAction {
         status: source.status_code.unwrap_or_default(),
-        body_format: (!source.body.is_empty()).then(|| SubstitutionFormatString {
-            format: Some(substitution_format_string::Format::TextFormatSource(inline_bytes(
-                source.body.as_slice(),
-            ))),
-            ..SubstitutionFormatString::default()
-        }),
         ..DirectResponseAction::default()
+    };
+    if !source.body.is_empty() {
+        let body = inline_bytes(source.body.as_slice());
+        action.body_format = Some(SubstitutionFormatString {
+            format: Some(substitution_format_string::Format::TextFormatSource(body)),
+            ..SubstitutionFormatString::default()
+        });
     }
+    action
 }

@@ -47,39 +47,56 @@ pub(crate) struct PortNeighbors<'a> {
 
 /// The guards of `listener`.
 pub(crate) fn host_guards(listener: &HttpListener, port: PortNeighbors<'_>) -> HostGuards {
-    if !listener.hostnames.iter().any(|name| name.starts_with('*')) {
-        return HostGuards::default();
-    }
-    let wildcards = WildcardRoutes::of(listener);
     let mut guards = HostGuards::default();
-    let mut has_protected_host = false;
+    if !listener.hostnames.iter().any(|name| name.starts_with('*')) {
+        return guards;
+    }
+
+    let wildcards = WildcardRoutes::from_listener(listener);
+    let accepts_every_host = listener.hostnames.iter().any(|name| name == "*");
     for name in hostnames_protected_differently(listener, &wildcards, port) {
         guards.domains.insert(name.to_owned());
-        if listener.hostnames.iter().any(|own| own == "*") {
+        if accepts_every_host {
             guards.domains.insert(format!("{name}."));
         }
     }
     if wildcards.routes.is_empty() {
         return guards;
     }
-    for other in port.http {
-        has_protected_host |= !other.accepts_clients_like(listener) || has_other_policies(other, listener);
-        for route in other.routes.iter() {
-            let is_protected = route.is_protected() && !wildcards.are_protected_like(route);
-            if &*route.hostname == "*" || !(is_protected || route.may_be_closed()) {
-                continue;
-            }
-            has_protected_host |= is_protected;
-            // Only `*` matches a name with a trailing dot.
-            if wildcards.has_catch_all {
-                guards.domains.insert(format!("{}.", route.hostname));
-            }
+
+    guards.rejects_malformed = has_protected_neighbor(listener, port);
+    for neighbor in port.http {
+        for route in neighbor.routes.iter() {
+            guards.guard_route(route, &wildcards);
         }
     }
-    has_protected_host |= port.tcp.iter().any(|other| !other.routes.is_empty());
-    has_protected_host |= protected_unready_hostnames(listener, port.unready).next().is_some();
-    guards.rejects_malformed = has_protected_host;
     guards
+}
+
+impl HostGuards {
+    /// Keeps other spellings of the hostname of `route` away from `wildcards`, if those would serve it with another
+    /// protection, or while it is closed.
+    fn guard_route(&mut self, route: &HttpRoute, wildcards: &WildcardRoutes<'_>) {
+        if &*route.hostname == "*" {
+            return;
+        }
+        let is_protected_differently = route.is_protected() && !wildcards.are_protected_like(route);
+        if is_protected_differently {
+            self.rejects_malformed = true;
+        }
+        // Only `*` matches a name with a trailing dot.
+        if wildcards.has_catch_all && (is_protected_differently || route.may_be_closed()) {
+            self.domains.insert(format!("{}.", route.hostname));
+        }
+    }
+}
+
+/// Whether another listener of the port has, or may have, a protection that `listener` lacks.
+fn has_protected_neighbor(listener: &HttpListener, port: PortNeighbors<'_>) -> bool {
+    let differs = |other: &HttpListener| !other.accepts_clients_like(listener) || has_other_policies(other, listener);
+    port.http.iter().any(|other| differs(other))
+        || port.tcp.iter().any(|other| !other.routes.is_empty())
+        || protected_unready_hostnames(listener, port.unready).next().is_some()
 }
 
 /// Compares the protection of routes. The routes of one SecurityPolicy share its settings, so each pair of policies is
@@ -92,20 +109,20 @@ struct Comparer {
 
 impl Comparer {
     /// Whether both routes refuse the same requests.
-    fn are_protected_alike(&self, one: &HttpRoute, other: &HttpRoute) -> bool {
-        self.have_same_security(one, other) && one.has_other_protections_like(other)
+    fn are_protected_alike(&self, route: &HttpRoute, other: &HttpRoute) -> bool {
+        self.have_same_security(route, other) && route.has_other_protections_like(other)
     }
 
-    fn have_same_security(&self, one: &HttpRoute, other: &HttpRoute) -> bool {
-        let addresses = [one, other].map(|route| route.security.as_ref().map(Arc::as_ptr));
-        if addresses[0] == addresses[1] {
+    fn have_same_security(&self, route: &HttpRoute, other: &HttpRoute) -> bool {
+        let address = route.security.as_ref().map(Arc::as_ptr);
+        let other_address = other.security.as_ref().map(Arc::as_ptr);
+        if address == other_address {
             return true;
         }
-        *self
-            .securities
-            .borrow_mut()
-            .entry(addresses)
-            .or_insert_with(|| one.has_security_like(other))
+        let mut results = self.securities.borrow_mut();
+        *results
+            .entry([address, other_address])
+            .or_insert_with(|| route.has_security_like(other))
     }
 }
 
@@ -119,12 +136,18 @@ struct WildcardRoutes<'a> {
 }
 
 impl<'a> WildcardRoutes<'a> {
-    fn of(listener: &'a HttpListener) -> Self {
-        let all = listener.routes.iter().map(Arc::as_ref);
-        let routes: Vec<&HttpRoute> = all.filter(|route| route.hostname.starts_with('*')).collect();
+    fn from_listener(listener: &'a HttpListener) -> Self {
+        let routes: Vec<&HttpRoute> = listener
+            .routes
+            .iter()
+            .map(Arc::as_ref)
+            .filter(|route| route.hostname.starts_with('*'))
+            .collect();
         let comparer = Comparer::default();
-        let is_like_all = |first: &&HttpRoute| routes.iter().all(|route| comparer.are_protected_alike(first, route));
-        let uniform = routes.first().copied().filter(is_like_all);
+        let uniform = match routes.first() {
+            Some(&first) if routes.iter().all(|route| comparer.are_protected_alike(first, route)) => Some(first),
+            _ => None,
+        };
         let has_catch_all = routes.iter().any(|route| &*route.hostname == "*");
         Self {
             routes,
@@ -140,7 +163,7 @@ impl<'a> WildcardRoutes<'a> {
     }
 
     /// Whether a request meets the same protection here as among `others`.
-    fn stand_in_for(&self, others: &[Arc<HttpRoute>]) -> bool {
+    fn protect_like_all(&self, others: &[Arc<HttpRoute>]) -> bool {
         if self.have_same_rules_as(others) {
             return true;
         }
@@ -156,7 +179,8 @@ impl<'a> WildcardRoutes<'a> {
     /// Whether `others` have one hostname and the same matches and protections, as when the same Routes are attached to
     /// both listeners.
     fn have_same_rules_as(&self, others: &[Arc<HttpRoute>]) -> bool {
-        let (Some(first), Some(other_first)) = (self.routes.first(), others.first()) else {
+        let Some(first) = self.routes.first() else { return false };
+        let Some(other_first) = others.first() else {
             return false;
         };
         self.routes.len() == others.len()
@@ -170,11 +194,11 @@ impl<'a> WildcardRoutes<'a> {
     }
 }
 
-fn have_same_matches(one: &HttpRoute, other: &HttpRoute) -> bool {
-    one.path_match == other.path_match
-        && one.header_matches == other.header_matches
-        && one.query_param_matches == other.query_param_matches
-        && one.cookie_matches == other.cookie_matches
+fn have_same_matches(route: &HttpRoute, other: &HttpRoute) -> bool {
+    route.path_match == other.path_match
+        && route.header_matches == other.header_matches
+        && route.query_param_matches == other.query_param_matches
+        && route.cookie_matches == other.cookie_matches
 }
 
 /// The hostnames of the port's more specific listeners, except those that are protected like `listener`.
@@ -200,18 +224,17 @@ fn hostnames_protected_differently<'a>(
     if listener.tls.is_none() {
         return names;
     }
+
     // The backend of a TLSRoute may check its clients itself.
     for route in port.tcp.iter().flat_map(|other| &other.routes) {
         let Some(inspector) = route.tls.as_ref().and_then(|tls| tls.inspector.as_ref()) else {
             continue;
         };
-        names.extend(
-            inspector
-                .snis
-                .iter()
-                .map(String::as_str)
-                .filter(|name| is_more_specific(name, listener)),
-        );
+        for name in &inspector.snis {
+            if is_more_specific(name, listener) {
+                names.push(name);
+            }
+        }
     }
     names
 }
@@ -228,7 +251,7 @@ fn protected_unready_hostnames<'a>(
 }
 
 fn is_protected_alike(listener: &HttpListener, wildcards: &WildcardRoutes<'_>, other: &HttpListener) -> bool {
-    if !listener.accepts_clients_like(other) || !wildcards.stand_in_for(&other.routes) {
+    if !listener.accepts_clients_like(other) || !wildcards.protect_like_all(&other.routes) {
         return false;
     }
     if other.routes.is_empty() {
@@ -248,5 +271,5 @@ fn has_other_policies(specific: &HttpListener, wide: &HttpListener) -> bool {
 
 /// Whether a wildcard of `listener` matches the narrower hostname `name`.
 fn is_more_specific(name: &str, listener: &HttpListener) -> bool {
-    listener.covers(name) && !listener.hostnames.iter().any(|own| own == name)
+    listener.covers(name) && !listener.hostnames.iter().any(|hostname| hostname == name)
 }

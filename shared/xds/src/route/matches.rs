@@ -17,13 +17,10 @@ pub(crate) fn route_match(source: &HttpRoute) -> Result<route::RouteMatch, Build
     } else {
         path_specifier(source.path_match.as_ref())?
     };
+    let headers = source.header_matches.iter().map(header_matcher);
     Ok(route::RouteMatch {
         path_specifier: Some(path),
-        headers: source
-            .header_matches
-            .iter()
-            .map(header_matcher)
-            .collect::<Result<_, _>>()?,
+        headers: headers.collect::<Result<_, _>>()?,
         query_parameters: source.query_param_matches.iter().map(query_matcher).collect(),
         cookies: source.cookie_matches.iter().map(cookie_matcher).collect(),
         ..route::RouteMatch::default()

@@ -15,7 +15,7 @@ use crate::http_filters::kind;
 use crate::message::encode::pack;
 use crate::message::pb::cncf::r#type::matcher::v3::Matcher;
 use crate::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::{FieldMatcher, Predicate};
-use crate::message::pb::cncf::r#type::matcher::v3::matcher::{MatcherList, MatcherType, OnMatch, on_match};
+use crate::message::pb::cncf::r#type::matcher::v3::matcher::{MatcherList, MatcherType};
 use crate::message::pb::extensions::common::matching::v3::ExtensionWithMatcher;
 use crate::message::pb::extensions::filters::common::matcher::action::v3::SkipFilter;
 use crate::message::pb::extensions::filters::http::fault::v3::fault_abort::ErrorType;
@@ -23,8 +23,8 @@ use crate::message::pb::extensions::filters::http::fault::v3::{FaultAbort, HttpF
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::route_match::PathSpecifier;
 use crate::message::pb::route::{DirectResponseAction, Route, RouteMatch, VirtualHost, route};
-use crate::message::predicate::{all, any, cel_predicate, extension, header_matches_regex, not};
-use crate::message::values::{self, hundredths};
+use crate::message::predicate::{action, all_of, any_of, cel_predicate, header_matches_regex, not};
+use crate::message::values::{extension, hundredths};
 use crate::telemetry::request_log::MISDIRECTED_ROUTE;
 
 const FILTER: &str = "envoy.filters.http.misdirected";
@@ -68,7 +68,7 @@ fn refusing_host(name: String, domains: Vec<String>, status: u32) -> VirtualHost
         path_specifier: Some(PathSpecifier::Prefix("/".to_owned())),
         ..RouteMatch::default()
     };
-    let away = DirectResponseAction {
+    let refusal = DirectResponseAction {
         status,
         ..DirectResponseAction::default()
     };
@@ -78,7 +78,7 @@ fn refusing_host(name: String, domains: Vec<String>, status: u32) -> VirtualHost
         routes: vec![Route {
             name: MISDIRECTED_ROUTE.to_owned(),
             r#match: Some(everything),
-            action: Some(route::Action::DirectResponse(away)),
+            action: Some(route::Action::DirectResponse(refusal)),
             ..Route::default()
         }],
         ..VirtualHost::default()
@@ -92,19 +92,27 @@ pub fn is_misdirected_host(host: &VirtualHost) -> bool {
 
 /// The filter that answers misdirected HTTP/2 and HTTP/3 requests; `None` if `listener` can't get any.
 pub(crate) fn filter(listener: &HttpListener, port: &[&HttpListener]) -> Option<HttpFilter> {
-    let others = Some(overlapping_hostnames(listener, port)).filter(|names| !names.is_empty())?;
-    let in_host = cel_predicate(&format!("xds.route_name == '{MISDIRECTED_ROUTE}'")).ok()?;
-    let foreign = all([in_host]
-        .into_iter()
-        .chain(host_is(listener.hostnames.iter()).map(not))
-        .collect());
-    let covered = host_is(others.into_iter().filter(|name| listener.covers(name)));
+    let other_hostnames = overlapping_hostnames(listener, port);
+    if other_hostnames.is_empty() {
+        return None;
+    }
+
+    // The request was routed to the virtual host for other listeners' names, and its host isn't one of this listener.
+    let mut is_foreign = vec![cel_predicate(&format!("xds.route_name == '{MISDIRECTED_ROUTE}'")).ok()?];
+    if let Some(is_own_host) = host_is(listener.hostnames.iter()) {
+        is_foreign.push(not(is_own_host));
+    }
+    let mut is_for_other_listener = vec![all_of(is_foreign)?];
+
+    // Or its host belongs to another listener, although a wildcard of this listener matches it.
+    let covered_hostnames = other_hostnames.into_iter().filter(|name| listener.covers(name));
+    if let Some(is_covered) = host_is(covered_hostnames) {
+        is_for_other_listener.push(is_covered);
+    }
+
     let shares_connections = cel_predicate("request.protocol in ['HTTP/2', 'HTTP/3']").ok()?;
-    let misdirected = all(vec![
-        shares_connections,
-        any(foreign.into_iter().chain(covered).collect())?,
-    ])?;
-    Some(refusing_filter(FILTER, not(misdirected)))
+    let is_misdirected = all_of(vec![shares_connections, any_of(is_for_other_listener)?])?;
+    Some(refusing_filter(FILTER, not(is_misdirected)))
 }
 
 /// The filter that answers requests with a malformed Host.
@@ -117,31 +125,25 @@ pub(crate) fn malformed_host_filter() -> HttpFilter {
 
 /// A filter that returns 421, except to the requests that match `passes`.
 fn refusing_filter(name: &str, passes: Predicate) -> HttpFilter {
-    let skip = on_match::OnMatch::Action(extension("skip", pack(&SkipFilter {})));
+    let skip = action("skip", pack(&SkipFilter {}));
     let matchers = vec![FieldMatcher {
         predicate: Some(passes),
-        on_match: Some(OnMatch {
-            on_match: Some(skip),
-            ..OnMatch::default()
-        }),
+        on_match: Some(skip),
     }];
-    let abort = FaultAbort {
-        percentage: Some(hundredths(100)),
-        error_type: Some(ErrorType::HttpStatus(421)),
-        ..FaultAbort::default()
+    let fault = HttpFault {
+        abort: Some(FaultAbort {
+            percentage: Some(hundredths(100)),
+            error_type: Some(ErrorType::HttpStatus(421)),
+            ..FaultAbort::default()
+        }),
+        ..HttpFault::default()
     };
     let config = ExtensionWithMatcher {
         xds_matcher: Some(Matcher {
             matcher_type: Some(MatcherType::MatcherList(MatcherList { matchers })),
             on_no_match: None,
         }),
-        extension_config: Some(values::extension(
-            name,
-            &HttpFault {
-                abort: Some(abort),
-                ..HttpFault::default()
-            },
-        )),
+        extension_config: Some(extension(name, &fault)),
         ..ExtensionWithMatcher::default()
     };
     kind::filter(name, &config)
@@ -149,8 +151,12 @@ fn refusing_filter(name: &str, passes: Predicate) -> HttpFilter {
 
 /// Whether the request's host, with any port, is one of these hostnames.
 fn host_is<'a>(names: impl Iterator<Item = &'a String>) -> Option<Predicate> {
-    let names: Vec<String> = names.map(|name| name.replace('.', r"\.").replace('*', ".+")).collect();
-    (!names.is_empty()).then(|| header_matches_regex(":authority", format!(r"(?i)({})(:\d+)?", names.join("|"))))
+    let patterns: Vec<String> = names.map(|name| name.replace('.', r"\.").replace('*', ".+")).collect();
+    if patterns.is_empty() {
+        return None;
+    }
+    let regex = format!(r"(?i)({})(:\d+)?", patterns.join("|"));
+    Some(header_matches_regex(":authority", regex))
 }
 
 #[cfg(test)]

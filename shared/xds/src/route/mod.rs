@@ -18,6 +18,7 @@ pub(super) mod virtual_host;
 
 use action::{SharedClusters, route_action};
 use direct_response::direct_response;
+use gateway_ir::destination::RouteDestination;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use hash_policy::hash_policies;
@@ -47,54 +48,54 @@ pub(super) fn envoy_route(
     alt_svc: Option<&HeaderValueOption>,
     closed: bool,
 ) -> Result<Route, BuildError> {
-    let named = Route {
+    let mut route = Route {
         name: source.name.to_string(),
         r#match: Some(route_match(source)?),
         ..Route::default()
     };
     if closed {
-        return Ok(Route {
-            action: Some(respond_500()),
-            ..named
-        });
+        route.action = Some(respond_500());
+        return Ok(route);
     }
-    let mut made = Route {
-        request_headers_to_add: added_headers(&source.add_request_headers)?,
-        request_headers_to_remove: source.remove_request_headers.clone(),
-        response_headers_to_add: added_headers(&source.add_response_headers)?,
-        response_headers_to_remove: source.remove_response_headers.clone(),
-        action: Some(action(source, listener, shared)?),
-        tracing: source
-            .traffic
-            .as_ref()
-            .and_then(|traffic| traffic.telemetry.as_ref()?.tracing.as_ref())
-            .map(route_tracing)
-            .transpose()?,
-        stat_prefix: source.stat_name.as_deref().unwrap_or_default().to_owned(),
-        ..named
-    };
-    made.response_headers_to_add.extend(alt_svc.cloned());
-    configure_route(&mut made, source, listener);
-    if let Some(route::Action::Route(_)) = made.action {
-        made.request_headers_to_add.extend(retry::retry_on_reset_header(source));
+
+    route.request_headers_to_add = added_headers(&source.add_request_headers)?;
+    route
+        .request_headers_to_remove
+        .clone_from(&source.remove_request_headers);
+    route.response_headers_to_add = added_headers(&source.add_response_headers)?;
+    route
+        .response_headers_to_remove
+        .clone_from(&source.remove_response_headers);
+    if let Some(alt_svc) = alt_svc {
+        route.response_headers_to_add.push(alt_svc.clone());
     }
-    made.action = upgrade::no_endpoints_action(source).or(made.action);
-    Ok(made)
+
+    route.action = Some(action(source, listener, shared)?);
+    route.stat_prefix = source.stat_name.as_deref().unwrap_or_default().to_owned();
+    let telemetry = source.traffic.as_ref().and_then(|traffic| traffic.telemetry.as_ref());
+    if let Some(tracing) = telemetry.and_then(|telemetry| telemetry.tracing.as_ref()) {
+        route.tracing = Some(route_tracing(tracing)?);
+    }
+
+    configure_route(&mut route, source, listener);
+    if let Some(route::Action::Route(_)) = route.action
+        && let Some(header) = retry::retry_on_reset_header(source)
+    {
+        route.request_headers_to_add.push(header);
+    }
+    // This comes last, so that the filters treat the route as the direct response that it is in the IR.
+    if let Some(action) = upgrade::no_endpoints_action(source) {
+        route.action = Some(action);
+    }
+    Ok(route)
 }
 
 /// The same route, answering 500.
-pub(super) fn fail_closed(
+pub(super) fn fail_closed(route: Route) -> Route {
     Route {
-        name,
-        r#match,
-        metadata,
-        ..
-    }: Route,
-) -> Route {
-    Route {
-        name,
-        r#match,
-        metadata,
+        name: route.name,
+        r#match: route.r#match,
+        metadata: route.metadata,
         action: Some(respond_500()),
         ..Route::default()
     }
@@ -121,6 +122,16 @@ fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) 
             "the route has no destination, redirect or direct response",
         ));
     };
+    forwarding_action(source, destination, listener, shared).map(route::Action::Route)
+}
+
+/// The action that forwards requests to `destination`, with the route's rewrites, mirrors, timeouts and retries.
+fn forwarding_action(
+    source: &HttpRoute,
+    destination: &RouteDestination,
+    listener: &HttpListener,
+    shared: &SharedClusters,
+) -> Result<RouteAction, BuildError> {
     let mut action = route_action(source, destination, shared)?;
     if let Some(rewrite) = &source.url_rewrite {
         rewrite_url(&mut action, source, rewrite);
@@ -130,6 +141,7 @@ fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) 
     if !source.is_http2 {
         action.upgrade_configs = upgrades(traffic);
     }
+
     action.idle_timeout = idle_timeout(source, listener);
     action.timeout = source.request_timeout().map(duration);
     action.max_stream_duration = max_stream_duration(source).map(|value| MaxStreamDuration {
@@ -137,13 +149,14 @@ fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) 
         ..MaxStreamDuration::default()
     });
     action.retry_policy = retry(source)?;
+
     let balancer = traffic.and_then(|traffic| traffic.cluster.load_balancer.as_ref());
     action.hash_policy = hash_policies(balancer.and_then(|balancer| balancer.consistent_hash.as_ref()));
     // A filter can change what is hashed, and so move a request to a backend whose authorizer hasn't run.
     if !source.has_backend_with_external_auth() {
         hash_weighted_clusters(&mut action);
     }
-    Ok(route::Action::Route(action))
+    Ok(action)
 }
 
 /// With consistent hashing, the hash also chooses among weighted backends. Otherwise a client would only keep its

@@ -51,24 +51,15 @@ fn policy(source: &Retry) -> Result<RetryPolicy, BuildError> {
         retry_on: DEFAULT_RETRY_ON.to_owned(),
         retriable_status_codes: vec![503],
         num_retries: Some(uint32(source.retries())),
-        retry_host_predicate: vec![retry_policy::RetryHostPredicate {
-            name: "envoy.retry_host_predicates.previous_hosts".to_owned(),
-            config_type: Some(retry_policy::retry_host_predicate::ConfigType::TypedConfig(pack(
-                &PreviousHostsPredicate::default(),
-            ))),
-        }],
+        retry_host_predicate: vec![avoid_previous_hosts()],
         host_selection_retry_max_attempts: HOST_SELECTION_ATTEMPTS,
         ..RetryPolicy::default()
     };
-    if let Some(attempts) = num_attempts_per_priority.filter(|attempts| *attempts > 0) {
-        policy.retry_priority = Some(retry_policy::RetryPriority {
-            name: "envoy.retry_priorities.previous_priorities".to_owned(),
-            config_type: Some(retry_policy::retry_priority::ConfigType::TypedConfig(pack(
-                &PreviousPrioritiesConfig {
-                    update_frequency: attempts,
-                },
-            ))),
-        });
+
+    if let Some(attempts) = *num_attempts_per_priority
+        && attempts > 0
+    {
+        policy.retry_priority = Some(avoid_previous_priorities(attempts));
     }
     if let Some(RetryOn {
         triggers,
@@ -82,17 +73,40 @@ fn policy(source: &Retry) -> Result<RetryPolicy, BuildError> {
     }
     if let Some(PerRetryPolicy { timeout, back_off }) = per_retry {
         policy.per_try_timeout = timeout.map(duration);
-        policy.retry_back_off = back_off.as_ref().and_then(back_off_of);
+        policy.retry_back_off = back_off.as_ref().and_then(route_back_off);
     }
     Ok(policy)
 }
 
-fn back_off_of(source: &BackOffPolicy) -> Option<retry_policy::RetryBackOff> {
+/// Makes a retry prefer a host that wasn't tried yet.
+fn avoid_previous_hosts() -> retry_policy::RetryHostPredicate {
+    let config = pack(&PreviousHostsPredicate::default());
+    retry_policy::RetryHostPredicate {
+        name: "envoy.retry_host_predicates.previous_hosts".to_owned(),
+        config_type: Some(retry_policy::retry_host_predicate::ConfigType::TypedConfig(config)),
+    }
+}
+
+/// Makes retries move to another priority after this many `attempts`.
+fn avoid_previous_priorities(attempts: i32) -> retry_policy::RetryPriority {
+    let config = pack(&PreviousPrioritiesConfig {
+        update_frequency: attempts,
+    });
+    retry_policy::RetryPriority {
+        name: "envoy.retry_priorities.previous_priorities".to_owned(),
+        config_type: Some(retry_policy::retry_priority::ConfigType::TypedConfig(config)),
+    }
+}
+
+fn route_back_off(source: &BackOffPolicy) -> Option<retry_policy::RetryBackOff> {
     let BackOffPolicy {
         base_interval,
         max_interval,
     } = source;
-    (base_interval.is_some() || max_interval.is_some()).then(|| retry_policy::RetryBackOff {
+    if base_interval.is_none() && max_interval.is_none() {
+        return None;
+    }
+    Some(retry_policy::RetryBackOff {
         base_interval: base_interval.map(duration),
         max_interval: max_interval.map(duration),
     })
@@ -107,18 +121,15 @@ pub(crate) fn service_retry(source: &Retry) -> Result<core::RetryPolicy, BuildEr
         retry_on,
         per_retry,
     } = source;
-    let triggers = retry_on.as_ref().map_or(&[][..], |on| &on.triggers);
+    let retry_on = match retry_on {
+        Some(retry_on) if !retry_on.triggers.is_empty() => conditions(&retry_on.triggers)?,
+        _ => DEFAULT_RETRY_ON.to_owned(),
+    };
+    let back_off = per_retry.as_ref().and_then(|per_retry| per_retry.back_off.as_ref());
     Ok(core::RetryPolicy {
-        retry_on: if triggers.is_empty() {
-            DEFAULT_RETRY_ON.to_owned()
-        } else {
-            conditions(triggers)?
-        },
+        retry_on,
         num_retries: num_retries.map(uint32),
-        retry_back_off: per_retry
-            .as_ref()
-            .and_then(|per_retry| per_retry.back_off.as_ref())
-            .and_then(service_back_off),
+        retry_back_off: back_off.and_then(service_back_off),
         ..core::RetryPolicy::default()
     })
 }
@@ -137,14 +148,16 @@ fn service_back_off(source: &BackOffPolicy) -> Option<core::BackoffStrategy> {
 
 /// The `retry_on` string. Envoy spells the conditions like the API does.
 fn conditions(triggers: &[TriggerEnum]) -> Result<String, BuildError> {
-    let known = |trigger: &TriggerEnum| match trigger {
-        TriggerEnum::Other(name) => Err(BuildError::new(
-            "retry",
-            format!("{name:?} is not a retry condition that Envoy supports; remove it from retryOn.triggers"),
-        )),
-        known => Ok(known.as_str().to_owned()),
-    };
-    Ok(triggers.iter().map(known).collect::<Result<Vec<_>, _>>()?.join(","))
+    let mut names = Vec::with_capacity(triggers.len());
+    for trigger in triggers {
+        if let TriggerEnum::Other(name) = trigger {
+            let message =
+                format!("{name:?} is not a retry condition that Envoy supports; remove it from retryOn.triggers");
+            return Err(BuildError::new("retry", message));
+        }
+        names.push(trigger.as_str());
+    }
+    Ok(names.join(","))
 }
 
 #[cfg(test)]

@@ -15,10 +15,14 @@ const MIN_IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
 /// timeout the limit is only on the cluster.
 pub(crate) fn max_stream_duration(source: &HttpRoute) -> Option<Duration> {
     let limit = http_timeout(source)?.cluster.max_stream_duration?;
-    let times_out_first = source
-        .request_timeout()
-        .is_some_and(|it| !it.is_zero() && (it < limit || limit.is_zero()));
-    (!times_out_first).then_some(limit)
+    // Zero disables either timeout.
+    if let Some(request_timeout) = source.request_timeout()
+        && !request_timeout.is_zero()
+        && (request_timeout < limit || limit.is_zero())
+    {
+        return None;
+    }
+    Some(limit)
 }
 
 /// The stream idle timeout. The route's policy takes precedence, then the listener's value. Otherwise it is derived
@@ -27,8 +31,8 @@ pub(crate) fn idle_timeout(source: &HttpRoute, listener: &HttpListener) -> Optio
     if let Some(idle) = http_timeout(source).and_then(|timeout| timeout.stream_idle_timeout) {
         return Some(duration(idle));
     }
-    let of_listener = || listener.timeout.as_ref()?.http.as_ref()?.stream_idle_timeout;
-    if of_listener().is_some() {
+    let listener_timeouts = listener.timeout.as_ref().and_then(|timeout| timeout.http.as_ref());
+    if listener_timeouts.is_some_and(|http| http.stream_idle_timeout.is_some()) {
         return None;
     }
     let request = source.request_timeout()?;

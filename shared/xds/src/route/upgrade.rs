@@ -18,37 +18,29 @@ pub(super) fn has_connect_upgrade(traffic: Option<&TrafficFeatures>) -> bool {
 /// The upgrades a route allows: WebSocket unless told otherwise, none while requests are buffered whole (the buffer
 /// would wait for the end of a body that never ends).
 pub(crate) fn upgrades(traffic: Option<&TrafficFeatures>) -> Vec<UpgradeConfig> {
-    let websocket = || {
-        vec![UpgradeConfig {
+    match traffic {
+        Some(traffic) if !traffic.http_upgrade.is_empty() => traffic.http_upgrade.iter().map(upgrade).collect(),
+        Some(traffic) if traffic.buffers_requests() => Vec::new(),
+        _ => vec![UpgradeConfig {
             upgrade_type: "websocket".to_owned(),
             ..UpgradeConfig::default()
-        }]
-    };
-    let Some(traffic) = traffic else { return websocket() };
-    if traffic.http_upgrade.is_empty() {
-        return if traffic.buffers_requests() {
-            Vec::new()
-        } else {
-            websocket()
-        };
+        }],
     }
-    traffic.http_upgrade.iter().map(upgrade).collect()
 }
 
 /// The action of a rule without endpoints, in place of a direct 503. Envoy refuses upgrades on a direct response with
 /// 403, at which WebSocket clients stop retrying.
 pub(super) fn no_endpoints_action(source: &HttpRoute) -> Option<Action> {
-    source
-        .direct_response
-        .as_ref()
-        .filter(|response| response.status_code == Some(503) && response.body.is_empty())?;
-    (!source.is_http2).then(|| {
-        Action::Route(RouteAction {
-            cluster_specifier: Some(ClusterSpecifier::Cluster(MISSING_CLUSTER.to_owned())),
-            upgrade_configs: upgrades(source.traffic.as_deref()),
-            ..RouteAction::default()
-        })
-    })
+    let response = source.direct_response.as_ref()?;
+    let has_no_endpoints = response.status_code == Some(503) && response.body.is_empty();
+    if !has_no_endpoints || source.is_http2 {
+        return None;
+    }
+    Some(Action::Route(RouteAction {
+        cluster_specifier: Some(ClusterSpecifier::Cluster(MISSING_CLUSTER.to_owned())),
+        upgrade_configs: upgrades(source.traffic.as_deref()),
+        ..RouteAction::default()
+    }))
 }
 
 fn upgrade(source: &HttpUpgradeConfig) -> UpgradeConfig {

@@ -23,14 +23,9 @@ pub(super) fn rewrite_url(action: &mut RouteAction, source: &HttpRoute, rewrite:
         rewrite_path(action, path, source.path_match.as_ref());
     }
     if let Some(host) = host {
-        rewrite_host(
-            action,
-            host,
-            source
-                .destination
-                .as_ref()
-                .is_some_and(|destination| destination.is_dynamic_resolver()),
-        );
+        let destination = source.destination.as_ref();
+        let is_dynamic_resolver = destination.is_some_and(|destination| destination.is_dynamic_resolver());
+        rewrite_host(action, host, is_dynamic_resolver);
         action.append_x_forwarded_host = append_x_forwarded_host.unwrap_or(true);
     }
 }

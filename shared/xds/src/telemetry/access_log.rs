@@ -29,7 +29,7 @@ use crate::message::pb::extensions::access_loggers::grpc::v3::{
 use crate::message::pb::extensions::access_loggers::open_telemetry::v3::OpenTelemetryAccessLogConfig;
 use crate::message::pb::extensions::formatter::req_without_query::v3::ReqWithoutQuery;
 use crate::message::pb::{otlp, wkt};
-use crate::message::values::{cluster_grpc_service, extension, structure, text};
+use crate::message::values::{cluster_grpc_service, extension, string_value, structure};
 use crate::problem::BuildError;
 
 /// The default fields of JSON logs and OpenTelemetry attributes, sorted by name.
@@ -85,61 +85,23 @@ pub(crate) fn access_logs(source: Option<&AccessLog>, site: AccessLogSite) -> Re
     else {
         return Ok(Vec::new());
     };
+
     let mut logs = Vec::new();
-    for log in text {
-        let TextAccessLog {
-            cel_matches,
-            format,
-            path,
-            log_type,
-        } = log;
-        if written_at(*log_type, site) {
-            let Some(format) = format else {
-                return Err(BuildError::new("accessLog", "a text log has no format; set one"));
-            };
-            logs.push(log_of(
-                "envoy.access_loggers.file",
-                text_file(path, format)?,
-                cel_matches,
-                *log_type,
-                site,
-            ));
-        }
+    for log in text.iter().filter(|log| written_at(log.log_type, site)) {
+        let logger = text_file_logger(log)?;
+        logs.push(logger.into_log(&log.cel_matches, log.log_type, site));
     }
-    for log in json {
-        let JsonAccessLog {
-            cel_matches,
-            json,
-            path,
-            log_type,
-        } = log;
-        if written_at(*log_type, site) {
-            logs.push(log_of(
-                "envoy.access_loggers.file",
-                json_file(path, json)?,
-                cel_matches,
-                *log_type,
-                site,
-            ));
-        }
+    for log in json.iter().filter(|log| written_at(log.log_type, site)) {
+        let logger = json_file_logger(log)?;
+        logs.push(logger.into_log(&log.cel_matches, log.log_type, site));
     }
-    for log in als {
-        if written_at(log.log_type, site) {
-            let (name, config) = grpc_service_log(log);
-            logs.push(log_of(name, config, &log.cel_matches, log.log_type, site));
-        }
+    for log in als.iter().filter(|log| written_at(log.log_type, site)) {
+        let logger = grpc_service_logger(log);
+        logs.push(logger.into_log(&log.cel_matches, log.log_type, site));
     }
-    for log in open_telemetry {
-        if written_at(log.log_type, site) {
-            let config = open_telemetry_log(log);
-            logs.push(log_of(
-                "envoy.access_loggers.open_telemetry",
-                config,
-                &log.cel_matches,
-                log.log_type,
-                site,
-            ));
-        }
+    for log in open_telemetry.iter().filter(|log| written_at(log.log_type, site)) {
+        let logger = open_telemetry_logger(log);
+        logs.push(logger.into_log(&log.cel_matches, log.log_type, site));
     }
     Ok(logs)
 }
@@ -150,21 +112,22 @@ pub(crate) fn log_clusters<'a>(
     metrics: Option<&'a Metrics>,
     health_check_log: Option<&'a ProxyHealthCheckLog>,
 ) -> impl Iterator<Item = ClusterSource<'a>> {
-    let traffic = |source: &'a Option<std::sync::Arc<TrafficFeatures>>| {
-        ClusterTraffic::of(source.as_ref().map(|traffic| &traffic.cluster))
-    };
     let als = source.als.iter().map(move |log| ClusterSource {
-        traffic: traffic(&log.traffic),
+        traffic: cluster_traffic(log.traffic.as_deref()),
         health_check_log,
-        ..ClusterSource::of(&log.destination)
+        ..ClusterSource::for_destination(&log.destination)
     });
     let open_telemetry = source.open_telemetry.iter().map(move |log| ClusterSource {
-        traffic: traffic(&log.traffic),
+        traffic: cluster_traffic(log.traffic.as_deref()),
         metrics,
         health_check_log,
-        ..ClusterSource::of(&log.destination)
+        ..ClusterSource::for_destination(&log.destination)
     });
     als.chain(open_telemetry)
+}
+
+fn cluster_traffic(traffic: Option<&TrafficFeatures>) -> ClusterTraffic<'_> {
+    ClusterTraffic::from_policy(traffic.map(|traffic| &traffic.cluster))
 }
 
 /// A log without type is written by listeners and routes.
@@ -177,92 +140,118 @@ fn written_at(kind: Option<ProxyAccessLogType>, site: AccessLogSite) -> bool {
     }
 }
 
-fn log_of(
-    name: &str,
+/// One of Envoy's access loggers, with its config.
+struct Logger {
+    name: &'static str,
     config: wkt::Any,
-    cel_matches: &[String],
-    kind: Option<ProxyAccessLogType>,
-    site: AccessLogSite,
-) -> EnvoyLog {
-    // A log for listeners and routes alike would log every request twice: its listener part logs those without a route.
-    let only_unrouted = site == AccessLogSite::Listener && kind.is_none();
-    EnvoyLog {
-        name: name.to_owned(),
-        config_type: Some(access_log::ConfigType::TypedConfig(config)),
-        filter: filter(cel_matches, only_unrouted),
+}
+
+impl Logger {
+    /// The log that `site` writes with this logger.
+    fn into_log(self, cel_matches: &[String], kind: Option<ProxyAccessLogType>, site: AccessLogSite) -> EnvoyLog {
+        // A log without type is written by both listeners and routes. So that no request is logged twice, the listener
+        // logs only those without a route.
+        let only_unrouted = site == AccessLogSite::Listener && kind.is_none();
+        EnvoyLog {
+            name: self.name.to_owned(),
+            config_type: Some(access_log::ConfigType::TypedConfig(self.config)),
+            filter: filter(cel_matches, only_unrouted),
+        }
     }
 }
 
+/// The filter that requires all `cel_matches`; `None` if everything is logged.
 fn filter(cel_matches: &[String], only_unrouted: bool) -> Option<AccessLogFilter> {
-    let of = |specifier| AccessLogFilter {
-        filter_specifier: Some(specifier),
-    };
-    let mut filters: Vec<AccessLogFilter> = cel_matches
-        .iter()
-        .map(|expression| {
-            let config = pack(&ExpressionFilter {
-                expression: expression.clone(),
-                ..ExpressionFilter::default()
-            });
-            of(FilterSpecifier::ExtensionFilter(ExtensionFilter {
-                name: "envoy.access_loggers.extension_filters.cel".to_owned(),
-                config_type: Some(extension_filter::ConfigType::TypedConfig(config)),
-            }))
-        })
-        .collect();
+    let mut filters: Vec<AccessLogFilter> = cel_matches.iter().map(|expression| cel_filter(expression)).collect();
     if only_unrouted {
-        filters.push(of(FilterSpecifier::ResponseFlagFilter(ResponseFlagFilter {
+        let no_route = ResponseFlagFilter {
             flags: vec!["NR".to_owned()],
-        })));
+        };
+        filters.push(AccessLogFilter {
+            filter_specifier: Some(FilterSpecifier::ResponseFlagFilter(no_route)),
+        });
     }
-    if filters.len() > 1 {
-        return Some(of(FilterSpecifier::AndFilter(AndFilter { filters })));
+
+    if filters.len() <= 1 {
+        return filters.pop();
     }
-    filters.pop()
+    Some(AccessLogFilter {
+        filter_specifier: Some(FilterSpecifier::AndFilter(AndFilter { filters })),
+    })
 }
 
-fn text_file(path: &str, format: &str) -> Result<wkt::Any, BuildError> {
-    let source = DataSource {
+fn cel_filter(expression: &str) -> AccessLogFilter {
+    let config = pack(&ExpressionFilter {
+        expression: expression.to_owned(),
+        ..ExpressionFilter::default()
+    });
+    AccessLogFilter {
+        filter_specifier: Some(FilterSpecifier::ExtensionFilter(ExtensionFilter {
+            name: "envoy.access_loggers.extension_filters.cel".to_owned(),
+            config_type: Some(extension_filter::ConfigType::TypedConfig(config)),
+        })),
+    }
+}
+
+fn text_file_logger(source: &TextAccessLog) -> Result<Logger, BuildError> {
+    let TextAccessLog {
+        cel_matches: _,
+        format,
+        path,
+        log_type: _,
+    } = source;
+    let Some(format) = format.as_deref() else {
+        return Err(BuildError::new("accessLog", "a text log has no format; set one"));
+    };
+    let inline_format = DataSource {
         specifier: Some(data_source::Specifier::InlineString(format.to_owned())),
         ..DataSource::default()
     };
-    file(path, Format::TextFormatSource(source), formatters([format]))
+    file_logger(path, Format::TextFormatSource(inline_format), formatters([format]))
 }
 
-fn json_file(path: &str, json: &[MapEntry]) -> Result<wkt::Any, BuildError> {
+fn json_file_logger(source: &JsonAccessLog) -> Result<Logger, BuildError> {
+    let JsonAccessLog {
+        cel_matches: _,
+        json,
+        path,
+        log_type: _,
+    } = source;
     let fields = fields_or_default(json);
     let formatters = formatters(fields.iter().map(|(_, value)| *value));
-    file(
-        path,
-        Format::JsonFormat(structure(fields.into_iter().map(|(key, value)| (key, text(value))))),
-        formatters,
-    )
+    let format = structure(fields.into_iter().map(|(key, value)| (key, string_value(value))));
+    file_logger(path, Format::JsonFormat(format), formatters)
 }
 
-fn file(path: &str, format: Format, formatters: Vec<TypedExtensionConfig>) -> Result<wkt::Any, BuildError> {
+fn file_logger(path: &str, format: Format, formatters: Vec<TypedExtensionConfig>) -> Result<Logger, BuildError> {
     if path.is_empty() {
         return Err(BuildError::new(
             "accessLog",
             "a file log has no path; set one, such as /dev/stdout",
         ));
     }
-    Ok(pack(&FileAccessLog {
+    let config = FileAccessLog {
         path: path.to_owned(),
         access_log_format: Some(file_access_log::AccessLogFormat::LogFormat(SubstitutionFormatString {
             format: Some(format),
             formatters,
             ..SubstitutionFormatString::default()
         })),
-    }))
+    };
+    Ok(Logger {
+        name: "envoy.access_loggers.file",
+        config: pack(&config),
+    })
 }
 
-fn grpc_service_log(source: &AlsAccessLog) -> (&'static str, wkt::Any) {
+fn grpc_service_logger(source: &AlsAccessLog) -> Logger {
     let common_config = Some(CommonGrpcAccessLogConfig {
         log_name: source.name.clone(),
         grpc_service: Some(envoy_grpc(&source.destination.name, "", &[])),
         transport_api_version: ApiVersion::V3.into(),
         ..CommonGrpcAccessLogConfig::default()
     });
+
     match source.r#type {
         AlsEnvoyProxyAccessLogType::Http => {
             let mut config = HttpGrpcAccessLogConfig {
@@ -270,26 +259,23 @@ fn grpc_service_log(source: &AlsAccessLog) -> (&'static str, wkt::Any) {
                 ..HttpGrpcAccessLogConfig::default()
             };
             if let Some(http) = &source.http {
-                config
-                    .additional_request_headers_to_log
-                    .clone_from(&http.request_headers);
-                config
-                    .additional_response_headers_to_log
-                    .clone_from(&http.response_headers);
-                config
-                    .additional_response_trailers_to_log
-                    .clone_from(&http.response_trailers);
+                config.additional_request_headers_to_log = http.request_headers.clone();
+                config.additional_response_headers_to_log = http.response_headers.clone();
+                config.additional_response_trailers_to_log = http.response_trailers.clone();
             }
-            ("envoy.access_loggers.http_grpc", pack(&config))
+            Logger {
+                name: "envoy.access_loggers.http_grpc",
+                config: pack(&config),
+            }
         }
-        AlsEnvoyProxyAccessLogType::Tcp => (
-            "envoy.access_loggers.tcp_grpc",
-            pack(&TcpGrpcAccessLogConfig { common_config }),
-        ),
+        AlsEnvoyProxyAccessLogType::Tcp => Logger {
+            name: "envoy.access_loggers.tcp_grpc",
+            config: pack(&TcpGrpcAccessLogConfig { common_config }),
+        },
     }
 }
 
-fn open_telemetry_log(source: &OpenTelemetryAccessLog) -> wkt::Any {
+fn open_telemetry_logger(source: &OpenTelemetryAccessLog) -> Logger {
     let body = source.text.as_deref().filter(|text| !text.is_empty());
     let attributes = if source.attributes.is_empty() && body.is_some() {
         Vec::new()
@@ -297,6 +283,7 @@ fn open_telemetry_log(source: &OpenTelemetryAccessLog) -> wkt::Any {
         fields_or_default(&source.attributes)
     };
     let formatters = formatters(attributes.iter().map(|(_, value)| *value).chain(body));
+
     // The pod's name and namespace come from the proxy's environment, which only the proxy can read.
     let pod_attributes = [
         ("k8s.namespace.name", "%ENVIRONMENT(ENVOY_POD_NAMESPACE)%"),
@@ -306,8 +293,9 @@ fn open_telemetry_log(source: &OpenTelemetryAccessLog) -> wkt::Any {
         .resource_attributes
         .iter()
         .map(|entry| (entry.key.as_str(), entry.value.as_str()));
+
     #[expect(deprecated, reason = "the contents are Envoy Gateway's, which people patch")]
-    pack(&OpenTelemetryAccessLogConfig {
+    let config = OpenTelemetryAccessLogConfig {
         common_config: Some(CommonGrpcAccessLogConfig {
             log_name: "otel_envoy_accesslog".to_owned(),
             grpc_service: Some(envoy_grpc(&source.destination.name, &source.authority, &source.headers)),
@@ -319,7 +307,11 @@ fn open_telemetry_log(source: &OpenTelemetryAccessLog) -> wkt::Any {
         attributes: Some(key_values(pod_attributes.into_iter().chain(attributes))),
         formatters,
         ..OpenTelemetryAccessLogConfig::default()
-    })
+    };
+    Logger {
+        name: "envoy.access_loggers.open_telemetry",
+        config: pack(&config),
+    }
 }
 
 fn fields_or_default(entries: &[MapEntry]) -> Vec<(&str, &str)> {
@@ -368,9 +360,9 @@ pub(super) fn otlp_text(value: &str) -> otlp::AnyValue {
 
 /// The formatter extensions that the command operators in these formats need.
 fn formatters<'a>(formats: impl IntoIterator<Item = &'a str>) -> Vec<TypedExtensionConfig> {
-    let needs = formats.into_iter().any(|format| format.contains("%REQ_WITHOUT_QUERY"));
-    needs
-        .then(|| extension("envoy.formatter.req_without_query", &ReqWithoutQuery {}))
-        .into_iter()
-        .collect()
+    if formats.into_iter().any(|format| format.contains("%REQ_WITHOUT_QUERY")) {
+        vec![extension("envoy.formatter.req_without_query", &ReqWithoutQuery {})]
+    } else {
+        Vec::new()
+    }
 }

@@ -23,41 +23,33 @@ use crate::message::pb::route::Tracing as RouteTracing;
 use crate::message::pb::trace::zipkin_config::CollectorEndpointVersion;
 use crate::message::pb::trace::{DatadogConfig, OpenTelemetryConfig, ZipkinConfig, tracing};
 use crate::message::pb::tracing::{CustomTag as EnvoyTag, custom_tag};
-use crate::message::pb::wkt;
 use crate::message::values::{boolean, extension, fraction, hundredths, percent};
 use crate::problem::BuildError;
 
 /// Tracing of a listener. Clients can't force it unless they are allowed to.
 pub(crate) fn listener_tracing(source: &Tracing) -> Result<ListenerTracing, BuildError> {
-    let (name, config) = provider(source);
-    let sampler = source
-        .provider
-        .open_telemetry
-        .as_ref()
-        .and_then(|options| options.sampler.as_ref());
+    // With a sampler, sample 100% here, or Envoy would drop traces before the sampler sees them.
+    let sampling_rate = if configured_sampler(source).is_some() {
+        100.0
+    } else {
+        source.sampling_rate
+    };
+    let span_name = source.span_name.as_ref();
     Ok(ListenerTracing {
         client_sampling: Some(percent(source.client_sampling_rate.unwrap_or(0.0))),
         overall_sampling: Some(percent(source.overall_sampling_rate.unwrap_or(100.0))),
-        // With a sampler, sample 100% here, or Envoy would drop traces before the sampler sees them.
-        random_sampling: Some(percent(if sampler.is_some() { 100.0 } else { source.sampling_rate })),
-        provider: Some(tracing::Http {
-            name: name.to_owned(),
-            config_type: Some(tracing::http::ConfigType::TypedConfig(config)),
-        }),
+        random_sampling: Some(percent(sampling_rate)),
+        provider: Some(provider(source)),
         custom_tags: tags(&source.custom_tags, &source.tags)?,
         spawn_upstream_span: Some(boolean(true)),
-        operation: source
-            .span_name
-            .as_ref()
-            .map(|name| name.client.clone())
-            .unwrap_or_default(),
-        upstream_operation: source
-            .span_name
-            .as_ref()
-            .map(|name| name.server.clone())
-            .unwrap_or_default(),
+        operation: span_name.map(|name| name.client.clone()).unwrap_or_default(),
+        upstream_operation: span_name.map(|name| name.server.clone()).unwrap_or_default(),
         ..ListenerTracing::default()
     })
+}
+
+fn configured_sampler(source: &Tracing) -> Option<&OtelSampler> {
+    source.provider.open_telemetry.as_ref()?.sampler.as_ref()
 }
 
 /// Tracing of a route, instead of its listener's.
@@ -70,12 +62,12 @@ pub(crate) fn route_tracing(source: &BackendTracing) -> Result<RouteTracing, Bui
         tags: plain_tags,
         span_name,
     } = source;
+    let client_sampling = match client_sampling_fraction {
+        Some(share) => fraction(share),
+        None => hundredths(0),
+    };
     Ok(RouteTracing {
-        client_sampling: Some(
-            client_sampling_fraction
-                .as_ref()
-                .map_or_else(|| hundredths(0), fraction),
-        ),
+        client_sampling: Some(client_sampling),
         random_sampling: sampling_fraction.as_ref().map(fraction),
         overall_sampling: overall_sampling_fraction.as_ref().map(fraction),
         custom_tags: tags(custom_tags, plain_tags)?,
@@ -91,61 +83,55 @@ pub(crate) fn collector_cluster<'a>(
     health_check_log: Option<&'a ProxyHealthCheckLog>,
 ) -> ClusterSource<'a> {
     ClusterSource {
-        traffic: ClusterTraffic::of(source.traffic.as_ref().map(|traffic| &traffic.cluster)),
+        traffic: ClusterTraffic::from_policy(source.traffic.as_ref().map(|traffic| &traffic.cluster)),
         metrics,
         health_check_log,
-        ..ClusterSource::of(&source.destination)
+        ..ClusterSource::for_destination(&source.destination)
     }
 }
 
-/// The tracer's name, with the spelling Envoy has for each, and its options.
-fn provider(source: &Tracing) -> (&'static str, wkt::Any) {
-    let cluster = source.destination.name.to_string();
-    match source.provider.r#type {
-        TracingProviderType::Datadog => (
-            "envoy.tracers.datadog",
-            pack(&DatadogConfig {
-                service_name: source.service_name.clone(),
-                collector_cluster: cluster,
-                ..DatadogConfig::default()
-            }),
-        ),
-        TracingProviderType::OpenTelemetry => {
-            let sampler = source
-                .provider
-                .open_telemetry
-                .as_ref()
-                .and_then(|options| options.sampler.as_ref());
-            (
-                "envoy.tracers.opentelemetry",
-                pack(&OpenTelemetryConfig {
-                    grpc_service: Some(envoy_grpc(&cluster, &source.authority, &source.headers)),
-                    service_name: source.service_name.clone(),
-                    resource_detectors: resource_detectors(&source.resource_attributes),
-                    sampler: sampler.map(sampler_of),
-                    ..OpenTelemetryConfig::default()
-                }),
-            )
-        }
-        TracingProviderType::Zipkin => {
-            let options = source.provider.zipkin.as_ref();
-            let shares = !options
-                .and_then(|options| options.disable_shared_span_context)
-                .unwrap_or_default();
-            (
-                "envoy.traces.zipkin",
-                pack(&ZipkinConfig {
-                    collector_cluster: cluster,
-                    collector_endpoint: "/api/v2/spans".to_owned(),
-                    trace_id_128bit: options
-                        .and_then(|options| options.enable128_bit_trace_id)
-                        .unwrap_or_default(),
-                    shared_span_context: Some(boolean(shares)),
-                    collector_endpoint_version: CollectorEndpointVersion::HttpJson.into(),
-                    ..ZipkinConfig::default()
-                }),
-            )
-        }
+/// The tracer, with its options.
+fn provider(source: &Tracing) -> tracing::Http {
+    let (name, config) = match source.provider.r#type {
+        TracingProviderType::Datadog => ("envoy.tracers.datadog", pack(&datadog(source))),
+        TracingProviderType::OpenTelemetry => ("envoy.tracers.opentelemetry", pack(&open_telemetry(source))),
+        TracingProviderType::Zipkin => ("envoy.traces.zipkin", pack(&zipkin(source))),
+    };
+    tracing::Http {
+        name: name.to_owned(),
+        config_type: Some(tracing::http::ConfigType::TypedConfig(config)),
+    }
+}
+
+fn datadog(source: &Tracing) -> DatadogConfig {
+    DatadogConfig {
+        service_name: source.service_name.clone(),
+        collector_cluster: source.destination.name.to_string(),
+        ..DatadogConfig::default()
+    }
+}
+
+fn open_telemetry(source: &Tracing) -> OpenTelemetryConfig {
+    OpenTelemetryConfig {
+        grpc_service: Some(envoy_grpc(&source.destination.name, &source.authority, &source.headers)),
+        service_name: source.service_name.clone(),
+        resource_detectors: resource_detectors(&source.resource_attributes),
+        sampler: configured_sampler(source).map(sampler_of),
+        ..OpenTelemetryConfig::default()
+    }
+}
+
+fn zipkin(source: &Tracing) -> ZipkinConfig {
+    let options = source.provider.zipkin.as_ref();
+    let has_long_ids = options.is_some_and(|options| options.enable128_bit_trace_id == Some(true));
+    let disables_sharing = options.is_some_and(|options| options.disable_shared_span_context == Some(true));
+    ZipkinConfig {
+        collector_cluster: source.destination.name.to_string(),
+        collector_endpoint: "/api/v2/spans".to_owned(),
+        trace_id_128bit: has_long_ids,
+        shared_span_context: Some(boolean(!disables_sharing)),
+        collector_endpoint_version: CollectorEndpointVersion::HttpJson.into(),
+        ..ZipkinConfig::default()
     }
 }
 

@@ -44,12 +44,11 @@ impl LogClass {
 
     /// The class of a request.
     pub fn of_request(line: &RequestLogLine<'_>) -> Self {
+        let is_grpc_error = line.grpc_status.is_some_and(|status| GRPC_ERRORS.contains(&status));
         match line.status {
             400..500 => Self::ClientError,
             500.. => Self::Failure,
-            _ if !line.flags.is_empty() || line.grpc_status.is_some_and(|it| GRPC_ERRORS.contains(&it)) => {
-                Self::Failure
-            }
+            _ if !line.flags.is_empty() || is_grpc_error => Self::Failure,
             _ => Self::Success,
         }
     }

@@ -140,7 +140,7 @@ impl<'l> RequestLogLine<'l> {
 
     /// Whether Envoy set the response flag `flag`.
     pub fn has_flag(&self, flag: &str) -> bool {
-        self.flags.split(',').any(|it| it == flag)
+        self.flags.split(',').any(|present| present == flag)
     }
 }
 
@@ -171,7 +171,7 @@ impl<'l> ConnectionLine<'l> {
 
     /// Whether Envoy set the response flag `flag`.
     pub fn has_flag(&self, flag: &str) -> bool {
-        self.flags.split(',').any(|it| it == flag)
+        self.flags.split(',').any(|present| present == flag)
     }
 }
 

@@ -82,18 +82,19 @@ pub(crate) fn request_logs(cluster: &str, serves_grpc: bool) -> [AccessLog; 2] {
         exclude: false,
     }));
     let failed = if serves_grpc {
-        any([any_flag(), grpc_error])
+        any_of([any_flag(), grpc_error])
     } else {
         any_flag()
     };
-    let below_400 = any([all([failed, token(LogClass::Failure)]), token(LogClass::Success)]);
-    let errors = any([
-        all([status(Op::Le, 499), token(LogClass::ClientError)]),
-        all([status(Op::Ge, 500), token(LogClass::Failure)]),
+    // Each request takes a token of its class. A failure below 400 whose bucket is empty takes one of the successes.
+    let below_400 = any_of([all_of([failed, token(LogClass::Failure)]), token(LogClass::Success)]);
+    let errors = any_of([
+        all_of([status(Op::Le, 499), token(LogClass::ClientError)]),
+        all_of([status(Op::Ge, 500), token(LogClass::Failure)]),
     ]);
-    let admitted = any([
-        all([status(Op::Le, 399), below_400]),
-        all([status(Op::Ge, 400), errors]),
+    let admitted = any_of([
+        all_of([status(Op::Le, 399), below_400]),
+        all_of([status(Op::Ge, 400), errors]),
     ]);
     let format = format!("{FULL_PREFIX}{SHORT_FORMAT}");
     [
@@ -104,8 +105,8 @@ pub(crate) fn request_logs(cluster: &str, serves_grpc: bool) -> [AccessLog; 2] {
 
 /// The access logs of a listener.
 pub(crate) fn connection_logs(cluster: &str) -> [AccessLog; 2] {
-    let admitted = any([
-        all([any_flag(), token(LogClass::FlaggedConnection)]),
+    let admitted = any_of([
+        all_of([any_flag(), token(LogClass::FlaggedConnection)]),
         token(LogClass::Connection),
     ]);
     [
@@ -118,8 +119,8 @@ pub(crate) fn connection_logs(cluster: &str) -> [AccessLog; 2] {
 pub(crate) fn unlimited_request_logs(cluster: &str) -> [AccessLog; 2] {
     // An older Envoy requires a runtime key.
     let status = |op, value| status_with_key(op, value, format!("gateway_agent.status_{value}"));
-    let errors = any([status(Op::Ge, 400), any_flag()]);
-    let others = all([status(Op::Le, 399), status(Op::Ge, 1)]);
+    let errors = any_of([status(Op::Ge, 400), any_flag()]);
+    let others = all_of([status(Op::Le, 399), status(Op::Ge, 1)]);
     [
         log(cluster, ERRORS, SHORT_FORMAT, errors),
         log(cluster, OTHERS, SHORT_FORMAT, others),
@@ -133,14 +134,14 @@ const fn filter(specifier: FilterSpecifier) -> AccessLogFilter {
 }
 
 /// Envoy stops at the first filter that matches.
-fn any<const N: usize>(filters: [AccessLogFilter; N]) -> AccessLogFilter {
+fn any_of<const N: usize>(filters: [AccessLogFilter; N]) -> AccessLogFilter {
     filter(FilterSpecifier::OrFilter(OrFilter {
         filters: filters.into(),
     }))
 }
 
 /// Envoy stops at the first filter that doesn't match.
-fn all<const N: usize>(filters: [AccessLogFilter; N]) -> AccessLogFilter {
+fn all_of<const N: usize>(filters: [AccessLogFilter; N]) -> AccessLogFilter {
     filter(FilterSpecifier::AndFilter(AndFilter {
         filters: filters.into(),
     }))
@@ -150,7 +151,7 @@ fn any_flag() -> AccessLogFilter {
     filter(FilterSpecifier::ResponseFlagFilter(ResponseFlagFilter::default()))
 }
 
-/// Envoy would look up a runtime key for each request.
+/// Compares the status with `value`. It has no runtime key, which Envoy would look up for each request.
 fn status(op: Op, value: u32) -> AccessLogFilter {
     status_with_key(op, value, String::new())
 }
@@ -195,7 +196,9 @@ fn sample() -> AccessLogFilter {
     }))
 }
 
-fn log(cluster: &str, LogStream { name, delay }: LogStream, format: &str, filter: AccessLogFilter) -> AccessLog {
+/// The access log that sends the entries that pass `filter` to the agent, through `cluster`.
+fn log(cluster: &str, stream: LogStream, format: &str, filter: AccessLogFilter) -> AccessLog {
+    let LogStream { name, delay } = stream;
     #[expect(
         deprecated,
         reason = "proxies that are pinned to Envoy 1.36 or older reject the newer fields"
