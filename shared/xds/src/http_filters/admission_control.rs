@@ -2,7 +2,7 @@
 
 use gateway_ir::traffic::admission_control::{AdmissionControl, AdmissionControlSuccessCriteria};
 
-use crate::http_filters::kind::{self};
+use crate::http_filters::kind;
 use crate::message::pb::core::{RuntimeDouble, RuntimeFeatureFlag, RuntimePercent, RuntimeUInt32};
 use crate::message::pb::extensions::filters::http::admission_control::v3::{
     AdmissionControl as EnvoyAdmissionControl, admission_control,
@@ -75,30 +75,37 @@ fn criteria(source: Option<&AdmissionControlSuccessCriteria>) -> admission_contr
     let Some(AdmissionControlSuccessCriteria { http, grpc }) = source else {
         return admission_control::SuccessCriteria::default();
     };
-    admission_control::SuccessCriteria {
-        http_criteria: http
-            .as_ref()
-            .filter(|http| !http.status_codes.is_empty())
-            .map(|http| HttpCriteria {
-                http_success_status: http
-                    .status_codes
-                    .iter()
-                    .map(|code| Int32Range {
-                        start: *code,
-                        end: code.saturating_add(1),
-                    })
-                    .collect(),
-            }),
-        grpc_criteria: grpc
-            .as_ref()
-            .filter(|grpc| !grpc.status_codes.is_empty())
-            .map(|grpc| GrpcCriteria {
-                grpc_success_status: grpc
-                    .status_codes
-                    .iter()
-                    .filter_map(|name| GRPC_STATUSES.iter().position(|known| known == name))
-                    .filter_map(|code| u32::try_from(code).ok())
-                    .collect(),
-            }),
+    let mut criteria = admission_control::SuccessCriteria::default();
+    if let Some(http) = http
+        && !http.status_codes.is_empty()
+    {
+        criteria.http_criteria = Some(HttpCriteria {
+            http_success_status: http.status_codes.iter().copied().map(single_status_range).collect(),
+        });
     }
+    if let Some(grpc) = grpc
+        && !grpc.status_codes.is_empty()
+    {
+        criteria.grpc_criteria = Some(GrpcCriteria {
+            grpc_success_status: grpc
+                .status_codes
+                .iter()
+                .filter_map(|name| grpc_status_code(name))
+                .collect(),
+        });
+    }
+    criteria
+}
+
+/// The half-open range with only this status.
+const fn single_status_range(status: i32) -> Int32Range {
+    Int32Range {
+        start: status,
+        end: status.saturating_add(1),
+    }
+}
+
+fn grpc_status_code(name: &str) -> Option<u32> {
+    let code = GRPC_STATUSES.iter().position(|known| *known == name)?;
+    u32::try_from(code).ok()
 }

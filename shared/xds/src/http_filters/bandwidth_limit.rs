@@ -25,26 +25,29 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 
 /// The response filter of a chain with extensions. A response must pass those first: an extension that holds the
 /// response headers ends the response with the part of the body that the limit has released by then.
-pub(super) const BEFORE_EXTENSIONS: HttpFilterKind = HttpFilterKind::new(RESPONSE, |source, chained| {
-    let responses = limits(chained).any(|limit| limit.response.is_some()) && has_extensions(source);
-    Ok(responses.then(|| disabled(RESPONSE)).into_iter().collect())
-});
+pub(super) const BEFORE_EXTENSIONS: HttpFilterKind = HttpFilterKind::new(RESPONSE, chain_before_extensions);
+
+fn chain_before_extensions(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+    let limits_responses = limits(chained).any(|limit| limit.response.is_some());
+    if limits_responses && has_extensions(source) {
+        return Ok(vec![disabled(RESPONSE)]);
+    }
+    Ok(Vec::new())
+}
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let requests = limits(chained).any(|limit| limit.request.is_some());
-    let responses = limits(chained).any(|limit| limit.response.is_some()) && !has_extensions(source);
-    let names = requests
-        .then_some(REQUEST)
-        .into_iter()
-        .chain(responses.then_some(RESPONSE));
-    Ok(names.map(disabled).collect())
+    let mut filters = Vec::new();
+    if limits(chained).any(|limit| limit.request.is_some()) {
+        filters.push(disabled(REQUEST));
+    }
+    if limits(chained).any(|limit| limit.response.is_some()) && !has_extensions(source) {
+        filters.push(disabled(RESPONSE));
+    }
+    Ok(filters)
 }
 
 fn has_extensions(source: &HcmSource<'_>) -> bool {
-    source
-        .listeners
-        .iter()
-        .any(|chained| chained.routes.iter().any(|route| route.envoy_extensions.is_some()))
+    source.routes().any(|route| route.envoy_extensions.is_some())
 }
 
 fn limits<'a>(chained: &'a ChainListener<'_>) -> impl Iterator<Item = &'a BandwidthLimit> {
@@ -64,15 +67,13 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     let Some(BandwidthLimit { request, response }) = limit(source) else {
         return;
     };
-    for (name, mode, limit) in [
-        (REQUEST, EnableMode::Request, request),
-        (RESPONSE, EnableMode::Response, response),
-    ] {
-        if let Some(limit) = limit {
-            route
-                .typed_per_filter_config
-                .insert(name.to_owned(), pack(&config(mode, limit)));
-        }
+    if let Some(limit) = request {
+        let config = config(EnableMode::Request, limit);
+        route.typed_per_filter_config.insert(REQUEST.to_owned(), pack(&config));
+    }
+    if let Some(limit) = response {
+        let config = config(EnableMode::Response, limit);
+        route.typed_per_filter_config.insert(RESPONSE.to_owned(), pack(&config));
     }
 }
 

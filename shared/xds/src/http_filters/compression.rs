@@ -49,32 +49,35 @@ fn chain_before_transcoder(source: &HcmSource<'_>, chained: &ChainListener<'_>) 
 /// The compressors of the routes that are `transcoded`, or of the others.
 fn filters(source: &HcmSource<'_>, chained: &ChainListener<'_>, transcoded: bool) -> Vec<HttpFilter> {
     let mut used: Vec<&Compression> = Vec::new();
-    let own_routes = chained
-        .routes
-        .iter()
-        .filter(|route| route.grpc_json_transcoder.is_some() == transcoded);
-    for compression in own_routes.flat_map(|route| compressions(route)) {
-        if !used.contains(&compression) {
-            used.push(compression);
+    for route in &chained.routes {
+        if route.grpc_json_transcoder.is_some() != transcoded {
+            continue;
+        }
+        for compression in compressions(route) {
+            if !used.contains(&compression) {
+                used.push(compression);
+            }
         }
     }
     if used.is_empty() {
         return Vec::new();
     }
-    let routes = source
+
+    // A filter's name depends on the routes of the whole filter chain.
+    let all_routes = source
         .listeners
         .iter()
         .flat_map(|chained| chained.listener.routes.iter());
-    let firsts = first_of_each_type(routes.flat_map(|route| compressions(route)));
+    let firsts = first_of_each_type(all_routes.flat_map(|route| compressions(route)));
     used.into_iter()
-        .map(|compression| filter(compression, &name(compression, &firsts, transcoded)))
+        .map(|compression| filter(compression, &filter_name(compression, &firsts, transcoded)))
         .collect()
 }
 
 /// The first options of each algorithm.
-pub(crate) fn first_of_each_type<'a>(all: impl Iterator<Item = &'a Compression>) -> Vec<Compression> {
+pub(crate) fn first_of_each_type<'a>(compressions: impl Iterator<Item = &'a Compression>) -> Vec<Compression> {
     let mut firsts: Vec<Compression> = Vec::new();
-    for compression in all {
+    for compression in compressions {
         if firsts.iter().all(|first| first.r#type != compression.r#type) {
             firsts.push(compression.clone());
         }
@@ -92,7 +95,7 @@ pub(crate) fn enable(route: &mut Route, source: &HttpRoute, firsts: &[Compressio
         })),
     };
     for compression in compressions {
-        let name = name(compression, firsts, source.grpc_json_transcoder.is_some());
+        let name = filter_name(compression, firsts, source.grpc_json_transcoder.is_some());
         route.typed_per_filter_config.insert(name, pack(&config));
     }
     // If the upstream compressed the response, Envoy wouldn't apply the policy's compression.
@@ -107,7 +110,8 @@ pub(crate) fn compressions(source: &HttpRoute) -> &[Compression] {
     source.traffic.as_ref().map_or(&[], |traffic| &traffic.compression)
 }
 
-fn name(source: &Compression, firsts: &[Compression], transcoded: bool) -> String {
+/// The name of the filter for `source`. Unless it is among the `firsts`, its options are part of the name.
+fn filter_name(source: &Compression, firsts: &[Compression], transcoded: bool) -> String {
     let Compression {
         r#type,
         choose_first,
@@ -117,28 +121,22 @@ fn name(source: &Compression, firsts: &[Compression], transcoded: bool) -> Strin
         zstd: _,
     } = source;
     let position = if transcoded { "/transcoded" } else { "" };
-    let name = format!(
-        "envoy.filters.http.compressor.{}{position}",
-        r#type.as_str().to_lowercase()
-    );
+    let algorithm = r#type.as_str().to_lowercase();
+    let plain_name = format!("envoy.filters.http.compressor.{algorithm}{position}");
     if firsts.contains(source) {
-        return name;
+        return plain_name;
     }
-    let length = min_content_length
-        .map(|length| format!("-{length}"))
-        .unwrap_or_default();
+
+    let preference = if *choose_first { "preferred" } else { "other" };
+    let length = match min_content_length {
+        Some(length) => format!("-{length}"),
+        None => String::new(),
+    };
     // The encoded settings are a few bytes, and none by default.
     let settings = library(source).typed_config.unwrap_or_default().value;
-    let settings = settings
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect::<Vec<_>>()
-        .concat();
+    let settings_hex: String = settings.iter().map(|byte| format!("{byte:02x}")).collect();
     let separator = if settings.is_empty() { "" } else { "_" };
-    format!(
-        "{name}/{}{length}{separator}{settings}",
-        if *choose_first { "preferred" } else { "other" }
-    )
+    format!("{plain_name}/{preference}{length}{separator}{settings_hex}")
 }
 
 fn filter(source: &Compression, name: &str) -> HttpFilter {
@@ -177,8 +175,12 @@ fn library(source: &Compression) -> TypedExtensionConfig {
 pub fn compressor_library(source: &Compression) -> Value {
     let config = library(source).typed_config.unwrap_or_default();
     // Default settings don't need Envoy's descriptors, which are slow to load.
-    let tuned = (!config.value.is_empty()).then(|| packed_json(&config)).flatten();
-    tuned.unwrap_or_else(|| json!({ "@type": config.type_url }))
+    if !config.value.is_empty()
+        && let Some(tuned) = packed_json(&config)
+    {
+        return tuned;
+    }
+    json!({ "@type": config.type_url })
 }
 
 fn gzip(source: GzipCompressor) -> Gzip {

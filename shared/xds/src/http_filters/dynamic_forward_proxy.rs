@@ -16,7 +16,7 @@ use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::rbac::{Action, rbac};
 use crate::message::pb::route::Route;
 use crate::message::pb::wkt::Any;
-use crate::message::predicate::{any, extension, header_matches_regex};
+use crate::message::predicate::{action, any_of, header_matches_regex};
 use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.rbac.dfp_loopback_deny";
@@ -42,11 +42,11 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 
 /// The RBAC filter has no rules of its own, so only per-route rules deny requests.
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let wanted = chained.routes.iter().any(|route| route.is_dynamic_resolver());
-    Ok(wanted
-        .then(|| kind::filter(NAME, &Rbac::default()))
-        .into_iter()
-        .collect())
+    let is_needed = chained.routes.iter().any(|route| route.is_dynamic_resolver());
+    if !is_needed {
+        return Ok(Vec::new());
+    }
+    Ok(vec![kind::filter(NAME, &Rbac::default())])
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -70,10 +70,6 @@ fn deny_loopback(header: &str) -> RbacPerRoute {
         .iter()
         .map(|pattern| header_matches_regex(header, (*pattern).to_owned()))
         .collect();
-    let action = |name: &str, action: &Action| matcher::OnMatch {
-        on_match: Some(matcher::on_match::OnMatch::Action(extension(name, pack(action)))),
-        ..matcher::OnMatch::default()
-    };
     let deny = Action {
         name: "DENY".to_owned(),
         action: rbac::Action::Deny.into(),
@@ -82,17 +78,18 @@ fn deny_loopback(header: &str) -> RbacPerRoute {
         name: "ALLOW".to_owned(),
         action: rbac::Action::Allow.into(),
     };
+
     let list = matcher::MatcherList {
         matchers: vec![matcher_list::FieldMatcher {
-            predicate: any(predicates),
-            on_match: Some(action("deny-loopback-host", &deny)),
+            predicate: any_of(predicates),
+            on_match: Some(action("deny-loopback-host", pack(&deny))),
         }],
     };
     RbacPerRoute {
         rbac: Some(Rbac {
             matcher: Some(Matcher {
                 matcher_type: Some(matcher::MatcherType::MatcherList(list)),
-                on_no_match: Some(Box::new(action("default", &allow))),
+                on_no_match: Some(Box::new(action("default", pack(&allow)))),
             }),
             ..Rbac::default()
         }),

@@ -24,11 +24,11 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let wanted = chained.routes.iter().any(|route| injection(route).is_some());
-    Ok(wanted
-        .then(|| kind::filter(NAME, &HttpFault::default()))
-        .into_iter()
-        .collect())
+    let is_needed = chained.routes.iter().any(|route| injection(route).is_some());
+    if !is_needed {
+        return Ok(Vec::new());
+    }
+    Ok(vec![kind::filter(NAME, &HttpFault::default())])
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -66,10 +66,13 @@ fn fault_abort(source: &FaultInjectionAbort) -> FaultAbort {
         grpc_status,
         percentage,
     } = source;
-    let http = || http_status.map(|status| ErrorType::HttpStatus(status.unsigned_abs()));
+    let error_type = match grpc_status {
+        Some(status) => Some(ErrorType::GrpcStatus(*status)),
+        None => http_status.map(|status| ErrorType::HttpStatus(status.unsigned_abs())),
+    };
     FaultAbort {
         percentage: percentage.map(millionths),
-        error_type: grpc_status.map(ErrorType::GrpcStatus).or_else(http),
+        error_type,
         ..FaultAbort::default()
     }
 }

@@ -22,11 +22,10 @@ pub(super) const WEB: HttpFilterKind = HttpFilterKind {
 pub(super) const STATS: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.grpc_stats", stats);
 
 fn web(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let wanted = is_enabled(source, |grpc| grpc.enable_grpc_web);
-    Ok(wanted
-        .then(|| kind::filter(WEB.name, &GrpcWeb {}))
-        .into_iter()
-        .collect())
+    if !is_enabled(source, |grpc| grpc.enable_grpc_web) {
+        return Ok(Vec::new());
+    }
+    Ok(vec![kind::filter(WEB.name, &GrpcWeb {})])
 }
 
 /// The backend of an HTTPRoute may speak gRPC-Web itself, so a GRPCRoute next to it must not convert its requests.
@@ -43,24 +42,26 @@ fn exempt_from_web(route: &mut Route, source: &HttpRoute, listener: &HttpListene
 }
 
 fn stats(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let wanted = is_enabled(source, |grpc| grpc.enable_grpc_stats);
-    let config = || FilterConfig {
+    if !is_enabled(source, |grpc| grpc.enable_grpc_stats) {
+        return Ok(Vec::new());
+    }
+    let config = FilterConfig {
         emit_filter_state: true,
         per_method_stat_specifier: Some(PerMethodStatSpecifier::StatsForAllMethods(boolean(true))),
         ..FilterConfig::default()
     };
-    Ok(wanted
-        .then(|| kind::filter(STATS.name, &config()))
-        .into_iter()
-        .collect())
+    Ok(vec![kind::filter(STATS.name, &config)])
 }
 
 /// Whether a listener of the connection manager enables `setting`, and none disables it.
 fn is_enabled(source: &HcmSource<'_>, setting: fn(&GrpcSettings) -> Option<bool>) -> bool {
-    source
-        .listeners
-        .iter()
-        .filter_map(|chained| setting(chained.listener.grpc.as_ref()?))
-        .min()
-        .unwrap_or_default()
+    let mut is_enabled = false;
+    for chained in source.listeners {
+        match chained.listener.grpc.as_ref().and_then(setting) {
+            Some(true) => is_enabled = true,
+            Some(false) => return false,
+            None => {}
+        }
+    }
+    is_enabled
 }

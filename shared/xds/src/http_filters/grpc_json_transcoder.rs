@@ -20,33 +20,39 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let all = chained.routes.iter().filter_map(|route| route_transcoder(route));
-    Ok(kind::first_by_name(all, |transcoder| &transcoder.name)
-        .into_iter()
-        .map(filter)
-        .collect())
+    let used = chained.routes.iter().filter_map(|route| route_transcoder(route));
+    let distinct = kind::first_by_name(used, |transcoder| &transcoder.name);
+    Ok(distinct.into_iter().map(filter).collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
-    if let Some(transcoder) = route_transcoder(source) {
-        kind::enable(route, filter_name(transcoder));
-        // The filter buffers each message in full. Despite its name, the limit also applies to responses.
-        let has_limit = source.traffic.as_ref().is_some_and(|it| it.request_buffer.is_some())
-            || listener.connection.as_ref().is_some_and(|it| it.buffer_limit.is_some());
-        if !has_limit {
-            route.request_body_buffer_limit = Some(UInt64Value {
-                value: GrpcJsonTranscoder::BUFFER_LIMIT.into(),
-            });
-        }
+    let Some(transcoder) = route_transcoder(source) else {
+        return;
+    };
+    kind::enable(route, filter_name(transcoder));
+
+    // The filter buffers each message in full. Despite its name, the limit also applies to responses.
+    let route_has_limit = source
+        .traffic
+        .as_ref()
+        .is_some_and(|traffic| traffic.request_buffer.is_some());
+    let listener_has_limit = listener
+        .connection
+        .as_ref()
+        .is_some_and(|connection| connection.buffer_limit.is_some());
+    if !route_has_limit && !listener_has_limit {
+        route.request_body_buffer_limit = Some(UInt64Value {
+            value: GrpcJsonTranscoder::BUFFER_LIMIT.into(),
+        });
     }
 }
 
 /// A route that responds itself has none: the filter would respond first to a body that it can't convert.
 fn route_transcoder(route: &HttpRoute) -> Option<&GrpcJsonTranscoder> {
-    route
-        .grpc_json_transcoder
-        .as_deref()
-        .filter(|_| route.direct_response.is_none() && route.redirect.is_none())
+    if route.direct_response.is_some() || route.redirect.is_some() {
+        return None;
+    }
+    route.grpc_json_transcoder.as_deref()
 }
 
 fn filter_name(source: &GrpcJsonTranscoder) -> String {

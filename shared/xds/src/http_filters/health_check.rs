@@ -13,12 +13,10 @@ use crate::problem::BuildError;
 pub(super) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.health_check", chain);
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    Ok(chained
-        .listener
-        .health_check
-        .iter()
-        .map(|check| filter(&check.path))
-        .collect())
+    match &chained.listener.health_check {
+        Some(check) => Ok(vec![filter(&check.path)]),
+        None => Ok(Vec::new()),
+    }
 }
 
 /// The filter that answers on `path`.

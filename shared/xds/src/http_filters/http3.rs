@@ -39,31 +39,32 @@ pub(super) fn is_used(route: &HttpRoute) -> bool {
         .traffic
         .as_ref()
         .is_some_and(|traffic| traffic.cluster.http3.is_some());
-    destination
+    let in_shared_cluster = destination
         .backend_cluster_refs
         .iter()
-        .any(|shared| is_enabled || shared.http3)
-        || (is_enabled
-            && destination
-                .settings
-                .iter()
-                .any(|setting| setting.http3_obstacle().is_none()))
+        .any(|shared| is_enabled || shared.http3);
+    let in_own_cluster = is_enabled
+        && destination
+            .settings
+            .iter()
+            .any(|setting| setting.http3_obstacle().is_none());
+    in_shared_cluster || in_own_cluster
 }
 
 fn removal(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let is_needed = chained.routes.iter().any(|route| is_used(route));
-    Ok(is_needed
-        .then(|| kind::disabled(REMOVAL_NAME, &MutationFilter::default()))
-        .into_iter()
-        .collect())
+    if !is_needed {
+        return Ok(Vec::new());
+    }
+    Ok(vec![kind::disabled(REMOVAL_NAME, &MutationFilter::default())])
 }
 
 fn cache(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let is_needed = chained.routes.iter().any(|route| is_used(route));
-    Ok(is_needed
-        .then(|| kind::disabled(CACHE_NAME, &FilterConfig::default()))
-        .into_iter()
-        .collect())
+    if !is_needed {
+        return Ok(Vec::new());
+    }
+    Ok(vec![kind::disabled(CACHE_NAME, &FilterConfig::default())])
 }
 
 /// Envoy changes a route's response headers before filters see them. So the route's own changes to `alt-svc` move to
@@ -75,17 +76,22 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     route
         .response_headers_to_remove
         .retain(|name| !name.eq_ignore_ascii_case(HEADER));
-    let is_alt_svc = |it: &mut HeaderValueOption| {
-        it.header
+    let is_alt_svc = |option: &mut HeaderValueOption| {
+        option
+            .header
             .as_ref()
             .is_some_and(|header| header.key.eq_ignore_ascii_case(HEADER))
     };
-    let added = route
-        .response_headers_to_add
-        .extract_if(.., is_alt_svc)
-        .map(Action::Append);
-    let actions = [Action::Remove(HEADER.to_owned())].into_iter().chain(added);
-    let response_mutations = actions.map(|action| HeaderMutation { action: Some(action) }).collect();
+
+    // The filter removes the backend's header, and then adds the route's.
+    let mut response_mutations = vec![HeaderMutation {
+        action: Some(Action::Remove(HEADER.to_owned())),
+    }];
+    for header in route.response_headers_to_add.extract_if(.., is_alt_svc) {
+        response_mutations.push(HeaderMutation {
+            action: Some(Action::Append(header)),
+        });
+    }
     let config = HeaderMutationPerRoute {
         mutations: Some(Mutations {
             response_mutations,

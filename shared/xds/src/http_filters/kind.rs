@@ -76,10 +76,10 @@ pub(super) fn enabling_config() -> Any {
 }
 
 /// Deduplicates by name, keeping the first, and sorts by name. Many routes can share one item.
-pub(super) fn first_by_name<'a, T>(all: impl Iterator<Item = &'a T>, name: fn(&T) -> &String) -> Vec<&'a T> {
+pub(super) fn first_by_name<'a, T>(items: impl Iterator<Item = &'a T>, name: fn(&T) -> &String) -> Vec<&'a T> {
     let mut first: BTreeMap<&str, &T> = BTreeMap::new();
-    for one in all {
-        first.entry(name(one)).or_insert(one);
+    for item in items {
+        first.entry(name(item)).or_insert(item);
     }
     first.into_values().collect()
 }

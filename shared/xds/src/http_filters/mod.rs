@@ -120,7 +120,14 @@ pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, Bu
         for chained in source.listeners {
             of_kind.extend((kind.chain)(source, chained)?);
         }
-        of_kind.sort_by_cached_key(|filter| (kind.numbered.then(|| index_in_name(&filter.name)), filter.name.clone()));
+        of_kind.sort_by_cached_key(|filter| {
+            let index = if kind.numbered {
+                index_in_name(&filter.name)
+            } else {
+                None
+            };
+            (index, filter.name.clone())
+        });
         // The sort is stable, so the first of each name stays.
         of_kind.dedup_by(|later, first| later.name == first.name);
         filters.append(&mut of_kind);
@@ -139,10 +146,8 @@ pub(super) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &
 /// Errors in a route's filter config. A route with any must not be served, as it would be unprotected. Routes that
 /// respond with 500 anyway aren't checked.
 pub(super) fn route_filter_errors(source: &HttpRoute, listener: &HttpListener) -> Vec<BuildError> {
-    if source
-        .direct_response
-        .as_ref()
-        .is_some_and(|response| response.status_code == Some(500))
+    if let Some(response) = &source.direct_response
+        && response.status_code == Some(500)
     {
         return Vec::new();
     }
@@ -154,6 +159,7 @@ pub(super) fn route_filter_errors(source: &HttpRoute, listener: &HttpListener) -
 
 /// Validates the filters that a route needs against Envoy's rules, and returns the first error.
 pub(super) fn filter_rule_violation(source: &HttpRoute) -> Option<BuildError> {
+    // The filters are built for a listener that has only this route.
     static PLACEHOLDER: LazyLock<(HttpListener, XdsBuildOptions)> = LazyLock::new(|| {
         let mut listener = HttpListener::default();
         // Some filters are named after their listener.
@@ -174,14 +180,14 @@ pub(super) fn filter_rule_violation(source: &HttpRoute) -> Option<BuildError> {
         filter_order: &[],
         options,
     };
-    let filters = http_filters(&source).ok()?;
-    filters.iter().find_map(|filter| {
-        let wrong = rules::violation(&HttpFilter::full_name(), &encode(filter))?;
-        Some(BuildError::new(
-            "value",
-            format!("Envoy does not accept filter {}, whose {wrong}", filter.name),
-        ))
-    })
+
+    for filter in http_filters(&source).ok()? {
+        if let Some(wrong) = rules::violation(&HttpFilter::full_name(), &encode(&filter)) {
+            let message = format!("Envoy does not accept filter {}, whose {wrong}", filter.name);
+            return Some(BuildError::new("value", message));
+        }
+    }
+    None
 }
 
 /// Whether the connection manager depends on this route.
@@ -223,34 +229,35 @@ const fn traffic_needs_filters(traffic: &TrafficFeatures) -> bool {
 /// Moves kinds of filters as the fleet's EnvoyProxy says, one rule after the other. All filters of a kind move together
 /// and keep their order.
 fn reorder(filters: &mut Vec<HttpFilter>, rules: &[FilterPosition]) {
-    for FilterPosition { name, before, after } in rules {
-        let is = |filter: &HttpFilter, kind: &str| filter.name.starts_with(kind);
-        let target = match (before, after) {
-            (Some(kind), _) => filters.iter().position(|filter| is(filter, kind.as_str())),
-            (None, Some(kind)) => filters.iter().rposition(|filter| is(filter, kind.as_str())),
-            (None, None) => None,
-        };
-        let Some(anchor) = target.and_then(|at| filters.get(at)).map(|filter| filter.name.clone()) else {
-            continue;
-        };
-        if anchor.starts_with(name.as_str()) {
-            continue;
-        }
-        let (moved, mut rest): (Vec<_>, Vec<_>) = std::mem::take(filters)
-            .into_iter()
-            .partition(|filter| is(filter, name.as_str()));
-        let at = rest
-            .iter()
-            .position(|filter| filter.name == anchor)
-            .unwrap_or(rest.len());
-        let at = if before.is_some() {
-            at
-        } else {
-            at.saturating_add(1).min(rest.len())
-        };
-        rest.splice(at..at, moved);
-        *filters = rest;
+    for rule in rules {
+        move_kind(filters, rule);
     }
+}
+
+/// Moves the filters of one kind before the first, or after the last, filter of another kind.
+fn move_kind(filters: &mut Vec<HttpFilter>, rule: &FilterPosition) {
+    let FilterPosition { name, before, after } = rule;
+    let is_kind = |filter: &HttpFilter, kind: &str| filter.name.starts_with(kind);
+    let anchor = match (before, after) {
+        (Some(kind), _) => filters.iter().find(|filter| is_kind(filter, kind.as_str())),
+        (None, Some(kind)) => filters.iter().rfind(|filter| is_kind(filter, kind.as_str())),
+        (None, None) => None,
+    };
+    let Some(anchor) = anchor else { return };
+    if is_kind(anchor, name.as_str()) {
+        return;
+    }
+    let anchor_name = anchor.name.clone();
+
+    let moved: Vec<HttpFilter> = filters
+        .extract_if(.., |filter| is_kind(filter, name.as_str()))
+        .collect();
+    let position = match filters.iter().position(|filter| filter.name == anchor_name) {
+        Some(index) if before.is_some() => index,
+        Some(index) => index + 1,
+        None => filters.len(),
+    };
+    filters.splice(position..position, moved);
 }
 
 #[cfg(test)]

@@ -27,22 +27,22 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // Envoy requires a limit here although every route overrides it, so use the first route's.
-    let mut buffering = chained
-        .routes
-        .iter()
-        .filter_map(|route| settings(route))
-        .filter(|it| it.buffers());
-    let first = buffering.find_map(|settings| bytes(settings).ok());
-    Ok(first
-        .map(|bytes| kind::disabled(NAME, &buffer(bytes)))
-        .into_iter()
-        .collect())
+    for settings in chained.routes.iter().filter_map(|route| settings(route)) {
+        if settings.buffers()
+            && let Ok(limit) = bytes(settings)
+        {
+            return Ok(vec![kind::disabled(NAME, &buffer(limit))]);
+        }
+    }
+    Ok(Vec::new())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     let Some(settings) = settings(source) else { return };
     let Ok(bytes) = bytes(settings) else { return };
-    route.request_body_buffer_limit = settings.mode.map(|_| UInt64Value { value: bytes.into() });
+    if settings.mode.is_some() {
+        route.request_body_buffer_limit = Some(UInt64Value { value: bytes.into() });
+    }
     if settings.buffers() {
         let config = BufferPerRoute {
             r#override: Some(Override::Buffer(buffer(bytes))),
@@ -53,7 +53,10 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 
 /// Checks that the limit is in the range Envoy accepts.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
-    settings(source).map(bytes).transpose().map(drop)
+    if let Some(settings) = settings(source) {
+        bytes(settings)?;
+    }
+    Ok(())
 }
 
 fn settings(source: &HttpRoute) -> Option<&RequestBuffer> {

@@ -18,7 +18,6 @@ use crate::message::encode::pack;
 use crate::message::pb::cel::constant::ConstantKind;
 use crate::message::pb::cel::expr::{Call, ExprKind, Ident, Select};
 use crate::message::pb::cel::{Constant, Expr, ParsedExpr};
-use crate::message::pb::cncf::r#type::matcher::v3::matcher::OnMatch;
 use crate::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::{FieldMatcher, Predicate, predicate};
 use crate::message::pb::cncf::r#type::matcher::v3::string_matcher::MatchPattern;
 use crate::message::pb::cncf::r#type::matcher::v3::{Matcher, StringMatcher, matcher};
@@ -37,7 +36,7 @@ use crate::message::pb::matcher::{
 };
 use crate::message::pb::route::{RedirectAction, Route, redirect_action};
 use crate::message::pb::wkt::Any;
-use crate::message::predicate::{all, any, extension, regex_pattern, single};
+use crate::message::predicate::{action, all_of, any_of, extension, regex_pattern, single};
 use crate::message::values::uint32;
 use crate::problem::BuildError;
 use crate::route::headers::added_headers;
@@ -53,27 +52,31 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let all = kind::first_by_name(chained.routes.iter().filter_map(|route| overridden(route)), |one| {
-        &one.name
-    });
+    let used = chained.routes.iter().filter_map(|route| overridden(route));
+    let distinct = kind::first_by_name(used, |policy| &policy.name);
+    let late = LateHeaders::from_listener(chained.listener)?;
     // Routes whose override config can't be built are closed.
-    let late = LateHeaders::of(chained.listener)?;
-    Ok(all.into_iter().filter_map(|one| filter(one, &late).ok()).collect())
+    Ok(distinct
+        .into_iter()
+        .filter_map(|policy| filter(policy, &late).ok())
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
-    if let Some(one) = overridden(source) {
-        // Envoy adds the route's headers to a replaced response too, and no filter removes them there.
-        if let Ok(late) = LateHeaders::of(listener) {
-            late.drop_removed(&mut route.response_headers_to_add);
-        }
-        kind::enable(route, filter_name(one));
+    let Some(policy) = overridden(source) else { return };
+    // Envoy adds the route's headers to a replaced response too, and no filter removes them there.
+    if let Ok(late) = LateHeaders::from_listener(listener) {
+        late.drop_removed(&mut route.response_headers_to_add);
     }
+    kind::enable(route, filter_name(policy));
 }
 
 /// Checks that the filter config of the route's response override can be built.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
-    overridden(source).map_or(Ok(()), |one| filter(one, &LateHeaders::default()).map(drop))
+    if let Some(policy) = overridden(source) {
+        filter(policy, &LateHeaders::default())?;
+    }
+    Ok(())
 }
 
 fn overridden(source: &HttpRoute) -> Option<&ResponseOverride> {
@@ -85,7 +88,11 @@ fn filter_name(source: &ResponseOverride) -> String {
 }
 
 fn filter(source: &ResponseOverride, late: &LateHeaders) -> Result<HttpFilter, BuildError> {
-    let matchers = source.rules.iter().map(|it| rule(it, late)).collect::<Result<_, _>>()?;
+    let matchers = source
+        .rules
+        .iter()
+        .map(|rule| rule_matcher(rule, late))
+        .collect::<Result<_, _>>()?;
     let config = Filter {
         custom_response_matcher: Some(Matcher {
             matcher_type: Some(matcher::MatcherType::MatcherList(matcher::MatcherList { matchers })),
@@ -95,7 +102,7 @@ fn filter(source: &ResponseOverride, late: &LateHeaders) -> Result<HttpFilter, B
     Ok(kind::disabled(&filter_name(source), &config))
 }
 
-fn rule(source: &ResponseOverrideRule, late: &LateHeaders) -> Result<FieldMatcher, BuildError> {
+fn rule_matcher(source: &ResponseOverrideRule, late: &LateHeaders) -> Result<FieldMatcher, BuildError> {
     let ResponseOverrideRule {
         name,
         r#match,
@@ -103,52 +110,60 @@ fn rule(source: &ResponseOverrideRule, late: &LateHeaders) -> Result<FieldMatche
         redirect,
         source: origin,
     } = source;
+    let mut conditions = match_conditions(r#match)?;
+    match origin {
+        Some(ResponseOverrideSource::Local) => conditions.push(is_local_reply(true)),
+        Some(ResponseOverrideSource::Backend) => conditions.push(is_local_reply(false)),
+        Some(ResponseOverrideSource::All) | None => {}
+    }
+
+    let policy = match (redirect, response) {
+        (Some(redirect), _) => pack(&redirect_policy(redirect)),
+        (None, Some(response)) => pack(&with_late_headers(response_policy(response)?, late)),
+        (None, None) => pack(&with_late_headers(LocalResponsePolicy::default(), late)),
+    };
+    Ok(FieldMatcher {
+        predicate: all_of(conditions),
+        on_match: Some(action(name, policy)),
+    })
+}
+
+/// The conditions on the status and on headers. A rule must have at least one.
+fn match_conditions(source: &CustomResponseMatch) -> Result<Vec<Predicate>, BuildError> {
     let CustomResponseMatch {
         status_codes,
         response_headers,
         request_headers,
-    } = r#match;
+    } = source;
+    let statuses = status_codes.iter().map(status).collect();
+    let response_headers = response_headers.iter().map(response_header).collect::<Result<_, _>>()?;
+    let request_headers = request_headers.iter().map(request_header).collect::<Result<_, _>>()?;
+
     let mut conditions = Vec::new();
-    conditions.extend(any(status_codes.iter().map(status).collect()));
-    conditions.extend(all(response_headers
-        .iter()
-        .map(response_header)
-        .collect::<Result<_, _>>()?));
-    conditions.extend(all(request_headers
-        .iter()
-        .map(request_header)
-        .collect::<Result<_, _>>()?));
+    if let Some(any_status) = any_of(statuses) {
+        conditions.push(any_status);
+    }
+    if let Some(all_headers) = all_of(response_headers) {
+        conditions.push(all_headers);
+    }
+    if let Some(all_headers) = all_of(request_headers) {
+        conditions.push(all_headers);
+    }
+
     if conditions.is_empty() {
         return Err(BuildError::new(
             "traffic.responseOverride",
             "a rule must match a status code or a header",
         ));
     }
-    let local = match origin {
-        Some(ResponseOverrideSource::Local) => Some("true"),
-        Some(ResponseOverrideSource::Backend) => Some("false"),
-        Some(ResponseOverrideSource::All) | None => None,
-    };
-    if let Some(local) = local {
-        let input = pack(&HttpResponseLocalReplyMatchInput {});
-        conditions.push(matches(
-            "http-response-local-reply-match-input",
-            input,
-            MatchPattern::Exact(local.to_owned()),
-        ));
-    }
-    let action = match (redirect, response) {
-        (Some(redirect), _) => pack(&redirect_policy(redirect)),
-        (None, Some(response)) => pack(&with_late_headers(response_policy(response)?, late)),
-        (None, None) => pack(&with_late_headers(LocalResponsePolicy::default(), late)),
-    };
-    Ok(FieldMatcher {
-        predicate: all(conditions),
-        on_match: Some(OnMatch {
-            on_match: Some(matcher::on_match::OnMatch::Action(extension(name, action))),
-            ..OnMatch::default()
-        }),
-    })
+    Ok(conditions)
+}
+
+/// Matches the responses that Envoy made itself, or else those that it didn't.
+fn is_local_reply(expected: bool) -> Predicate {
+    let input = pack(&HttpResponseLocalReplyMatchInput {});
+    let pattern = MatchPattern::Exact(expected.to_string());
+    matches("http-response-local-reply-match-input", input, pattern)
 }
 
 fn matches(name: &str, input: Any, pattern: MatchPattern) -> Predicate {
@@ -180,40 +195,10 @@ fn status(source: &StatusCodeMatch) -> Predicate {
 
 /// `response.code >= start && response.code <= end`; node IDs are numbered as a CEL parser would.
 fn status_within(range: &StatusCodeRange) -> CelMatcher {
-    let expression = |id, kind| Expr {
-        id,
-        expr_kind: Some(kind),
-    };
-    let call = |id, function: &str, args| {
-        let call = Call {
-            function: function.to_owned(),
-            args,
-            ..Call::default()
-        };
-        expression(id, ExprKind::CallExpr(Box::new(call)))
-    };
-    let code = |id| {
-        let response = expression(
-            id,
-            ExprKind::IdentExpr(Ident {
-                name: "response".to_owned(),
-            }),
-        );
-        let select = Select {
-            operand: Some(Box::new(response)),
-            field: "code".to_owned(),
-            ..Select::default()
-        };
-        expression(id + 1, ExprKind::SelectExpr(Box::new(select)))
-    };
-    let number = |id, value: u16| {
-        let constant_kind = Some(ConstantKind::Int64Value(value.into()));
-        expression(id, ExprKind::ConstExpr(Constant { constant_kind }))
-    };
-    let from = call(3, "_>=_", vec![code(1), number(4, range.start)]);
-    let to = call(7, "_<=_", vec![code(5), number(8, range.end)]);
+    let at_least_start = cel_call(3, "_>=_", vec![cel_response_code(1), cel_number(4, range.start)]);
+    let at_most_end = cel_call(7, "_<=_", vec![cel_response_code(5), cel_number(8, range.end)]);
     let parsed = ParsedExpr {
-        expr: Some(call(9, "_&&_", vec![from, to])),
+        expr: Some(cel_call(9, "_&&_", vec![at_least_start, at_most_end])),
         ..ParsedExpr::default()
     };
     CelMatcher {
@@ -221,6 +206,40 @@ fn status_within(range: &StatusCodeRange) -> CelMatcher {
             cel_expr_parsed: Some(parsed),
             ..CelExpression::default()
         }),
+    }
+}
+
+fn cel_call(id: i64, function: &str, args: Vec<Expr>) -> Expr {
+    let call = Call {
+        function: function.to_owned(),
+        args,
+        ..Call::default()
+    };
+    cel_node(id, ExprKind::CallExpr(Box::new(call)))
+}
+
+/// `response.code`, which has two nodes: `first_id` and the next one.
+fn cel_response_code(first_id: i64) -> Expr {
+    let response = Ident {
+        name: "response".to_owned(),
+    };
+    let select = Select {
+        operand: Some(Box::new(cel_node(first_id, ExprKind::IdentExpr(response)))),
+        field: "code".to_owned(),
+        ..Select::default()
+    };
+    cel_node(first_id + 1, ExprKind::SelectExpr(Box::new(select)))
+}
+
+fn cel_number(id: i64, value: u16) -> Expr {
+    let constant_kind = Some(ConstantKind::Int64Value(value.into()));
+    cel_node(id, ExprKind::ConstExpr(Constant { constant_kind }))
+}
+
+const fn cel_node(id: i64, kind: ExprKind) -> Expr {
+    Expr {
+        id,
+        expr_kind: Some(kind),
     }
 }
 
@@ -248,23 +267,18 @@ fn pattern(source: &StringMatch) -> Result<MatchPattern, BuildError> {
         distinct: _,
         invert: _,
     } = source;
-    let regex = || {
-        safe_regex
-            .as_ref()
-            .map(|pattern| regex_pattern(pattern.as_str().to_owned()))
-    };
-    exact
-        .clone()
-        .map(MatchPattern::Exact)
-        .or_else(|| prefix.clone().map(MatchPattern::Prefix))
-        .or_else(|| suffix.clone().map(MatchPattern::Suffix))
-        .or_else(regex)
-        .ok_or_else(|| {
-            BuildError::new(
-                "traffic.responseOverride",
-                format!("the match on header {name} has no value"),
-            )
-        })
+    if let Some(exact) = exact {
+        Ok(MatchPattern::Exact(exact.clone()))
+    } else if let Some(prefix) = prefix {
+        Ok(MatchPattern::Prefix(prefix.clone()))
+    } else if let Some(suffix) = suffix {
+        Ok(MatchPattern::Suffix(suffix.clone()))
+    } else if let Some(regex) = safe_regex {
+        Ok(regex_pattern(regex.as_str().to_owned()))
+    } else {
+        let message = format!("the match on header {name} has no value");
+        Err(BuildError::new("traffic.responseOverride", message))
+    }
 }
 
 fn redirect_policy(source: &Redirect) -> RedirectPolicy {
@@ -304,30 +318,44 @@ fn response_policy(source: &CustomResponse) -> Result<LocalResponsePolicy, Build
         status_code,
         add_response_headers,
     } = source;
-    #[expect(deprecated, reason = "the contents are Envoy Gateway's, which people patch")]
-    let text = |body: &[u8]| Format::TextFormat(String::from_utf8_lossy(body).into_owned());
-    let mut headers: Vec<HeaderValueOption> = content_type
-        .iter()
-        .filter(|kind| !kind.is_empty())
-        .map(|kind| HeaderValueOption {
-            header: Some(HeaderValue {
-                key: "Content-Type".to_owned(),
-                value: kind.clone(),
-                ..HeaderValue::default()
-            }),
-            append_action: HeaderAppendAction::OverwriteIfExistsOrAdd.into(),
-            ..HeaderValueOption::default()
-        })
-        .collect();
+    let mut headers = Vec::new();
+    if let Some(content_type) = content_type
+        && !content_type.is_empty()
+    {
+        headers.push(content_type_header(content_type));
+    }
     headers.extend(added_headers(add_response_headers)?);
+
     // Don't set `preserve_response_code_details`: Envoy 1.40.2 then reads freed memory, and writes it to access logs.
     Ok(LocalResponsePolicy {
-        body_format: (!body.is_empty()).then(|| SubstitutionFormatString {
-            format: Some(text(body.as_slice())),
-            ..SubstitutionFormatString::default()
-        }),
+        body_format: body_format(body.as_slice()),
         status_code: status_code.map(uint32),
         response_headers_to_add: headers,
         ..LocalResponsePolicy::default()
+    })
+}
+
+fn content_type_header(content_type: &str) -> HeaderValueOption {
+    HeaderValueOption {
+        header: Some(HeaderValue {
+            key: "Content-Type".to_owned(),
+            value: content_type.to_owned(),
+            ..HeaderValue::default()
+        }),
+        append_action: HeaderAppendAction::OverwriteIfExistsOrAdd.into(),
+        ..HeaderValueOption::default()
+    }
+}
+
+/// `body` as a format string; `None` if it is empty.
+fn body_format(body: &[u8]) -> Option<SubstitutionFormatString> {
+    if body.is_empty() {
+        return None;
+    }
+    #[expect(deprecated, reason = "the contents are Envoy Gateway's, which people patch")]
+    let format = Format::TextFormat(String::from_utf8_lossy(body).into_owned());
+    Some(SubstitutionFormatString {
+        format: Some(format),
+        ..SubstitutionFormatString::default()
     })
 }

@@ -3,7 +3,7 @@
 use envoy_types::pb::envoy::r#type::http::v3::{Cookie, CookieAttribute};
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::route::session_persistence::SessionPersistence;
+use gateway_ir::route::session_persistence::{CookieBasedSessionPersistence, SessionPersistence};
 use gateway_ir::route::string_match::StringMatch;
 
 use crate::http_filters::kind::{self, HttpFilterKind};
@@ -28,11 +28,10 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // Envoy requires options here although every route overrides them, so use the first route's.
-    let first = chained.routes.iter().find_map(|route| session(route));
-    Ok(first
-        .map(|session| kind::disabled(NAME, &session))
-        .into_iter()
-        .collect())
+    match chained.routes.iter().find_map(|route| session(route)) {
+        Some(first) => Ok(vec![kind::disabled(NAME, &first)]),
+        None => Ok(Vec::new()),
+    }
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -47,25 +46,10 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 fn session(source: &HttpRoute) -> Option<StatefulSession> {
     let SessionPersistence { cookie, header } = source.session_persistence.as_deref()?;
     let state: TypedExtensionConfig = if let Some(cookie) = cookie {
-        let mut made = Cookie {
-            name: cookie.name.clone(),
-            ttl: cookie.ttl.map(duration),
-            ..Cookie::default()
-        };
-        let matched = cookie_path(source.path_match.as_ref());
-        match &cookie.path {
-            None => made.path = matched,
-            Some(path) if covers(path, &matched) => made.path.clone_from(path),
-            // Envoy ignores requests outside `path`, although a proxy in front of it may have rewritten them. An
-            // attribute only goes to the client.
-            Some(path) => made.attributes.push(CookieAttribute {
-                name: "Path".to_owned(),
-                value: path.clone(),
-            }),
-        }
+        let cookie = Some(session_cookie(cookie, source));
         extension(
             "envoy.http.stateful_session.cookie",
-            &CookieBasedSessionState { cookie: Some(made) },
+            &CookieBasedSessionState { cookie },
         )
     } else {
         let name = header.as_ref()?.name.clone();
@@ -75,6 +59,26 @@ fn session(source: &HttpRoute) -> Option<StatefulSession> {
         session_state: Some(state),
         ..StatefulSession::default()
     })
+}
+
+fn session_cookie(source: &CookieBasedSessionPersistence, route: &HttpRoute) -> Cookie {
+    let mut cookie = Cookie {
+        name: source.name.clone(),
+        ttl: source.ttl.map(duration),
+        ..Cookie::default()
+    };
+    let matched_path = cookie_path(route.path_match.as_ref());
+    match &source.path {
+        None => cookie.path = matched_path,
+        Some(path) if covers(path, &matched_path) => cookie.path.clone_from(path),
+        // Envoy ignores requests outside `path`, although a proxy in front of it may have rewritten them. An
+        // attribute only goes to the client.
+        Some(path) => cookie.attributes.push(CookieAttribute {
+            name: "Path".to_owned(),
+            value: path.clone(),
+        }),
+    }
+    cookie
 }
 
 /// Whether the cookie path `path` applies to `matched` and everything below it (RFC 6265, section 5.1.4).
@@ -95,18 +99,28 @@ fn cookie_path(path: Option<&StringMatch>) -> String {
     let Some(regex) = &path.safe_regex else {
         return "/".to_owned();
     };
-    let text = regex.as_str().trim_start_matches('^').trim_end_matches('$');
-    let mut depth = 0;
-    let has_alternatives = text.chars().any(|it| {
-        depth += i32::from(it == '(') - i32::from(it == ')');
-        it == '|' && depth == 0
-    });
-    let path = text.split('/').map_while(literal).collect::<Vec<_>>().join("/");
-    if has_alternatives || !path.starts_with('/') {
-        "/".to_owned()
-    } else {
-        path
+
+    let pattern = regex.as_str().trim_start_matches('^').trim_end_matches('$');
+    let literal_segments: Vec<String> = pattern.split('/').map_while(literal).collect();
+    let literal_prefix = literal_segments.join("/");
+    if has_top_level_alternatives(pattern) || !literal_prefix.starts_with('/') {
+        return "/".to_owned();
     }
+    literal_prefix
+}
+
+/// Whether the regex `pattern` has a `|` outside all parentheses.
+fn has_top_level_alternatives(pattern: &str) -> bool {
+    let mut depth = 0;
+    for character in pattern.chars() {
+        match character {
+            '(' => depth += 1,
+            ')' => depth -= 1,
+            '|' if depth == 0 => return true,
+            _ => {}
+        }
+    }
+    false
 }
 
 /// The text that the regex `segment` stands for; `None` if it is a pattern. A plain `.` is taken to mean a dot.

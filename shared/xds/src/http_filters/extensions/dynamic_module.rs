@@ -26,27 +26,31 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let all = kind::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| &one.name);
+    let used = chained.routes.iter().flat_map(|route| modules(route));
+    let distinct = kind::first_by_name(used, |module| &module.name);
     // Routes whose module config can't be built are closed.
-    Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
+    Ok(distinct.into_iter().filter_map(|module| filter(module).ok()).collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    for one in modules(source) {
-        kind::enable(route, filter_name(one));
+    for module in modules(source) {
+        kind::enable(route, filter_name(module));
     }
 }
 
 /// Checks that the filter config of each of the route's modules can be built.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
-    modules(source).iter().try_for_each(|one| filter(one).map(drop))
+    for module in modules(source) {
+        filter(module)?;
+    }
+    Ok(())
 }
 
 /// The servers that modules are fetched from.
 pub(crate) fn services(source: &HttpRoute) -> impl Iterator<Item = ExternalService<'_>> {
     modules(source)
         .iter()
-        .filter_map(|one| one.remote.as_ref())
+        .filter_map(|module| module.remote.as_ref())
         .map(service)
 }
 
@@ -74,12 +78,13 @@ fn filter(source: &DynamicModule) -> Result<HttpFilter, BuildError> {
         name: _,
         path,
         remote,
-        filter_name: inside,
+        filter_name: name_in_module,
         config,
         do_not_close,
         load_globally,
         terminal_filter,
     } = source;
+
     let module = match remote {
         Some(remote) => async_data_source::Specifier::Remote(RemoteDataSource {
             http_uri: Some(service(remote).http_uri()?),
@@ -91,6 +96,7 @@ fn filter(source: &DynamicModule) -> Result<HttpFilter, BuildError> {
             ..DataSource::default()
         }),
     };
+
     let config = DynamicModuleFilter {
         dynamic_module_config: Some(DynamicModuleConfig {
             do_not_close: *do_not_close,
@@ -100,7 +106,7 @@ fn filter(source: &DynamicModule) -> Result<HttpFilter, BuildError> {
             }),
             ..DynamicModuleConfig::default()
         }),
-        filter_name: inside.clone(),
+        filter_name: name_in_module.clone(),
         filter_config: config.as_ref().map(|config| pack(&json_text(Some(config)))),
         terminal_filter: *terminal_filter,
     };

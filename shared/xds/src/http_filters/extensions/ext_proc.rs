@@ -30,22 +30,27 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let all = kind::first_by_name(chained.routes.iter().flat_map(|route| processors(route)), |one| {
-        &one.name
-    });
+    let used = chained.routes.iter().flat_map(|route| processors(route));
+    let distinct = kind::first_by_name(used, |processor| &processor.name);
     // Routes whose processor config can't be built are closed.
-    Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
+    Ok(distinct
+        .into_iter()
+        .filter_map(|processor| filter(processor).ok())
+        .collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    for one in processors(source) {
-        kind::enable(route, filter_name(one));
+    for processor in processors(source) {
+        kind::enable(route, filter_name(processor));
     }
 }
 
 /// Checks that the filter config of each of the route's processors can be built.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
-    processors(source).iter().try_for_each(|one| filter(one).map(drop))
+    for processor in processors(source) {
+        filter(processor)?;
+    }
+    Ok(())
 }
 
 /// The servers of the route's external processors.
@@ -92,46 +97,63 @@ fn filter(source: &ExtProc) -> Result<HttpFilter, BuildError> {
         allow_mode_override,
         status_on_error,
     } = source;
-    let called = service(source);
-    let server = cluster_grpc_service(&called.cluster_name()?, authority);
-    let namespaces = |names: &[String]| {
-        (!names.is_empty()).then(|| MetadataNamespaces {
-            untyped: names.to_vec(),
-            typed: Vec::new(),
-        })
-    };
-    let metadata = MetadataOptions {
-        forwarding_namespaces: namespaces(forwarding_metadata_namespaces),
-        receiving_namespaces: namespaces(receiving_metadata_namespaces),
-        ..MetadataOptions::default()
-    };
+
     let (request_body, request_trailers) = body_send_modes(*request_body_processing_mode);
     let (response_body, response_trailers) = body_send_modes(*response_body_processing_mode);
+    let processing_mode = ProcessingMode {
+        request_header_mode: header_send_mode(*request_header_processing).into(),
+        response_header_mode: header_send_mode(*response_header_processing).into(),
+        request_body_mode: request_body.into(),
+        response_body_mode: response_body.into(),
+        request_trailer_mode: request_trailers.into(),
+        response_trailer_mode: response_trailers.into(),
+    };
+
     let config = ExternalProcessor {
-        grpc_service: Some(GrpcService {
-            timeout: Some(seconds(TIMEOUT_SECONDS)),
-            retry_policy: called.retry_policy()?,
-            ..server
-        }),
-        processing_mode: Some(ProcessingMode {
-            request_header_mode: header_send_mode(*request_header_processing).into(),
-            response_header_mode: header_send_mode(*response_header_processing).into(),
-            request_body_mode: request_body.into(),
-            response_body_mode: response_body.into(),
-            request_trailer_mode: request_trailers.into(),
-            response_trailer_mode: response_trailers.into(),
-        }),
+        grpc_service: Some(grpc_service(&service(source), authority)?),
+        processing_mode: Some(processing_mode),
         observability_mode: shadow_mode.unwrap_or_default(),
         failure_mode_allow: fail_open.unwrap_or_default(),
         message_timeout: message_timeout.map(duration),
         request_attributes: request_attributes.clone(),
         response_attributes: response_attributes.clone(),
-        metadata_options: (metadata != MetadataOptions::default()).then_some(metadata),
+        metadata_options: metadata_options(forwarding_metadata_namespaces, receiving_metadata_namespaces),
         allow_mode_override: *allow_mode_override,
         status_on_error: status_on_error.map(|code| HttpStatus { code }),
         ..ExternalProcessor::default()
     };
     Ok(kind::disabled(&filter_name(source), &config))
+}
+
+fn grpc_service(server: &ExternalService<'_>, authority: &str) -> Result<GrpcService, BuildError> {
+    let cluster = server.cluster_name()?;
+    Ok(GrpcService {
+        timeout: Some(seconds(TIMEOUT_SECONDS)),
+        retry_policy: server.retry_policy()?,
+        ..cluster_grpc_service(&cluster, authority)
+    })
+}
+
+/// The metadata namespaces that the processor gets, and those that it may write; `None` if there are none.
+fn metadata_options(forwarding: &[String], receiving: &[String]) -> Option<MetadataOptions> {
+    if forwarding.is_empty() && receiving.is_empty() {
+        return None;
+    }
+    Some(MetadataOptions {
+        forwarding_namespaces: untyped_namespaces(forwarding),
+        receiving_namespaces: untyped_namespaces(receiving),
+        ..MetadataOptions::default()
+    })
+}
+
+fn untyped_namespaces(names: &[String]) -> Option<MetadataNamespaces> {
+    if names.is_empty() {
+        return None;
+    }
+    Some(MetadataNamespaces {
+        untyped: names.to_vec(),
+        typed: Vec::new(),
+    })
 }
 
 const fn header_send_mode(wanted: bool) -> HeaderSendMode {

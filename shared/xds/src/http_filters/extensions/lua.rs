@@ -30,42 +30,44 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let all = || {
-        chained
-            .routes
-            .iter()
-            .flat_map(|route| scripts(route).iter().enumerate())
-    };
-    let used = all()
-        .filter(|(_, one)| one.shared_vm_id.is_some())
-        .map(|(slot, _)| slot + 1)
+    let all_scripts = chained.routes.iter().flat_map(|route| scripts(route));
+    let with_own_filter = all_scripts.filter(|script| script.shared_vm_id.is_none());
+    let distinct = kind::first_by_name(with_own_filter, |script| &script.name);
+    let mut filters: Vec<HttpFilter> = distinct.into_iter().map(filter).collect();
+
+    let used_slots = chained
+        .routes
+        .iter()
+        .map(|route| slots_needed(route))
         .max()
         .unwrap_or_default();
-    let slots =
-        (0..used.next_multiple_of(SLOT_BLOCK_SIZE)).map(|slot| kind::disabled(&slot_name(slot), &Filter::default()));
-    let own = all().map(|(_, one)| one).filter(|one| one.shared_vm_id.is_none());
-    Ok(kind::first_by_name(own, |one| &one.name)
-        .into_iter()
-        .map(filter)
-        .chain(slots)
-        .collect())
+    for slot in 0..used_slots.next_multiple_of(SLOT_BLOCK_SIZE) {
+        filters.push(kind::disabled(&slot_name(slot), &Filter::default()));
+    }
+    Ok(filters)
+}
+
+/// How many numbered filters the route needs. A script with a shared VM uses the one with its own index.
+fn slots_needed(source: &HttpRoute) -> usize {
+    let last_shared = scripts(source).iter().rposition(|script| script.shared_vm_id.is_some());
+    last_shared.map_or(0, |index| index + 1)
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    for (one, name) in scripts(source).iter().zip(filter_names(source)) {
+    for (script, name) in scripts(source).iter().zip(filter_names(source)) {
         let Lua {
             name: _,
             code: _,
             filter_context,
             shared_vm_id,
-        } = one;
+        } = script;
         let config = LuaPerRoute {
             filter_context: filter_context.as_ref().and_then(json_object),
             ..LuaPerRoute::default()
         };
         if let Some(id) = shared_vm_id {
             let config = LuaPerRoute {
-                r#override: Some(Override::SourceCode(code(one))),
+                r#override: Some(Override::SourceCode(code(script))),
                 ..config
             };
             route
@@ -81,21 +83,20 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 
 /// The names of the filters that run the route's scripts, in order.
 pub(super) fn filter_names(source: &HttpRoute) -> impl Iterator<Item = String> {
-    let name = |(slot, one): (usize, &Lua)| {
-        if one.shared_vm_id.is_some() {
-            slot_name(slot)
-        } else {
-            filter_name(one)
-        }
-    };
-    scripts(source).iter().enumerate().map(name)
+    scripts(source)
+        .iter()
+        .enumerate()
+        .map(|(index, script)| match script.shared_vm_id {
+            Some(_) => slot_name(index),
+            None => filter_name(script),
+        })
 }
 
 /// Checks that every script has source code.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
     if scripts(source)
         .iter()
-        .any(|one| one.code.as_ref().is_none_or(String::is_empty))
+        .any(|script| script.code.as_ref().is_none_or(String::is_empty))
     {
         return Err(BuildError::new("envoyExtensions.luas", "a script has no source"));
     }

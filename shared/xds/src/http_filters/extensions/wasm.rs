@@ -36,20 +36,24 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let all = kind::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| &one.name);
+    let used = chained.routes.iter().flat_map(|route| modules(route));
+    let distinct = kind::first_by_name(used, |module| &module.name);
     // Routes whose module has no code are closed.
-    Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
+    Ok(distinct.into_iter().filter_map(|module| filter(module).ok()).collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    for one in modules(source) {
-        kind::enable(route, filter_name(one));
+    for module in modules(source) {
+        kind::enable(route, filter_name(module));
     }
 }
 
 /// Checks that every module has a code source.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
-    modules(source).iter().try_for_each(|one| filter(one).map(drop))
+    for module in modules(source) {
+        filter(module)?;
+    }
+    Ok(())
 }
 
 /// The modules that requests of a route go through.
@@ -78,6 +82,7 @@ fn filter(source: &Wasm) -> Result<HttpFilter, BuildError> {
         shared_vm_id,
         host_keys,
     } = source;
+
     let id = shared_vm_id.as_ref().unwrap_or(name);
     let (vm_id, code) = match (http_wasm_code, path) {
         (Some(code), _) => (format!("{id}~{}", code.sha256), fetched(code)),
@@ -89,17 +94,20 @@ fn filter(source: &Wasm) -> Result<HttpFilter, BuildError> {
             ));
         }
     };
-    let environment = EnvironmentVariables {
-        host_env_keys: host_keys.clone(),
-        ..EnvironmentVariables::default()
-    };
-    let machine = VmConfig {
+
+    let mut machine = VmConfig {
         vm_id,
         runtime: "envoy.wasm.runtime.v8".to_owned(),
         code: Some(code),
-        environment_variables: (!host_keys.is_empty()).then_some(environment),
         ..VmConfig::default()
     };
+    if !host_keys.is_empty() {
+        machine.environment_variables = Some(EnvironmentVariables {
+            host_env_keys: host_keys.clone(),
+            ..EnvironmentVariables::default()
+        });
+    }
+
     #[expect(deprecated, reason = "the contents are Envoy Gateway's, which people patch")]
     let plugin = PluginConfig {
         name: wasm_name.clone(),

@@ -38,12 +38,11 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
     if limits.peek().is_none() {
         return Ok(Vec::new());
     }
-    let own = chained.listener.core.name.as_str();
-    let domains: BTreeSet<String> = limits
-        .flat_map(|limit| &limit.rules)
-        .map(|rule| domain(rule, own))
-        .chain([own.to_owned()])
-        .collect();
+    let listener_name = chained.listener.core.name.as_str();
+    let mut domains = BTreeSet::from([listener_name.to_owned()]);
+    for rule in limits.flat_map(|limit| &limit.rules) {
+        domains.insert(domain(rule, listener_name));
+    }
     Ok(domains
         .iter()
         .map(|domain| filter(domain, source, chained.listener))
@@ -51,18 +50,21 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
 }
 
 fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
+    let Some(limit) = limit(source) else { return };
     // Direct responses and redirects aren't rate limited.
-    let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) else {
+    if !matches!(route.action, Some(route::Action::Route(_))) {
         return;
-    };
-    let own = listener.core.name.as_str();
+    }
+
+    let listener_name = listener.core.name.as_str();
     let mut by_domain: BTreeMap<String, Vec<RateLimit>> = BTreeMap::new();
-    for rule_descriptor in rule_descriptors(limit, own, &source.name) {
+    for rule_descriptor in rule_descriptors(limit, listener_name, &source.name) {
         let limits = rate_limits(&rule_descriptor);
         by_domain.entry(rule_descriptor.domain).or_default().extend(limits);
     }
+
     for (domain, rate_limits) in by_domain {
-        let name = filter_name(&domain, own);
+        let name = filter_name(&domain, listener_name);
         let config = RateLimitPerRoute {
             domain,
             rate_limits,
@@ -93,13 +95,46 @@ pub(crate) struct RuleDescriptor<'r> {
     alternatives: Vec<Vec<Condition>>,
 }
 
-impl RuleDescriptor<'_> {
+impl<'r> RuleDescriptor<'r> {
+    /// `index` is the rule's index within its domain.
+    fn new(rule: &'r RateLimitRule, index: usize, address_keys: &AddressKeys, listener: &str, route: &'r str) -> Self {
+        let alternatives = if rule.has_matches() {
+            alternatives(rule, index, address_keys)
+        } else {
+            vec![vec![match_all(index)]]
+        };
+        Self {
+            rule,
+            domain: domain(rule, listener),
+            owner: if is_shared(rule) { &rule.name } else { route },
+            alternatives,
+        }
+    }
+
+    /// Whether the rate limit service would count both rules together.
+    fn shares_counter_with(&self, other: &Self) -> bool {
+        self.domain == other.domain && self.entries() == other.entries()
+    }
+
+    /// The actions that produce the rule's descriptor for one of its alternatives.
+    fn actions(&self, conditions: &[Condition]) -> Vec<Action> {
+        let from_conditions = conditions.iter().map(|condition| condition.action.clone());
+        let specifiers = std::iter::once(generic(self.owner)).chain(from_conditions);
+        specifiers
+            .map(|specifier| Action {
+                action_specifier: Some(specifier),
+            })
+            .collect()
+    }
+
     /// The rule's descriptor entries, outermost first.
     pub(crate) fn entries(&self) -> Vec<DescriptorEntry> {
         let owner = (self.owner.to_owned(), Some(self.owner.to_owned()));
-        let conditions = self.alternatives.first().into_iter().flatten();
-        let names = conditions.map(|Condition { key, value, action: _ }| (key.clone(), value.clone()));
-        std::iter::once(owner).chain(names).collect()
+        let conditions = self.alternatives.first().map(Vec::as_slice).unwrap_or_default();
+        let from_conditions = conditions
+            .iter()
+            .map(|condition| (condition.key.clone(), condition.value.clone()));
+        std::iter::once(owner).chain(from_conditions).collect()
     }
 }
 
@@ -110,40 +145,30 @@ pub(crate) fn rule_descriptors<'r>(
     route: &'r str,
 ) -> Vec<RuleDescriptor<'r>> {
     let GlobalRateLimit { rules } = limit;
-    let mut all: Vec<RuleDescriptor<'r>> = Vec::new();
-    for (index, rule) in rules.iter().enumerate() {
-        let place = index_in_domain(rules, index);
-        let rule_descriptor = |address: &AddressKeys| RuleDescriptor {
-            rule,
-            domain: domain(rule, listener),
-            owner: if is_shared(rule) { &rule.name } else { route },
-            alternatives: if rule.has_matches() {
-                alternatives(rule, place, address)
-            } else {
-                vec![vec![match_all(place)]]
-            },
-        };
-        let common = AddressKeys {
+    let mut descriptors: Vec<RuleDescriptor<'r>> = Vec::new();
+    for (position, rule) in rules.iter().enumerate() {
+        let index = index_in_domain(rules, position);
+        let common_keys = AddressKeys {
             range: "masked_remote_address".to_owned(),
             single: "remote_address".to_owned(),
         };
-        let own = AddressKeys {
-            range: format!("rule-{place}-masked-remote-address"),
-            single: format!("rule-{place}-remote-address"),
-        };
-        let first = rule_descriptor(&common);
+        let mut descriptor = RuleDescriptor::new(rule, index, &common_keys, listener, route);
+
         // Rules that match only on the same addresses would share a counter, so later ones get their own keys.
-        let is_taken = all
+        if descriptors
             .iter()
-            .any(|there| there.domain == first.domain && there.entries() == first.entries());
-        all.push(if is_taken { rule_descriptor(&own) } else { first });
+            .any(|earlier| earlier.shares_counter_with(&descriptor))
+        {
+            descriptor = RuleDescriptor::new(rule, index, &AddressKeys::for_rule(index), listener, route);
+        }
+        descriptors.push(descriptor);
     }
-    all
+    descriptors
 }
 
 /// A condition that matches every request.
-fn match_all(place: usize) -> Condition {
-    let key = format!("rule-{place}-match--1");
+fn match_all(rule_index: usize) -> Condition {
+    let key = format!("rule-{rule_index}-match--1");
     Condition {
         value: Some(key.clone()),
         action: generic(&key),
@@ -160,9 +185,10 @@ fn domain(rule: &RateLimitRule, listener: &str) -> String {
     if !is_shared(rule) {
         return listener.to_owned();
     }
-    rule.name
-        .rsplit_once("/rule/")
-        .map_or_else(|| rule.name.replacen('/', "-", 1), |(policy, _)| policy.to_owned())
+    match rule.name.rsplit_once("/rule/") {
+        Some((policy, _)) => policy.to_owned(),
+        None => rule.name.replacen('/', "-", 1),
+    }
 }
 
 /// A rule's index within its domain. Shared and unshared rules are numbered separately.
@@ -186,7 +212,11 @@ fn filter_name(domain: &str, listener: &str) -> String {
 fn filter(domain: &str, source: &HcmSource<'_>, listener: &HttpListener) -> HttpFilter {
     let headers = listener.headers.as_ref();
     let service = source.options.rate_limit_service;
-    let no_headers = headers.is_some_and(|headers| headers.disable_rate_limit_headers);
+    let header_version = if headers.is_some_and(|headers| headers.disable_rate_limit_headers) {
+        XRateLimitHeadersRfcVersion::Off
+    } else {
+        XRateLimitHeadersRfcVersion::DraftVersion03
+    };
     let config = RateLimitFilter {
         domain: domain.to_owned(),
         rate_limit_service: Some(RateLimitServiceConfig {
@@ -196,12 +226,7 @@ fn filter(domain: &str, source: &HcmSource<'_>, listener: &HttpListener) -> Http
         timeout: service.timeout.filter(|timeout| !timeout.is_zero()).map(duration),
         failure_mode_deny: service.fail_closed,
         disable_x_envoy_ratelimited_header: !headers.is_some_and(|headers| headers.enable_envoy_headers),
-        enable_x_ratelimit_headers: if no_headers {
-            XRateLimitHeadersRfcVersion::Off
-        } else {
-            XRateLimitHeadersRfcVersion::DraftVersion03
-        }
-        .into(),
+        enable_x_ratelimit_headers: header_version.into(),
         enable_retry_after_header: listener.retry_after,
         ..RateLimitFilter::default()
     };
@@ -210,36 +235,26 @@ fn filter(domain: &str, source: &HcmSource<'_>, listener: &HttpListener) -> Http
 
 /// Envoy's rate limit actions for one rule: for the request, and for the response cost when the stream is done.
 fn rate_limits(rule_descriptor: &RuleDescriptor<'_>) -> Vec<RateLimit> {
-    let RuleDescriptor {
-        rule,
-        domain: _,
-        owner,
-        alternatives,
-    } = rule_descriptor;
+    let rule = rule_descriptor.rule;
     let mut limits = Vec::new();
-    for conditions in alternatives {
-        let actions =
-            std::iter::once(generic(owner)).chain(conditions.iter().map(|condition| condition.action.clone()));
-        let of_request = RateLimit {
-            actions: actions
-                .map(|action| Action {
-                    action_specifier: Some(action),
-                })
-                .collect(),
+    for conditions in &rule_descriptor.alternatives {
+        let for_request = RateLimit {
+            actions: rule_descriptor.actions(conditions),
             x_ratelimit_option: header_option(rule.x_rate_limit_option),
             limit: rule.limit.from_metadata.as_ref().map(limit_in_metadata),
+            hits_addend: rule.request_cost.as_ref().map(cost),
             ..RateLimit::default()
         };
-        let of_response = rule.response_cost.as_ref().map(|response_cost| RateLimit {
+        let for_response = rule.response_cost.as_ref().map(|response_cost| RateLimit {
             hits_addend: Some(cost(response_cost)),
             apply_on_stream_done: true,
-            ..of_request.clone()
+            ..for_request.clone()
         });
-        limits.push(RateLimit {
-            hits_addend: rule.request_cost.as_ref().map(cost),
-            ..of_request
-        });
-        limits.extend(of_response);
+
+        limits.push(for_request);
+        if let Some(for_response) = for_response {
+            limits.push(for_response);
+        }
     }
     limits
 }

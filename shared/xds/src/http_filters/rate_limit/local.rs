@@ -3,7 +3,7 @@
 use gateway_api::backend_traffic_policy::rate_limit::XRateLimitHeadersOption;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::traffic::rate_limit::{LocalRateLimit, RateLimitValue};
+use gateway_ir::traffic::rate_limit::{LocalRateLimit, RateLimitRule, RateLimitValue};
 
 use super::{AddressKeys, Condition, alternatives, header_option};
 use crate::http_filters::kind::{self, HttpFilterKind};
@@ -32,18 +32,23 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let config = || EnvoyLocalRateLimit {
+    let is_needed = chained.routes.iter().any(|route| limit(route).is_some());
+    if !is_needed {
+        return Ok(Vec::new());
+    }
+    let config = EnvoyLocalRateLimit {
         stat_prefix: STAT_PREFIX.to_owned(),
         max_dynamic_descriptors: Some(uint32(DISTINCT_VALUES)),
         ..EnvoyLocalRateLimit::default()
     };
-    let wanted = chained.routes.iter().any(|route| limit(route).is_some());
-    Ok(wanted.then(|| kind::filter(NAME, &config())).into_iter().collect())
+    Ok(vec![kind::filter(NAME, &config)])
 }
 
 fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
     // Direct responses and redirects aren't rate limited.
-    if let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) {
+    if let Some(route::Action::Route(_)) = route.action
+        && let Some(limit) = limit(source)
+    {
         route
             .typed_per_filter_config
             .insert(NAME.to_owned(), pack(&config(limit, listener)));
@@ -73,77 +78,80 @@ fn config(source: &LocalRateLimit, listener: &HttpListener) -> EnvoyLocalRateLim
         rules,
         default_x_rate_limit_option,
     } = source;
-    let no_headers = listener
+    let listener_disables_headers = listener
         .headers
         .as_ref()
-        .is_some_and(|headers| headers.disable_rate_limit_headers)
-        || *default_x_rate_limit_option == Some(XRateLimitHeadersOption::Off);
-    let always = || RuntimeFractionalPercent {
-        default_value: Some(hundredths(100)),
-        ..RuntimeFractionalPercent::default()
-    };
-    let mut rate_limits = Vec::with_capacity(rules.len());
-    let mut descriptors: Vec<LocalRateLimitDescriptor> = Vec::with_capacity(rules.len());
-    for (index, rule) in rules.iter().enumerate() {
-        let address = AddressKeys {
-            range: format!("rule-{index}-masked-remote-address"),
-            single: format!("rule-{index}-remote-address"),
+        .is_some_and(|headers| headers.disable_rate_limit_headers);
+    let header_version =
+        if listener_disables_headers || *default_x_rate_limit_option == Some(XRateLimitHeadersOption::Off) {
+            XRateLimitHeadersRfcVersion::Off
+        } else {
+            XRateLimitHeadersRfcVersion::DraftVersion03
         };
-        for conditions in alternatives(rule, index, &address) {
-            let (actions, entries) = conditions.into_iter().map(action_and_entry).unzip();
-            rate_limits.push(RateLimit {
-                actions,
-                x_ratelimit_option: header_option(rule.x_rate_limit_option),
-                ..RateLimit::default()
-            });
-            // A rule's methods share one descriptor, and Envoy rejects duplicate descriptors.
-            let descriptor = LocalRateLimitDescriptor {
-                entries,
-                token_bucket: Some(bucket(&rule.limit)),
-                shadow_mode: rule.shadow_mode.unwrap_or_default(),
-            };
-            if descriptors.last() != Some(&descriptor) {
-                descriptors.push(descriptor);
-            }
-        }
-    }
-    let counts_apart = descriptors
-        .iter()
-        .flat_map(|it| &it.entries)
-        .any(|entry| entry.value.is_empty());
-    EnvoyLocalRateLimit {
-        // A route's config inherits nothing from the filter's, and Envoy's default is 20 values.
-        max_dynamic_descriptors: counts_apart.then(|| uint32(DISTINCT_VALUES)),
+    let mut config = EnvoyLocalRateLimit {
         stat_prefix: STAT_PREFIX.to_owned(),
         token_bucket: Some(bucket(default)),
         filter_enabled: Some(always()),
         filter_enforced: Some(always()),
-        descriptors,
-        rate_limits,
-        enable_x_ratelimit_headers: if no_headers {
-            XRateLimitHeadersRfcVersion::Off
-        } else {
-            XRateLimitHeadersRfcVersion::DraftVersion03
-        }
-        .into(),
+        enable_x_ratelimit_headers: header_version.into(),
         enable_retry_after_header: listener.retry_after,
         // The default is for requests that no rule matches.
         always_consume_default_token_bucket: Some(boolean(false)),
         ..EnvoyLocalRateLimit::default()
+    };
+
+    for (index, rule) in rules.iter().enumerate() {
+        add_rule(&mut config, rule, index);
+    }
+
+    let mut entries = config.descriptors.iter().flat_map(|descriptor| &descriptor.entries);
+    let counts_distinct_values = entries.any(|entry| entry.value.is_empty());
+    if counts_distinct_values {
+        // A route's config inherits nothing from the filter's, and Envoy's default is 20 values.
+        config.max_dynamic_descriptors = Some(uint32(DISTINCT_VALUES));
+    }
+    config
+}
+
+/// Adds the actions and the token bucket of the rule at this `index`.
+fn add_rule(config: &mut EnvoyLocalRateLimit, rule: &RateLimitRule, index: usize) {
+    for conditions in alternatives(rule, index, &AddressKeys::for_rule(index)) {
+        let (actions, entries) = conditions.into_iter().map(action_and_entry).unzip();
+        config.rate_limits.push(RateLimit {
+            actions,
+            x_ratelimit_option: header_option(rule.x_rate_limit_option),
+            ..RateLimit::default()
+        });
+
+        // A rule's methods share one descriptor, and Envoy rejects duplicate descriptors.
+        let descriptor = LocalRateLimitDescriptor {
+            entries,
+            token_bucket: Some(bucket(&rule.limit)),
+            shadow_mode: rule.shadow_mode.unwrap_or_default(),
+        };
+        if config.descriptors.last() != Some(&descriptor) {
+            config.descriptors.push(descriptor);
+        }
     }
 }
 
 fn action_and_entry(condition: Condition) -> (Action, Entry) {
     let Condition { key, value, action } = condition;
-    (
-        Action {
-            action_specifier: Some(action),
-        },
-        Entry {
-            key,
-            value: value.unwrap_or_default(),
-        },
-    )
+    let action = Action {
+        action_specifier: Some(action),
+    };
+    let entry = Entry {
+        key,
+        value: value.unwrap_or_default(),
+    };
+    (action, entry)
+}
+
+fn always() -> RuntimeFractionalPercent {
+    RuntimeFractionalPercent {
+        default_value: Some(hundredths(100)),
+        ..RuntimeFractionalPercent::default()
+    }
 }
 
 fn bucket(source: &RateLimitValue) -> TokenBucket {

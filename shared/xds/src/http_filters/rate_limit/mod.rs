@@ -39,13 +39,39 @@ struct AddressKeys {
     single: String,
 }
 
+impl AddressKeys {
+    /// Keys that only the rule with this `index` has.
+    fn for_rule(index: usize) -> Self {
+        Self {
+            range: format!("rule-{index}-masked-remote-address"),
+            single: format!("rule-{index}-remote-address"),
+        }
+    }
+}
+
 /// A rule's alternative sets of conditions: one per method, or a single one if the rule has no methods. All use the
 /// same descriptor keys. `index` is the rule's index among the rules it is counted with.
 fn alternatives(rule: &RateLimitRule, index: usize, address: &AddressKeys) -> Vec<Vec<Condition>> {
+    if rule.method_matches.is_empty() {
+        return vec![conditions(rule, None, index, address)];
+    }
+    rule.method_matches
+        .iter()
+        .map(|method| conditions(rule, Some(method), index, address))
+        .collect()
+}
+
+/// The conditions of `rule` for one of its methods.
+fn conditions(
+    rule: &RateLimitRule,
+    method: Option<&StringMatch>,
+    index: usize,
+    address: &AddressKeys,
+) -> Vec<Condition> {
     let RateLimitRule {
         header_matches,
         path_match,
-        method_matches,
+        method_matches: _,
         cidr_match,
         more_path_matches,
         more_cidr_matches,
@@ -58,50 +84,43 @@ fn alternatives(rule: &RateLimitRule, index: usize, address: &AddressKeys) -> Ve
         x_rate_limit_option: _,
         name: _,
     } = rule;
-    let with_method = |method: Option<&StringMatch>| {
-        let mut all: Vec<Condition> = header_matches
-            .iter()
-            .enumerate()
-            .map(|(place, header)| header_condition(match_key(index, place), &header.name, header))
-            .collect();
-        all.extend(method.map(|method| header_condition(format!("rule-{index}-method"), ":method", method)));
-        all.extend(
-            path_match
-                .as_ref()
-                .map(|path| header_condition(format!("rule-{index}-path"), ":path", path)),
-        );
-        for (place, path) in more_path_matches.iter().enumerate() {
-            all.push(header_condition(format!("rule-{index}-path-{place}"), ":path", path));
-        }
-        for (place, range) in more_cidr_matches.iter().enumerate() {
-            let key = |name: &str| format!("rule-{index}-{name}-{place}");
-            all.extend(address_conditions(
-                range,
-                &AddressKeys {
-                    range: key("masked-remote-address"),
-                    single: key("remote-address"),
-                },
-            ));
-        }
-        if let Some(range) = cidr_match {
-            all.extend(address_conditions(range, address));
-        }
-        let after_headers = header_matches.len()..;
-        all.extend(
-            after_headers
-                .zip(query_param_matches)
-                .map(|(place, parameter)| query_parameter_condition(match_key(index, place), parameter)),
-        );
-        all
-    };
-    if method_matches.is_empty() {
-        return vec![with_method(None)];
+    let mut conditions = Vec::new();
+
+    for (position, header) in header_matches.iter().enumerate() {
+        conditions.push(header_condition(match_key(index, position), &header.name, header));
     }
-    method_matches.iter().map(|method| with_method(Some(method))).collect()
+    if let Some(method) = method {
+        conditions.push(header_condition(format!("rule-{index}-method"), ":method", method));
+    }
+
+    if let Some(path) = path_match {
+        conditions.push(header_condition(format!("rule-{index}-path"), ":path", path));
+    }
+    for (position, path) in more_path_matches.iter().enumerate() {
+        conditions.push(header_condition(format!("rule-{index}-path-{position}"), ":path", path));
+    }
+
+    for (position, range) in more_cidr_matches.iter().enumerate() {
+        let keys = AddressKeys {
+            range: format!("rule-{index}-masked-remote-address-{position}"),
+            single: format!("rule-{index}-remote-address-{position}"),
+        };
+        conditions.extend(address_conditions(range, &keys));
+    }
+    if let Some(range) = cidr_match {
+        conditions.extend(address_conditions(range, address));
+    }
+
+    // Query parameters are numbered after the headers.
+    for (position, parameter) in query_param_matches.iter().enumerate() {
+        let key = match_key(index, header_matches.len() + position);
+        conditions.push(query_parameter_condition(key, parameter));
+    }
+    conditions
 }
 
-fn match_key(rule: usize, place: usize) -> String {
-    format!("rule-{rule}-match-{place}")
+fn match_key(rule: usize, position: usize) -> String {
+    format!("rule-{rule}-match-{position}")
 }
 
 fn header_condition(key: String, header: &str, source: &StringMatch) -> Condition {
@@ -117,6 +136,7 @@ fn header_condition(key: String, header: &str, source: &StringMatch) -> Conditio
             action,
         };
     }
+
     let action = ActionSpecifier::HeaderValueMatch(HeaderValueMatch {
         descriptor_key: key.clone(),
         descriptor_value: key.clone(),
@@ -149,6 +169,7 @@ fn query_parameter_condition(key: String, source: &QueryParamMatch) -> Condition
             action,
         };
     }
+
     let action = ActionSpecifier::QueryParameterValueMatch(QueryParameterValueMatch {
         descriptor_key: key.clone(),
         descriptor_value: key.clone(),
@@ -190,6 +211,7 @@ fn address_conditions(source: &CidrMatch, keys: &AddressKeys) -> Vec<Condition> 
             ..RemoteAddressMatch::default()
         })
     };
+
     let range = if *invert {
         format!("invert:{cidr}")
     } else {
@@ -200,6 +222,7 @@ fn address_conditions(source: &CidrMatch, keys: &AddressKeys) -> Vec<Condition> 
         action: action(&keys.range, &range),
         value: Some(range),
     }];
+
     if *distinct {
         let action = action(&keys.single, CLIENT_ADDRESS);
         conditions.push(Condition {

@@ -23,11 +23,11 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // Envoy takes from here whatever a route leaves unset, so no route's settings may be here.
-    let wanted = chained.routes.iter().any(|route| keys(route).is_some());
-    Ok(wanted
-        .then(|| kind::disabled(NAME, &Filter::default()))
-        .into_iter()
-        .collect())
+    let is_needed = chained.routes.iter().any(|route| keys(route).is_some());
+    if !is_needed {
+        return Ok(Vec::new());
+    }
+    Ok(vec![kind::disabled(NAME, &Filter::default())])
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -51,27 +51,31 @@ fn options(source: &ApiKeyAuth) -> ApiKeyAuthPerRoute {
     } = source;
     let header = forward_client_id_header.clone().unwrap_or_default();
     let hide_credentials = sanitize.unwrap_or_default();
-    ApiKeyAuthPerRoute {
-        credentials: credentials.iter().map(credential).collect(),
-        key_sources: extract_from.iter().flat_map(places).collect(),
-        forwarding: (!header.is_empty() || hide_credentials).then_some(Forwarding {
+    let forwarding = if header.is_empty() && !hide_credentials {
+        None
+    } else {
+        Some(Forwarding {
             header,
             hide_credentials,
-        }),
+        })
+    };
+    ApiKeyAuthPerRoute {
+        credentials: credentials.iter().map(credential).collect(),
+        key_sources: extract_from.iter().flat_map(key_sources).collect(),
+        forwarding,
         ..ApiKeyAuthPerRoute::default()
     }
 }
 
 fn credential(source: &ApiKeyCredential) -> Credential {
     let ApiKeyCredential { client, key } = source;
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     Credential {
-        key: text(key.as_slice()),
-        client: text(client.as_slice()),
+        key: String::from_utf8_lossy(key.as_slice()).into_owned(),
+        client: String::from_utf8_lossy(client.as_slice()).into_owned(),
     }
 }
 
-fn places(source: &ExtractFrom) -> impl Iterator<Item = KeySource> + '_ {
+fn key_sources(source: &ExtractFrom) -> impl Iterator<Item = KeySource> + '_ {
     let ExtractFrom {
         headers,
         params,

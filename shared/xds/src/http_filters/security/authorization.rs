@@ -9,7 +9,7 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::authorization::{Authorization, AuthorizationRule, Principal};
 use gateway_ir::traffic::rate_limit::CidrMatch;
 use gateway_ir::values::RegularExpression;
-use gateway_ir::values::regular_expression::of_path;
+use gateway_ir::values::regular_expression::path_expression;
 
 use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::http_filters::security::{geo_ip, jwt};
@@ -31,7 +31,7 @@ use crate::message::pb::matcher::{ListMatcher, ValueMatcher, list_matcher, value
 use crate::message::pb::rbac::{Action, rbac};
 use crate::message::pb::route::Route;
 use crate::message::predicate::{
-    all, any, cel_predicate, extension, header_is, header_matches, not, regex_pattern, single,
+    action, all_of, any_of, cel_predicate, extension, header_is, header_matches, not, regex_pattern, single,
 };
 use crate::message::string_match::exact;
 use crate::message::values::uint32;
@@ -46,23 +46,29 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let wanted = chained.routes.iter().any(|route| rules(route).is_some());
-    Ok(wanted
-        .then(|| kind::filter(NAME, &Rbac::default()))
-        .into_iter()
-        .collect())
+    let is_needed = chained.routes.iter().any(|route| rules(route).is_some());
+    if !is_needed {
+        return Ok(Vec::new());
+    }
+    Ok(vec![kind::filter(NAME, &Rbac::default())])
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if let Some(Ok(matcher)) = rules(source).map(http_rbac_matcher) {
-        let config = RbacPerRoute {
-            rbac: Some(Rbac {
-                matcher: Some(matcher),
-                ..Rbac::default()
-            }),
-        };
-        route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
+    if let Some(rules) = rules(source) {
+        configure_rules(route, NAME, rules);
     }
+}
+
+/// Gives the filter with this `name` the route's `rules`. A route whose rules can't be built is closed by [`validate`].
+fn configure_rules(route: &mut Route, name: &str, rules: &Authorization) {
+    let Ok(matcher) = http_rbac_matcher(rules) else { return };
+    let config = RbacPerRoute {
+        rbac: Some(Rbac {
+            matcher: Some(matcher),
+            ..Rbac::default()
+        }),
+    };
+    route.typed_per_filter_config.insert(name.to_owned(), pack(&config));
 }
 
 const BEFORE_LOGIN_NAME: &str = "envoy.filters.http.pre_auth_rbac";
@@ -74,24 +80,16 @@ pub(crate) const BEFORE_LOGIN: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain_before_login(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let wanted = chained.routes.iter().any(|route| rules_before_login(route).is_some());
-    Ok(wanted
-        .then(|| kind::filter(BEFORE_LOGIN_NAME, &Rbac::default()))
-        .into_iter()
-        .collect())
+    let is_needed = chained.routes.iter().any(|route| rules_before_login(route).is_some());
+    if !is_needed {
+        return Ok(Vec::new());
+    }
+    Ok(vec![kind::filter(BEFORE_LOGIN_NAME, &Rbac::default())])
 }
 
 fn route_before_login(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if let Some(Ok(matcher)) = rules_before_login(source).as_ref().map(http_rbac_matcher) {
-        let config = RbacPerRoute {
-            rbac: Some(Rbac {
-                matcher: Some(matcher),
-                ..Rbac::default()
-            }),
-        };
-        route
-            .typed_per_filter_config
-            .insert(BEFORE_LOGIN_NAME.to_owned(), pack(&config));
+    if let Some(rules) = rules_before_login(source) {
+        configure_rules(route, BEFORE_LOGIN_NAME, &rules);
     }
 }
 
@@ -114,40 +112,63 @@ fn rules(source: &HttpRoute) -> Option<&Authorization> {
 }
 
 fn http_rbac_matcher(source: &Authorization) -> Result<Matcher, BuildError> {
-    first_match(source, |rule| {
-        let AuthorizationRule {
-            name: _,
-            action: _,
-            operation,
-            principal,
-            cel,
-        } = rule;
-        let Principal {
-            client_cidrs,
-            jwt,
-            headers,
-            client_ip_geo_locations,
-        } = principal;
-        let mut all = Vec::new();
-        if let Some(Operation { methods, path }) = operation {
-            all.extend(any(methods
-                .iter()
-                .map(|method| header_is(":method", method.as_str(), true))
-                .collect()));
-            all.extend(path.as_ref().map(path_is).transpose()?);
-        }
-        all.extend(address_in(client_cidrs)?);
-        all.extend(any(client_ip_geo_locations
-            .iter()
-            .filter_map(geo_ip::predicate)
-            .collect()));
-        all.extend(cel.as_deref().map(expression_holds).transpose()?);
-        all.extend(jwt.iter().flat_map(jwt_predicates));
-        all.extend(headers.iter().filter_map(|AuthorizationHeaderMatch { name, values }| {
-            any(values.iter().map(|value| header_is(name, value, false)).collect())
-        }));
-        Ok(self::all(all))
-    })
+    first_match(source, http_rule_predicate)
+}
+
+/// Matches the requests that meet all conditions of `rule`; `None` if it has none.
+fn http_rule_predicate(rule: &AuthorizationRule) -> Result<Option<Predicate>, BuildError> {
+    let AuthorizationRule {
+        name: _,
+        action: _,
+        operation,
+        principal,
+        cel,
+    } = rule;
+    let Principal {
+        client_cidrs,
+        jwt,
+        headers,
+        client_ip_geo_locations,
+    } = principal;
+
+    let mut conditions = match operation {
+        Some(operation) => operation_predicates(operation)?,
+        None => Vec::new(),
+    };
+    if let Some(address) = address_in(client_cidrs)? {
+        conditions.push(address);
+    }
+    if let Some(location) = any_of(client_ip_geo_locations.iter().filter_map(geo_ip::predicate).collect()) {
+        conditions.push(location);
+    }
+    if let Some(expression) = cel {
+        conditions.push(expression_holds(expression)?);
+    }
+    if let Some(jwt) = jwt {
+        conditions.extend(jwt_predicates(jwt));
+    }
+    conditions.extend(headers.iter().filter_map(header_has_any_value));
+    Ok(all_of(conditions))
+}
+
+/// Predicates for one of the methods, and for the path.
+fn operation_predicates(source: &Operation) -> Result<Vec<Predicate>, BuildError> {
+    let Operation { methods, path } = source;
+    let mut predicates = Vec::new();
+    let method_predicates = methods.iter().map(|method| header_is(":method", method.as_str(), true));
+    if let Some(any_method) = any_of(method_predicates.collect()) {
+        predicates.push(any_method);
+    }
+    if let Some(path) = path {
+        predicates.push(path_is(path)?);
+    }
+    Ok(predicates)
+}
+
+/// Matches a header with one of the values; `None` if there are no values.
+fn header_has_any_value(source: &AuthorizationHeaderMatch) -> Option<Predicate> {
+    let AuthorizationHeaderMatch { name, values } = source;
+    any_of(values.iter().map(|value| header_is(name, value, false)).collect())
 }
 
 /// The rules of a TCP route.
@@ -163,12 +184,14 @@ pub(crate) fn allowed_udp_clients(source: &Authorization) -> Result<Vec<Predicat
     /// Deny ranges are repeated for each later Allow rule, so their number needs a limit.
     const MAX_REPEATED_RANGES: usize = 100_000;
     let Authorization { rules, default_action } = address_only_rules(source);
-    let everyone: Vec<CidrMatch> = ["0.0.0.0/0", "::/0"].into_iter().filter_map(CidrMatch::of).collect();
-    let rules = rules.iter().map(|rule| (rule.action, &rule.principal.client_cidrs));
+    let everyone: Vec<CidrMatch> = ["0.0.0.0/0", "::/0"].into_iter().filter_map(CidrMatch::parse).collect();
+    let explicit_rules = rules.iter().map(|rule| (rule.action, &rule.principal.client_cidrs));
+    let default_rule = (default_action, &everyone);
+
     let mut allowed = Vec::new();
     let mut denied = Vec::new();
     let mut repeated = 0_usize;
-    for (action, ranges) in rules.chain([(default_action, &everyone)]) {
+    for (action, ranges) in explicit_rules.chain([default_rule]) {
         let ranges = if ranges.is_empty() { &everyone } else { ranges };
         if action == AuthorizationAction::Deny {
             denied.extend_from_slice(ranges);
@@ -179,54 +202,70 @@ pub(crate) fn allowed_udp_clients(source: &Authorization) -> Result<Vec<Predicat
             let message = "too many Allow rules follow Deny rules for a UDP route; combine their clientCIDRs";
             return Err(BuildError::new("security.authorization", message));
         }
-        allowed.extend(all(address_in(ranges)?
-            .into_iter()
-            .chain(address_in(&denied)?.map(not))
-            .collect()));
+        if let Some(predicate) = address_in_except(ranges, &denied)? {
+            allowed.push(predicate);
+        }
     }
-    if allowed.is_empty() {
-        allowed.extend(address_in(&everyone)?.map(not));
+
+    // The list must not be empty, so it gets a predicate that no client matches.
+    if allowed.is_empty()
+        && let Some(any_client) = address_in(&everyone)?
+    {
+        allowed.push(not(any_client));
     }
     Ok(allowed)
+}
+
+/// Matches a client address that is in one of the `ranges`, and in none of the `excluded` ones.
+fn address_in_except(ranges: &[CidrMatch], excluded: &[CidrMatch]) -> Result<Option<Predicate>, BuildError> {
+    let mut conditions = Vec::new();
+    if let Some(is_included) = address_in(ranges)? {
+        conditions.push(is_included);
+    }
+    if let Some(is_excluded) = address_in(excluded)? {
+        conditions.push(not(is_excluded));
+    }
+    Ok(all_of(conditions))
 }
 
 /// The rules to apply where only the client's address is known. Allow rules with other conditions are dropped; the
 /// other conditions of Deny rules are to be ignored.
 fn address_only_rules(source: &Authorization) -> Authorization {
-    let has_other_conditions = |AuthorizationRule {
-                                    name: _,
-                                    action: _,
-                                    operation,
-                                    principal,
-                                    cel,
-                                }: &AuthorizationRule| {
-        let Principal {
-            client_cidrs: _,
-            jwt,
-            headers,
-            client_ip_geo_locations,
-        } = principal;
-        let of_client = jwt.is_some() || !headers.is_empty() || !client_ip_geo_locations.is_empty();
-        of_client || operation.is_some() || cel.is_some()
-    };
-    let applies = |rule: &&AuthorizationRule| rule.action == AuthorizationAction::Deny || !has_other_conditions(rule);
-    let rules = source.rules.iter().filter(applies).cloned().collect();
+    let applies = |rule: &&AuthorizationRule| rule.action == AuthorizationAction::Deny || !has_http_conditions(rule);
     Authorization {
-        rules,
+        rules: source.rules.iter().filter(applies).cloned().collect(),
         default_action: source.default_action,
     }
+}
+
+/// Whether `rule` has a condition on anything but the client's address.
+fn has_http_conditions(rule: &AuthorizationRule) -> bool {
+    let AuthorizationRule {
+        name: _,
+        action: _,
+        operation,
+        principal,
+        cel,
+    } = rule;
+    let Principal {
+        client_cidrs: _,
+        jwt,
+        headers,
+        client_ip_geo_locations,
+    } = principal;
+    operation.is_some() || cel.is_some() || jwt.is_some() || !headers.is_empty() || !client_ip_geo_locations.is_empty()
 }
 
 /// The first matching rule wins. A rule without conditions always matches, and ends the list.
 fn first_match(
     source: &Authorization,
-    holds: impl Fn(&AuthorizationRule) -> Result<Option<Predicate>, BuildError>,
+    rule_predicate: impl Fn(&AuthorizationRule) -> Result<Option<Predicate>, BuildError>,
 ) -> Result<Matcher, BuildError> {
     let mut matchers = Vec::with_capacity(source.rules.len());
-    let mut otherwise = action("default", source.default_action);
+    let mut otherwise = rbac_action("default", source.default_action);
     for rule in &source.rules {
-        let on_match = action(&rule.name, rule.action);
-        let Some(predicate) = holds(rule)? else {
+        let on_match = rbac_action(&rule.name, rule.action);
+        let Some(predicate) = rule_predicate(rule)? else {
             otherwise = on_match;
             break;
         };
@@ -235,27 +274,29 @@ fn first_match(
             on_match: Some(on_match),
         });
     }
+
+    let matcher_type = if matchers.is_empty() {
+        None
+    } else {
+        Some(matcher::MatcherType::MatcherList(matcher::MatcherList { matchers }))
+    };
     Ok(Matcher {
-        matcher_type: (!matchers.is_empty())
-            .then_some(matcher::MatcherType::MatcherList(matcher::MatcherList { matchers })),
+        matcher_type,
         on_no_match: Some(Box::new(otherwise)),
     })
 }
 
-fn action(name: &str, source: AuthorizationAction) -> matcher::OnMatch {
-    let action = match source {
+fn rbac_action(name: &str, source: AuthorizationAction) -> matcher::OnMatch {
+    let decision = match source {
         AuthorizationAction::Allow => rbac::Action::Allow,
         AuthorizationAction::Deny => rbac::Action::Deny,
     };
     // Envoy logs this name as the matched policy.
-    let action = Action {
+    let config = Action {
         name: name.to_owned(),
-        action: action.into(),
+        action: decision.into(),
     };
-    matcher::OnMatch {
-        on_match: Some(matcher::on_match::OnMatch::Action(extension(name, pack(&action)))),
-        ..matcher::OnMatch::default()
-    }
+    action(name, pack(&config))
 }
 
 /// Matches the `:path` header, which may include a query string.
@@ -263,16 +304,12 @@ fn path_is(source: &PathMatch) -> Result<Predicate, BuildError> {
     let PathMatch { r#type, value, invert } = source;
     let pattern = match r#type {
         None | Some(PathMatchType::PathPrefix) if value == "/" => MatchPattern::Prefix("/".to_owned()),
-        None | Some(PathMatchType::PathPrefix) => regex_pattern(of_path(value, true)),
-        Some(PathMatchType::Exact) => regex_pattern(of_path(value, false)),
+        None | Some(PathMatchType::PathPrefix) => regex_pattern(path_expression(value, true)),
+        Some(PathMatchType::Exact) => regex_pattern(path_expression(value, false)),
         Some(PathMatchType::RegularExpression) => {
-            let fault = |fault| BuildError::new("security.authorization", format!("path {value:?}: {fault}"));
-            regex_pattern(
-                RegularExpression::new(value.as_str())
-                    .map_err(fault)?
-                    .as_str()
-                    .to_owned(),
-            )
+            let regex = RegularExpression::new(value.as_str())
+                .map_err(|fault| BuildError::new("security.authorization", format!("path {value:?}: {fault}")))?;
+            regex_pattern(regex.as_str().to_owned())
         }
         Some(PathMatchType::Other(kind)) => {
             return Err(BuildError::new(
@@ -281,6 +318,7 @@ fn path_is(source: &PathMatch) -> Result<Predicate, BuildError> {
             ));
         }
     };
+
     let predicate = header_matches(
         ":path",
         StringMatcher {
@@ -300,25 +338,23 @@ fn address_in(ranges: &[CidrMatch]) -> Result<Option<Predicate>, BuildError> {
     if ranges.is_empty() {
         return Ok(None);
     }
-    let range = |range: &CidrMatch| {
-        let network = range.network().ok_or_else(|| {
-            BuildError::new(
-                "security.authorization",
-                format!("{:?} is not a valid CIDR", range.cidr),
-            )
-        })?;
-        Ok(CidrRange {
-            address_prefix: network.to_string(),
-            prefix_len: Some(uint32(range.mask_len)),
-        })
-    };
-    let ranges = ranges.iter().map(range).collect::<Result<_, _>>()?;
-    let matcher = pack(&Ip {
-        cidr_ranges: ranges,
+    let config = Ip {
+        cidr_ranges: ranges.iter().map(cidr_range).collect::<Result<_, _>>()?,
         stat_prefix: "client_ip".to_owned(),
-    });
-    let matcher = single_predicate::Matcher::CustomMatch(extension("ip_matcher", matcher));
+    };
+    let matcher = single_predicate::Matcher::CustomMatch(extension("ip_matcher", pack(&config)));
     Ok(Some(single("client_ip", pack(&SourceIpInput {}), matcher)))
+}
+
+fn cidr_range(range: &CidrMatch) -> Result<CidrRange, BuildError> {
+    let Some(network) = range.network() else {
+        let message = format!("{:?} is not a valid CIDR", range.cidr);
+        return Err(BuildError::new("security.authorization", message));
+    };
+    Ok(CidrRange {
+        address_prefix: network.to_string(),
+        prefix_len: Some(uint32(range.mask_len)),
+    })
 }
 
 fn expression_holds(expression: &str) -> Result<Predicate, BuildError> {
@@ -337,35 +373,39 @@ fn jwt_predicates(source: &JwtPrincipal) -> Vec<Predicate> {
         claims,
         scopes,
     } = source;
-    let scopes = scopes.iter().filter_map(|scope| {
-        let under = |name| claim("scope", &[provider, name], list_contains(scope));
-        any(vec![under("scope"), under("scp")])
-    });
-    let claims = claims.iter().filter_map(
-        |JwtClaim {
-             name,
-             value_type,
-             values,
-         }| {
-            let path: Vec<&str> = std::iter::once(provider.as_str()).chain(name.split('.')).collect();
-            let is_list = *value_type == Some(JwtClaimValueType::StringArray);
-            any(values
-                .iter()
-                .map(|value| {
-                    claim(
-                        "claim",
-                        &path,
-                        if is_list {
-                            list_contains(value)
-                        } else {
-                            equals_value(value)
-                        },
-                    )
-                })
-                .collect())
-        },
-    );
+    let scopes = scopes.iter().filter_map(|scope| has_scope(provider, scope));
+    let claims = claims.iter().filter_map(|claim| claim_has_any_value(provider, claim));
     scopes.chain(claims).collect()
+}
+
+/// Matches a token of `provider` with this `scope`.
+fn has_scope(provider: &str, scope: &str) -> Option<Predicate> {
+    any_of(vec![
+        claim("scope", &[provider, "scope"], list_contains(scope)),
+        claim("scope", &[provider, "scp"], list_contains(scope)),
+    ])
+}
+
+/// Matches a token of `provider` whose claim has one of the values; `None` if there are no values.
+fn claim_has_any_value(provider: &str, source: &JwtClaim) -> Option<Predicate> {
+    let JwtClaim {
+        name,
+        value_type,
+        values,
+    } = source;
+    let path: Vec<&str> = std::iter::once(provider).chain(name.split('.')).collect();
+    let is_list = *value_type == Some(JwtClaimValueType::StringArray);
+
+    let mut predicates = Vec::with_capacity(values.len());
+    for value in values {
+        let matcher = if is_list {
+            list_contains(value)
+        } else {
+            equals_value(value)
+        };
+        predicates.push(claim("claim", &path, matcher));
+    }
+    any_of(predicates)
 }
 
 /// Matches the value at `path` in the JWT filter's dynamic metadata.
@@ -410,7 +450,7 @@ mod tests {
     fn udp_authorization_with_too_many_repeated_ranges_is_rejected() {
         let rules = |pairs: usize| {
             let principal = Principal {
-                client_cidrs: CidrMatch::of("10.0.0.0/8").into_iter().collect(),
+                client_cidrs: CidrMatch::parse("10.0.0.0/8").into_iter().collect(),
                 ..Principal::default()
             };
             let actions = [AuthorizationAction::Deny, AuthorizationAction::Allow]
@@ -430,7 +470,7 @@ mod tests {
             })
         };
         assert_eq!(
-            [0, 3, 500].map(|pairs| rules(pairs).ok().map(|it| it.len())),
+            [0, 3, 500].map(|pairs| rules(pairs).ok().map(|allowed| allowed.len())),
             [Some(1), Some(3), None]
         );
     }

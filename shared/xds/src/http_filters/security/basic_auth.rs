@@ -19,9 +19,8 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let lists = kind::first_by_name(chained.routes.iter().filter_map(|route| users(route)), |auth| {
-        &auth.name
-    });
+    let used = chained.routes.iter().filter_map(|route| users(route));
+    let lists = kind::first_by_name(used, |auth| &auth.name);
     Ok(lists.into_iter().map(filter).collect())
 }
 

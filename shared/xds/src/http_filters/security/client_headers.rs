@@ -49,7 +49,7 @@ impl<'a> AuthorizerHeaders<'a> {
         let (removed, overwritten): (Vec<_>, Vec<_>) = listed.into_iter().partition(|header| is_removable(header));
         // Envoy always sends `authorization` to the service.
         let is_sent =
-            |header: &str| header == "authorization" || to_service.iter().any(|it| it.eq_ignore_ascii_case(header));
+            |header: &str| header == "authorization" || to_service.iter().any(|sent| sent.eq_ignore_ascii_case(header));
         // A format string can't quote these characters.
         let saved = removed
             .iter()
@@ -76,38 +76,43 @@ impl<'a> AuthorizerHeaders<'a> {
     }
 
     /// The filters that run before the call. Their names sort in that order, and before the calling filter's.
-    pub(super) fn filters(&self) -> impl Iterator<Item = HttpFilter> {
-        let saving = self.saving_filter().map(|name| {
-            let on_request_headers = self.saved.iter().map(|header| self.saved_value(header)).collect();
-            kind::disabled(
-                &name,
-                &SetFilterState {
-                    on_request_headers,
-                    ..SetFilterState::default()
-                },
-            )
-        });
-        saving
-            .into_iter()
-            .chain(self.removing_filter().map(|name| removal(&name, &self.removed)))
+    pub(super) fn filters(&self) -> Vec<HttpFilter> {
+        let mut filters = Vec::new();
+        if let Some(name) = self.saving_filter() {
+            let config = SetFilterState {
+                on_request_headers: self.saved.iter().map(|header| self.saved_value(header)).collect(),
+                ..SetFilterState::default()
+            };
+            filters.push(kind::disabled(&name, &config));
+        }
+        if let Some(name) = self.removing_filter() {
+            filters.push(removal(&name, &self.removed));
+        }
+        filters
     }
 
     /// Adds the saved headers to the call.
     pub(super) fn request(&self) -> Option<AuthorizationRequest> {
-        let restored = |header: &String| HeaderValue {
+        if self.saved.is_empty() {
+            return None;
+        }
+        let restored = self.saved.iter().map(|header| HeaderValue {
             key: header.clone(),
             value: format!("%FILTER_STATE({}:PLAIN)%", self.state_key(header)),
             ..HeaderValue::default()
-        };
-        (!self.saved.is_empty()).then(|| AuthorizationRequest {
-            headers_to_add: self.saved.iter().map(restored).collect(),
+        });
+        Some(AuthorizationRequest {
+            headers_to_add: restored.collect(),
             ..AuthorizationRequest::default()
         })
     }
 
     /// Copies the headers of the service's response to the request; `None` if none is listed.
     pub(super) fn response(&self) -> Option<AuthorizationResponse> {
-        (self.adds_any() || !self.overwritten.is_empty()).then(|| AuthorizationResponse {
+        if self.removed.is_empty() && self.overwritten.is_empty() {
+            return None;
+        }
+        Some(AuthorizationResponse {
             allowed_upstream_headers: header_names(&self.overwritten),
             allowed_upstream_headers_to_append: header_names(&self.removed),
             ..AuthorizationResponse::default()
@@ -150,7 +155,7 @@ impl<'a> AuthorizerHeaders<'a> {
 
 /// Whether a request can have this lowercase header, and can be forwarded without it.
 pub(super) fn is_removable(header: &str) -> bool {
-    let is_token = |it: char| it.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(it);
+    let is_token = |character: char| character.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(character);
     !header.is_empty() && header.chars().all(is_token) && !REQUIRED.contains(&header)
 }
 

@@ -22,8 +22,11 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let wanted = chained.routes.iter().any(|route| rules(route).is_some());
-    Ok(wanted.then(|| kind::filter(NAME, &Filter {})).into_iter().collect())
+    let is_needed = chained.routes.iter().any(|route| rules(route).is_some());
+    if !is_needed {
+        return Ok(Vec::new());
+    }
+    Ok(vec![kind::filter(NAME, &Filter {})])
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {

@@ -26,12 +26,15 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let wanted = chained.routes.iter().any(|route| rules(route).is_some());
-    let config = || CsrfPolicy {
-        filter_enabled: share(hundredths(0)),
+    let is_needed = chained.routes.iter().any(|route| rules(route).is_some());
+    if !is_needed {
+        return Ok(Vec::new());
+    }
+    let config = CsrfPolicy {
+        filter_enabled: Some(runtime_share(hundredths(0))),
         ..CsrfPolicy::default()
     };
-    Ok(wanted.then(|| kind::filter(NAME, &config())).into_iter().collect())
+    Ok(vec![kind::filter(NAME, &config)])
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -53,30 +56,30 @@ fn policy(source: &Csrf) -> CsrfPolicy {
         shadow_fraction,
         additional_origins,
     } = source;
+    let (enforced, shadowed) = match shadow_fraction {
+        Some(shadow) => (fraction(&complement(shadow)), Some(hundredths(100))),
+        None => (hundredths(100), None),
+    };
     CsrfPolicy {
-        filter_enabled: share(
-            shadow_fraction
-                .as_ref()
-                .map_or(hundredths(100), |shadow| fraction(&complement(shadow))),
-        ),
-        shadow_enabled: shadow_fraction.as_ref().and_then(|_| share(hundredths(100))),
+        filter_enabled: Some(runtime_share(enforced)),
+        shadow_enabled: shadowed.map(runtime_share),
         additional_origins: additional_origins.iter().map(string_matcher).collect(),
     }
 }
 
-fn complement(of: &Fraction) -> Fraction {
-    let denominator = of.denominator.unwrap_or(100);
+fn complement(share: &Fraction) -> Fraction {
+    let denominator = share.denominator.unwrap_or(100);
     Fraction {
-        numerator: denominator.saturating_sub(of.numerator).max(0),
+        numerator: denominator.saturating_sub(share.numerator).max(0),
         denominator: Some(denominator),
     }
 }
 
-fn share(value: FractionalPercent) -> Option<RuntimeFractionalPercent> {
-    Some(RuntimeFractionalPercent {
+fn runtime_share(value: FractionalPercent) -> RuntimeFractionalPercent {
+    RuntimeFractionalPercent {
         default_value: Some(value),
         ..RuntimeFractionalPercent::default()
-    })
+    }
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ use crate::message::pb::extensions::filters::http::set_filter_state::v3::Config 
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::pb::types::{HttpStatus, StatusCode};
+use crate::message::pb::wkt;
 use crate::message::string_match::header_names;
 use crate::message::values::{cluster_grpc_service, duration};
 use crate::problem::BuildError;
@@ -33,43 +34,45 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let services = kind::first_by_name(
-        chained.routes.iter().filter_map(|route| ext_auth_settings(route)),
-        |auth| &auth.name,
-    );
+    let used = chained.routes.iter().filter_map(|route| ext_auth_settings(route));
     let mut filters = Vec::new();
-    for auth in services {
+    for auth in kind::first_by_name(used, |auth| &auth.name) {
         // Routes whose filter config can't be built are closed.
         let Ok(call) = filter(auth) else { continue };
         let headers = authorizer_headers(auth);
-        let recompute = SetFilterState {
-            clear_route_cache: true,
-            ..SetFilterState::default()
-        };
         filters.extend(headers.filters());
         filters.push(call);
-        filters.extend(recomputing_filter(auth, &headers).map(|name| kind::disabled(&name, &recompute)));
+
+        if let Some(name) = recomputing_filter(auth, &headers) {
+            let recompute = SetFilterState {
+                clear_route_cache: true,
+                ..SetFilterState::default()
+            };
+            filters.push(kind::disabled(&name, &recompute));
+        }
     }
     Ok(filters)
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if let Some(auth) = ext_auth_settings(source) {
-        let entry = |ContextExtention { name, value }: &ContextExtention| {
-            (name.clone(), String::from_utf8_lossy(value.as_slice()).into_owned())
-        };
-        let settings = CheckSettings {
-            context_extensions: auth.context_extensions.iter().map(entry).collect(),
-            ..CheckSettings::default()
-        };
-        let config = ExtAuthzPerRoute {
-            r#override: Some(Override::CheckSettings(settings)),
-        };
-        route.typed_per_filter_config.insert(filter_name(auth), pack(&config));
-        let headers = authorizer_headers(auth);
-        for name in headers.filter_names().chain(recomputing_filter(auth, &headers)) {
-            kind::enable(route, name);
-        }
+    let Some(auth) = ext_auth_settings(source) else { return };
+
+    let mut settings = CheckSettings::default();
+    for ContextExtention { name, value } in &auth.context_extensions {
+        let value = String::from_utf8_lossy(value.as_slice()).into_owned();
+        settings.context_extensions.insert(name.clone(), value);
+    }
+    let config = ExtAuthzPerRoute {
+        r#override: Some(Override::CheckSettings(settings)),
+    };
+    route.typed_per_filter_config.insert(filter_name(auth), pack(&config));
+
+    let headers = authorizer_headers(auth);
+    for name in headers.filter_names() {
+        kind::enable(route, name);
+    }
+    if let Some(name) = recomputing_filter(auth, &headers) {
+        kind::enable(route, name);
     }
 }
 
@@ -85,18 +88,24 @@ fn authorizer_headers(source: &ExtAuth) -> AuthorizerHeaders<'_> {
 /// The name of the filter that recomputes the route after the call, if one is needed. `ext_authz` itself does that only
 /// for headers that it overwrites.
 fn recomputing_filter(source: &ExtAuth, headers: &AuthorizerHeaders<'_>) -> Option<String> {
-    (source.recompute_route == Some(true) && headers.adds_any()).then(|| format!("{}/recompute", filter_name(source)))
+    let is_needed = source.recompute_route == Some(true) && headers.adds_any();
+    is_needed.then(|| format!("{}/recompute", filter_name(source)))
 }
 
 /// Checks that the route's external authorization config can be built.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
-    ext_auth_settings(source).map_or(Ok(()), |auth| filter(auth).map(drop))
+    if let Some(auth) = ext_auth_settings(source) {
+        filter(auth)?;
+    }
+    Ok(())
 }
 
 /// The authorization service.
 pub(crate) fn service(source: &ExtAuth) -> Option<ExternalService<'_>> {
-    let http = source.http.as_ref().map(|http| &http.destination);
-    let destination = http.or_else(|| source.grpc.as_ref().map(|grpc| &grpc.destination))?;
+    let destination = match &source.http {
+        Some(http) => &http.destination,
+        None => &source.grpc.as_ref()?.destination,
+    };
     Some(ExternalService {
         destination: Some(destination),
         url: "",
@@ -127,70 +136,92 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
         context_extensions: _,
         status_on_error,
     } = source;
-    let missing = || BuildError::new("security.extAuth", "no authorization service is set");
-    let called = service(source).ok_or_else(missing)?;
-    let timeout = duration(timeout.unwrap_or(ExtAuth::DEFAULT_TIMEOUT));
-    if let Some(code) = status_on_error.filter(|code| StatusCode::try_from(*code).is_err()) {
-        return Err(BuildError::new(
-            "security.extAuth",
-            format!("{code} is not a status code that Envoy supports"),
-        ));
+
+    let server = service(source).ok_or_else(no_service_error)?;
+    if let Some(code) = *status_on_error
+        && StatusCode::try_from(code).is_err()
+    {
+        let message = format!("{code} is not a status code that Envoy supports");
+        return Err(BuildError::new("security.extAuth", message));
     }
-    let retry_policy = called.retry_policy()?;
-    let cluster = called.cluster_name()?;
+
+    let timeout = duration(timeout.unwrap_or(ExtAuth::DEFAULT_TIMEOUT));
     let services = if let Some(http) = http {
-        let headers = authorizer_headers(source);
-        let server_uri = HttpUri {
-            uri: uri(http),
-            timeout: Some(timeout),
-            ..called.http_uri()?
-        };
-        ext_authz::Services::HttpService(HttpService {
-            server_uri: Some(server_uri),
-            path_prefix: absolute(&http.path),
-            path_override: absolute(&http.path_override),
-            authorization_request: headers.request(),
-            authorization_response: headers.response(),
-            retry_policy,
-        })
+        ext_authz::Services::HttpService(http_service(http, &server, timeout, &authorizer_headers(source))?)
     } else {
-        let GrpcExtAuthService {
-            destination: _,
-            authority,
-        } = grpc.as_ref().ok_or_else(missing)?;
-        ext_authz::Services::GrpcService(GrpcService {
-            timeout: Some(timeout),
-            retry_policy,
-            ..cluster_grpc_service(&cluster, authority)
-        })
+        let grpc = grpc.as_ref().ok_or_else(no_service_error)?;
+        ext_authz::Services::GrpcService(grpc_service(grpc, &server, timeout)?)
     };
-    let config = ExtAuthz {
+
+    let mut config = ExtAuthz {
         transport_api_version: ApiVersion::V3.into(),
         failure_mode_allow: fail_open.unwrap_or_default(),
         clear_route_cache: recompute_route.unwrap_or_default(),
-        route_metadata_context_namespaces: include_route_metadata
-            .unwrap_or_default()
-            .then(|| NAMESPACE.to_owned())
-            .into_iter()
-            .collect(),
-        with_request_body: body_to_ext_auth.as_ref().map(
-            |BodyToExtAuth {
-                 max_request_bytes,
-                 pack_as_bytes,
-             }| {
-                BufferSettings {
-                    max_request_bytes: *max_request_bytes,
-                    pack_as_bytes: *pack_as_bytes,
-                    ..BufferSettings::default()
-                }
-            },
-        ),
+        with_request_body: body_to_ext_auth.as_ref().map(request_body),
         allowed_headers: header_names(headers_to_ext_auth),
         status_on_error: status_on_error.map(|code| HttpStatus { code }),
         services: Some(services),
         ..ExtAuthz::default()
     };
+    if *include_route_metadata == Some(true) {
+        config.route_metadata_context_namespaces.push(NAMESPACE.to_owned());
+    }
     Ok(kind::disabled(&filter_name(source), &config))
+}
+
+fn no_service_error() -> BuildError {
+    BuildError::new("security.extAuth", "no authorization service is set")
+}
+
+fn http_service(
+    source: &HttpExtAuthService,
+    server: &ExternalService<'_>,
+    timeout: wkt::Duration,
+    headers: &AuthorizerHeaders<'_>,
+) -> Result<HttpService, BuildError> {
+    let retry_policy = server.retry_policy()?;
+    let server_uri = HttpUri {
+        uri: uri(source),
+        timeout: Some(timeout),
+        ..server.http_uri()?
+    };
+    Ok(HttpService {
+        server_uri: Some(server_uri),
+        path_prefix: absolute(&source.path),
+        path_override: absolute(&source.path_override),
+        authorization_request: headers.request(),
+        authorization_response: headers.response(),
+        retry_policy,
+    })
+}
+
+fn grpc_service(
+    source: &GrpcExtAuthService,
+    server: &ExternalService<'_>,
+    timeout: wkt::Duration,
+) -> Result<GrpcService, BuildError> {
+    let GrpcExtAuthService {
+        destination: _,
+        authority,
+    } = source;
+    let retry_policy = server.retry_policy()?;
+    Ok(GrpcService {
+        timeout: Some(timeout),
+        retry_policy,
+        ..cluster_grpc_service(&server.cluster_name()?, authority)
+    })
+}
+
+fn request_body(source: &BodyToExtAuth) -> BufferSettings {
+    let BodyToExtAuth {
+        max_request_bytes,
+        pack_as_bytes,
+    } = source;
+    BufferSettings {
+        max_request_bytes: *max_request_bytes,
+        pack_as_bytes: *pack_as_bytes,
+        ..BufferSettings::default()
+    }
 }
 
 /// The service's URI. Envoy sends requests to the cluster, and only takes the host from the URI.

@@ -19,9 +19,10 @@ use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::matcher::string_matcher::MatchPattern;
 use crate::message::pb::matcher::{ListStringMatcher, StringMatcher};
 use crate::message::pb::mutation_rules::HeaderMutationRules;
+use crate::message::pb::route::Route;
 use crate::message::pb::route::route::Action;
 use crate::message::pb::route::route_action::ClusterSpecifier;
-use crate::message::pb::route::{Route, RouteAction};
+use crate::message::pb::route::weighted_cluster::ClusterWeight;
 use crate::message::string_match::{header_names, trusted_regex};
 use crate::message::values::{boolean, cluster_grpc_service, duration};
 use crate::problem::BuildError;
@@ -38,38 +39,38 @@ const RESPONSE_ONLY_HEADERS: &str =
     "content-(length|type|encoding)|transfer-encoding|connection|keep-alive|upgrade|te|trailer";
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let all = chained.routes.iter().flat_map(|route| route.all_external_auth());
-    Ok(all
-        .flat_map(|auth| {
-            authorizer_headers(auth)
-                .filters()
-                .chain([filter(auth)])
-                .collect::<Vec<_>>()
-        })
-        .collect())
+    let mut filters = Vec::new();
+    for auth in chained.routes.iter().flat_map(|route| route.all_external_auth()) {
+        filters.extend(authorizer_headers(auth).filters());
+        filters.push(filter(auth));
+    }
+    Ok(filters)
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     for name in source.external_auth.iter().flat_map(filter_names) {
         kind::enable(route, name);
     }
+
     // A backend with filters is a weighted cluster, which Envoy picks before it runs any filter.
-    let Some(Action::Route(RouteAction {
-        cluster_specifier: Some(ClusterSpecifier::WeightedClusters(weighted)),
-        ..
-    })) = &mut route.action
-    else {
-        return;
-    };
-    for cluster in &mut weighted.clusters {
-        let filters = source.backend_filters().filter(|(name, _)| *name == cluster.name);
-        let names: Vec<String> = filters
-            .flat_map(|(_, filters)| &filters.external_auth)
-            .flat_map(filter_names)
-            .collect();
-        cluster
-            .typed_per_filter_config
-            .extend(names.into_iter().map(|name| (name, kind::enabling_config())));
+    if let Some(Action::Route(action)) = &mut route.action
+        && let Some(ClusterSpecifier::WeightedClusters(weighted)) = &mut action.cluster_specifier
+    {
+        for cluster in &mut weighted.clusters {
+            enable_for_backend(cluster, source);
+        }
+    }
+}
+
+/// Enables the ExternalAuth filters of the backend of `source` that has this `cluster`.
+fn enable_for_backend(cluster: &mut ClusterWeight, source: &HttpRoute) {
+    for (backend, filters) in source.backend_filters() {
+        if backend != cluster.name {
+            continue;
+        }
+        for name in filters.external_auth.iter().flat_map(filter_names) {
+            cluster.typed_per_filter_config.insert(name, kind::enabling_config());
+        }
     }
 }
 
@@ -92,8 +93,8 @@ fn authorizer_headers(source: &ExternalAuth) -> AuthorizerHeaders<'_> {
 
 /// The route's authorization services.
 pub(crate) fn services(source: &HttpRoute) -> impl Iterator<Item = ExternalService<'_>> {
-    source.all_external_auth().map(|it| ExternalService {
-        destination: Some(&it.destination),
+    source.all_external_auth().map(|auth| ExternalService {
+        destination: Some(&auth.destination),
         url: "",
         traffic: None,
     })
@@ -111,56 +112,63 @@ fn filter(source: &ExternalAuth) -> HttpFilter {
         request_headers,
         max_body_bytes,
     } = source;
-    let cluster_name = destination.name.to_string();
-    let timeout = Some(duration(TIMEOUT));
-    let headers = authorizer_headers(source);
     let services = match http {
-        Some(HttpExternalAuth {
-            path_prefix,
-            response_headers: _,
-        }) => ext_authz::Services::HttpService(HttpService {
-            server_uri: Some(HttpUri {
-                uri: format!("http://{authority}"),
-                timeout,
-                http_upstream_type: Some(http_uri::HttpUpstreamType::Cluster(cluster_name)),
-            }),
-            path_prefix: path_prefix.clone(),
-            authorization_request: headers.request(),
-            authorization_response: headers.response().or_else(|| {
-                Some(AuthorizationResponse {
-                    allowed_upstream_headers: Some(any()),
-                    ..AuthorizationResponse::default()
-                })
-            }),
-            ..HttpService::default()
-        }),
+        Some(http) => ext_authz::Services::HttpService(http_service(source, http)),
         None => ext_authz::Services::GrpcService(GrpcService {
-            timeout,
-            ..cluster_grpc_service(&cluster_name, authority)
+            timeout: Some(duration(TIMEOUT)),
+            ..cluster_grpc_service(&destination.name, authority)
         }),
     };
-    let copies_all = http.as_ref().is_some_and(|http| http.response_headers.is_empty());
-    let config = ExtAuthz {
+    let mut config = ExtAuthz {
         transport_api_version: ApiVersion::V3.into(),
         allowed_headers: header_names(request_headers),
         with_request_body: max_body_bytes.map(|max_request_bytes| BufferSettings {
             max_request_bytes,
             ..BufferSettings::default()
         }),
-        // These rules also keep `host` and Envoy's own headers as they are.
-        decoder_header_mutation_rules: copies_all.then(|| HeaderMutationRules {
-            disallow_system: Some(boolean(true)),
-            disallow_expression: Some(trusted_regex(RESPONSE_ONLY_HEADERS)),
-            ..HeaderMutationRules::default()
-        }),
         services: Some(services),
         ..ExtAuthz::default()
     };
+
+    let copies_all_headers = http.as_ref().is_some_and(|http| http.response_headers.is_empty());
+    if copies_all_headers {
+        // These rules also keep `host` and Envoy's own headers as they are.
+        config.decoder_header_mutation_rules = Some(HeaderMutationRules {
+            disallow_system: Some(boolean(true)),
+            disallow_expression: Some(trusted_regex(RESPONSE_ONLY_HEADERS)),
+            ..HeaderMutationRules::default()
+        });
+    }
     kind::disabled(&filter_name(source), &config)
 }
 
+fn http_service(source: &ExternalAuth, http: &HttpExternalAuth) -> HttpService {
+    let HttpExternalAuth {
+        path_prefix,
+        response_headers: _,
+    } = http;
+    let cluster = source.destination.name.to_string();
+    let headers = authorizer_headers(source);
+    // Without a list, all headers of the service's response are copied to the request.
+    let response = headers.response().unwrap_or_else(|| AuthorizationResponse {
+        allowed_upstream_headers: Some(every_header()),
+        ..AuthorizationResponse::default()
+    });
+    HttpService {
+        server_uri: Some(HttpUri {
+            uri: format!("http://{}", source.authority),
+            timeout: Some(duration(TIMEOUT)),
+            http_upstream_type: Some(http_uri::HttpUpstreamType::Cluster(cluster)),
+        }),
+        path_prefix: path_prefix.clone(),
+        authorization_request: headers.request(),
+        authorization_response: Some(response),
+        ..HttpService::default()
+    }
+}
+
 /// Matches every header.
-fn any() -> ListStringMatcher {
+fn every_header() -> ListStringMatcher {
     let match_pattern = Some(MatchPattern::SafeRegex(trusted_regex(".*")));
     ListStringMatcher {
         patterns: vec![StringMatcher {

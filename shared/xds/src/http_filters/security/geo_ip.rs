@@ -15,80 +15,99 @@ use crate::message::pb::extensions::geoip_providers::common::v3::CommonGeoipProv
 use crate::message::pb::extensions::geoip_providers::common::v3::common_geoip_provider_config::GeolocationFieldKeys;
 use crate::message::pb::extensions::geoip_providers::maxmind::v3::MaxMindConfig;
 use crate::message::pb::hcm::HttpFilter;
-use crate::message::predicate::{all, header_is};
+use crate::message::predicate::{all_of, header_is};
 use crate::message::values::extension;
 use crate::problem::BuildError;
 
-/// A geolocation property: its header, and the value a rule requires along with whether to ignore case.
+/// A geolocation property, such as the country.
 struct GeoProperty {
+    /// The header that the filter writes it to.
     header: &'static str,
-    required_value: fn(&ClientIpGeoLocation) -> Option<(String, bool)>,
+    /// The value that a rule's location requires, if any.
+    required_value: fn(&ClientIpGeoLocation) -> Option<RequiredValue>,
+    /// The field of the provider's config that names the header.
     field: fn(&mut GeolocationFieldKeys) -> &mut String,
+}
+
+/// The value that a rule requires in the header of a property.
+struct RequiredValue {
+    value: String,
+    ignore_case: bool,
 }
 
 /// Every property.
 const PROPERTIES: &[GeoProperty] = &[
     GeoProperty {
         header: "x-eg-internal-geoip-country",
-        required_value: |place| text(place.country.as_ref()),
+        required_value: |location| in_any_case(location.country.as_ref()),
         field: |keys| &mut keys.country,
     },
     GeoProperty {
         header: "x-eg-internal-geoip-region",
-        required_value: |place| text(place.region.as_ref()),
+        required_value: |location| in_any_case(location.region.as_ref()),
         field: |keys| &mut keys.region,
     },
     GeoProperty {
         header: "x-eg-internal-geoip-city",
-        required_value: |place| text(place.city.as_ref()),
+        required_value: |location| in_any_case(location.city.as_ref()),
         field: |keys| &mut keys.city,
     },
     GeoProperty {
         header: "x-eg-internal-geoip-asn",
-        required_value: |place| Some((place.asn?.to_string(), false)),
+        required_value: |location| location.asn.map(exactly),
         field: |keys| &mut keys.asn,
     },
     GeoProperty {
         header: "x-eg-internal-geoip-isp",
-        required_value: |place| text(place.isp.as_ref()),
+        required_value: |location| in_any_case(location.isp.as_ref()),
         field: |keys| &mut keys.isp,
     },
     GeoProperty {
         header: "x-eg-internal-geoip-anon",
-        required_value: |place| anonymity_flag(place, |way| way.is_anonymous),
+        required_value: |location| anonymity_flag(location, |flags| flags.is_anonymous),
         field: |keys| &mut keys.anon,
     },
     GeoProperty {
         header: "x-eg-internal-geoip-anon-vpn",
-        required_value: |place| anonymity_flag(place, |way| way.is_vpn),
+        required_value: |location| anonymity_flag(location, |flags| flags.is_vpn),
         field: |keys| &mut keys.anon_vpn,
     },
     GeoProperty {
         header: "x-eg-internal-geoip-anon-hosting",
-        required_value: |place| anonymity_flag(place, |way| way.is_hosting),
+        required_value: |location| anonymity_flag(location, |flags| flags.is_hosting),
         field: |keys| &mut keys.anon_hosting,
     },
     GeoProperty {
         header: "x-eg-internal-geoip-anon-tor",
-        required_value: |place| anonymity_flag(place, |way| way.is_tor),
+        required_value: |location| anonymity_flag(location, |flags| flags.is_tor),
         field: |keys| &mut keys.anon_tor,
     },
     GeoProperty {
         header: "x-eg-internal-geoip-anon-proxy",
-        required_value: |place| anonymity_flag(place, |way| way.is_proxy),
+        required_value: |location| anonymity_flag(location, |flags| flags.is_proxy),
         field: |keys| &mut keys.anon_proxy,
     },
 ];
 
-fn text(value: Option<&String>) -> Option<(String, bool)> {
-    value.map(|value| (value.clone(), true))
+fn in_any_case(value: Option<&String>) -> Option<RequiredValue> {
+    Some(RequiredValue {
+        value: value?.clone(),
+        ignore_case: true,
+    })
+}
+
+fn exactly(value: impl ToString) -> RequiredValue {
+    RequiredValue {
+        value: value.to_string(),
+        ignore_case: false,
+    }
 }
 
 fn anonymity_flag(
     location: &ClientIpGeoLocation,
-    by: fn(&GeoIpAnonymousMatch) -> Option<bool>,
-) -> Option<(String, bool)> {
-    Some((by(location.anonymous.as_ref()?)?.to_string(), false))
+    flag: fn(&GeoIpAnonymousMatch) -> Option<bool>,
+) -> Option<RequiredValue> {
+    flag(location.anonymous.as_ref()?).map(exactly)
 }
 
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.geoip", chain);
@@ -97,14 +116,26 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
     let Some(databases) = databases(chained.listener) else {
         return Ok(Vec::new());
     };
-    let routes = || source.listeners.iter().flat_map(|chained| &chained.routes).copied();
     let mut keys = GeolocationFieldKeys::default();
-    for property in properties_used_by(routes()) {
-        property.header.clone_into((property.field)(&mut keys));
+    for property in properties_used_by(source.routes()) {
+        let field = (property.field)(&mut keys);
+        property.header.clone_into(field);
     }
     if keys == GeolocationFieldKeys::default() {
         return Ok(Vec::new());
     }
+
+    // Without settings of its own, the filter uses the client address that the listener's `ClientTrust` gives. They
+    // would make it read `X-Forwarded-For` again, after Envoy has appended to it.
+    let config = Geoip {
+        provider: Some(extension("envoy.geoip_providers.maxmind", &max_mind(databases, keys))),
+        ..Geoip::default()
+    };
+    Ok(vec![kind::filter(KIND.name, &config)])
+}
+
+/// The provider that looks clients up in `databases`, and writes the headers in `keys`.
+fn max_mind(databases: &GeoIpMaxMindProvider, keys: GeolocationFieldKeys) -> MaxMindConfig {
     let GeoIpMaxMindProvider {
         city_db_path,
         country_db_path,
@@ -112,7 +143,7 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
         isp_db_path,
         anonymous_ip_db_path,
     } = databases.clone();
-    let provider = MaxMindConfig {
+    MaxMindConfig {
         city_db_path: city_db_path.unwrap_or_default(),
         country_db_path: country_db_path.unwrap_or_default(),
         asn_db_path: asn_db_path.unwrap_or_default(),
@@ -122,14 +153,7 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
             geo_field_keys: Some(keys),
             ..CommonGeoipProviderConfig::default()
         }),
-    };
-    // Without settings of its own, the filter uses the client address that the listener's `ClientTrust` gives. They
-    // would make it read `X-Forwarded-For` again, after Envoy has appended to it.
-    let config = Geoip {
-        provider: Some(extension("envoy.geoip_providers.maxmind", &provider)),
-        ..Geoip::default()
-    };
-    Ok(vec![kind::filter(KIND.name, &config)])
+    }
 }
 
 /// Whether the listener has a GeoIP database.
@@ -139,10 +163,8 @@ pub(in crate::http_filters) fn has_database(listener: &HttpListener) -> bool {
 
 /// The geolocation headers that these routes' rules match on.
 pub(crate) fn headers<'a>(routes: impl Iterator<Item = &'a HttpRoute> + Clone) -> Vec<&'static str> {
-    let mut rules = routes
-        .clone()
-        .filter_map(|route| route.security.as_ref()?.authorization.as_deref());
-    if !rules.any(Authorization::uses_client_ip_geo_locations) {
+    let mut authorizations = routes.clone().filter_map(authorization);
+    if !authorizations.any(Authorization::uses_client_ip_geo_locations) {
         return Vec::new();
     }
     properties_used_by(routes).map(|property| property.header).collect()
@@ -150,29 +172,34 @@ pub(crate) fn headers<'a>(routes: impl Iterator<Item = &'a HttpRoute> + Clone) -
 
 /// Matches clients at this location; `None` if the location has no conditions.
 pub(in crate::http_filters) fn predicate(location: &ClientIpGeoLocation) -> Option<Predicate> {
-    let of = |property: &GeoProperty| {
-        (property.required_value)(location).map(|(value, ignore_case)| header_is(property.header, &value, ignore_case))
-    };
-    all(PROPERTIES.iter().filter_map(of).collect())
+    let mut conditions = Vec::new();
+    for property in PROPERTIES {
+        if let Some(required) = (property.required_value)(location) {
+            conditions.push(header_is(property.header, &required.value, required.ignore_case));
+        }
+    }
+    all_of(conditions)
+}
+
+fn authorization(route: &HttpRoute) -> Option<&Authorization> {
+    route.security.as_ref()?.authorization.as_deref()
 }
 
 fn databases(listener: &HttpListener) -> Option<&GeoIpMaxMindProvider> {
     listener.geo_ip_provider.as_ref()?.max_mind.as_ref()
 }
 
+/// The properties that a rule of these routes matches on.
 fn properties_used_by<'a>(
     routes: impl Iterator<Item = &'a HttpRoute> + Clone,
 ) -> impl Iterator<Item = &'static GeoProperty> {
+    let rules = routes
+        .filter_map(authorization)
+        .flat_map(|authorization| &authorization.rules);
+    let locations = rules.flat_map(|rule| &rule.principal.client_ip_geo_locations);
     PROPERTIES.iter().filter(move |property| {
-        let mut rules = routes
+        locations
             .clone()
-            .filter_map(|route| route.security.as_ref()?.authorization.as_deref())
-            .flat_map(|authorization| &authorization.rules);
-        rules.any(|rule| {
-            rule.principal
-                .client_ip_geo_locations
-                .iter()
-                .any(|location| (property.required_value)(location).is_some())
-        })
+            .any(|location| (property.required_value)(location).is_some())
     })
 }

@@ -49,101 +49,106 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 
 /// Removes the claim headers that the JWT filter may leave as the client sent them.
 pub(crate) const CLIENT_HEADERS: HttpFilterKind = HttpFilterKind {
-    route: |route, source, _| {
-        if let Some((name, _)) = unchecked_claim_headers(source) {
-            kind::enable(route, name);
-        }
-    },
+    route: enable_claim_header_removal,
     effect: "removes the client's values of the headers in `claimToHeaders`",
-    ..HttpFilterKind::new("envoy.filters.http.jwt_authn.client_headers", |_, chained| {
-        let all: BTreeSet<_> = chained
-            .routes
-            .iter()
-            .filter_map(|route| unchecked_claim_headers(route))
-            .collect();
-        Ok(all
-            .iter()
-            .map(|(name, headers)| client_headers::removal(name, headers))
-            .collect())
-    })
+    ..HttpFilterKind::new("envoy.filters.http.jwt_authn.client_headers", claim_header_removals)
 };
 
-/// The claim headers that only later providers have, and the name of the filter that removes them. Envoy removes a
-/// provider's headers when it tries that provider, and stops at the first that accepts the token.
-fn unchecked_claim_headers(source: &HttpRoute) -> Option<(String, Vec<String>)> {
+/// A filter that removes claim headers from requests.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ClaimHeaderRemoval {
+    filter_name: String,
+    headers: Vec<String>,
+}
+
+fn claim_header_removals(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+    let removals: BTreeSet<_> = chained
+        .routes
+        .iter()
+        .filter_map(|route| claim_header_removal(route))
+        .collect();
+    let filters = removals
+        .iter()
+        .map(|removal| client_headers::removal(&removal.filter_name, &removal.headers));
+    Ok(filters.collect())
+}
+
+fn enable_claim_header_removal(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+    if let Some(removal) = claim_header_removal(source) {
+        kind::enable(route, removal.filter_name);
+    }
+}
+
+/// The filter for the claim headers that only later providers have. Envoy removes a provider's headers when it tries
+/// that provider, and stops at the first that accepts the token.
+fn claim_header_removal(source: &HttpRoute) -> Option<ClaimHeaderRemoval> {
     let providers = &jwt_settings(source)?.providers;
     let (first, later) = providers.split_first()?;
-    let with_tokens = || {
-        providers
-            .iter()
-            .filter_map(|it| it.extract_from.as_ref())
-            .flat_map(|from| &from.headers)
+
+    let mut headers = BTreeSet::new();
+    for mapping in later.iter().flat_map(|provider| &provider.claim_to_headers) {
+        let header = mapping.header.to_ascii_lowercase();
+        let may_hold_token =
+            header == "authorization" || providers.iter().any(|provider| reads_token_from(provider, &header));
+        if client_headers::is_removable(&header) && !may_hold_token && !writes_claim_to(first, &header) {
+            headers.insert(header);
+        }
+    }
+    if headers.is_empty() {
+        return None;
+    }
+
+    let headers = Vec::from_iter(headers);
+    let filter_name = format!("{}/{}", CLIENT_HEADERS.name, hash(headers.join(",").as_bytes(), 8));
+    Some(ClaimHeaderRemoval { filter_name, headers })
+}
+
+/// Whether the `extractFrom` of `provider` lists `header`.
+fn reads_token_from(provider: &JwtProvider, header: &str) -> bool {
+    let Some(locations) = &provider.extract_from else {
+        return false;
     };
-    let is_unchecked = |header: &String| {
-        client_headers::is_removable(header)
-            && header != "authorization"
-            && !with_tokens().any(|it| it.name.eq_ignore_ascii_case(header))
-            && !first
-                .claim_to_headers
-                .iter()
-                .any(|it| it.header.eq_ignore_ascii_case(header))
-    };
-    let headers = later
+    locations
+        .headers
         .iter()
-        .flat_map(|it| &it.claim_to_headers)
-        .map(|it| it.header.to_ascii_lowercase());
-    let headers = Vec::from_iter(headers.filter(is_unchecked).collect::<BTreeSet<_>>());
-    (!headers.is_empty()).then(|| {
-        (
-            format!("{}/{}", CLIENT_HEADERS.name, hash(headers.join(",").as_bytes(), 8)),
-            headers,
-        )
-    })
+        .any(|location| location.name.eq_ignore_ascii_case(header))
+}
+
+fn writes_claim_to(provider: &JwtProvider, header: &str) -> bool {
+    provider
+        .claim_to_headers
+        .iter()
+        .any(|mapping| mapping.header.eq_ignore_ascii_case(header))
 }
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // The first listener adds the filter, with the providers of all listeners' routes.
-    if !source
+    let is_first_listener = source
         .listeners
         .first()
-        .is_some_and(|first| std::ptr::eq(first, chained))
-    {
+        .is_some_and(|first| std::ptr::eq(first, chained));
+    if !is_first_listener {
         return Ok(Vec::new());
     }
+
     let mut config = JwtAuthentication::default();
-    let mut last = None;
-    for tokens in source
-        .listeners
-        .iter()
-        .flat_map(|chained| &chained.routes)
-        .filter_map(|route| jwt_settings(route))
-    {
+    let mut previous = None;
+    for settings in source.routes().filter_map(jwt_settings) {
         // Routes under one policy are adjacent and share its settings.
-        if last.is_some_and(|last| std::ptr::eq(last, tokens)) {
+        if previous.is_some_and(|previous| std::ptr::eq(previous, settings)) {
             continue;
         }
-        last = Some(tokens);
+        previous = Some(settings);
         // Routes whose provider config can't be built are closed.
-        let Ok(Requirement {
-            name,
-            providers,
-            requirement,
-        }) = requirement(tokens)
-        else {
-            continue;
-        };
-        for (provider_name, provider) in providers {
-            config
-                .providers
-                .entry(provider_name)
-                .or_insert_with(|| with_bearer_in_any_case(provider));
+        if let Ok(requirement) = requirement(settings) {
+            requirement.add_to(&mut config);
         }
-        config.requirement_map.insert(name, requirement);
     }
-    Ok((!config.providers.is_empty())
-        .then(|| kind::filter(NAME, &config))
-        .into_iter()
-        .collect())
+
+    if config.providers.is_empty() {
+        return Ok(Vec::new());
+    }
+    Ok(vec![kind::filter(NAME, &config)])
 }
 
 /// Whether tokens in this location follow the Bearer scheme, whose name is case-insensitive (RFC 9110, section 11.1).
@@ -181,7 +186,9 @@ fn with_bearer_in_any_case(mut provider: EnvoyProvider) -> EnvoyProvider {
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if let Some(Ok(Requirement { name, .. })) = jwt_settings(source).map(requirement) {
+    if let Some(settings) = jwt_settings(source)
+        && let Ok(Requirement { name, .. }) = requirement(settings)
+    {
         let config = PerRouteConfig {
             requirement_specifier: Some(RequirementSpecifier::RequirementName(name)),
         };
@@ -191,7 +198,10 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 
 /// Checks that the config of the route's providers can be built.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
-    jwt_settings(source).map_or(Ok(()), |tokens| requirement(tokens).map(drop))
+    if let Some(settings) = jwt_settings(source) {
+        requirement(settings)?;
+    }
+    Ok(())
 }
 
 /// The providers' remote JWKS servers.
@@ -222,6 +232,19 @@ struct Requirement {
     requirement: JwtRequirement,
 }
 
+impl Requirement {
+    /// Adds it and its providers to the filter's `config`.
+    fn add_to(self, config: &mut JwtAuthentication) {
+        for (name, provider) in self.providers {
+            config
+                .providers
+                .entry(name)
+                .or_insert_with(|| with_bearer_in_any_case(provider));
+        }
+        config.requirement_map.insert(self.name, self.requirement);
+    }
+}
+
 fn requirement(source: &Jwt) -> Result<Requirement, BuildError> {
     let Jwt {
         requirement_name,
@@ -229,50 +252,58 @@ fn requirement(source: &Jwt) -> Result<Requirement, BuildError> {
         allow_missing_or_failed,
         providers,
     } = source;
-    let mut names: Vec<&str> = providers.iter().map(|provider| provider.name.as_str()).collect();
-    if names.is_empty() {
+    if providers.is_empty() {
         return Err(BuildError::new("security.jwt", "no JWT provider is set"));
     }
-    let providers: Vec<(String, EnvoyProvider)> = providers
-        .iter()
-        .map(|source| provider(source).map(|made| (name_with_hash(&source.name, &bytes_to_hash(&made)), made)))
-        .collect::<Result<_, _>>()?;
-    let mut any: Vec<RequiresType> = providers
-        .iter()
-        .map(|(name, _)| RequiresType::ProviderName(name.clone()))
-        .collect();
+
+    let mut envoy_providers = Vec::new();
+    let mut alternatives = Vec::new();
+    let mut name_parts = Vec::new();
+    for provider_source in providers {
+        let envoy_provider = provider(provider_source)?;
+        let unique_name = name_with_hash(&provider_source.name, &bytes_to_hash(&envoy_provider));
+        alternatives.push(RequiresType::ProviderName(unique_name.clone()));
+        name_parts.push(provider_source.name.as_str());
+        envoy_providers.push((unique_name, envoy_provider));
+    }
+
     // Allowing invalid tokens implies allowing missing ones.
     if *allow_missing_or_failed {
-        any.push(RequiresType::AllowMissingOrFailed(Empty {}));
-        names.push("missing-or-failed");
+        alternatives.push(RequiresType::AllowMissingOrFailed(Empty {}));
+        name_parts.push("missing-or-failed");
     } else if *allow_missing {
-        any.push(RequiresType::AllowMissing(Empty {}));
-        names.push("missing");
+        alternatives.push(RequiresType::AllowMissing(Empty {}));
+        name_parts.push("missing");
     }
-    let mut any: Vec<JwtRequirement> = any
-        .into_iter()
-        .map(|requires| JwtRequirement {
-            requires_type: Some(requires),
-        })
-        .collect();
-    let requirement = match any.pop() {
-        Some(only) if any.is_empty() => only,
-        last => {
-            any.extend(last);
-            let list = JwtRequirementOrList { requirements: any };
-            JwtRequirement {
-                requires_type: Some(RequiresType::RequiresAny(list)),
-            }
-        }
+
+    let requirement = requires_any(alternatives);
+    let name = match requirement_name {
+        Some(name) => name.clone(),
+        None => name_with_hash(&name_parts.join("-or-"), &encode(&requirement)),
     };
-    let name = requirement_name
-        .clone()
-        .unwrap_or_else(|| name_with_hash(&names.join("-or-"), &encode(&requirement)));
     Ok(Requirement {
         name,
-        providers,
+        providers: envoy_providers,
         requirement,
     })
+}
+
+/// The requirement that any one of the `alternatives` satisfies.
+fn requires_any(mut alternatives: Vec<RequiresType>) -> JwtRequirement {
+    if alternatives.len() == 1 {
+        return JwtRequirement {
+            requires_type: alternatives.pop(),
+        };
+    }
+    let requirements = alternatives.into_iter().map(|alternative| JwtRequirement {
+        requires_type: Some(alternative),
+    });
+    let list = JwtRequirementOrList {
+        requirements: requirements.collect(),
+    };
+    JwtRequirement {
+        requires_type: Some(RequiresType::RequiresAny(list)),
+    }
 }
 
 /// Appends a hash of `content`, so that only equal configs share a name.
@@ -288,27 +319,39 @@ fn name_with_hash(readable: &str, content: &[u8]) -> String {
 
 /// Encodes the provider in the field order that Envoy Gateway hashes: `oneof` fields come last.
 fn bytes_to_hash(provider: &EnvoyProvider) -> Vec<u8> {
-    let mut rest = provider.clone();
-    let keys = rest.jwks_source_specifier.take();
-    let mut bytes = encode(&rest);
+    // Field numbers of `JwtProvider`.
+    const REMOTE_JWKS: u32 = 3;
+    const LOCAL_JWKS: u32 = 4;
+
+    let mut without_keys = provider.clone();
+    let keys = without_keys.jwks_source_specifier.take();
+    let mut bytes = encode(&without_keys);
     match keys {
-        Some(jwt_provider::JwksSourceSpecifier::RemoteJwks(mut remote)) => {
-            let mut content = Vec::new();
-            if let Some(mut uri) = remote.http_uri.take() {
-                let http_upstream_type = uri.http_upstream_type.take();
-                let mut place = encode(&uri);
-                place.extend(encode(&HttpUri {
-                    http_upstream_type,
-                    ..HttpUri::default()
-                }));
-                put_field(&mut content, 1, &place);
-            }
-            content.extend(encode(&remote));
-            put_field(&mut bytes, 3, &content);
+        Some(jwt_provider::JwksSourceSpecifier::RemoteJwks(remote)) => {
+            put_field(&mut bytes, REMOTE_JWKS, &remote_keys_to_hash(remote));
         }
-        Some(jwt_provider::JwksSourceSpecifier::LocalJwks(local)) => put_field(&mut bytes, 4, &encode(&local)),
+        Some(jwt_provider::JwksSourceSpecifier::LocalJwks(local)) => put_field(&mut bytes, LOCAL_JWKS, &encode(&local)),
         None => {}
     }
+    bytes
+}
+
+/// Like `bytes_to_hash`, for a remote JWKS. Its `HttpUri` has a `oneof`.
+fn remote_keys_to_hash(mut remote: EnvoyJwks) -> Vec<u8> {
+    /// The field number of `RemoteJwks.http_uri`.
+    const HTTP_URI: u32 = 1;
+
+    let mut bytes = Vec::new();
+    if let Some(mut uri) = remote.http_uri.take() {
+        let only_oneof = HttpUri {
+            http_upstream_type: uri.http_upstream_type.take(),
+            ..HttpUri::default()
+        };
+        let mut uri_bytes = encode(&uri);
+        uri_bytes.extend(encode(&only_oneof));
+        put_field(&mut bytes, HTTP_URI, &uri_bytes);
+    }
+    bytes.extend(encode(&remote));
     bytes
 }
 
@@ -323,6 +366,7 @@ fn provider(source: &JwtProvider) -> Result<EnvoyProvider, BuildError> {
         recompute_route,
         extract_from,
     } = source;
+
     let keys = match (local_jwks, remote_jwks) {
         (Some(keys), _) => jwt_provider::JwksSourceSpecifier::LocalJwks(DataSource {
             specifier: Some(Specifier::InlineString(keys.clone())),
@@ -336,6 +380,7 @@ fn provider(source: &JwtProvider) -> Result<EnvoyProvider, BuildError> {
         cookies,
         params,
     } = extract_from.clone().unwrap_or_default();
+
     Ok(EnvoyProvider {
         issuer: issuer.clone(),
         audiences: audiences.clone(),
@@ -344,38 +389,39 @@ fn provider(source: &JwtProvider) -> Result<EnvoyProvider, BuildError> {
         normalize_payload_in_metadata: Some(jwt_provider::NormalizePayload {
             space_delimited_claims: vec!["scope".to_owned(), "scp".to_owned()],
         }),
-        claim_to_headers: claim_to_headers
-            .iter()
-            .map(
-                |ClaimToHeader {
-                     header,
-                     claim,
-                     claim_path,
-                 }| JwtClaimToHeader {
-                    header_name: header.clone(),
-                    claim_name: claim.clone().unwrap_or_default(),
-                    claim_path: claim_path
-                        .iter()
-                        .cloned()
-                        .map(|key| jwt_claim_to_header::PathSegment { key })
-                        .collect(),
-                },
-            )
-            .collect(),
+        claim_to_headers: claim_to_headers.iter().map(claim_to_header).collect(),
         forward: true,
         clear_route_cache: recompute_route.unwrap_or_default(),
-        from_headers: headers
-            .into_iter()
-            .map(|JwtHeaderExtractor { name, value_prefix }| JwtHeader {
-                name,
-                value_prefix: value_prefix.unwrap_or_default(),
-            })
-            .collect(),
+        from_headers: headers.into_iter().map(token_header).collect(),
         from_cookies: cookies,
         from_params: params,
         jwks_source_specifier: Some(keys),
         ..EnvoyProvider::default()
     })
+}
+
+fn claim_to_header(source: &ClaimToHeader) -> JwtClaimToHeader {
+    let ClaimToHeader {
+        header,
+        claim,
+        claim_path,
+    } = source;
+    let segments = claim_path
+        .iter()
+        .map(|key| jwt_claim_to_header::PathSegment { key: key.clone() });
+    JwtClaimToHeader {
+        header_name: header.clone(),
+        claim_name: claim.clone().unwrap_or_default(),
+        claim_path: segments.collect(),
+    }
+}
+
+fn token_header(source: JwtHeaderExtractor) -> JwtHeader {
+    let JwtHeaderExtractor { name, value_prefix } = source;
+    JwtHeader {
+        name,
+        value_prefix: value_prefix.unwrap_or_default(),
+    }
 }
 
 fn remote_keys(source: &RemoteJwks) -> Result<EnvoyJwks, BuildError> {
@@ -396,7 +442,7 @@ fn remote_keys(source: &RemoteJwks) -> Result<EnvoyJwks, BuildError> {
 mod tests {
     use super::*;
 
-    fn named(name: &str) -> Jwt {
+    fn with_provider(name: &str) -> Jwt {
         let provider = JwtProvider {
             name: name.into(),
             local_jwks: Some("{}".into()),
@@ -411,15 +457,15 @@ mod tests {
     #[test]
     fn jwt_requirement_name_depends_on_content_and_has_a_length_limit() {
         let name = |jwt: &Jwt| requirement(jwt).map(|made| made.name).unwrap_or_default();
-        assert_eq!(name(&named("a")), name(&named("a")));
+        assert_eq!(name(&with_provider("a")), name(&with_provider("a")));
         assert_ne!(
-            name(&named("a")),
+            name(&with_provider("a")),
             name(&Jwt {
                 allow_missing: true,
-                ..named("a")
+                ..with_provider("a")
             })
         );
-        assert_eq!(name(&named(&"ä".repeat(300))).len(), 255);
+        assert_eq!(name(&with_provider(&"ä".repeat(300))).len(), 255);
     }
 
     #[test]

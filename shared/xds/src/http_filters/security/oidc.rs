@@ -44,11 +44,11 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let wanted = chained.routes.iter().any(|route| oidc_settings(route).is_some());
-    Ok(wanted
-        .then(|| kind::filter(NAME, &OAuth2::default()))
-        .into_iter()
-        .collect())
+    let is_needed = chained.routes.iter().any(|route| oidc_settings(route).is_some());
+    if !is_needed {
+        return Ok(Vec::new());
+    }
+    Ok(vec![kind::filter(NAME, &OAuth2::default())])
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -67,7 +67,10 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 
 /// Checks that the route's OIDC config can be built.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
-    oidc_settings(source).map_or(Ok(()), |(oidc, security)| options(oidc, security).map(drop))
+    if let Some((oidc, security)) = oidc_settings(source) {
+        options(oidc, security)?;
+    }
+    Ok(())
 }
 
 /// The server of the token endpoint.
@@ -121,13 +124,29 @@ fn options(source: &Oidc, security: &SecurityFeatures) -> Result<OAuth2Config, B
         deny_redirect,
     } = source;
     let server = service(source);
-    // Envoy drops the Authorization header by default. If a token replaces it, the client's value must not be
-    // preserved.
-    let replaced = forward_id_token_header
-        .as_ref()
-        .is_some_and(|name| name.eq_ignore_ascii_case("authorization"));
     let names = cookie_names(cookie_suffix, cookie_name_overrides.as_ref());
     let cookie_configs = cookie_configs(cookie_config.as_ref(), redirect_path, &names);
+    let hmac_secret = secret_reference(&oidc_hmac_secret_name(source), None);
+    let credentials = OAuth2Credentials {
+        client_id: client_id.clone(),
+        token_secret: Some(secret_reference(&oidc_client_secret_name(source), None)),
+        token_formation: Some(o_auth2_credentials::TokenFormation::HmacSecret(hmac_secret)),
+        cookie_names: Some(names),
+        cookie_domain: cookie_domain.clone().unwrap_or_default(),
+    };
+
+    // Envoy drops the Authorization header by default. If a token replaces it, the client's value must not be
+    // preserved.
+    let id_token_header = forward_id_token_header.as_ref();
+    let replaces_authorization =
+        *forward_access_token || id_token_header.is_some_and(|name| name.eq_ignore_ascii_case("authorization"));
+
+    let pass_through_matcher = match &security.jwt {
+        Some(jwt) if *pass_through_auth_header => token_header_matchers(jwt),
+        _ => Vec::new(),
+    };
+    let deny_redirect_headers = deny_redirect.iter().flat_map(|deny| &deny.headers);
+
     Ok(OAuth2Config {
         stat_prefix: name.clone(),
         token_endpoint: Some(server.http_uri()?),
@@ -135,30 +154,14 @@ fn options(source: &Oidc, security: &SecurityFeatures) -> Result<OAuth2Config, B
         authorization_endpoint: provider.authorization_endpoint.clone(),
         end_session_endpoint: provider.end_session_endpoint.clone().unwrap_or_default(),
         post_logout_redirect_uri: post_logout_redirect.as_ref().map(after_logout),
-        credentials: Some(OAuth2Credentials {
-            client_id: client_id.clone(),
-            token_secret: Some(secret_reference(&oidc_client_secret_name(source), None)),
-            token_formation: Some(o_auth2_credentials::TokenFormation::HmacSecret(secret_reference(
-                &oidc_hmac_secret_name(source),
-                None,
-            ))),
-            cookie_names: Some(names),
-            cookie_domain: cookie_domain.clone().unwrap_or_default(),
-        }),
+        credentials: Some(credentials),
         redirect_uri: redirect_url.clone(),
-        redirect_path_matcher: Some(path(redirect_path)),
-        signout_path: Some(path(logout_path)),
+        redirect_path_matcher: Some(exact_path(redirect_path)),
+        signout_path: Some(exact_path(logout_path)),
         forward_bearer_token: *forward_access_token,
-        forward_id_token: forward_id_token_header
-            .as_ref()
-            .map(|header| OAuth2TokenForwarding { header: header.clone() }),
-        preserve_authorization_header: !forward_access_token && !replaced,
-        pass_through_matcher: security
-            .jwt
-            .as_ref()
-            .filter(|_| *pass_through_auth_header)
-            .map(|jwt| token_header_matchers(jwt))
-            .unwrap_or_default(),
+        forward_id_token: id_token_header.map(|header| OAuth2TokenForwarding { header: header.clone() }),
+        preserve_authorization_header: !replaces_authorization,
+        pass_through_matcher,
         auth_scopes: scopes.clone(),
         resources: resources.clone(),
         // Every provider supports this method.
@@ -168,10 +171,8 @@ fn options(source: &Oidc, security: &SecurityFeatures) -> Result<OAuth2Config, B
         default_refresh_token_expires_in: default_refresh_token_ttl.map(duration),
         csrf_token_expires_in: csrf_token_ttl.map(duration),
         code_verifier_token_expires_in: code_verifier_ttl.map(duration),
-        deny_redirect_matcher: deny_redirect
-            .iter()
-            .flat_map(|deny| &deny.headers)
-            .map(header)
+        deny_redirect_matcher: deny_redirect_headers
+            .map(deny_redirect_matcher)
             .collect::<Result<_, _>>()?,
         cookie_configs: Some(cookie_configs),
         disable_token_encryption: *disable_token_encryption,
@@ -180,6 +181,7 @@ fn options(source: &Oidc, security: &SecurityFeatures) -> Result<OAuth2Config, B
 }
 
 fn cookie_names(suffix: &str, overrides: Option<&OidcCookieNames>) -> o_auth2_credentials::CookieNames {
+    let resolved = overrides.cloned().unwrap_or_default().resolved(suffix);
     let [
         bearer_token,
         id_token,
@@ -188,11 +190,7 @@ fn cookie_names(suffix: &str, overrides: Option<&OidcCookieNames>) -> o_auth2_cr
         oauth_hmac,
         oauth_nonce,
         code_verifier,
-    ] = overrides
-        .cloned()
-        .unwrap_or_default()
-        .resolved(suffix)
-        .map(|(_, name)| name);
+    ] = resolved.map(|(_, name)| name);
     o_auth2_credentials::CookieNames {
         bearer_token,
         oauth_hmac,
@@ -204,46 +202,27 @@ fn cookie_names(suffix: &str, overrides: Option<&OidcCookieNames>) -> o_auth2_cr
     }
 }
 
-fn after_logout(OidcPostLogoutRedirect { uri, disabled: _ }: &OidcPostLogoutRedirect) -> PostLogoutRedirectUri {
+fn after_logout(source: &OidcPostLogoutRedirect) -> PostLogoutRedirectUri {
     use post_logout_redirect_uri::Config;
-    PostLogoutRedirectUri {
-        config: Some(uri.clone().map_or(Config::Disabled(true), Config::Uri)),
-    }
+    let OidcPostLogoutRedirect { uri, disabled: _ } = source;
+    let config = match uri {
+        Some(uri) => Config::Uri(uri.clone()),
+        None => Config::Disabled(true),
+    };
+    PostLogoutRedirectUri { config: Some(config) }
 }
 
-/// Only the callback reads the cookies of a login in progress. With another path, those of unfinished logins would pile
-/// up in every request.
+/// The attributes of each cookie.
 fn cookie_configs(
     source: Option<&OidcCookieConfig>,
-    callback: &str,
+    callback_path: &str,
     names: &o_auth2_credentials::CookieNames,
 ) -> CookieConfigs {
-    let same_site = source
-        .and_then(|source| source.same_site.as_deref())
-        .map(|same_site| match same_site {
-            "Strict" => SameSite::Strict,
-            "Lax" => SameSite::Lax,
-            "None" => SameSite::None,
-            _ => SameSite::Disabled,
-        });
-    let config = same_site.map(|same_site| CookieConfig {
-        same_site: same_site.into(),
-        ..CookieConfig::default()
-    });
-    let is_plain = callback
-        .bytes()
-        .all(|byte| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte));
-    let of_login = |name: &str| {
-        // Browsers accept a `__Host-` cookie only with the path `/`, which is Envoy's default.
-        let path = if is_plain && !name.starts_with("__Host-") {
-            callback.to_owned()
-        } else {
-            String::new()
-        };
-        Some(CookieConfig {
-            path,
-            ..config.clone().unwrap_or_default()
-        })
+    let same_site = source.and_then(|source| source.same_site.as_deref());
+    let config = same_site.map(same_site_cookie);
+    let login_cookie = |name: &str| CookieConfig {
+        path: login_cookie_path(name, callback_path).to_owned(),
+        ..config.clone().unwrap_or_default()
     };
     CookieConfigs {
         bearer_token_cookie_config: config.clone(),
@@ -251,18 +230,45 @@ fn cookie_configs(
         oauth_expires_cookie_config: config.clone(),
         id_token_cookie_config: config.clone(),
         refresh_token_cookie_config: config.clone(),
-        oauth_nonce_cookie_config: of_login(&names.oauth_nonce),
-        code_verifier_cookie_config: of_login(&names.code_verifier),
+        oauth_nonce_cookie_config: Some(login_cookie(&names.oauth_nonce)),
+        code_verifier_cookie_config: Some(login_cookie(&names.code_verifier)),
     }
 }
 
-fn path(value: &str) -> PathMatcher {
+fn same_site_cookie(same_site: &str) -> CookieConfig {
+    let same_site = match same_site {
+        "Strict" => SameSite::Strict,
+        "Lax" => SameSite::Lax,
+        "None" => SameSite::None,
+        _ => SameSite::Disabled,
+    };
+    CookieConfig {
+        same_site: same_site.into(),
+        ..CookieConfig::default()
+    }
+}
+
+/// The path of a cookie of a login in progress; empty for Envoy's default, `/`. Only the callback reads these cookies.
+/// With another path, those of unfinished logins would pile up in every request.
+fn login_cookie_path<'a>(cookie_name: &str, callback_path: &'a str) -> &'a str {
+    let is_plain = callback_path
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte));
+    // Browsers accept a `__Host-` cookie only with the path `/`.
+    if is_plain && !cookie_name.starts_with("__Host-") {
+        callback_path
+    } else {
+        ""
+    }
+}
+
+fn exact_path(value: &str) -> PathMatcher {
     PathMatcher {
         rule: Some(path_matcher::Rule::Path(exact(value))),
     }
 }
 
-fn header(source: &OidcDenyRedirectHeader) -> Result<HeaderMatcher, BuildError> {
+fn deny_redirect_matcher(source: &OidcDenyRedirectHeader) -> Result<HeaderMatcher, BuildError> {
     let OidcDenyRedirectHeader { name, string_match } = source;
     let value = string_match.value.clone();
     let pattern = match string_match.r#type {
@@ -275,13 +281,11 @@ fn header(source: &OidcDenyRedirectHeader) -> Result<HeaderMatcher, BuildError> 
         }
         Some(StringMatchType::Exact) | None => MatchPattern::Exact(value),
     };
-    Ok(matches(
-        name,
-        Some(StringMatcher {
-            match_pattern: Some(pattern),
-            ignore_case: false,
-        }),
-    ))
+    let matcher = StringMatcher {
+        match_pattern: Some(pattern),
+        ignore_case: false,
+    };
+    Ok(header_matcher(name, Some(matcher)))
 }
 
 /// Matches requests with a token in a header that the JWT filter reads. These skip the login, so a request must not
@@ -305,10 +309,10 @@ fn token_header(name: &str, prefix: Option<&str>) -> HeaderMatcher {
         match_pattern: Some(MatchPattern::Prefix(prefix.to_owned())),
         ignore_case: jwt::is_bearer(name, prefix),
     });
-    matches(name, matcher)
+    header_matcher(name, matcher)
 }
 
-fn matches(name: &str, matcher: Option<StringMatcher>) -> HeaderMatcher {
+fn header_matcher(name: &str, matcher: Option<StringMatcher>) -> HeaderMatcher {
     HeaderMatcher {
         name: name.to_owned(),
         header_match_specifier: matcher.map(HeaderMatchSpecifier::StringMatch),
