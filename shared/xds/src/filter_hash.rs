@@ -51,6 +51,25 @@ impl ListenerAdditions {
             self.listener_logs.extend(request_log::connection_logs(cluster));
         }
     }
+
+    /// Adds to `filters` those for the connection manager of `route_config`.
+    fn insert_filters(&self, route_config: &str, filters: &mut Vec<HttpFilter>) {
+        if let Some(first) = self.first_filters.get(route_config) {
+            filters.insert(0, first.clone());
+        }
+        if let Some(last) = self.last_filters.get(route_config) {
+            let router_index = filters.len().saturating_sub(1);
+            filters.insert(router_index, last.clone());
+        }
+    }
+
+    /// The access logs for a connection manager with these `filters`.
+    fn logs_for(&self, filters: &[HttpFilter]) -> &[AccessLog] {
+        let serves_grpc = filters
+            .iter()
+            .any(|filter| filter.name.starts_with("envoy.filters.http.grpc_"));
+        if serves_grpc { &self.grpc_logs } else { &self.logs }
+    }
 }
 
 /// A route configuration's name without the filter hash, as Envoy Gateway names it.
@@ -61,11 +80,15 @@ pub fn plain_name(name: &str) -> &str {
 /// Adds the filter hash to the names of the route configurations in `table`, and to the listeners' references to them.
 /// The connection managers that are rewritten for this also get `additions`.
 pub(super) fn add_filter_hashes(table: &mut XdsResources, additions: &ListenerAdditions) {
-    rename(table, additions, |name, filters| {
-        let mut hash = Xxh3::new();
-        filters.iter().for_each(|filter| hash.update(&encode(filter)));
-        format!("{name}{HASH_SEPARATOR}{:08x}", hash.digest() >> 32)
-    });
+    rename(table, additions, name_with_filter_hash);
+}
+
+fn name_with_filter_hash(name: &str, filters: &[HttpFilter]) -> String {
+    let mut hash = Xxh3::new();
+    for filter in filters {
+        hash.update(&encode(filter));
+    }
+    format!("{name}{HASH_SEPARATOR}{:08x}", hash.digest() >> 32)
 }
 
 /// `table` for display, with the route configuration names that EnvoyPatchPolicies and extension servers see.
@@ -80,42 +103,68 @@ pub fn with_plain_names(table: &XdsResources) -> XdsResources {
 /// The new name of a route configuration, from its current name and the filters of a connection manager that uses it.
 type NewName = fn(&str, &[HttpFilter]) -> String;
 
+/// The new names of each route configuration, by its old name. Connection managers with different filters give it
+/// different names.
+type NewNames = BTreeMap<String, BTreeSet<String>>;
+
 /// Renames the route configurations in `table`, and the listeners' references to them.
 fn rename(table: &mut XdsResources, additions: &ListenerAdditions, new_name: NewName) {
-    let mut renamed: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    let mut new_names = NewNames::new();
     let listeners: Vec<Arc<Resource>> = table.of(ResourceType::Listener).iter().cloned().collect();
     for resource in listeners {
         let Ok(mut listener) = Listener::decode(resource.body.as_ref()) else {
             continue;
         };
-        let chains = listener
-            .filter_chains
-            .iter_mut()
-            .chain(&mut listener.default_filter_chain);
-        let filters = chains.flat_map(|chain| &mut chain.filters);
-        let names = filters
-            .filter_map(|filter| rename_reference(filter, additions, new_name))
-            .collect::<Vec<_>>();
-        let is_logged = listener.udp_listener_config.is_none()
+
+        let has_references = rename_references(&mut listener, additions, new_name, &mut new_names);
+        let gets_logs = listener.udp_listener_config.is_none()
             && !additions.listener_logs.is_empty()
-            && (!names.is_empty() || proxies_tcp(&listener));
-        if is_logged {
+            && (has_references || proxies_tcp(&listener));
+        if gets_logs {
             listener.access_log.extend_from_slice(&additions.listener_logs);
-        } else if names.is_empty() {
-            continue;
         }
-        for (old, new) in names {
-            renamed.entry(old).or_default().insert(new);
+
+        if has_references || gets_logs {
+            let changed = Resource::new(Arc::clone(&resource.name), encode(&listener));
+            table.of_mut(ResourceType::Listener).insert(Arc::new(changed));
         }
-        let resource = Resource::new(Arc::clone(&resource.name), encode(&listener));
-        table.of_mut(ResourceType::Listener).insert(Arc::new(resource));
     }
+
+    rename_route_configurations(table, new_names);
+}
+
+/// Renames the route configurations that `listener` refers to, and records their `new_names`. Returns whether it refers
+/// to any.
+fn rename_references(
+    listener: &mut Listener,
+    additions: &ListenerAdditions,
+    new_name: NewName,
+    new_names: &mut NewNames,
+) -> bool {
+    let mut has_references = false;
+    for chain in listener
+        .filter_chains
+        .iter_mut()
+        .chain(&mut listener.default_filter_chain)
+    {
+        for filter in &mut chain.filters {
+            if let Some((old, new)) = rename_reference(filter, additions, new_name) {
+                new_names.entry(old).or_default().insert(new);
+                has_references = true;
+            }
+        }
+    }
+    has_references
+}
+
+/// Replaces each route configuration with a copy for each of its new names.
+fn rename_route_configurations(table: &mut XdsResources, new_names: NewNames) {
     let configurations = table.of_mut(ResourceType::Route);
-    for (old, names) in renamed {
-        let Some(configuration) = configurations.get(&old).cloned() else {
+    for (old_name, names) in new_names {
+        let Some(configuration) = configurations.get(&old_name).cloned() else {
             continue;
         };
-        configurations.remove(&old);
+        configurations.remove(&old_name);
         for name in names {
             // The body is shared and keeps the plain name. The sender appends the hashed name, and in protobuf the last
             // value wins.
@@ -145,24 +194,14 @@ fn rename_reference(filter: &mut Filter, additions: &ListenerAdditions, new_name
     let Some(RouteSpecifier::Rds(rds)) = &mut manager.route_specifier else {
         return None;
     };
-    if let Some(first) = additions.first_filters.get(&rds.route_config_name) {
-        manager.http_filters.insert(0, first.clone());
-    }
-    if let Some(last) = additions.last_filters.get(&rds.route_config_name) {
-        let router = manager.http_filters.len().saturating_sub(1);
-        manager.http_filters.insert(router, last.clone());
-    }
+
+    additions.insert_filters(&rds.route_config_name, &mut manager.http_filters);
     let new = new_name(&rds.route_config_name, &manager.http_filters);
     let old = std::mem::replace(&mut rds.route_config_name, new.clone());
-    let serves_grpc = manager
-        .http_filters
-        .iter()
-        .any(|filter| filter.name.starts_with("envoy.filters.http.grpc_"));
-    manager.access_log.extend_from_slice(if serves_grpc {
-        &additions.grpc_logs
-    } else {
-        &additions.logs
-    });
+    manager
+        .access_log
+        .extend_from_slice(additions.logs_for(&manager.http_filters));
+
     *config = pack(&manager);
     Some((old, new))
 }

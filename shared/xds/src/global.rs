@@ -1,7 +1,7 @@
 //! Fleet resources that belong to no HTTP route: the readiness listener, TCP and UDP, log and trace collectors, the
 //! proxies' own cluster and certificate.
 
-use gateway_ir::destination::BackendCluster;
+use gateway_ir::destination::{BackendCluster, RouteDestination};
 use gateway_ir::telemetry::metrics::Metrics;
 use gateway_ir::traffic::health_check::ProxyHealthCheckLog;
 use gateway_ir::traffic::load_balancer::{LeastRequest, LoadBalancer, PreferLocalZone};
@@ -28,63 +28,78 @@ pub(super) fn add_global(
     resources: &mut ResourceCollector,
     problems: &mut Vec<XdsProblem>,
 ) {
-    let context = TcpContext {
-        access_log: ir.access_log.as_ref(),
-        metrics: ir.metrics.as_ref(),
-        health_check_log: ir.health_check_log.as_ref(),
-        dynamic_resolver_protection: options.dynamic_resolver_protection,
-    };
     if let Some(source) = &ir.ready_listener {
         match ready_listener(source, options) {
             Ok(listener) => resources.add(ResourceType::Listener, &listener.name, &listener),
             Err(invalid) => problems.push(invalid.into_problem("readyListener")),
         }
     }
+
+    let context = TcpContext::new(ir, options);
     for listener in &ir.tcp {
         add_tcp_resources(listener, &context, resources, problems);
     }
     for listener in &ir.udp {
         add_udp(listener, &context, options, resources, problems);
     }
-    let mut note = |object: &str, result: Result<(), BuildError>| {
-        problems.extend(result.err().map(|invalid| invalid.into_problem(object)));
-    };
+
     if let Some(log) = &ir.access_log {
         for cluster in log_clusters(log, context.metrics, context.health_check_log) {
-            note(cluster.name, add_cluster(&cluster, resources));
+            add_cluster_or_report(&cluster, resources, problems);
         }
     }
     if let Some(tracing) = &ir.tracing {
         let cluster = collector_cluster(tracing, context.metrics, context.health_check_log);
-        note(cluster.name, add_cluster(&cluster, resources));
+        add_cluster_or_report(&cluster, resources, problems);
     }
-    if let Some(GlobalResources {
-        envoy_client_certificate,
-        proxy_service_cluster,
-        rate_limit_endpoints: _,
-        rate_limit_traffic: _,
-    }) = &ir.global_resources
-    {
+
+    if let Some(global) = &ir.global_resources {
+        let GlobalResources {
+            envoy_client_certificate,
+            proxy_service_cluster,
+            rate_limit_endpoints: _,
+            rate_limit_traffic: _,
+        } = global;
         if let Some(destination) = proxy_service_cluster {
-            // Envoy compares endpoint zones with those of its own fleet; one member is enough.
-            let balancer = LoadBalancer {
-                least_request: Some(LeastRequest::default()),
-                prefer_local: Some(PreferLocalZone {
-                    min_endpoints_threshold: Some(1),
-                    ..PreferLocalZone::default()
-                }),
-                ..LoadBalancer::default()
-            };
-            let cluster = ClusterSource {
-                traffic: ClusterTraffic {
-                    load_balancer: Some(&balancer),
-                    ..ClusterTraffic::default()
-                },
-                ..ClusterSource::of(destination)
-            };
-            note(cluster.name, add_cluster(&cluster, resources));
+            add_proxy_service_cluster(destination, resources, problems);
         }
         resources.optional_secret(envoy_client_certificate.as_ref().and_then(secrets::certificate));
+    }
+}
+
+/// Adds the cluster of the fleet's own proxies.
+fn add_proxy_service_cluster(
+    destination: &RouteDestination,
+    resources: &mut ResourceCollector,
+    problems: &mut Vec<XdsProblem>,
+) {
+    // Envoy compares endpoint zones with those of its own fleet; one member is enough.
+    let balancer = LoadBalancer {
+        least_request: Some(LeastRequest::default()),
+        prefer_local: Some(PreferLocalZone {
+            min_endpoints_threshold: Some(1),
+            ..PreferLocalZone::default()
+        }),
+        ..LoadBalancer::default()
+    };
+    let cluster = ClusterSource {
+        traffic: ClusterTraffic {
+            load_balancer: Some(&balancer),
+            ..ClusterTraffic::default()
+        },
+        ..ClusterSource::for_destination(destination)
+    };
+    add_cluster_or_report(&cluster, resources, problems);
+}
+
+/// Adds `cluster`, or reports a problem under its name.
+fn add_cluster_or_report(
+    cluster: &ClusterSource<'_>,
+    resources: &mut ResourceCollector,
+    problems: &mut Vec<XdsProblem>,
+) {
+    if let Err(invalid) = add_cluster(cluster, resources) {
+        problems.push(invalid.into_problem(cluster.name));
     }
 }
 
@@ -106,18 +121,17 @@ pub(super) fn add_shared_cluster(
     let Some(setting) = setting else {
         return Err(BuildError::new("backendClusters", "the shared cluster has no backend"));
     };
+
     let settings = std::slice::from_ref(setting);
-    add_cluster(
-        &ClusterSource {
-            traffic: ClusterTraffic::of(traffic.as_ref()),
-            metrics,
-            health_check_log,
-            use_client_protocol: use_client_protocol.unwrap_or_default(),
-            ip_family: ip_family(settings),
-            metadata: metadata.as_deref(),
-            stat_name: stat_name.as_deref(),
-            ..ClusterSource::new(name, settings)
-        },
-        resources,
-    )
+    let cluster = ClusterSource {
+        traffic: ClusterTraffic::from_policy(traffic.as_ref()),
+        metrics,
+        health_check_log,
+        use_client_protocol: use_client_protocol.unwrap_or_default(),
+        ip_family: ip_family(settings),
+        metadata: metadata.as_deref(),
+        stat_name: stat_name.as_deref(),
+        ..ClusterSource::new(name, settings)
+    };
+    add_cluster(&cluster, resources)
 }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::names::SYSTEM_TRUST_STORE;
+use gateway_ir::merge;
 use gateway_ir::merge::patch::Allowance;
-use gateway_ir::merge::{self};
 use gateway_ir::patch::{EnvoyPatchPolicy, JsonPatchConfig, JsonPatchOp, PatchResult};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::message::json::{FieldNaming, from_json, to_named_json};
 use super::message::rules;
@@ -19,25 +19,32 @@ const RESOURCE_NOT_FOUND: &str = "ResourceNotFound";
 
 /// Applies each policy's patches in turn, and returns a result for each policy that wasn't already rejected.
 pub(super) fn apply(policies: &[EnvoyPatchPolicy], table: &mut XdsResources) -> Vec<PatchResult> {
-    let mut all = Vec::new();
-    for EnvoyPatchPolicy { status, json_patches } in policies.iter().filter(|policy| !policy.status.is_refused()) {
-        // The clone shares all unchanged resources.
-        let mut changed = table.clone();
-        let mut allowance = Allowance::FLEET;
-        let result = json_patches.iter().enumerate().try_for_each(|(index, patch)| {
-            apply_one(patch, &mut changed, &mut allowance)
-                .map_err(|fault| fault.within_item("jsonPatches", index).within("spec"))
-        });
-        if result.is_ok() {
-            *table = changed;
+    let mut results = Vec::new();
+    for EnvoyPatchPolicy { status, json_patches } in policies {
+        if status.is_refused() {
+            continue;
         }
-        all.push(PatchResult {
+        let outcome = apply_all_or_none(json_patches, table);
+        results.push(PatchResult {
             name: status.name.clone(),
             namespace: status.namespace.clone(),
-            fault: result.err(),
+            fault: outcome.err(),
         });
     }
-    all
+    results
+}
+
+/// Applies the patches of one policy. If any fails, `table` is unchanged.
+fn apply_all_or_none(patches: &[JsonPatchConfig], table: &mut XdsResources) -> Result<(), Diagnostic> {
+    // The clone shares all unchanged resources.
+    let mut patched = table.clone();
+    let mut allowance = Allowance::FLEET;
+    for (index, patch) in patches.iter().enumerate() {
+        apply_one(patch, &mut patched, &mut allowance)
+            .map_err(|fault| fault.within_item("jsonPatches", index).within("spec"))?;
+    }
+    *table = patched;
+    Ok(())
 }
 
 fn apply_one(patch: &JsonPatchConfig, table: &mut XdsResources, allowance: &mut Allowance) -> Result<(), Diagnostic> {
@@ -46,51 +53,68 @@ fn apply_one(patch: &JsonPatchConfig, table: &mut XdsResources, allowance: &mut 
         name,
         operation,
     } = patch;
-    let fault = |field: &'static str, message: String| Diagnostic::new(FieldPath::field(field), INVALID, message);
-    let kind = ResourceType::from_type_url(url)
-        .ok_or_else(|| fault("type", format!("{url:?} is not a supported xDS resource type")))?;
+    let Some(kind) = ResourceType::from_type_url(url) else {
+        return Err(invalid("type", format!("{url:?} is not a supported xDS resource type")));
+    };
     if let Some(wrong) = operation.validate() {
         return Err(wrong.within("operation"));
     }
-    let is_reserved = |name: &str| kind == ResourceType::Secret && name == SYSTEM_TRUST_STORE;
-    let is_new = operation.op == JsonPatchOp::Add && operation.is_path_empty() && operation.is_json_path_empty();
+
+    let adds_resource = operation.op == JsonPatchOp::Add && operation.is_path_empty() && operation.is_json_path_empty();
     let mut json = match &operation.value {
-        Some(value) if is_new => value.clone(),
+        Some(value) if adds_resource => value.clone(),
         _ => {
-            let found = table.of(kind).get(name).ok_or_else(|| {
-                let message = format!("the xDS configuration has no {} {name:?}", kind.label());
-                Diagnostic::new(FieldPath::field("name"), RESOURCE_NOT_FOUND, message)
-            })?;
-            if is_reserved(name) {
-                return Err(fault(
-                    "name",
-                    format!("{name} is reserved for the shared system CA bundle and can't be patched"),
-                ));
-            }
-            let mut json =
-                to_named_json(kind, found, FieldNaming::Proto).map_err(|error| fault("name", error.message))?;
+            let mut json = target_json(kind, name, table)?;
             merge::patch::apply_one(&mut json, operation, allowance).map_err(|wrong| wrong.within("operation"))?;
             json
         }
     };
     limit_wait_for_missing_secrets(&mut json, table);
-    let resource: Resource = from_json(kind, &json).map_err(|error| fault("operation", error.message))?;
-    if let Some(wrong) = rules::violation(kind.message(), &resource.body) {
-        return Err(fault(
-            "operation",
-            format!("Envoy does not accept the {}, whose {wrong}", kind.label()),
-        ));
-    }
-    if is_reserved(&resource.name) {
-        let message = format!("the name {} is reserved for the shared system CA bundle", resource.name);
-        return Err(fault("operation", message));
-    }
+    let resource = validated_resource(kind, &json)?;
+
     let resources = table.of_mut(kind);
-    if !is_new && *resource.name != **name {
+    let is_renamed = !adds_resource && *resource.name != **name;
+    if is_renamed {
         resources.remove(name);
     }
     resources.insert(Arc::new(resource));
     Ok(())
+}
+
+/// The resource that a patch changes, as JSON.
+fn target_json(kind: ResourceType, name: &str, table: &XdsResources) -> Result<Value, Diagnostic> {
+    let Some(resource) = table.of(kind).get(name) else {
+        let message = format!("the xDS configuration has no {} {name:?}", kind.label());
+        return Err(Diagnostic::new(FieldPath::field("name"), RESOURCE_NOT_FOUND, message));
+    };
+    if is_reserved(kind, name) {
+        let message = format!("{name} is reserved for the shared system CA bundle and can't be patched");
+        return Err(invalid("name", message));
+    }
+    to_named_json(kind, resource, FieldNaming::Proto).map_err(|error| invalid("name", error.message))
+}
+
+/// Encodes the result of a patch, and checks that it can be served.
+fn validated_resource(kind: ResourceType, json: &Value) -> Result<Resource, Diagnostic> {
+    let resource = from_json(kind, json).map_err(|error| invalid("operation", error.message))?;
+    if let Some(wrong) = rules::violation(kind.message(), &resource.body) {
+        let message = format!("Envoy does not accept the {}, whose {wrong}", kind.label());
+        return Err(invalid("operation", message));
+    }
+    if is_reserved(kind, &resource.name) {
+        let message = format!("the name {} is reserved for the shared system CA bundle", resource.name);
+        return Err(invalid("operation", message));
+    }
+    Ok(resource)
+}
+
+fn is_reserved(kind: ResourceType, name: &str) -> bool {
+    kind == ResourceType::Secret && name == SYSTEM_TRUST_STORE
+}
+
+/// An error in this field of a patch.
+fn invalid(field: &'static str, message: String) -> Diagnostic {
+    Diagnostic::new(FieldPath::field(field), INVALID, message)
 }
 
 /// Gives each reference in `json` to a secret that `table` lacks Envoy's default wait of 15 s. An unlimited wait would
@@ -101,22 +125,26 @@ fn limit_wait_for_missing_secrets(json: &mut Value, table: &XdsResources) {
             let name = fields.get("name").and_then(Value::as_str);
             if name.is_some_and(|name| table.of(ResourceType::Secret).get(name).is_none())
                 && let Some(Value::Object(source)) = fields.get_mut("sds_config")
-                && source.contains_key("ads")
-                && source
-                    .get("initial_fetch_timeout")
-                    .is_some_and(|timeout| timeout == "0s")
+                && is_ads_with_unlimited_wait(source)
             {
                 source.shift_remove("initial_fetch_timeout");
             }
-            fields
-                .values_mut()
-                .for_each(|field| limit_wait_for_missing_secrets(field, table));
+            for field in fields.values_mut() {
+                limit_wait_for_missing_secrets(field, table);
+            }
         }
-        Value::Array(items) => items
-            .iter_mut()
-            .for_each(|item| limit_wait_for_missing_secrets(item, table)),
+        Value::Array(items) => {
+            for item in items {
+                limit_wait_for_missing_secrets(item, table);
+            }
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
+}
+
+fn is_ads_with_unlimited_wait(config_source: &Map<String, Value>) -> bool {
+    let timeout = config_source.get("initial_fetch_timeout");
+    config_source.contains_key("ads") && timeout.is_some_and(|timeout| timeout == "0s")
 }
 
 #[cfg(test)]
@@ -159,7 +187,12 @@ mod tests {
         ];
         let results: Vec<_> = apply(&policies, &mut table)
             .into_iter()
-            .map(|it| (it.name, it.fault.map(|fault| (fault.path.to_string(), fault.reason))))
+            .map(|result| {
+                (
+                    result.name,
+                    result.fault.map(|fault| (fault.path.to_string(), fault.reason)),
+                )
+            })
             .collect();
         let fault = |path: &str, reason| Some((path.to_owned(), reason));
         let wanted = [

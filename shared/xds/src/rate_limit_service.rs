@@ -25,51 +25,57 @@ pub fn configurations<'i>(listeners: impl IntoIterator<Item = &'i HttpListener>)
             let Some(limit) = global::limit(route) else { continue };
             for rule_descriptor in global::rule_descriptors(limit, &listener.core.name, &route.name) {
                 let entries = rule_descriptor.entries();
-                domains
-                    .entry(rule_descriptor.domain)
-                    .or_default()
-                    .add(entries, rule_descriptor.rule);
+                let root = domains.entry(rule_descriptor.domain).or_default();
+                root.add(entries, rule_descriptor.rule);
             }
         }
     }
-    let configuration = |(domain, node): (String, DescriptorNode)| {
-        pack(&RateLimitConfig {
+
+    let mut configurations = Vec::with_capacity(domains.len());
+    for (domain, root) in domains {
+        configurations.push(pack(&RateLimitConfig {
             name: domain.clone(),
             domain,
-            descriptors: node.descriptors(),
-        })
-    };
-    domains.into_iter().map(configuration).collect()
+            descriptors: root.into_descriptors(),
+        }));
+    }
+    configurations
 }
 
 /// A node in a domain's descriptor tree: its limit and its children.
 #[derive(Debug, Default)]
 struct DescriptorNode {
-    limit: Option<(RateLimitPolicy, bool)>,
+    limit: Option<RateLimitPolicy>,
+    shadow_mode: bool,
     children: BTreeMap<DescriptorEntry, Self>,
 }
 
 impl DescriptorNode {
+    /// Sets the limit of `rule` on the node at the path `entries`, unless an earlier rule has set one.
     fn add(&mut self, entries: Vec<DescriptorEntry>, rule: &RateLimitRule) {
-        let leaf = entries
-            .into_iter()
-            .fold(self, |node, name| node.children.entry(name).or_default());
-        leaf.limit
-            .get_or_insert_with(|| (policy(&rule.limit), rule.shadow_mode.unwrap_or_default()));
+        let mut node = self;
+        for entry in entries {
+            node = node.children.entry(entry).or_default();
+        }
+        if node.limit.is_none() {
+            node.limit = Some(policy(&rule.limit));
+            node.shadow_mode = rule.shadow_mode.unwrap_or_default();
+        }
     }
 
-    fn descriptors(self) -> Vec<RateLimitDescriptor> {
-        let descriptor = |((key, value), node): (DescriptorEntry, Self)| {
-            let (rate_limit, shadow_mode) = node.limit.clone().unzip();
-            RateLimitDescriptor {
+    /// The descriptors of its children.
+    fn into_descriptors(self) -> Vec<RateLimitDescriptor> {
+        let mut descriptors = Vec::with_capacity(self.children.len());
+        for ((key, value), mut child) in self.children {
+            descriptors.push(RateLimitDescriptor {
                 key,
                 value: value.unwrap_or_default(),
-                rate_limit,
-                shadow_mode: shadow_mode.unwrap_or_default(),
-                descriptors: node.descriptors(),
-            }
-        };
-        self.children.into_iter().map(descriptor).collect()
+                rate_limit: child.limit.take(),
+                shadow_mode: child.shadow_mode,
+                descriptors: child.into_descriptors(),
+            });
+        }
+        descriptors
     }
 }
 
@@ -191,14 +197,12 @@ mod tests {
     /// `domain key=value/key=value requests` of every limit.
     fn limits(listeners: &[HttpListener]) -> Vec<String> {
         fn walk(descriptors: &[RateLimitDescriptor], path: &str, found: &mut Vec<String>) {
-            for it in descriptors {
-                let path = format!("{path}/{}={}", it.key, it.value);
-                found.extend(
-                    it.rate_limit
-                        .as_ref()
-                        .map(|limit| format!("{path} {}", limit.requests_per_unit)),
-                );
-                walk(&it.descriptors, &path, found);
+            for descriptor in descriptors {
+                let path = format!("{path}/{}={}", descriptor.key, descriptor.value);
+                if let Some(limit) = &descriptor.rate_limit {
+                    found.push(format!("{path} {}", limit.requests_per_unit));
+                }
+                walk(&descriptor.descriptors, &path, found);
             }
         }
         let mut found = Vec::new();

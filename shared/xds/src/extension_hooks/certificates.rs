@@ -10,7 +10,7 @@ use gateway_ir::tls::ExtensionCertificate;
 use gateway_ir::xds::Xds;
 use gateway_proto::extension as api;
 use prost::Message as _;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::responses::{CertificateSource, HookChange};
 use super::runner::{HookError, HookRunner, HookTarget};
@@ -22,17 +22,20 @@ type References<'a> = BTreeMap<&'a str, Option<Value>>;
 
 /// Applies the secret hook, and returns whether no placeholder is left.
 pub(super) fn apply(ir: &Xds, runner: &mut HookRunner<'_>, table: &mut XdsResources) -> bool {
-    let http = ir.http.iter().map(|it| (&it.core, &it.tls));
-    let tcp = ir.tcp.iter().map(|it| (&it.core, &it.tls));
+    let http = ir.http.iter().map(|listener| (&listener.core, &listener.tls));
+    let tcp = ir.tcp.iter().map(|listener| (&listener.core, &listener.tls));
     let mut references = References::new();
     let mut is_complete = true;
     for (listener, tls) in http.chain(tcp) {
-        for certificate in tls.iter().flat_map(|tls| &tls.certificates) {
+        let Some(tls) = tls else { continue };
+        for certificate in &tls.certificates {
             let Some(extension) = &certificate.extension else {
                 continue;
             };
             match resolve(listener, extension, runner, table) {
-                Ok(reference) => references.extend([(certificate.name.as_str(), reference)]),
+                Ok(reference) => {
+                    references.insert(certificate.name.as_str(), reference);
+                }
                 Err(failure) => {
                     is_complete = false;
                     runner.block_publication(failure);
@@ -40,6 +43,7 @@ pub(super) fn apply(ir: &Xds, runner: &mut HookRunner<'_>, table: &mut XdsResour
             }
         }
     }
+
     if !references.is_empty()
         && let Err(error) = replace_in_listeners(&references, table)
     {
@@ -56,21 +60,49 @@ fn resolve(
     runner: &mut HookRunner<'_>,
     table: &mut XdsResources,
 ) -> Result<Option<Value>, HookError> {
+    let description = format!("certificate {} {}", certificate.kind, certificate.key);
+    let mut servers = runner.servers_for(Hook::Secret);
+    let Some(server) = servers.find(|server| server.handles_certificate(&certificate.group, &certificate.kind)) else {
+        return Err(HookError::Failed(format!("no extension server resolves {description}")));
+    };
+
+    let target = HookTarget {
+        hook: Hook::Secret,
+        description: &description,
+    };
+    let request = resolve_request(listener, certificate).encode_to_vec();
+    let failure_reason = match runner.look_up_response(server, target, request)? {
+        HookChange::Certificate(source) => match add_resources(&source, table) {
+            Ok(()) => return Ok(Some(source.reference.clone())),
+            Err(reason) => reason,
+        },
+        HookChange::Refused(reason) => reason,
+        HookChange::Unchanged | HookChange::Message(_) | HookChange::AllResources(_) => "the call failed".to_owned(),
+    };
+
+    let error = format!(
+        "extension server {} did not resolve {description}: {failure_reason}",
+        server.name
+    );
+    runner.report_omitted_certificate(&listener.name, &error);
+    Ok(None)
+}
+
+fn resolve_request(
+    listener: &CoreListenerDetails,
+    certificate: &ExtensionCertificate,
+) -> api::PostTlsCertificateResolveRequest {
+    // The object has its own group, kind and name.
     let ExtensionCertificate {
-        group,
-        kind,
-        key,
+        group: _,
+        kind: _,
+        key: _,
         object,
         gateway_namespace,
         gateway_name,
         listener_name,
         listener_hostname,
     } = certificate;
-    let description = format!("certificate {kind} {key}");
-    let server = runner
-        .servers_for(Hook::Secret)
-        .find(|server| server.handles_certificate(group, kind));
-    let server = server.ok_or_else(|| HookError::Failed(format!("no extension server resolves {description}")))?;
     let context = api::PostTlsCertificateExtensionContext {
         certificate_resource: object.object.as_ref().map(|object| api::ExtensionResource {
             unstructured_bytes: object.to_string().into(),
@@ -81,36 +113,16 @@ fn resolve(
         listener_port: listener.external_port,
         listener_hostname: listener_hostname.clone().unwrap_or_default(),
     };
-    let request = api::PostTlsCertificateResolveRequest {
+    api::PostTlsCertificateResolveRequest {
         post_tls_certificate_context: Some(context),
-    };
-    let target = HookTarget {
-        hook: Hook::Secret,
-        description: &description,
-    };
-    let reason = match runner.look_up_response(server, target, request.encode_to_vec())? {
-        HookChange::Certificate(source) => match add_resources(&source, table) {
-            Ok(()) => return Ok(Some(source.reference.clone())),
-            Err(reason) => reason,
-        },
-        HookChange::Refused(reason) => reason,
-        HookChange::Unchanged | HookChange::Message(_) | HookChange::AllResources(_) => "the call failed".to_owned(),
-    };
-    let error = format!(
-        "extension server {} did not resolve {description}: {reason}",
-        server.name
-    );
-    runner.report_omitted_certificate(&listener.name, &error);
-    Ok(None)
+    }
 }
 
 /// Adds the clusters and secrets of a response, unless one of them would replace another resource.
 fn add_resources(source: &CertificateSource, table: &mut XdsResources) -> Result<(), String> {
     for (kind, resource) in &source.resources {
-        if table
-            .of(*kind)
-            .get(&resource.name)
-            .is_some_and(|existing| existing.body != resource.body)
+        if let Some(existing) = table.of(*kind).get(&resource.name)
+            && existing.body != resource.body
         {
             return Err(format!("another {} has the name {}", kind.label(), resource.name));
         }
@@ -130,31 +142,37 @@ fn replace_in_listeners(references: &References<'_>, table: &mut XdsResources) -
         let original = to_named_json(ResourceType::Listener, &listener, FieldNaming::Proto)?;
         let mut json = original.clone();
         let Some(fields) = json.as_object_mut() else { continue };
-        let mut has_chain = false;
-        if let Some(Value::Array(chains)) = fields.get_mut("filter_chains") {
-            chains.retain_mut(|chain| replace_in_chain(references, chain));
-            has_chain = !chains.is_empty();
-        }
-        if fields
-            .get_mut("default_filter_chain")
-            .is_some_and(|chain| replace_in_chain(references, chain))
-        {
-            has_chain = true;
-        } else {
-            fields.remove("default_filter_chain");
-        }
+
+        let has_chain = replace_in_listener(references, fields);
         if json == original {
             continue;
         }
+
+        let listeners = table.of_mut(ResourceType::Listener);
         if has_chain {
-            table
-                .of_mut(ResourceType::Listener)
-                .insert(Arc::new(from_json(ResourceType::Listener, &json)?));
+            listeners.insert(Arc::new(from_json(ResourceType::Listener, &json)?));
         } else {
-            table.of_mut(ResourceType::Listener).remove(&listener.name);
+            listeners.remove(&listener.name);
         }
     }
     Ok(())
+}
+
+/// Replaces the placeholders of a listener, and returns whether any of its filter chains is left.
+fn replace_in_listener(references: &References<'_>, listener: &mut Map<String, Value>) -> bool {
+    let mut has_chain = false;
+    if let Some(Value::Array(chains)) = listener.get_mut("filter_chains") {
+        chains.retain_mut(|chain| replace_in_chain(references, chain));
+        has_chain = !chains.is_empty();
+    }
+    if let Some(chain) = listener.get_mut("default_filter_chain") {
+        if replace_in_chain(references, chain) {
+            has_chain = true;
+        } else {
+            listener.remove("default_filter_chain");
+        }
+    }
+    has_chain
 }
 
 /// Replaces the placeholders of a TCP or QUIC filter chain, and returns whether the chain can still be served.
@@ -169,17 +187,17 @@ fn replace_in_chain(references: &References<'_>, chain: &mut Value) -> bool {
     let Some(Value::Array(certificates)) = chain.pointer_mut(&path) else {
         return true;
     };
-    certificates.retain_mut(|certificate| {
-        match certificate
-            .get("name")
-            .and_then(Value::as_str)
-            .and_then(|name| references.get(name))
-        {
-            Some(Some(reference)) => certificate.clone_from(reference),
-            Some(None) => return false,
-            None => {}
-        }
-        true
-    });
+    certificates.retain_mut(|certificate| replace_placeholder(references, certificate));
     !certificates.is_empty()
+}
+
+/// Replaces `certificate` if it is a placeholder, and returns whether it is still served.
+fn replace_placeholder(references: &References<'_>, certificate: &mut Value) -> bool {
+    let name = certificate.get("name").and_then(Value::as_str);
+    let Some(resolved) = name.and_then(|name| references.get(name)) else {
+        return true;
+    };
+    let Some(reference) = resolved else { return false };
+    certificate.clone_from(reference);
+    true
 }

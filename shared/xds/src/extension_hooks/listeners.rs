@@ -17,26 +17,12 @@ use crate::table::{Resource, ResourceType, XdsResources};
 
 /// Applies the listener hook.
 pub(super) fn apply(ir: &Xds, runner: &mut HookRunner<'_>, table: &mut XdsResources) {
-    if runner.servers_for(Hook::HttpListener).next().is_none() {
+    if !runner.has_server_for(Hook::HttpListener) {
         return;
     }
     let listeners: Vec<Arc<Resource>> = table.of(ResourceType::Listener).iter().cloned().collect();
-    for found in listeners {
-        let policies = policies(ir, &found);
-        let target = HookTarget {
-            hook: Hook::HttpListener,
-            description: &format!("listener {}", found.name),
-        };
-        let made = runner.run_hook(target, found.body.clone(), |server, listener| {
-            let extension_resources = resources_of_kinds(server.policies.iter(), &policies);
-            let context = Some(api::PostHttpListenerExtensionContext { extension_resources });
-            api::PostHttpListenerModifyRequest {
-                listener,
-                post_listener_context: context,
-            }
-            .encode_to_vec()
-        });
-        match made.and_then(|body| named_resource(ResourceType::Listener, &body).map_err(HookError::Failed)) {
+    for original in listeners {
+        match modified_listener(ir, &original, runner) {
             // A renamed listener is added next to the original.
             Ok(listener) => table.of_mut(ResourceType::Listener).insert(Arc::new(listener)),
             Err(failure) => runner.block_publication(failure),
@@ -44,16 +30,34 @@ pub(super) fn apply(ir: &Xds, runner: &mut HookRunner<'_>, table: &mut XdsResour
     }
 }
 
+/// Passes one listener through the servers.
+fn modified_listener(ir: &Xds, original: &Resource, runner: &mut HookRunner<'_>) -> Result<Resource, HookError> {
+    let policies = policies(ir, original);
+    let target = HookTarget {
+        hook: Hook::HttpListener,
+        description: &format!("listener {}", original.name),
+    };
+    let body = runner.run_hook(target, original.body.clone(), |server, listener| {
+        let extension_resources = resources_of_kinds(server.policies.iter(), &policies);
+        let request = api::PostHttpListenerModifyRequest {
+            listener,
+            post_listener_context: Some(api::PostHttpListenerExtensionContext { extension_resources }),
+        };
+        request.encode_to_vec()
+    })?;
+    named_resource(ResourceType::Listener, &body).map_err(HookError::Failed)
+}
+
 /// The policies of the IR listeners that were merged into this Envoy listener, without duplicates.
 fn policies(ir: &Xds, listener: &Resource) -> Vec<UnstructuredRef> {
     let Some((address, port)) = address_and_port(listener) else {
         return Vec::new();
     };
-    let here = ir
+    let on_same_port = ir
         .listeners()
         .filter(|core| core.address == address && core.port == port);
     let mut policies: Vec<UnstructuredRef> = Vec::new();
-    for policy in here.flat_map(|core| &core.extension_refs) {
+    for policy in on_same_port.flat_map(|core| &core.extension_refs) {
         if !policies.contains(policy) {
             policies.push(policy.clone());
         }
@@ -63,12 +67,12 @@ fn policies(ir: &Xds, listener: &Resource) -> Vec<UnstructuredRef> {
 
 /// A listener's address and port.
 fn address_and_port(listener: &Resource) -> Option<(String, u32)> {
-    let Some(address::Address::SocketAddress(place)) = Listener::decode(listener.body.clone()).ok()?.address?.address
-    else {
+    let decoded = Listener::decode(listener.body.clone()).ok()?;
+    let address::Address::SocketAddress(socket) = decoded.address?.address? else {
         return None;
     };
-    let Some(socket_address::PortSpecifier::PortValue(port)) = place.port_specifier else {
+    let socket_address::PortSpecifier::PortValue(port) = socket.port_specifier? else {
         return None;
     };
-    Some((place.address, port))
+    Some((socket.address, port))
 }

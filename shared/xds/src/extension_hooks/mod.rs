@@ -38,7 +38,8 @@ pub(super) fn apply(
     let mut runner = HookRunner::new(&options.extension_servers, responses, std::mem::take(cache));
     let failed_clusters = clusters::apply(ir, &mut runner, table);
     routes::apply(ir, options, &failed_clusters, &mut runner, table);
-    if certificates::apply(ir, &mut runner, table) {
+    let are_certificates_resolved = certificates::apply(ir, &mut runner, table);
+    if are_certificates_resolved {
         listeners::apply(ir, &mut runner, table);
     }
     patch(table);

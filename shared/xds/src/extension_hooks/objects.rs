@@ -13,57 +13,62 @@ pub(super) fn resources_of_kinds<'k>(
     kinds: impl Iterator<Item = &'k GroupVersionKind> + Clone,
     objects: &[UnstructuredRef],
 ) -> Vec<ExtensionResource> {
-    let all = kinds.clone().next().is_none();
-    let objects = objects.iter().filter_map(|it| it.object.as_deref());
-    let matching = objects.filter(|object| all || kinds.clone().any(|kind| has_kind(kind, object)));
-    matching
-        .map(|object| ExtensionResource {
-            unstructured_bytes: object.to_string().into(),
-        })
-        .collect()
+    let wants_every_kind = kinds.clone().next().is_none();
+    let mut resources = Vec::new();
+    for object in objects.iter().filter_map(|reference| reference.object.as_deref()) {
+        if wants_every_kind || kinds.clone().any(|kind| has_kind(kind, object)) {
+            resources.push(ExtensionResource {
+                unstructured_bytes: object.to_string().into(),
+            });
+        }
+    }
+    resources
 }
 
 /// The objects included in a hook request, as JSON.
 pub fn objects_in(hook_request: &HookRequest) -> Vec<Bytes> {
-    let request = hook_request.request.clone();
-    let objects = match hook_request.hook {
-        Hook::Route => api::PostRouteModifyRequest::decode(request)
-            .ok()
-            .and_then(|it| it.post_route_context)
-            .map(|it| {
-                let api::PostRouteExtensionContext {
-                    extension_resources,
-                    hostnames: _,
-                    extension_policies,
-                } = it;
-                [extension_resources, extension_policies].concat()
-            }),
-        Hook::HttpListener => api::PostHttpListenerModifyRequest::decode(request)
-            .ok()
-            .and_then(|it| Some(it.post_listener_context?.extension_resources)),
-        Hook::Cluster => api::PostClusterModifyRequest::decode(request)
-            .ok()
-            .and_then(|it| Some(it.post_cluster_context?.backend_extension_resources)),
-        Hook::Translation => api::PostTranslateModifyRequest::decode(request)
-            .ok()
-            .and_then(|it| Some(it.post_translate_context?.extension_resources)),
-        Hook::VirtualHost => api::PostVirtualHostModifyRequest::decode(request)
-            .ok()
-            .and_then(|it| Some(it.post_virtual_host_context?.extension_resources)),
-        Hook::Secret => api::PostTlsCertificateResolveRequest::decode(request)
-            .ok()
-            .and_then(|it| Some(vec![it.post_tls_certificate_context?.certificate_resource?])),
+    let objects = decode_objects(hook_request.hook, hook_request.request.clone()).unwrap_or_default();
+    objects.into_iter().map(|object| object.unstructured_bytes).collect()
+}
+
+/// The objects in the context of an encoded request; `None` if it has no such context.
+fn decode_objects(hook: Hook, request: Bytes) -> Option<Vec<ExtensionResource>> {
+    match hook {
+        Hook::Route => {
+            let request = api::PostRouteModifyRequest::decode(request).ok()?;
+            let api::PostRouteExtensionContext {
+                extension_resources,
+                hostnames: _,
+                extension_policies,
+            } = request.post_route_context?;
+            Some([extension_resources, extension_policies].concat())
+        }
+        Hook::HttpListener => {
+            let request = api::PostHttpListenerModifyRequest::decode(request).ok()?;
+            Some(request.post_listener_context?.extension_resources)
+        }
+        Hook::Cluster => {
+            let request = api::PostClusterModifyRequest::decode(request).ok()?;
+            Some(request.post_cluster_context?.backend_extension_resources)
+        }
+        Hook::Translation => {
+            let request = api::PostTranslateModifyRequest::decode(request).ok()?;
+            Some(request.post_translate_context?.extension_resources)
+        }
+        Hook::VirtualHost => {
+            let request = api::PostVirtualHostModifyRequest::decode(request).ok()?;
+            Some(request.post_virtual_host_context?.extension_resources)
+        }
+        Hook::Secret => {
+            let request = api::PostTlsCertificateResolveRequest::decode(request).ok()?;
+            Some(vec![request.post_tls_certificate_context?.certificate_resource?])
+        }
         Hook::Endpoints => None,
-    };
-    objects
-        .into_iter()
-        .flatten()
-        .map(|object| object.unstructured_bytes)
-        .collect()
+    }
 }
 
 fn has_kind(kind: &GroupVersionKind, object: &Value) -> bool {
-    let text = |field| object.get(field).and_then(Value::as_str).unwrap_or_default();
-    let group = text("apiVersion").rsplit_once('/').map_or("", |(group, _)| group);
-    kind.group == group && kind.kind == text("kind")
+    let read_string = |field| object.get(field).and_then(Value::as_str).unwrap_or_default();
+    let (group, _version) = read_string("apiVersion").rsplit_once('/').unwrap_or_default();
+    kind.group == group && kind.kind == read_string("kind")
 }

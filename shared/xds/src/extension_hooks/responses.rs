@@ -6,7 +6,7 @@ use bytes::Bytes;
 use gateway_api::envoy_gateway::extension::XdsTranslatorHook as Hook;
 use gateway_api::extension_server::HookResponse;
 use gateway_proto::extension as api;
-use prost::{DecodeError, Message as _};
+use prost::Message;
 use serde_json::Value;
 
 use crate::message::encode::fields;
@@ -58,28 +58,32 @@ fn certificate_source(response: &api::PostTlsCertificateResolveResponse) -> Resu
     let Some(config) = sds_secret_config else {
         return Ok(HookChange::Refused("its response has no sds_secret_config".to_owned()));
     };
-    let name = message(Hook::Secret);
+
+    let reference = secret_reference(config)?;
+    let mut resources = Vec::new();
+    for (kind, bodies) in [(ResourceType::Cluster, clusters), (ResourceType::Secret, secrets)] {
+        for body in bodies {
+            resources.push((kind, validated_resource(kind, body)?));
+        }
+    }
+    Ok(HookChange::Certificate(Arc::new(CertificateSource {
+        reference,
+        resources,
+    })))
+}
+
+/// Validates an encoded `SdsSecretConfig`, and returns it as JSON.
+fn secret_reference(encoded: &[u8]) -> Result<Value, String> {
+    let name = message_name(Hook::Secret);
     let packed = Any {
         type_url: format!("type.googleapis.com/{name}"),
-        value: validate_message(name, config)?,
+        value: validate_message(name, encoded)?,
     };
     let Some(Value::Object(mut reference)) = packed_json(&packed) else {
         return Err("its sds_secret_config can't be decoded".to_owned());
     };
     reference.remove("@type");
-    let mut resources = Vec::new();
-    for (kind, bodies) in [(ResourceType::Cluster, clusters), (ResourceType::Secret, secrets)] {
-        for body in bodies {
-            resources.push((
-                kind,
-                Arc::new(named_resource(kind, &validate_message(kind.message(), body)?.into())?),
-            ));
-        }
-    }
-    Ok(HookChange::Certificate(Arc::new(CertificateSource {
-        reference: reference.into(),
-        resources,
-    })))
+    Ok(reference.into())
 }
 
 /// The field that holds the name of every resource.
@@ -102,32 +106,35 @@ fn resource_lists(response: &api::PostTranslateModifyResponse) -> Result<Resourc
         listeners,
         routes,
     } = response;
-    let table = |kind: ResourceType, bodies: &[Bytes]| {
-        let mut table = ResourcesOfType::default();
-        for body in bodies {
-            table.insert(Arc::new(named_resource(
-                kind,
-                &validate_message(kind.message(), body)?.into(),
-            )?));
-        }
-        Ok::<_, String>(table)
-    };
     Ok(ResourceLists {
-        clusters: table(ResourceType::Cluster, clusters)?,
-        secrets: table(ResourceType::Secret, secrets)?,
-        listeners: table(ResourceType::Listener, listeners)?,
-        routes: table(ResourceType::Route, routes)?,
+        clusters: validated_resources(ResourceType::Cluster, clusters)?,
+        secrets: validated_resources(ResourceType::Secret, secrets)?,
+        listeners: validated_resources(ResourceType::Listener, listeners)?,
+        routes: validated_resources(ResourceType::Route, routes)?,
     })
+}
+
+fn validated_resources(kind: ResourceType, bodies: &[Bytes]) -> Result<ResourcesOfType, String> {
+    let mut resources = ResourcesOfType::default();
+    for body in bodies {
+        resources.insert(validated_resource(kind, body)?);
+    }
+    Ok(resources)
+}
+
+fn validated_resource(kind: ResourceType, body: &[u8]) -> Result<Arc<Resource>, String> {
+    let body = Bytes::from(validate_message(kind.message(), body)?);
+    named_resource(kind, &body).map(Arc::new)
 }
 
 /// Wraps an encoded resource, taking the name from its `name` field.
 pub(super) fn named_resource(kind: ResourceType, body: &Bytes) -> Result<Resource, String> {
-    let name = fields(body)
-        .find(|field| field.number == NAME)
-        .and_then(|field| field.content);
-    let name = name.map(|content| body.slice(content)).filter(|name| !name.is_empty());
-    let name = name.ok_or_else(|| format!("a {} without a name can't be served", kind.label()))?;
-    Ok(Resource::new(String::from_utf8_lossy(&name).as_ref(), body.clone()))
+    let name_field = fields(body).find(|field| field.number == NAME);
+    let name = name_field.and_then(|field| field.content_in(body)).unwrap_or_default();
+    if name.is_empty() {
+        return Err(format!("a {} without a name can't be served", kind.label()));
+    }
+    Ok(Resource::new(String::from_utf8_lossy(name).as_ref(), body.clone()))
 }
 
 /// The validation error of a response, if any.
@@ -141,31 +148,32 @@ pub(super) fn validate_response(hook: Hook, hook_response: &HookResponse) -> Res
         HookResponse::Given(response) => response.clone(),
         HookResponse::Failed { error } => return Err(error.clone()),
     };
-    let unreadable = |error: DecodeError| format!("its response can't be decoded: {error}");
     let modified = match hook {
-        Hook::Route => api::PostRouteModifyResponse::decode(response).map(|it| it.route),
-        Hook::VirtualHost => api::PostVirtualHostModifyResponse::decode(response).map(|it| it.virtual_host),
-        Hook::HttpListener => api::PostHttpListenerModifyResponse::decode(response).map(|it| it.listener),
-        Hook::Cluster => api::PostClusterModifyResponse::decode(response).map(|it| it.cluster),
-        Hook::Endpoints => api::PostEndpointsModifyResponse::decode(response).map(|it| it.load_assignment),
-        Hook::Secret => {
-            return certificate_source(&api::PostTlsCertificateResolveResponse::decode(response).map_err(unreadable)?);
-        }
+        Hook::Route => decode::<api::PostRouteModifyResponse>(response)?.route,
+        Hook::VirtualHost => decode::<api::PostVirtualHostModifyResponse>(response)?.virtual_host,
+        Hook::HttpListener => decode::<api::PostHttpListenerModifyResponse>(response)?.listener,
+        Hook::Cluster => decode::<api::PostClusterModifyResponse>(response)?.cluster,
+        Hook::Endpoints => decode::<api::PostEndpointsModifyResponse>(response)?.load_assignment,
+        Hook::Secret => return certificate_source(&decode(response)?),
         Hook::Translation => {
-            let response = api::PostTranslateModifyResponse::decode(response).map_err(unreadable)?;
-            return resource_lists(&response).map(|lists| HookChange::AllResources(Arc::new(lists)));
+            let lists = resource_lists(&decode(response)?)?;
+            return Ok(HookChange::AllResources(Arc::new(lists)));
         }
     };
-    match modified.map_err(unreadable)? {
-        None => Ok(HookChange::Unchanged),
-        Some(modified) => {
-            validate_message(message(hook), &modified).map(|modified| HookChange::Message(modified.into()))
-        }
-    }
+
+    let Some(modified) = modified else {
+        return Ok(HookChange::Unchanged);
+    };
+    let validated = validate_message(message_name(hook), &modified)?;
+    Ok(HookChange::Message(validated.into()))
+}
+
+fn decode<M: Message + Default>(response: Bytes) -> Result<M, String> {
+    M::decode(response).map_err(|error| format!("its response can't be decoded: {error}"))
 }
 
 /// The full name of the Envoy message that a hook modifies.
-const fn message(hook: Hook) -> &'static str {
+const fn message_name(hook: Hook) -> &'static str {
     match hook {
         Hook::Route => "envoy.config.route.v3.Route",
         Hook::VirtualHost => "envoy.config.route.v3.VirtualHost",

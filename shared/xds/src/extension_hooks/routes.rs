@@ -39,61 +39,57 @@ pub(super) fn apply(
     runner: &mut HookRunner<'_>,
     table: &mut XdsResources,
 ) {
-    let has_extensions =
-        |route: &&Arc<HttpRoute>| !route.extension_refs.is_empty() || !route.extension_server_policies.is_empty();
     let extended_routes: ExtendedRoutes<'_> = http_routes(ir)
-        .filter(has_extensions)
+        .filter(|route| !route.extension_refs.is_empty() || !route.extension_server_policies.is_empty())
         .map(|route| (&*route.name, route))
         .collect();
-    if extended_routes.is_empty() && runner.servers_for(Hook::VirtualHost).next().is_none() {
+    if extended_routes.is_empty() && !runner.has_server_for(Hook::VirtualHost) {
         return;
     }
+
     let configurations: Vec<Arc<Resource>> = table.of(ResourceType::Route).iter().cloned().collect();
-    let mut policies = host_policies(ir, options);
+    let mut policies_by_config = host_policies(ir, options);
     for configuration in configurations {
-        let policies = policies.remove(&*configuration.name).unwrap_or_default();
-        let body = with_field(&configuration.body, VIRTUAL_HOSTS, |host| {
+        let policies = policies_by_config.remove(&*configuration.name).unwrap_or_default();
+        let body = map_field(&configuration.body, VIRTUAL_HOSTS, |host| {
             apply_to_virtual_host(&extended_routes, &policies, failed_clusters, runner, host)
         });
-        table
-            .of_mut(ResourceType::Route)
-            .insert(Arc::new(Resource::new(Arc::clone(&configuration.name), body)));
+        let modified = Resource::new(Arc::clone(&configuration.name), body);
+        table.of_mut(ResourceType::Route).insert(Arc::new(modified));
     }
 }
 
 /// The policies of the virtual hosts, by the name of their route configuration.
 fn host_policies<'i>(ir: &'i Xds, options: &XdsBuildOptions) -> FxHashMap<String, HostPolicies<'i>> {
-    let mut all: FxHashMap<String, HostPolicies<'i>> = FxHashMap::default();
+    let mut by_config: FxHashMap<String, HostPolicies<'i>> = FxHashMap::default();
     for port in listeners_by_port(ir).values() {
-        for &listener in port
-            .http
-            .iter()
-            .filter(|listener| !listener.core.extension_refs.is_empty())
-        {
-            let hosts = listener
-                .routes
-                .iter()
-                .map(|route| (&*route.hostname, listener.core.extension_refs.as_slice()));
-            all.entry(port.route_config(listener, options))
-                .or_default()
-                .extend(hosts);
+        for &listener in &port.http {
+            let policies = listener.core.extension_refs.as_slice();
+            if policies.is_empty() {
+                continue;
+            }
+            let by_domain = by_config.entry(port.route_config(listener, options)).or_default();
+            for route in listener.routes.iter() {
+                by_domain.insert(&route.hostname, policies);
+            }
         }
     }
-    all
+    by_config
 }
 
-/// The message with the contents of the fields `number` changed.
-fn with_field(message: &Bytes, number: u32, mut change: impl FnMut(Bytes) -> Bytes) -> Vec<u8> {
-    let mut made = Vec::with_capacity(message.len());
+/// A copy of `message` in which `change` has replaced the content of each field with this `number`.
+fn map_field(message: &Bytes, number: u32, mut change: impl FnMut(Bytes) -> Bytes) -> Vec<u8> {
+    let mut copy = Vec::with_capacity(message.len());
     for field in fields(message) {
         match field.content {
-            Some(content) if field.number == number => put_field(&mut made, number, &change(message.slice(content))),
-            _ => made.extend_from_slice(&message.slice(field.whole)),
+            Some(content) if field.number == number => put_field(&mut copy, number, &change(message.slice(content))),
+            _ => copy.extend_from_slice(&message.slice(field.whole)),
         }
     }
-    made
+    copy
 }
 
+/// Applies the route hook to the routes of an encoded `host`, and then the virtual host hook to the result.
 fn apply_to_virtual_host(
     extended_routes: &ExtendedRoutes<'_>,
     policies: &HostPolicies<'_>,
@@ -102,55 +98,70 @@ fn apply_to_virtual_host(
     host: Bytes,
 ) -> Bytes {
     let domains: Vec<String> = EncodedHost(&host).domains().map(str::to_owned).collect();
-    let mut is_pending = false;
-    let made = with_field(&host, ROUTES, |route| {
-        let name = route_name(&route).to_owned();
-        let Some(source) = extended_routes.get(name.as_str()) else {
+    let mut has_pending_route = false;
+    let host = Bytes::from(map_field(&host, ROUTES, |route| {
+        let Some(source) = extended_routes.get(route_name(&route)).copied() else {
             return route;
         };
         match apply_to_route(source, &domains, failed_clusters, runner, route.clone()) {
-            Ok(route) => route,
+            Ok(modified) => modified,
             Err(HookError::Failed(error)) => {
-                runner.report_closed_route(&name, &error);
-                Route::decode(route.clone()).map_or(route, |route| encode(&fail_closed(route)).into())
+                runner.report_closed_route(&source.name, &error);
+                closed_route(route)
             }
             Err(HookError::Pending) => {
-                is_pending = true;
+                has_pending_route = true;
                 route
             }
         }
-    });
-    let made = Bytes::from(made);
-    // Virtual hosts that only reject misdirected requests are internal, and aren't sent to servers.
-    let is_ours = || VirtualHost::decode(made.clone()).is_ok_and(|host| is_misdirected_host(&host));
-    if is_pending || runner.servers_for(Hook::VirtualHost).next().is_none() || is_ours() {
-        return made;
+    }));
+
+    if has_pending_route || !runner.has_server_for(Hook::VirtualHost) || is_internal_host(&host) {
+        return host;
     }
-    let name = EncodedHost(&made).name();
+    let host_policies = domains.first().and_then(|domain| policies.get(domain.as_str()));
+    match run_virtual_host_hook(&host, host_policies.copied().unwrap_or_default(), runner) {
+        Ok(modified) => modified,
+        Err(failure) => {
+            runner.block_publication(failure);
+            host
+        }
+    }
+}
+
+/// The encoded `route`, changed to respond with 500.
+fn closed_route(route: Bytes) -> Bytes {
+    match Route::decode(route.clone()) {
+        Ok(decoded) => encode(&fail_closed(decoded)).into(),
+        Err(_) => route,
+    }
+}
+
+/// Whether `host` only rejects misdirected requests. Such hosts aren't sent to servers.
+fn is_internal_host(host: &Bytes) -> bool {
+    VirtualHost::decode(host.clone()).is_ok_and(|host| is_misdirected_host(&host))
+}
+
+fn run_virtual_host_hook(
+    host: &Bytes,
+    policies: &[UnstructuredRef],
+    runner: &mut HookRunner<'_>,
+) -> Result<Bytes, HookError> {
     let target = HookTarget {
         hook: Hook::VirtualHost,
-        description: &format!("virtual host {name}"),
+        description: &format!("virtual host {}", EncodedHost(host).name()),
     };
-    let policies = domains
-        .first()
-        .and_then(|domain| policies.get(domain.as_str()))
-        .copied()
-        .unwrap_or_default();
-    let changed = runner.run_hook(target, made.clone(), |server, virtual_host| {
+    runner.run_hook(target, host.clone(), |server, virtual_host| {
         let extension_resources = resources_of_kinds(server.policies.iter(), policies);
-        let context = Some(api::PostVirtualHostExtensionContext { extension_resources });
-        api::PostVirtualHostModifyRequest {
+        let request = api::PostVirtualHostModifyRequest {
             virtual_host,
-            post_virtual_host_context: context,
-        }
-        .encode_to_vec()
-    });
-    changed.unwrap_or_else(|failure| {
-        runner.block_publication(failure);
-        made
+            post_virtual_host_context: Some(api::PostVirtualHostExtensionContext { extension_resources }),
+        };
+        request.encode_to_vec()
     })
 }
 
+/// Passes an encoded `route` through the servers. It fails without that if the hook of one of its clusters failed.
 fn apply_to_route(
     source: &Arc<HttpRoute>,
     domains: &[String],
@@ -161,6 +172,7 @@ fn apply_to_route(
     if let Some(error) = cluster_names(source).find_map(|name| failed_clusters.get(name)) {
         return Err(HookError::Failed(error.clone()));
     }
+
     let target = HookTarget {
         hook: Hook::Route,
         description: &format!("route {}", source.name),

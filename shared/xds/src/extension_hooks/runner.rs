@@ -86,24 +86,27 @@ impl<'a> HookRunner<'a> {
         self.servers.iter().filter(move |server| server.hooks.contains(&hook))
     }
 
+    /// Whether any server registered for `hook`.
+    pub(super) fn has_server_for(&self, hook: Hook) -> bool {
+        self.servers_for(hook).next().is_some()
+    }
+
     /// Whether every request so far is answered and nothing holds the fleet back.
     pub(super) fn is_complete(&self) -> bool {
         self.results.open.is_empty() && self.results.faults.is_empty()
     }
 
-    /// Passes `body` through every server registered for the hook. `request` builds each request from the previous
+    /// Passes `body` through every server registered for the hook. `build_request` builds each request from the previous
     /// server's result.
     pub(super) fn run_hook(
         &mut self,
         target: HookTarget<'_>,
-        body: Bytes,
-        request: impl Fn(&ExtensionServer, Bytes) -> Vec<u8>,
+        mut body: Bytes,
+        build_request: impl Fn(&ExtensionServer, Bytes) -> Vec<u8>,
     ) -> Result<Bytes, HookError> {
-        let mut body = body;
         for server in self.servers_for(target.hook) {
-            if let HookChange::Message(changed) =
-                self.look_up_response(server, target, request(server, body.clone()))?
-            {
+            let request = build_request(server, body.clone());
+            if let HookChange::Message(changed) = self.look_up_response(server, target, request)? {
                 body = changed;
             }
         }
@@ -125,29 +128,21 @@ impl<'a> HookRunner<'a> {
             request: request.into(),
         };
         let id = hook_request.id();
-        let hook_request = Arc::clone(
-            self.results
-                .questions
-                .entry(id)
-                .or_insert_with(|| Arc::new(hook_request)),
-        );
+        let recorded = self
+            .results
+            .questions
+            .entry(id)
+            .or_insert_with(|| Arc::new(hook_request));
+        let hook_request = Arc::clone(recorded);
+
         let Some(response) = self.responses.get(&id) else {
             if !self.results.open.contains(&hook_request) {
                 self.results.open.push(hook_request);
             }
             return Err(HookError::Pending);
         };
-        let cached = self
-            .previous_cache
-            .0
-            .remove(&id)
-            .or_else(|| self.cache.0.get(&id).cloned());
-        let validation = match cached {
-            Some((of, validation)) if Arc::ptr_eq(&of, response) => validation,
-            _ => validate_response(hook, response).map_err(Into::into),
-        };
-        self.cache.0.insert(id, (Arc::clone(response), validation.clone()));
-        let error = match validation {
+
+        let error = match self.validate_once(id, hook, response) {
             Ok(changed) => return Ok(changed),
             Err(error) => hook_request.failure_message(&error),
         };
@@ -160,6 +155,21 @@ impl<'a> HookRunner<'a> {
             message: format!("{error}; the configuration is served without the server's changes"),
         });
         Ok(HookChange::Unchanged)
+    }
+
+    /// Validates the response to the request `id`, unless this run or the previous one has done that.
+    fn validate_once(&mut self, id: HookRequestId, hook: Hook, response: &Arc<HookResponse>) -> ValidationResult {
+        let cached = self
+            .previous_cache
+            .0
+            .remove(&id)
+            .or_else(|| self.cache.0.get(&id).cloned());
+        let validation = match cached {
+            Some((validated, validation)) if Arc::ptr_eq(&validated, response) => validation,
+            _ => validate_response(hook, response).map_err(Into::into),
+        };
+        self.cache.0.insert(id, (Arc::clone(response), validation.clone()));
+        validation
     }
 
     /// Records a server failure as a fault, so that the fleet keeps its current configuration.

@@ -63,9 +63,15 @@ fn run_hooks_to_completion(
             .heard
             .open
             .iter()
-            .map(|it| format!("{} {}", it.server, it.about));
+            .map(|request| format!("{} {}", request.server, request.about));
         rounds.push(requested.collect());
-        answers.extend(translated.heard.open.iter().map(|it| (it.id(), Arc::new(answer(it)))));
+        answers.extend(
+            translated
+                .heard
+                .open
+                .iter()
+                .map(|request| (request.id(), Arc::new(answer(request)))),
+        );
         assert!(rounds.len() < 9, "{rounds:?}");
     }
 }
@@ -80,8 +86,10 @@ fn add_marker_header(request: &HookRequest) -> HookResponse {
     let objects = post_route_context.unwrap().extension_resources;
     let kinds = objects
         .iter()
-        .map(|it| serde_json::from_slice::<serde_json::Value>(&it.unstructured_bytes).unwrap());
-    let kinds: Vec<String> = kinds.map(|it| it["kind"].as_str().unwrap().to_owned()).collect();
+        .map(|object| serde_json::from_slice::<serde_json::Value>(&object.unstructured_bytes).unwrap());
+    let kinds: Vec<String> = kinds
+        .map(|object| object["kind"].as_str().unwrap().to_owned())
+        .collect();
     let header = HeaderValue {
         key: format!("x-{}", request.server),
         value: kinds.join(","),
@@ -118,7 +126,7 @@ fn extension_servers_are_chained_and_get_only_their_own_kinds() {
     assert_eq!(rounds, [about("a"), about("b")]);
     let routes = routes(&translated);
     let places =
-        [r#"{"key":"x-a","value":"One"}"#, r#"{"key":"x-b","value":"Two"}"#].map(|it| routes.find(it).unwrap());
+        [r#"{"key":"x-a","value":"One"}"#, r#"{"key":"x-b","value":"Two"}"#].map(|header| routes.find(header).unwrap());
     assert!(places[0] < places[1], "{routes}");
     assert_eq!(translated.problems, []);
 }

@@ -2,14 +2,14 @@
 //! replaces them.
 
 use gateway_api::envoy_gateway::extension::XdsTranslatorHook as Hook;
-use gateway_api::extension_server::HookResourceTypes;
+use gateway_api::extension_server::{ExtensionServer, HookResourceTypes};
 use gateway_api::names::SYSTEM_TRUST_STORE;
 use gateway_ir::route::extension_ref::UnstructuredRef;
 use gateway_proto::extension as api;
 use prost::Message as _;
 
 use super::objects::resources_of_kinds;
-use super::responses::HookChange;
+use super::responses::{HookChange, ResourceLists};
 use super::runner::{HookRunner, HookTarget};
 use crate::table::{ResourceType, ResourcesOfType, XdsResources};
 
@@ -20,42 +20,65 @@ pub(super) fn apply(policies: &[UnstructuredRef], runner: &mut HookRunner<'_>, t
         description: "all resources",
     };
     for server in runner.servers_for(Hook::Translation) {
-        let HookResourceTypes {
-            clusters,
-            secrets,
-            listeners,
-            routes,
-        } = server.everything;
-        let bodies = |is_included: bool, kind| match is_included {
-            true => table.of(kind).iter().map(|resource| resource.body.clone()).collect(),
-            false => Vec::new(),
-        };
-        let request = api::PostTranslateModifyRequest {
-            post_translate_context: Some(api::PostTranslateExtensionContext {
-                extension_resources: resources_of_kinds(server.policies.iter(), policies),
-            }),
-            clusters: bodies(clusters, ResourceType::Cluster),
-            secrets: bodies(secrets, ResourceType::Secret),
-            listeners: bodies(listeners, ResourceType::Listener),
-            routes: bodies(routes, ResourceType::Route),
-        };
-        let made = match runner.look_up_response(server, target, request.encode_to_vec()) {
-            Ok(HookChange::AllResources(made)) => made,
+        let request = translation_request(server, policies, table).encode_to_vec();
+        match runner.look_up_response(server, target, request) {
+            Ok(HookChange::AllResources(returned)) => replace_sent_types(server, &returned, table),
             Ok(
                 HookChange::Unchanged | HookChange::Message(_) | HookChange::Certificate(_) | HookChange::Refused(_),
-            ) => continue,
-            Err(failure) => return runner.block_publication(failure),
-        };
-        for (is_included, kind, made) in [
-            (clusters, ResourceType::Cluster, &made.clusters),
-            (secrets, ResourceType::Secret, &made.secrets),
-            (listeners, ResourceType::Listener, &made.listeners),
-            (routes, ResourceType::Route, &made.routes),
-        ] {
-            if is_included {
-                replace(table.of_mut(kind), made);
+            ) => {}
+            Err(failure) => {
+                runner.block_publication(failure);
+                return;
             }
         }
+    }
+}
+
+/// The request with the resources of the types that `server` asks for.
+fn translation_request(
+    server: &ExtensionServer,
+    policies: &[UnstructuredRef],
+    table: &XdsResources,
+) -> api::PostTranslateModifyRequest {
+    let HookResourceTypes {
+        clusters,
+        secrets,
+        listeners,
+        routes,
+    } = server.everything;
+    let bodies_if = |is_sent: bool, kind| {
+        if is_sent {
+            table.of(kind).iter().map(|resource| resource.body.clone()).collect()
+        } else {
+            Vec::new()
+        }
+    };
+
+    api::PostTranslateModifyRequest {
+        post_translate_context: Some(api::PostTranslateExtensionContext {
+            extension_resources: resources_of_kinds(server.policies.iter(), policies),
+        }),
+        clusters: bodies_if(clusters, ResourceType::Cluster),
+        secrets: bodies_if(secrets, ResourceType::Secret),
+        listeners: bodies_if(listeners, ResourceType::Listener),
+        routes: bodies_if(routes, ResourceType::Route),
+    }
+}
+
+/// Replaces the resources of the types that were sent to `server` with those that it `returned`.
+fn replace_sent_types(server: &ExtensionServer, returned: &ResourceLists, table: &mut XdsResources) {
+    let sent = &server.everything;
+    if sent.clusters {
+        replace(table.of_mut(ResourceType::Cluster), &returned.clusters);
+    }
+    if sent.secrets {
+        replace(table.of_mut(ResourceType::Secret), &returned.secrets);
+    }
+    if sent.listeners {
+        replace(table.of_mut(ResourceType::Listener), &returned.listeners);
+    }
+    if sent.routes {
+        replace(table.of_mut(ResourceType::Route), &returned.routes);
     }
 }
 

@@ -19,7 +19,7 @@ use gateway_ir::xds::{GlobalResources, Xds};
 
 use super::Resource;
 use super::registry::ResourceRegistry;
-use super::resources::Contribution;
+use super::resources::{Contribution, ResourceCollector};
 use super::slots::RouteSlot;
 use super::virtual_hosts::VirtualHosts;
 use crate::problem::XdsProblem;
@@ -48,6 +48,17 @@ pub(crate) struct BuiltResources {
     pub(crate) problems: Vec<XdsProblem>,
 }
 
+impl BuiltResources {
+    /// The contributions in `resources`. Their validation errors are added after `problems`.
+    pub(crate) fn new(mut resources: ResourceCollector, mut problems: Vec<XdsProblem>) -> Self {
+        problems.extend(resources.take_problems());
+        Self {
+            contributions: resources.into_contributions(),
+            problems,
+        }
+    }
+}
+
 /// The previous IR, without HTTP listeners and shared clusters.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct FleetWideSettings {
@@ -68,7 +79,7 @@ impl FleetWideSettings {
         self.metrics == ir.metrics && self.health_check_log == ir.health_check_log
     }
 
-    pub(crate) fn of(ir: &Xds) -> Self {
+    pub(crate) fn from_ir(ir: &Xds) -> Self {
         // Patches and extension servers come after translation.
         let Xds {
             ready_listener,
@@ -108,7 +119,7 @@ pub(crate) struct SharedCluster {
 }
 
 /// One HTTP listener with its routes.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ListenerState {
     /// The listener without its routes.
     pub(crate) header: HttpListener,
@@ -130,6 +141,14 @@ pub(crate) struct ListenerState {
     pub(crate) guards: HostGuards,
     /// The route configuration its virtual hosts are in.
     pub(crate) route_config: Arc<str>,
+}
+
+impl ListenerState {
+    /// What the listener contributes, followed by what its routes do.
+    pub(crate) fn contributions(&self) -> impl Iterator<Item = &Contribution> {
+        let from_routes = self.slots.iter().flat_map(|slot| slot.fragment.contributions.iter());
+        self.secrets.contributions.iter().chain(from_routes)
+    }
 }
 
 /// A route configuration and the listeners whose virtual hosts it holds.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use gateway_ir::destination::RouteDestination;
+use gateway_ir::destination::{DestinationSetting, RouteDestination};
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::telemetry::metrics::Metrics;
@@ -14,7 +14,7 @@ use prost::{Message as _, Name as _};
 
 use super::resources::{Contribution, ResourceCollector};
 use crate::cluster::add_cluster;
-use crate::cluster::destination::{EndpointType, needs_own_cluster};
+use crate::cluster::destination::{EndpointType, endpoint_type, needs_own_cluster};
 use crate::cluster::dns::ip_family;
 use crate::cluster::source::{ClusterSource, ClusterTraffic};
 use crate::http_filters::extensions::{dynamic_module, ext_proc, extension_backend};
@@ -63,61 +63,84 @@ pub(crate) struct XdsFragment {
 /// Makes the fragment of `source`.
 pub(crate) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -> XdsFragment {
     let mut resources = ResourceCollector::default();
-    let mut faults = route_filter_errors(source, context.listener);
-    faults.extend(add_services(source, &mut resources).err());
-    faults.extend(resources.take_errors());
-    // All routes of a listener share its filters, so one invalid route must not break them for the others.
-    if faults.is_empty() && needs_http_filters(source) {
-        faults.extend(filter_rule_violation(source));
-    }
+    // The route is closed if there is any fault.
+    let mut faults = prepare_filters(source, context, &mut resources);
+
     let mut route = encode_route(source, context, !faults.is_empty());
-    if let Ok(made) = &route
-        && let Some(violation) = made.rule_violation()
+    if let Ok(encoded) = &route
+        && let Some(violation) = encoded.rule_violation()
     {
         faults.push(violation);
         route = encode_closed_route(source, context);
     }
-    let mut cluster_errors = Vec::new();
+
     // A route that can't be translated sends no traffic, so it needs no clusters.
+    let mut cluster_errors = Vec::new();
     if route.is_ok() {
-        let mut add = |result: Result<(), BuildError>| cluster_errors.extend(result.err());
-        if let Some(destination) = source.destination.as_deref() {
-            add_destination(source, destination, context, &mut resources, &mut add);
-        }
-        for mirror in &source.mirrors {
-            let cluster = ClusterSource {
-                metrics: context.metrics,
-                is_route_destination: true,
-                ..ClusterSource::of(&mirror.destination)
-            };
-            add(add_cluster(&cluster, &mut resources));
-        }
+        add_clusters(source, context, &mut resources, &mut cluster_errors);
     }
     if let Some(injection) = source.credential_injection.as_deref() {
         resources.secret(secrets::credential(injection));
     }
-    let errors_before_clusters = faults.len();
+
+    // A route must not refer to a cluster or secret that can't be built.
+    let earlier_faults = faults.len();
     faults.extend(resources.take_errors());
-    // A route must not refer to a cluster that can't be built.
     faults.extend(cluster_errors);
-    if faults.len() > errors_before_clusters && route.is_ok() {
+    if faults.len() > earlier_faults && route.is_ok() {
         route = encode_closed_route(source, context);
     }
+
+    assemble_fragment(source, route, resources, faults)
+}
+
+/// Adds the services that the filters of `source` call, and returns the faults of those filters and services.
+fn prepare_filters(
+    source: &HttpRoute,
+    context: &RouteContext<'_>,
+    resources: &mut ResourceCollector,
+) -> Vec<BuildError> {
+    let mut faults = route_filter_errors(source, context.listener);
+    if let Err(fault) = add_services(source, resources) {
+        faults.push(fault);
+    }
+    faults.extend(resources.take_errors());
+
+    // All routes of a listener share its filters, so one invalid route must not break them for the others.
+    if faults.is_empty()
+        && needs_http_filters(source)
+        && let Some(violation) = filter_rule_violation(source)
+    {
+        faults.push(violation);
+    }
+    faults
+}
+
+/// Puts the parts of a fragment together. `faults` are the reasons why the route is closed.
+fn assemble_fragment(
+    source: &HttpRoute,
+    route: Result<EncodedRoute, BuildError>,
+    resources: ResourceCollector,
+    faults: Vec<BuildError>,
+) -> XdsFragment {
     // A closed route needs no filters.
     let needs_filters = faults.is_empty() && needs_http_filters(source);
+
     let mut problems: Vec<XdsProblem> = faults
         .into_iter()
         .map(|fault| closed_problem(&source.name, fault))
         .collect();
-    let encoded = route
-        .map_err(|invalid| problems.push(invalid.into_problem(&source.name)))
-        .ok();
-    let (route, backend_routes) = encoded
-        .map(|EncodedRoute { route, backend_routes }| (route, backend_routes))
-        .unzip();
+    let (route, backend_routes) = match route {
+        Ok(encoded) => (Some(encoded.route), encoded.backend_routes),
+        Err(invalid) => {
+            problems.push(invalid.into_problem(&source.name));
+            (None, Box::default())
+        }
+    };
+
     XdsFragment {
         route,
-        backend_routes: backend_routes.unwrap_or_default(),
+        backend_routes,
         contributions: resources.into_contributions(),
         needs_http_filters: needs_filters,
         problems: problems.into_boxed_slice(),
@@ -149,23 +172,24 @@ fn encode_route(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) ->
         compression::enable(&mut route, source, context.compressors);
         route.metadata = extension_backend::metadata(source);
     }
-    route
-        .request_headers_to_remove
-        .extend(context.location_headers.iter().map(|name| (*name).to_owned()));
+    for &header in context.location_headers {
+        route.request_headers_to_remove.push(header.to_owned());
+    }
+
     let backend_routes = backend_paths::split(&mut route, source)
         .iter()
-        .map(|it| with_source(it, source))
+        .map(|backend_route| encode_with_metadata(backend_route, source))
         .collect();
     Ok(EncodedRoute {
-        route: with_source(&route, source),
+        route: encode_with_metadata(&route, source),
         backend_routes,
     })
 }
 
 /// Encodes `route` with the metadata of `source`.
-fn with_source(route: &Route, source: &HttpRoute) -> Bytes {
+fn encode_with_metadata(route: &Route, source: &HttpRoute) -> Bytes {
     let mut bytes = with_metadata(encode(route), MetadataOwner::Route, source.metadata.as_deref());
-    // The metadata is now there twice. Decoding merges the two.
+    // A route with metadata of its own has the field twice. Decoding merges the two.
     if route.metadata.is_some()
         && let Ok(merged) = Route::decode(bytes.as_slice())
     {
@@ -177,18 +201,22 @@ fn with_source(route: &Route, source: &HttpRoute) -> Bytes {
 /// The closed route, which has few fields; an error if Envoy would reject even that.
 fn encode_closed_route(source: &HttpRoute, context: &RouteContext<'_>) -> Result<EncodedRoute, BuildError> {
     let route = encode_route(source, context, true)?;
-    route.rule_violation().map_or(Ok(route), Err)
+    match route.rule_violation() {
+        Some(violation) => Err(violation),
+        None => Ok(route),
+    }
 }
 
 /// Adds the services and secrets that filters of `source` need.
 fn add_services(source: &HttpRoute, resources: &mut ResourceCollector) -> Result<(), BuildError> {
-    for service in ext_proc::services(source)
+    let services = ext_proc::services(source)
         .chain(dynamic_module::services(source))
         .chain(extension_backend::services(source))
-        .chain(external_auth::services(source))
-    {
+        .chain(external_auth::services(source));
+    for service in services {
         service.add_to(resources)?;
     }
+
     let Some(security) = source.security.as_deref() else {
         return Ok(());
     };
@@ -196,8 +224,10 @@ fn add_services(source: &HttpRoute, resources: &mut ResourceCollector) -> Result
     if let Some(service) = security.ext_auth.as_deref().and_then(ext_auth::service) {
         service.add_to(resources)?;
     }
-    for server in security.jwt.iter().flat_map(|tokens| jwt::services(tokens)) {
-        server.add_to(resources)?;
+    if let Some(settings) = security.jwt.as_deref() {
+        for key_server in jwt::services(settings) {
+            key_server.add_to(resources)?;
+        }
     }
     if let Some(login) = security.oidc.as_deref() {
         oidc::service(login).add_to(resources)?;
@@ -208,25 +238,69 @@ fn add_services(source: &HttpRoute, resources: &mut ResourceCollector) -> Result
     Ok(())
 }
 
+/// Adds the clusters of the destination and the mirrors of `source`.
+fn add_clusters(
+    source: &HttpRoute,
+    context: &RouteContext<'_>,
+    resources: &mut ResourceCollector,
+    errors: &mut Vec<BuildError>,
+) {
+    if let Some(destination) = source.destination.as_deref() {
+        add_destination(source, destination, context, resources, errors);
+    }
+    for mirror in &source.mirrors {
+        let cluster = ClusterSource {
+            metrics: context.metrics,
+            is_route_destination: true,
+            ..ClusterSource::for_destination(&mirror.destination)
+        };
+        if let Err(error) = add_cluster(&cluster, resources) {
+            errors.push(error);
+        }
+    }
+}
+
 /// Adds the clusters that `source` sends requests to: one for the destination, or one for each of its settings.
 fn add_destination(
     source: &HttpRoute,
     destination: &RouteDestination,
     context: &RouteContext<'_>,
     resources: &mut ResourceCollector,
-    add: &mut impl FnMut(Result<(), BuildError>),
+    errors: &mut Vec<BuildError>,
 ) {
     if !needs_own_cluster(destination) {
         return;
     }
-    let cluster = ClusterSource {
-        traffic: ClusterTraffic::of(source.traffic.as_ref().map(|traffic| &traffic.cluster)),
+
+    let cluster = destination_cluster(source, destination, context);
+    let has_cluster_per_setting = source.needs_cluster_per_setting() || !destination.backend_cluster_refs.is_empty();
+    if has_cluster_per_setting {
+        for setting in &destination.settings {
+            if let Err(error) = add_cluster(&setting_cluster(setting, cluster), resources) {
+                errors.push(error);
+            }
+        }
+    } else if let Err(error) = add_cluster(&cluster, resources) {
+        errors.push(error);
+    }
+}
+
+/// The cluster of all backends of `destination`.
+fn destination_cluster<'a>(
+    source: &'a HttpRoute,
+    destination: &'a RouteDestination,
+    context: &RouteContext<'a>,
+) -> ClusterSource<'a> {
+    let listener = context.listener;
+    let http1 = if listener.http1_for_clients_only {
+        None
+    } else {
+        listener.http1.as_ref()
+    };
+    ClusterSource {
+        traffic: ClusterTraffic::from_policy(source.traffic.as_ref().map(|traffic| &traffic.cluster)),
         hostname: &source.hostname,
-        http1: context
-            .listener
-            .http1
-            .as_ref()
-            .filter(|_| !context.listener.http1_for_clients_only),
+        http1,
         metrics: context.metrics,
         health_check_log: context.health_check_log,
         use_client_protocol: source.follows_client_protocol(),
@@ -235,31 +309,26 @@ fn add_destination(
         is_route_destination: true,
         limits_streams: max_stream_duration(source).is_none(),
         dynamic_resolver_protection: context.dynamic_resolver_protection,
-        ..ClusterSource::of(destination)
-    };
-    let splits = source.needs_cluster_per_setting() || !destination.backend_cluster_refs.is_empty();
-    if !splits {
-        add(add_cluster(&cluster, resources));
-        return;
+        ..ClusterSource::for_destination(destination)
     }
-    for setting in &destination.settings {
-        let alone = ClusterSource::new(&setting.name, std::slice::from_ref(setting));
-        // Another backend's IP family must not restrict the DNS lookups of this one.
-        let family = if alone.endpoint_type == EndpointType::Dns {
-            setting.ip_family
-        } else {
-            cluster.ip_family
-        };
-        add(add_cluster(
-            &ClusterSource {
-                ip_family: family,
-                name: alone.name,
-                settings: alone.settings,
-                endpoint_type: alone.endpoint_type,
-                ..cluster
-            },
-            resources,
-        ));
+}
+
+/// The cluster of one backend, with the options of its destination's `cluster`.
+fn setting_cluster<'a>(setting: &'a DestinationSetting, cluster: ClusterSource<'a>) -> ClusterSource<'a> {
+    let settings = std::slice::from_ref(setting);
+    let endpoint_type = endpoint_type(settings);
+    // Another backend's IP family must not restrict the DNS lookups of this one.
+    let ip_family = if endpoint_type == EndpointType::Dns {
+        setting.ip_family
+    } else {
+        cluster.ip_family
+    };
+    ClusterSource {
+        name: &setting.name,
+        settings,
+        endpoint_type,
+        ip_family,
+        ..cluster
     }
 }
 
@@ -275,7 +344,7 @@ fn closed_problem(object: &Arc<str>, fault: BuildError) -> XdsProblem {
 
 #[cfg(test)]
 mod tests {
-    use gateway_ir::destination::{DestinationEndpoint, DestinationSetting};
+    use gateway_ir::destination::DestinationEndpoint;
 
     use super::*;
     use crate::message::pb::route::route::Action;
@@ -319,10 +388,10 @@ mod tests {
         };
         assert_eq!((response.status, problems.len()), (500, 1));
         // Other references to the cluster resolve to one without endpoints.
-        let there: Vec<_> = contributions
+        let contributed: Vec<_> = contributions
             .iter()
             .map(|(kind, resource)| (*kind, &*resource.name))
             .collect();
-        assert_eq!(there, [(ResourceType::Cluster, "r")]);
+        assert_eq!(contributed, [(ResourceType::Cluster, "r")]);
     }
 }

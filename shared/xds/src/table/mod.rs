@@ -4,7 +4,9 @@
 //! in time proportional to their difference.
 
 pub(super) mod cache;
+pub(super) mod changes;
 pub(super) mod fragment;
+pub(super) mod listeners;
 pub(super) mod registry;
 pub(super) mod resources;
 pub mod route_configuration;
@@ -188,9 +190,10 @@ impl ResourcesOfType {
     pub fn changes<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = XdsResourceChange<'a>> {
         self.resources.diff(&newer.resources).filter_map(|item| match item {
             DiffItem::Add(_, resource) => Some(XdsResourceChange::Updated(resource)),
-            DiffItem::Update { old, new } => {
-                (old.1.version != new.1.version).then_some(XdsResourceChange::Updated(new.1))
-            }
+            DiffItem::Update {
+                old: (_, old),
+                new: (_, new),
+            } => (old.version != new.version).then_some(XdsResourceChange::Updated(new)),
             DiffItem::Remove(name, _) => Some(XdsResourceChange::Removed(name)),
         })
     }
@@ -255,10 +258,11 @@ impl XdsResources {
 
     /// A short version hash of the whole table, for display.
     pub fn version(&self) -> String {
-        let digest = ResourceType::ALL.iter().fold(0u128, |sum, kind| {
-            sum.rotate_left(19).wrapping_add(self.of(*kind).digest)
-        });
-        format!("{:032x}", digest).chars().take(8).collect()
+        let mut digest = 0u128;
+        for kind in ResourceType::ALL {
+            digest = digest.rotate_left(19).wrapping_add(self.of(kind).digest);
+        }
+        format!("{digest:032x}").chars().take(8).collect()
     }
 }
 

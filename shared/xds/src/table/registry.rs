@@ -32,6 +32,8 @@ impl ResourceRegistry {
     pub(crate) fn add(&mut self, contribution: &Contribution) {
         let (kind, resource) = contribution;
         let key = (*kind, Arc::clone(&resource.name));
+
+        // It has several contributors already.
         if let Some(contents) = self.shared.get_mut(&key) {
             match contents.iter_mut().find(|(content, _)| same(content, resource)) {
                 Some((_, count)) => *count += 1,
@@ -42,14 +44,18 @@ impl ResourceRegistry {
             }
             return;
         }
-        let Some(only) = self.table.of(*kind).get(&resource.name) else {
+
+        // This is its first contributor.
+        let Some(existing) = self.table.of(*kind).get(&resource.name) else {
             self.table.of_mut(*kind).insert(Arc::clone(resource));
             return;
         };
-        if same(only, resource) {
-            self.shared.insert(key, vec![(Arc::clone(only), 2)]);
+
+        // This is its second contributor.
+        if same(existing, resource) {
+            self.shared.insert(key, vec![(Arc::clone(existing), 2)]);
         } else {
-            let contents = vec![(Arc::clone(only), 1), (Arc::clone(resource), 1)];
+            let contents = vec![(Arc::clone(existing), 1), (Arc::clone(resource), 1)];
             self.conflicts.insert(key.clone());
             self.shared.insert(key, contents);
         }
@@ -60,17 +66,17 @@ impl ResourceRegistry {
         let (kind, resource) = contribution;
         let key = (*kind, Arc::clone(&resource.name));
         let Some(contents) = self.shared.get_mut(&key) else {
+            // This was its only contributor.
             self.table.of_mut(*kind).remove(&resource.name);
             return;
         };
-        if let Some(at) = contents.iter().position(|(content, _)| same(content, resource))
-            && let Some((_, count)) = contents.get_mut(at)
-        {
+
+        if let Some((_, count)) = contents.iter_mut().find(|(content, _)| same(content, resource)) {
             *count = count.saturating_sub(1);
-            if *count == 0 {
-                contents.remove(at);
-            }
         }
+        contents.retain(|(_, count)| *count > 0);
+
+        // With one content left, there is no conflict.
         if let [(content, count)] = contents.as_slice() {
             self.table.of_mut(*kind).insert(Arc::clone(content));
             self.conflicts.remove(&key);

@@ -54,12 +54,8 @@ impl ResourceCollector {
         if self.has(kind, name) {
             return;
         }
-        // A cluster and its endpoints have one name: they share its memory.
-        let name = self
-            .contributions
-            .iter()
-            .find(|(_, resource)| *resource.name == *name)
-            .map_or_else(|| Arc::from(name), |(_, resource)| Arc::clone(&resource.name));
+        let name = self.shared_name(name);
+
         if let Some(wrong) = rules::violation(kind.message(), &encoded) {
             let message = format!("Envoy does not accept {} {name}, whose {wrong}", kind.label());
             self.errors.push((Arc::clone(&name), BuildError::new("value", message)));
@@ -69,8 +65,17 @@ impl ResourceCollector {
                 return;
             }
         }
-        self.contributions
-            .push((kind, Arc::new(Resource::new(name, encoded.into_boxed_slice()))));
+
+        let resource = Resource::new(name, encoded.into_boxed_slice());
+        self.contributions.push((kind, Arc::new(resource)));
+    }
+
+    /// `name` as an `Arc`. A cluster and its endpoints have the same name, and share its memory.
+    fn shared_name(&self, name: &str) -> Arc<str> {
+        match self.contributions.iter().find(|(_, resource)| *resource.name == *name) {
+            Some((_, namesake)) => Arc::clone(&namesake.name),
+            None => Arc::from(name),
+        }
     }
 
     /// Takes the validation errors collected since they were last taken.

@@ -25,14 +25,17 @@ pub(crate) fn config_head(name: &str) -> Vec<u8> {
     head
 }
 
-/// The fields after the virtual hosts; `body` is the longest direct response.
-pub(crate) fn config_tail(body: usize) -> Vec<u8> {
-    let limit = (body > DEFAULT_BODY).then(|| uint32(u32::try_from(body.max(OBJECT_SIZE)).unwrap_or(u32::MAX)));
-    encode(&RouteConfiguration {
-        max_direct_response_body_size_bytes: limit,
+/// The fields after the virtual hosts. `longest_response` is the size of the longest direct response body.
+pub(crate) fn config_tail(longest_response: usize) -> Vec<u8> {
+    let mut tail = RouteConfiguration {
         ignore_port_in_host_matching: true,
         ..RouteConfiguration::default()
-    })
+    };
+    if longest_response > DEFAULT_BODY {
+        let limit = u32::try_from(longest_response.max(OBJECT_SIZE)).unwrap_or(u32::MAX);
+        tail.max_direct_response_body_size_bytes = Some(uint32(limit));
+    }
+    encode(&tail)
 }
 
 /// An encoded virtual host.
@@ -70,13 +73,13 @@ pub fn hosts(configuration: &[u8]) -> impl Iterator<Item = EncodedHost<'_>> {
 pub fn with_hosts<'b>(configuration: &'b [u8], mut wanted: impl FnMut(EncodedHost<'b>) -> bool) -> Vec<u8> {
     let mut kept = Vec::new();
     for field in fields(configuration) {
-        let host = field
-            .content
-            .filter(|_| field.number == VIRTUAL_HOSTS)
-            .and_then(|range| configuration.get(range));
-        if host.is_none_or(|host| wanted(EncodedHost(host))) {
-            kept.extend_from_slice(configuration.get(field.whole).unwrap_or_default());
+        if field.number == VIRTUAL_HOSTS
+            && let Some(host) = field.content_in(configuration)
+            && !wanted(EncodedHost(host))
+        {
+            continue;
         }
+        kept.extend_from_slice(configuration.get(field.whole).unwrap_or_default());
     }
     kept
 }
@@ -89,7 +92,7 @@ pub(crate) fn route_name(route: &[u8]) -> &str {
 fn contents(message: &[u8], number: u32) -> impl Iterator<Item = &[u8]> {
     fields(message)
         .filter(move |field| field.number == number)
-        .filter_map(|field| message.get(field.content?))
+        .filter_map(|field| field.content_in(message))
 }
 
 fn texts(message: &[u8], number: u32) -> impl Iterator<Item = &str> {

@@ -61,28 +61,32 @@ pub(crate) fn update_slots(
     context: &RouteContext<'_>,
 ) -> SlotChanges {
     let before = if slots.is_empty() { &[] } else { before };
-    match replaced(before, routes) {
+    match replaced_indexes(before, routes) {
         Some(indexes) => replace(slots, routes, indexes, context),
         None => rearrange(slots, routes, common_ends(before, routes), context),
     }
 }
 
-/// How many routes at the start, and how many at the end, are the same objects in both lists.
-pub(crate) fn common_ends(before: &[Arc<HttpRoute>], routes: &[Arc<HttpRoute>]) -> (usize, usize) {
+/// How many routes at each end of two lists are the same objects.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CommonEnds {
+    pub(crate) at_start: usize,
+    pub(crate) at_end: usize,
+}
+
+/// Compares the two lists from both ends. No route is counted twice.
+pub(crate) fn common_ends(before: &[Arc<HttpRoute>], routes: &[Arc<HttpRoute>]) -> CommonEnds {
     let is_same = |(old, new): &(&Arc<HttpRoute>, &Arc<HttpRoute>)| Arc::ptr_eq(old, new);
-    let start = before.iter().zip(routes).take_while(is_same).count();
-    let end = before
-        .iter()
-        .skip(start)
-        .rev()
-        .zip(routes.iter().skip(start).rev())
-        .take_while(is_same)
-        .count();
-    (start, end)
+    let at_start = before.iter().zip(routes).take_while(is_same).count();
+
+    let old_from_end = before.iter().skip(at_start).rev();
+    let new_from_end = routes.iter().skip(at_start).rev();
+    let at_end = old_from_end.zip(new_from_end).take_while(is_same).count();
+    CommonEnds { at_start, at_end }
 }
 
 /// The indexes of routes that are new objects, if all routes kept their positions and names.
-fn replaced(before: &[Arc<HttpRoute>], routes: &[Arc<HttpRoute>]) -> Option<Vec<usize>> {
+fn replaced_indexes(before: &[Arc<HttpRoute>], routes: &[Arc<HttpRoute>]) -> Option<Vec<usize>> {
     if before.len() != routes.len() {
         return None;
     }
@@ -99,89 +103,127 @@ fn replaced(before: &[Arc<HttpRoute>], routes: &[Arc<HttpRoute>]) -> Option<Vec<
     Some(indexes)
 }
 
+/// Rebuilds the slots at `indexes`.
 fn replace(
     slots: &mut [RouteSlot],
     routes: &[Arc<HttpRoute>],
     indexes: Vec<usize>,
     context: &RouteContext<'_>,
 ) -> SlotChanges {
-    let mut update = SlotChanges::default();
+    let mut changes = SlotChanges::default();
     for index in indexes {
-        let (Some(slot), Some(route)) = (slots.get_mut(index), routes.get(index)) else {
-            continue;
-        };
-        let mut new = RouteSlot::new(route, context);
-        if (&slot.fragment.route, &slot.fragment.backend_routes) == (&new.fragment.route, &new.fragment.backend_routes)
-            && (&slot.source.hostname, &slot.source.direct_response) == (&route.hostname, &route.direct_response)
+        if let Some(slot) = slots.get_mut(index)
+            && let Some(route) = routes.get(index)
         {
-            // The route is unchanged, as when only endpoints change: keep sharing memory with its virtual host.
-            (new.fragment.route, new.host) = (slot.fragment.route.take(), slot.host);
-        } else {
-            update
-                .hosts
-                .extend([&slot.source.hostname, &route.hostname].map(Arc::clone));
+            replace_slot(slot, RouteSlot::new(route, context), &mut changes);
         }
-        update.chain |= slot.fragment.needs_http_filters || new.fragment.needs_http_filters;
-        update.problems |= !slot.fragment.problems.is_empty() || !new.fragment.problems.is_empty();
-        diff_contributions(
-            &slot.fragment.contributions,
-            &mut new.fragment.contributions,
-            &mut update,
-        );
-        *slot = new;
     }
-    update
+    changes
+}
+
+/// Puts `new` in the place of `old`, and notes what differs between them.
+fn replace_slot(old: &mut RouteSlot, mut new: RouteSlot, changes: &mut SlotChanges) {
+    if is_same_in_virtual_host(old, &new) {
+        // This happens when only endpoints change. The old bytes share their memory with the virtual host, so keep them.
+        new.fragment.route = old.fragment.route.take();
+        new.host = old.host;
+    } else {
+        changes.hosts.push(Arc::clone(&old.source.hostname));
+        changes.hosts.push(Arc::clone(&new.source.hostname));
+    }
+
+    changes.chain |= old.fragment.needs_http_filters || new.fragment.needs_http_filters;
+    changes.problems |= !old.fragment.problems.is_empty() || !new.fragment.problems.is_empty();
+    diff_contributions(&old.fragment.contributions, &mut new.fragment.contributions, changes);
+    *old = new;
+}
+
+/// Whether a virtual host is the same with either slot.
+fn is_same_in_virtual_host(old: &RouteSlot, new: &RouteSlot) -> bool {
+    old.fragment.route == new.fragment.route
+        && old.fragment.backend_routes == new.fragment.backend_routes
+        && old.source.hostname == new.source.hostname
+        && old.source.direct_response == new.source.direct_response
 }
 
 /// Diffs the contributions of a route's old and new fragments, reusing the unchanged ones.
-fn diff_contributions(old: &[Contribution], new: &mut [Contribution], update: &mut SlotChanges) {
-    let mut gone: Vec<&Contribution> = old.iter().collect();
+fn diff_contributions(old: &[Contribution], new: &mut [Contribution], changes: &mut SlotChanges) {
+    let mut unmatched: Vec<&Contribution> = old.iter().collect();
     for contribution in new {
-        let kept = gone
-            .iter()
-            .position(|(kind, resource)| *kind == contribution.0 && *resource == contribution.1);
-        match kept {
-            Some(at) => contribution.1 = Arc::clone(&gone.swap_remove(at).1),
-            None => update.added.push(contribution.clone()),
+        match unmatched.iter().position(|candidate| **candidate == *contribution) {
+            Some(index) => *contribution = unmatched.swap_remove(index).clone(),
+            None => changes.added.push(contribution.clone()),
         }
     }
-    update.removed.extend(gone.into_iter().cloned());
+    changes.removed.extend(unmatched.into_iter().cloned());
 }
 
 /// Replaces the slots between the unchanged ones at both ends.
 fn rearrange(
     slots: &mut Vec<RouteSlot>,
     routes: &[Arc<HttpRoute>],
-    (start, end): (usize, usize),
+    common: CommonEnds,
     context: &RouteContext<'_>,
 ) -> SlotChanges {
-    let mut update = SlotChanges::default();
-    let between: Vec<RouteSlot> = slots.drain(start..slots.len() - end).collect();
-    let places: FxHashMap<_, _> = between.iter().map(|slot| Arc::as_ptr(&slot.source)).zip(0..).collect();
-    let mut old: Vec<Option<RouteSlot>> = between.into_iter().map(Some).collect();
-    let mut furthest = 0_usize;
-    let routes = routes.get(start..routes.len() - end).unwrap_or_default();
-    let new = routes.iter().map(|route| {
-        let kept = places
-            .get(&Arc::as_ptr(route))
-            .and_then(|at| Some((*at, old.get_mut(*at)?.take()?)));
-        let Some((at, slot)) = kept else {
-            let slot = RouteSlot::new(route, context);
-            update.touch(&slot);
-            update.added.extend(slot.fragment.contributions.iter().cloned());
-            return slot;
-        };
-        // Of two routes that have changed order, this finds the one that is now later.
-        if at < furthest {
-            update.touch(&slot);
-        }
-        furthest = furthest.max(at);
-        slot
-    });
-    slots.splice(start..start, new);
-    for slot in old.into_iter().flatten() {
-        update.touch(&slot);
-        update.removed.extend(slot.fragment.contributions);
+    let CommonEnds { at_start, at_end } = common;
+    let mut changes = SlotChanges::default();
+    let mut old_slots = OldSlots::new(slots.drain(at_start..slots.len() - at_end).collect());
+
+    let new_routes = routes.get(at_start..routes.len() - at_end).unwrap_or_default();
+    let new_slots = new_routes
+        .iter()
+        .map(|route| old_slots.reuse_or_build(route, context, &mut changes));
+    slots.splice(at_start..at_start, new_slots);
+
+    for unused in old_slots.slots.into_iter().flatten() {
+        changes.touch(&unused);
+        changes.removed.extend(unused.fragment.contributions);
     }
-    update
+    changes
+}
+
+/// The slots that [`rearrange`] took out, and may put back.
+struct OldSlots {
+    /// In their old order. A slot that was reused is `None`.
+    slots: Vec<Option<RouteSlot>>,
+    /// The index of each slot, by the address of its route.
+    indexes: FxHashMap<*const HttpRoute, usize>,
+    /// The highest index that was reused so far.
+    highest_reused: usize,
+}
+
+impl OldSlots {
+    fn new(slots: Vec<RouteSlot>) -> Self {
+        let addresses = slots.iter().map(|slot| Arc::as_ptr(&slot.source));
+        let indexes = addresses.zip(0..).collect();
+        Self {
+            slots: slots.into_iter().map(Some).collect(),
+            indexes,
+            highest_reused: 0,
+        }
+    }
+
+    /// The old slot of `route`, or else a new one. Call it for the routes in their new order.
+    fn reuse_or_build(
+        &mut self,
+        route: &Arc<HttpRoute>,
+        context: &RouteContext<'_>,
+        changes: &mut SlotChanges,
+    ) -> RouteSlot {
+        if let Some(&index) = self.indexes.get(&Arc::as_ptr(route))
+            && let Some(slot) = self.slots.get_mut(index).and_then(Option::take)
+        {
+            let has_moved_back = index < self.highest_reused;
+            if has_moved_back {
+                changes.touch(&slot);
+            }
+            self.highest_reused = self.highest_reused.max(index);
+            return slot;
+        }
+
+        let slot = RouteSlot::new(route, context);
+        changes.touch(&slot);
+        changes.added.extend(slot.fragment.contributions.iter().cloned());
+        slot
+    }
 }
