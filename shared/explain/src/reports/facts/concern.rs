@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey, ObjectMeta};
+use gateway_api::raw_object::RawKind;
 use gateway_translate::decision::{ParentDecision, ParentOutcome};
 use gateway_translate::engine::assembly::RouteId;
 use gateway_xds::rate_limit_service::CLUSTER;
@@ -11,9 +13,9 @@ use gateway_xds::rate_limit_service::CLUSTER;
 use super::ExplainContext;
 use super::provenance::{clusters, configures_global_rate_limit, fleets_of, has_global_rate_limit, only_cluster};
 use super::requests::{RequestScope, RuleId};
-use super::usage::Usage;
 use crate::reports::filter::Filter;
 use crate::reports::question::{ExplainKind, ExplainQuery};
+use crate::reports::resolve;
 use crate::reports::traffic::services;
 
 /// The clusters that an answer covers, by IR key.
@@ -40,12 +42,13 @@ impl ClusterSelection {
         }
     }
 
+    /// Widens this selection so that it includes `others`.
     fn add(&mut self, others: Self) {
         match (self, others) {
             (Self::Named(names), Self::Named(others)) => names.extend(others),
             (_, Self::Unasked) => {}
-            (unasked @ Self::Unasked, others) => *unasked = others,
-            (all, _) => *all = Self::All,
+            (selection @ Self::Unasked, others) => *selection = others,
+            (selection, _) => *selection = Self::All,
         }
     }
 }
@@ -53,10 +56,8 @@ impl ClusterSelection {
 /// The fleets and clusters needed to answer `questions`.
 pub fn of_questions(context: &ExplainContext<'_>, questions: &[ExplainQuery]) -> EvidenceScope {
     let objects = questions.iter().map(|question| {
-        (
-            question.kind,
-            crate::reports::resolve(context, question.kind, &question.key),
-        )
+        let key = resolve(context, question.kind, &question.key);
+        (question.kind, key)
     });
     of_objects(context, objects)
 }
@@ -66,146 +67,182 @@ pub fn of_objects(
     context: &ExplainContext<'_>,
     objects: impl IntoIterator<Item = (ExplainKind, ObjectKey)>,
 ) -> EvidenceScope {
-    let translation = &context.outcome.translation;
     let mut scope = EvidenceScope::new();
-    let mut add = |ir_key: &Arc<str>, clusters: ClusterSelection| match scope.get_mut(ir_key) {
-        Some(known) => known.add(clusters),
-        None => drop(scope.insert(Arc::clone(ir_key), clusters)),
-    };
     for (kind, key) in objects {
         match kind {
-            ExplainKind::GatewayClass => {
-                let fleets = translation.fleets.values().filter(|fleet| *fleet.class == *key.name);
-                fleets.for_each(|fleet| add(&fleet.ir_key, ClusterSelection::All));
-            }
-            ExplainKind::Gateway | ExplainKind::ListenerSet => {
-                let gateway = match context.outcome.resources.listener_sets().get(&key) {
-                    Some(set) if kind == ExplainKind::ListenerSet => set.gateway(),
-                    _ => Some(key),
-                };
-                if let Some(gateway_context) = gateway.and_then(|gateway| translation.gateway(&gateway)) {
-                    add(&gateway_context.ir_key, ClusterSelection::All);
-                }
-            }
-            ExplainKind::Route(kind) => {
-                let route = translation.routes.get(&RouteId { kind, key });
-                for parent in route.into_iter().flat_map(|route| &route.parents) {
-                    if let ParentOutcome::Ours { ir_key, .. } = &parent.outcome {
-                        add(ir_key, ClusterSelection::Named(clusters_of(parent)));
-                    }
-                }
-            }
-            // It applies to listeners and routes, and has no backends.
-            ExplainKind::Raw(kind) => {
-                let object = context.outcome.resources.raw_objects().get(kind.names().kind, &key);
-                let fleets = object.map(|object| fleets_of(context, object)).unwrap_or_default();
-                let limiter = object
-                    .filter(|object| configures_global_rate_limit(object))
-                    .map(|_| CLUSTER.to_owned());
-                fleets
-                    .iter()
-                    .for_each(|ir_key| add(ir_key, ClusterSelection::Named(limiter.iter().cloned().collect())));
-                let of_policy = services::of_policies(context).get(&context.subject_of(ExplainKind::Raw(kind), &key));
-                for (ir_key, cluster) in of_policy.into_iter().flatten() {
-                    add(ir_key, ClusterSelection::Named([cluster.clone()].into()));
-                }
-            }
-            ExplainKind::Used(kind) => {
-                let usages = context.usages(kind);
-                let Some(Usage { users, clusters, .. }) = usages.get(&key) else {
-                    continue;
-                };
-                clusters
-                    .iter()
-                    .for_each(|(ir_key, names)| add(ir_key, ClusterSelection::Named(names.clone())));
-                let users: Vec<(ExplainKind, ObjectKey)> = users
-                    .iter()
-                    .filter_map(|(kind, key)| Some((ExplainKind::of(*kind)?, key.clone())))
-                    .collect();
-                let fleets = of_objects(context, users).into_keys();
-                fleets.for_each(|ir_key| add(&ir_key, ClusterSelection::Named(BTreeSet::new())));
-            }
+            ExplainKind::GatewayClass => add_class(&mut scope, context, &key),
+            ExplainKind::Gateway => add_gateway(&mut scope, context, &key),
+            ExplainKind::ListenerSet => add_listener_set(&mut scope, context, &key),
+            ExplainKind::Route(kind) => add_route(&mut scope, context, &RouteId { kind, key }),
+            ExplainKind::Raw(kind) => add_policy(&mut scope, context, kind, &key),
+            ExplainKind::Used(kind) => add_referenced_object(&mut scope, context, kind, &key),
         }
     }
     scope
 }
 
+/// Adds the fleet `ir_key` to `scope`, with these `clusters`.
+fn add_fleet(scope: &mut EvidenceScope, ir_key: &Arc<str>, clusters: ClusterSelection) {
+    let selection = scope.entry(Arc::clone(ir_key)).or_insert(ClusterSelection::Unasked);
+    selection.add(clusters);
+}
+
+fn add_class(scope: &mut EvidenceScope, context: &ExplainContext<'_>, key: &ObjectKey) {
+    for fleet in context.outcome.translation.fleets.values() {
+        if fleet.class == key.name {
+            add_fleet(scope, &fleet.ir_key, ClusterSelection::All);
+        }
+    }
+}
+
+fn add_gateway(scope: &mut EvidenceScope, context: &ExplainContext<'_>, key: &ObjectKey) {
+    if let Some(gateway) = context.outcome.translation.gateway(key) {
+        add_fleet(scope, &gateway.ir_key, ClusterSelection::All);
+    }
+}
+
+fn add_listener_set(scope: &mut EvidenceScope, context: &ExplainContext<'_>, key: &ObjectKey) {
+    let gateway = match context.outcome.resources.listener_sets().get(key) {
+        Some(set) => set.gateway(),
+        None => Some(key.clone()),
+    };
+    if let Some(gateway) = gateway {
+        add_gateway(scope, context, &gateway);
+    }
+}
+
+fn add_route(scope: &mut EvidenceScope, context: &ExplainContext<'_>, id: &RouteId) {
+    let Some(route) = context.outcome.translation.routes.get(id) else {
+        return;
+    };
+    for parent in &route.parents {
+        if let ParentOutcome::Ours { ir_key, .. } = &parent.outcome {
+            add_fleet(scope, ir_key, ClusterSelection::Named(clusters_of(parent)));
+        }
+    }
+}
+
+/// Adds the fleets of a policy. It has no backends, so only the clusters of the services that it calls are needed.
+fn add_policy(scope: &mut EvidenceScope, context: &ExplainContext<'_>, kind: RawKind, key: &ObjectKey) {
+    if let Some(policy) = context.outcome.resources.raw_objects().get(kind.names().kind, key) {
+        let mut clusters = BTreeSet::new();
+        if configures_global_rate_limit(policy) {
+            clusters.insert(CLUSTER.to_owned());
+        }
+        for ir_key in fleets_of(context, policy) {
+            add_fleet(scope, &ir_key, ClusterSelection::Named(clusters.clone()));
+        }
+    }
+
+    let subject = context.subject_of(ExplainKind::Raw(kind), key);
+    if let Some(service_clusters) = services::clusters_by_policy(context).get(&subject) {
+        for (ir_key, cluster) in service_clusters {
+            add_fleet(scope, ir_key, ClusterSelection::Named([cluster.clone()].into()));
+        }
+    }
+}
+
+/// Adds the clusters that route to an object such as a Service, and the fleets of the objects that refer to it.
+fn add_referenced_object(scope: &mut EvidenceScope, context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey) {
+    let usages = context.usages(kind);
+    let Some(usage) = usages.get(key) else {
+        return;
+    };
+    for (ir_key, names) in &usage.clusters {
+        add_fleet(scope, ir_key, ClusterSelection::Named(names.clone()));
+    }
+
+    let mut users = Vec::new();
+    for (user_kind, user_key) in &usage.users {
+        if let Some(user_kind) = ExplainKind::of(*user_kind) {
+            users.push((user_kind, user_key.clone()));
+        }
+    }
+    for ir_key in of_objects(context, users).keys() {
+        add_fleet(scope, ir_key, ClusterSelection::Named(BTreeSet::new()));
+    }
+}
+
 /// The rules whose recent requests are needed to explain `objects`, or all of `scope` if none are given.
 pub fn requests(scope: &EvidenceScope, objects: &[(ExplainKind, ObjectKey)]) -> RequestScope {
-    let queried = scope
-        .iter()
-        .filter(|(_, clusters)| **clusters != ClusterSelection::Unasked);
-    let routes = objects
-        .iter()
-        .map(|(kind, key)| kind.route().map(|kind| RuleId::of_route(kind.kind(), key)));
-    let routes = routes
-        .collect::<Option<BTreeSet<String>>>()
-        .filter(|routes| !routes.is_empty());
-    RequestScope {
-        fleets: queried.map(|(ir_key, _)| Arc::clone(ir_key)).collect(),
-        routes,
+    let mut fleets = BTreeSet::new();
+    for (ir_key, clusters) in scope {
+        if *clusters != ClusterSelection::Unasked {
+            fleets.insert(Arc::clone(ir_key));
+        }
     }
+    RequestScope {
+        fleets,
+        routes: route_prefixes(objects),
+    }
+}
+
+/// The prefixes of the rule names of `objects`; `None` unless there are objects and all of them are Routes.
+fn route_prefixes(objects: &[(ExplainKind, ObjectKey)]) -> Option<BTreeSet<String>> {
+    if objects.is_empty() {
+        return None;
+    }
+    let mut prefixes = BTreeSet::new();
+    for (kind, key) in objects {
+        let route_kind = kind.route()?;
+        prefixes.insert(RuleId::of_route(route_kind.kind(), key));
+    }
+    Some(prefixes)
 }
 
 /// The clusters a Route sends to through `parent`.
 fn clusters_of(parent: &ParentDecision) -> BTreeSet<String> {
-    let of_http = parent
-        .attachments()
-        .flat_map(|(_, _, routes)| routes)
-        .flat_map(|route| {
-            let limiter = has_global_rate_limit(route).then(|| CLUSTER.to_owned());
-            clusters(route)
-                .chain(services::of(route).into_iter().map(|service| service.cluster))
-                .chain(limiter)
-        });
-    let below = parent
-        .layer4_routes()
-        .filter_map(|(_, route)| only_cluster(route.destination()?));
-    of_http.chain(below).collect()
+    let mut names = BTreeSet::new();
+    for route in parent.attachments().flat_map(|(_, _, routes)| routes) {
+        names.extend(clusters(route));
+        names.extend(services::for_route(route).into_iter().map(|service| service.cluster));
+        if has_global_rate_limit(route) {
+            names.insert(CLUSTER.to_owned());
+        }
+    }
+    for (_, route) in parent.layer4_routes() {
+        names.extend(route.destination().and_then(only_cluster));
+    }
+    names
 }
 
 /// The objects that match `filter`.
 pub fn objects(context: &ExplainContext<'_>, filter: &Filter) -> Vec<(ExplainKind, ObjectKey)> {
+    let mut matching = Vec::new();
+    let mut add_if_matching = |kind: ExplainKind, key: ObjectKey, metadata: &ObjectMeta| {
+        if filter.matches_named(kind, &key.name, metadata) && !context.is_stand_in(kind.row(), &key) {
+            matching.push((kind, key));
+        }
+    };
+
     let resources = &context.outcome.resources;
-    let classes = resources
-        .gateway_classes()
-        .iter()
-        .map(|it| (ExplainKind::GatewayClass, it.key(), &it.metadata));
-    let gateways = resources
-        .gateways()
-        .iter()
-        .map(|it| (ExplainKind::Gateway, it.key(), &it.metadata));
-    let sets = resources
-        .listener_sets()
-        .iter()
-        .map(|it| (ExplainKind::ListenerSet, it.key(), &it.metadata));
-    let routes = context.outcome.translation.routes.keys().filter_map(|id| {
-        Some((
-            ExplainKind::Route(id.kind),
-            id.key.clone(),
-            context.route_metadata(id.kind, &id.key)?,
-        ))
-    });
-    let written = resources.raw_objects().iter();
-    let written = written.map(|it| (ExplainKind::Raw(it.id.kind), it.id.key.clone(), &it.metadata));
-    let used = filter.referenced_kinds().flat_map(|kind| {
-        let keys = resources.keys(kind.names().kind).into_iter();
-        keys.filter_map(move |key| {
-            Some((
-                ExplainKind::Used(kind),
-                key.clone(),
-                resources.metadata(kind.names().kind, &key)?,
-            ))
-        })
-    });
-    let all = classes
-        .chain(gateways)
-        .chain(sets)
-        .chain(routes)
-        .chain(written)
-        .chain(used);
-    let wanted = all.filter(|(kind, key, metadata)| {
-        filter.matches_named(*kind, &key.name, metadata) && !context.is_stand_in(kind.row(), key)
-    });
-    wanted.map(|(kind, key, _)| (kind, key)).collect()
+    for class in resources.gateway_classes().iter() {
+        add_if_matching(ExplainKind::GatewayClass, class.key(), &class.metadata);
+    }
+    for gateway in resources.gateways().iter() {
+        add_if_matching(ExplainKind::Gateway, gateway.key(), &gateway.metadata);
+    }
+    for set in resources.listener_sets().iter() {
+        add_if_matching(ExplainKind::ListenerSet, set.key(), &set.metadata);
+    }
+    for id in context.outcome.translation.routes.keys() {
+        if let Some(metadata) = context.route_metadata(id.kind, &id.key) {
+            add_if_matching(ExplainKind::Route(id.kind), id.key.clone(), metadata);
+        }
+    }
+    for object in resources.raw_objects().iter() {
+        add_if_matching(
+            ExplainKind::Raw(object.id.kind),
+            object.id.key.clone(),
+            &object.metadata,
+        );
+    }
+    for kind in filter.referenced_kinds() {
+        for key in resources.keys(kind.names().kind) {
+            if let Some(metadata) = resources.metadata(kind.names().kind, &key) {
+                add_if_matching(ExplainKind::Used(kind), key, metadata);
+            }
+        }
+    }
+    matching
 }

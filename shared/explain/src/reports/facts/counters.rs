@@ -9,14 +9,13 @@ use prost::Message as _;
 
 /// The name that Envoy's statistics have for the cluster `name`.
 pub(crate) fn stat_name(table: &XdsResources, name: &str) -> String {
-    let cluster = table
-        .of(ResourceType::Cluster)
-        .get(name)
-        .and_then(|it| Cluster::decode(it.body.as_ref()).ok());
-    let other = cluster
-        .map(|cluster| cluster.alt_stat_name)
-        .filter(|name| !name.is_empty());
-    other.as_deref().unwrap_or(name).replace(':', "_")
+    if let Some(resource) = table.of(ResourceType::Cluster).get(name)
+        && let Ok(cluster) = Cluster::decode(resource.body.as_ref())
+        && !cluster.alt_stat_name.is_empty()
+    {
+        return cluster.alt_stat_name.replace(':', "_");
+    }
+    name.replace(':', "_")
 }
 
 /// The counters of one Envoy.

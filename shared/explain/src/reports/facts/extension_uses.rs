@@ -7,6 +7,8 @@ use bytes::Bytes;
 use gateway_api::extension_server::{HookRequest, HookRequestId};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawObject;
+use gateway_ir::listener::http::HttpListener;
+use gateway_ir::tls::TlsConfig;
 use gateway_xds::objects_in;
 
 use gateway_pipeline::PipelineOutput;
@@ -60,68 +62,74 @@ pub(in crate::reports) struct ExtensionUses {
 pub(super) struct ExtensionUseIndex(HashMap<Bytes, ExtensionUses>);
 
 impl ExtensionUseIndex {
-    pub(super) fn of(outcome: &PipelineOutput) -> Self {
-        let mut all = Self::default();
+    pub(super) fn new(outcome: &PipelineOutput) -> Self {
+        let mut index = Self::default();
         for (ir_key, ir) in &outcome.translation.xds {
-            for (listener, route) in ir
-                .http
-                .iter()
-                .flat_map(|it| it.routes.iter().map(|route| (&it.core.name, route)))
-            {
-                for object in route.extension_refs.iter().filter_map(|it| it.object.as_ref()) {
-                    let [ir_key, route] = [ir_key, &route.name].map(Arc::clone);
-                    let reference = RouteReference {
-                        ir_key,
-                        listener: listener.as_str().into(),
-                        route,
-                    };
-                    all.0
-                        .entry(object.to_string().into())
-                        .or_default()
-                        .references
-                        .push(reference);
-                }
+            for listener in &ir.http {
+                index.add_route_references(ir_key, listener);
+                index.add_certificate_references(ir_key, &listener.core.name, listener.tls.as_ref());
             }
-            let http = ir.http.iter().map(|it| (&it.core, &it.tls));
-            let tcp = ir.tcp.iter().map(|it| (&it.core, &it.tls));
-            for (core, tls) in http.chain(tcp) {
-                for certificate in tls
-                    .iter()
-                    .flat_map(|it| &it.certificates)
-                    .filter_map(|it| it.extension.as_ref())
-                {
-                    let Some(object) = &certificate.object.object else {
-                        continue;
-                    };
-                    let gateway = ObjectKey::new(&certificate.gateway_namespace, &certificate.gateway_name);
-                    let ir_key = Arc::clone(ir_key);
-                    let listener = core.name.as_str().into();
-                    let reference = CertificateReference {
-                        ir_key,
-                        listener,
-                        gateway,
-                    };
-                    all.0
-                        .entry(object.to_string().into())
-                        .or_default()
-                        .listeners
-                        .push(reference);
-                }
+            for listener in &ir.tcp {
+                index.add_certificate_references(ir_key, &listener.core.name, listener.tls.as_ref());
             }
         }
         for (ir_key, snapshot) in &outcome.snapshots {
-            for (id, question) in &*snapshot.questions {
-                for object in objects_in(question) {
-                    let call = HookCall {
-                        ir_key: Arc::clone(ir_key),
-                        id: *id,
-                        request: Arc::clone(question),
-                    };
-                    all.0.entry(object).or_default().hook_calls.push(call);
-                }
+            for (id, request) in &*snapshot.questions {
+                index.add_hook_call(ir_key, *id, request);
             }
         }
-        all
+        index
+    }
+
+    /// Records the objects that the routes of `listener` refer to.
+    fn add_route_references(&mut self, ir_key: &Arc<str>, listener: &HttpListener) {
+        for route in listener.routes.iter() {
+            for reference in &route.extension_refs {
+                let Some(object) = &reference.object else {
+                    continue;
+                };
+                self.uses_mut(object.to_string().into())
+                    .references
+                    .push(RouteReference {
+                        ir_key: Arc::clone(ir_key),
+                        listener: listener.core.name.as_str().into(),
+                        route: Arc::clone(&route.name),
+                    });
+            }
+        }
+    }
+
+    /// Records the objects that a listener uses as certificates.
+    fn add_certificate_references(&mut self, ir_key: &Arc<str>, listener: &str, tls: Option<&TlsConfig>) {
+        let Some(tls) = tls else { return };
+        for certificate in &tls.certificates {
+            if let Some(extension) = &certificate.extension
+                && let Some(object) = &extension.object.object
+            {
+                self.uses_mut(object.to_string().into())
+                    .listeners
+                    .push(CertificateReference {
+                        ir_key: Arc::clone(ir_key),
+                        listener: listener.into(),
+                        gateway: ObjectKey::new(&extension.gateway_namespace, &extension.gateway_name),
+                    });
+            }
+        }
+    }
+
+    /// Records the objects that a request to an extension server includes.
+    fn add_hook_call(&mut self, ir_key: &Arc<str>, id: HookRequestId, request: &Arc<HookRequest>) {
+        for manifest in objects_in(request) {
+            self.uses_mut(manifest).hook_calls.push(HookCall {
+                ir_key: Arc::clone(ir_key),
+                id,
+                request: Arc::clone(request),
+            });
+        }
+    }
+
+    fn uses_mut(&mut self, manifest: Bytes) -> &mut ExtensionUses {
+        self.0.entry(manifest).or_default()
     }
 
     pub(super) fn uses_of(&self, object: &RawObject) -> ExtensionUses {

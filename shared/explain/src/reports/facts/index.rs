@@ -37,48 +37,42 @@ impl XdsIndex {
     }
 
     /// The index of `table`.
-    pub(in crate::reports) fn of(table: &XdsResources) -> Self {
+    pub(in crate::reports) fn new(table: &XdsResources) -> Self {
         let mut index = Self::default();
         for resource in table.of(ResourceType::Listener).iter() {
-            let Ok(listener) = Listener::decode(resource.body.as_ref()) else {
-                continue;
-            };
-            let filters = listener
-                .listener_filters
-                .iter()
-                .filter_map(|filter| match &filter.config_type {
-                    Some(ListenerFilterConfig::TypedConfig(config)) => Some(config),
-                    _ => None,
-                });
-            for cluster in filters.flat_map(udp_clusters) {
-                index
-                    .proxied
-                    .entry(cluster)
-                    .or_default()
-                    .insert(resource.name.to_string());
-            }
-            for chain in listener.filter_chains.iter().chain(&listener.default_filter_chain) {
-                index
-                    .listeners
-                    .extend(route_configurations(chain).map(|name| (name, resource.name.to_string())));
-                for cluster in chain.filters.iter().flat_map(tcp_clusters) {
-                    index
-                        .proxied
-                        .entry(cluster)
-                        .or_default()
-                        .insert(resource.name.to_string());
-                }
+            if let Ok(listener) = Listener::decode(resource.body.as_ref()) {
+                index.add_listener(&resource.name, &listener);
             }
         }
         for resource in table.of(ResourceType::Route).iter() {
             for host in hosts(&resource.body) {
-                let place = || (resource.name.to_string(), host.name().to_owned());
-                index
-                    .hosts
-                    .extend(host.route_names().map(|route| (route.to_owned(), place())));
+                for route in host.route_names() {
+                    let place = (resource.name.to_string(), host.name().to_owned());
+                    index.hosts.insert(route.to_owned(), place);
+                }
             }
         }
         index
+    }
+
+    /// Records the route configurations and the clusters that the listener `name` refers to.
+    fn add_listener(&mut self, name: &str, listener: &Listener) {
+        let mut clusters = Vec::new();
+        for filter in &listener.listener_filters {
+            if let Some(ListenerFilterConfig::TypedConfig(config)) = &filter.config_type {
+                clusters.extend(udp_clusters(config));
+            }
+        }
+        for chain in listener.filter_chains.iter().chain(&listener.default_filter_chain) {
+            clusters.extend(chain.filters.iter().flat_map(tcp_clusters));
+            for configuration in route_configurations(chain) {
+                self.listeners.insert(configuration, name.to_owned());
+            }
+        }
+
+        for cluster in clusters {
+            self.proxied.entry(cluster).or_default().insert(name.to_owned());
+        }
     }
 }
 
@@ -90,10 +84,10 @@ pub(crate) fn tcp_clusters(filter: &Filter) -> Vec<String> {
     if !config.type_url.ends_with(".TcpProxy") {
         return Vec::new();
     }
-    match TcpProxy::decode(config.value.as_slice())
-        .ok()
-        .and_then(|proxy| proxy.cluster_specifier)
-    {
+    let Ok(proxy) = TcpProxy::decode(config.value.as_slice()) else {
+        return Vec::new();
+    };
+    match proxy.cluster_specifier {
         Some(ClusterSpecifier::Cluster(name)) => vec![name],
         Some(ClusterSpecifier::WeightedClusters(weighted)) => {
             weighted.clusters.into_iter().map(|cluster| cluster.name).collect()

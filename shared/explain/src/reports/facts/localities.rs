@@ -8,6 +8,7 @@ use envoy_types::pb::envoy::extensions::load_balancing_policies::common::v3::loc
 use envoy_types::pb::envoy::extensions::load_balancing_policies::least_request::v3::LeastRequest;
 use envoy_types::pb::envoy::extensions::load_balancing_policies::random::v3::Random;
 use envoy_types::pb::envoy::extensions::load_balancing_policies::round_robin::v3::RoundRobin;
+use envoy_types::pb::google::protobuf::Any;
 use envoy_types::pb::google::protobuf::value::Kind as Value;
 use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
@@ -29,56 +30,69 @@ pub struct Locality {
 
 /// The localities of a cluster in `table` whose source object is known.
 pub fn localities(table: &XdsResources, cluster: &str) -> Vec<Locality> {
-    let sent = table.of(ResourceType::Endpoints).get(cluster);
-    let sent = sent.and_then(|resource| ClusterLoadAssignment::decode(resource.body.as_ref()).ok());
-    let own = || {
-        let cluster = table.of(ResourceType::Cluster).get(cluster)?;
-        Cluster::decode(cluster.body.as_ref()).ok()?.load_assignment
+    let Some(assignment) = load_assignment(table, cluster) else {
+        return Vec::new();
     };
-    let groups = sent
-        .or_else(own)
-        .into_iter()
-        .flat_map(|assignment| assignment.endpoints);
-    let known = groups.filter_map(|group| {
-        let (object, port) = group.metadata.as_ref().and_then(object_in_metadata)?;
-        let region = group.locality.map(|locality| locality.region).unwrap_or_default();
-        Some(Locality {
-            region,
-            object,
-            port,
-            endpoints: group.lb_endpoints.len(),
-        })
-    });
-    known.collect()
+    let mut localities = Vec::new();
+    for group in assignment.endpoints {
+        if let Some((object, port)) = group.metadata.as_ref().and_then(object_in_metadata) {
+            localities.push(Locality {
+                region: group.locality.map(|locality| locality.region).unwrap_or_default(),
+                object,
+                port,
+                endpoints: group.lb_endpoints.len(),
+            });
+        }
+    }
+    localities
+}
+
+/// The endpoints of a cluster: those sent over EDS, or else those in the cluster itself.
+fn load_assignment(table: &XdsResources, cluster: &str) -> Option<ClusterLoadAssignment> {
+    if let Some(resource) = table.of(ResourceType::Endpoints).get(cluster)
+        && let Ok(assignment) = ClusterLoadAssignment::decode(resource.body.as_ref())
+    {
+        return Some(assignment);
+    }
+    let resource = table.of(ResourceType::Cluster).get(cluster)?;
+    Cluster::decode(resource.body.as_ref()).ok()?.load_assignment
 }
 
 /// The share of healthy endpoints, in percent, below which Envoy sends to all endpoints; 0 if it never does.
 pub(crate) fn panic_threshold(cluster: &Cluster) -> f64 {
     const DEFAULT: f64 = 50.0;
-    let policies = cluster.load_balancing_policy.iter().flat_map(|it| &it.policies);
-    let mut configs = policies.filter_map(|it| it.typed_extension_config.as_ref()?.typed_config.as_ref());
-    let fails = configs.any(|config| {
-        let localities = match config.type_url.rsplit('.').next() {
-            Some("LeastRequest") => LeastRequest::decode(&*config.value)
-                .ok()
-                .and_then(|it| it.locality_lb_config),
-            Some("RoundRobin") => RoundRobin::decode(&*config.value)
-                .ok()
-                .and_then(|it| it.locality_lb_config),
-            Some("Random") => Random::decode(&*config.value).ok().and_then(|it| it.locality_lb_config),
-            _ => None,
-        };
-        let specifier = localities.and_then(|it| it.locality_config_specifier);
-        matches!(specifier, Some(LocalityConfigSpecifier::ZoneAwareLbConfig(zones)) if zones.fail_traffic_on_panic)
-    });
-    let given = cluster
-        .common_lb_config
-        .as_ref()
-        .and_then(|it| it.healthy_panic_threshold);
-    if fails {
-        0.0
-    } else {
-        given.map_or(DEFAULT, |it| it.value)
+    let policies = cluster
+        .load_balancing_policy
+        .iter()
+        .flat_map(|balancing| &balancing.policies);
+    for policy in policies {
+        if let Some(extension) = &policy.typed_extension_config
+            && extension.typed_config.as_ref().is_some_and(fails_traffic_on_panic)
+        {
+            return 0.0;
+        }
+    }
+
+    let common = cluster.common_lb_config.as_ref();
+    let threshold = common.and_then(|common| common.healthy_panic_threshold);
+    threshold.map_or(DEFAULT, |percent| percent.value)
+}
+
+/// Whether a load balancing policy fails requests in panic mode, instead of sending them to all endpoints.
+fn fails_traffic_on_panic(policy: &Any) -> bool {
+    let encoded = policy.value.as_slice();
+    let decoded = match policy.type_url.rsplit('.').next() {
+        Some("LeastRequest") => LeastRequest::decode(encoded).map(|policy| policy.locality_lb_config),
+        Some("RoundRobin") => RoundRobin::decode(encoded).map(|policy| policy.locality_lb_config),
+        Some("Random") => Random::decode(encoded).map(|policy| policy.locality_lb_config),
+        _ => return false,
+    };
+    let Ok(Some(locality_config)) = decoded else {
+        return false;
+    };
+    match locality_config.locality_config_specifier {
+        Some(LocalityConfigSpecifier::ZoneAwareLbConfig(zones)) => zones.fail_traffic_on_panic,
+        _ => false,
     }
 }
 
@@ -90,29 +104,24 @@ pub(crate) fn panic_threshold_in(table: &XdsResources, name: &str) -> Option<f64
 
 /// The object and port named in our `envoy-gateway` filter metadata.
 pub(crate) fn object_in_metadata(metadata: &Metadata) -> Option<(ReportedObject, Option<String>)> {
-    let resources = metadata
-        .filter_metadata
-        .get("envoy-gateway")?
-        .fields
-        .get("resources")?
-        .kind
-        .as_ref()?;
-    let Value::ListValue(resources) = resources else {
+    let fields = &metadata.filter_metadata.get("envoy-gateway")?.fields;
+    let Some(Value::ListValue(resources)) = &fields.get("resources")?.kind else {
         return None;
     };
-    let Some(Value::StructValue(object)) = resources.values.first()?.kind.as_ref() else {
+    let Some(Value::StructValue(resource)) = &resources.values.first()?.kind else {
         return None;
     };
-    let text = |field: &str| match object.fields.get(field)?.kind.as_ref()? {
-        Value::StringValue(text) => Some(text.clone()),
+
+    let string_field = |name: &str| match &resource.fields.get(name)?.kind {
+        Some(Value::StringValue(text)) => Some(text.clone()),
         _ => None,
     };
     let object = ReportedObject {
-        kind: text("kind")?,
-        namespace: text("namespace")?,
-        name: text("name")?,
+        kind: string_field("kind")?,
+        namespace: string_field("namespace")?,
+        name: string_field("name")?,
         generation: None,
         origin: None,
     };
-    Some((object, text("sectionName")))
+    Some((object, string_field("sectionName")))
 }

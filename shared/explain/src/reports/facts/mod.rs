@@ -20,11 +20,11 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use evidence::{AdminFacts, FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown};
+use evidence::{AdminFacts, FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts};
 use extension_uses::{ExtensionUseIndex, ExtensionUses};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest};
-use gateway_api::raw_object::{RawObject, of_extension_key};
+use gateway_api::raw_object::{RawObject, split_extension_key};
 use gateway_translate::decision::RouteKind;
 use gateway_translate::fleets::fleet::ListenerContext;
 use gateway_xds::table::XdsResources;
@@ -116,8 +116,11 @@ impl<'a> ExplainContext<'a> {
     /// Why an object is unknown, if it may exist but couldn't be read.
     pub fn why_unread(&self, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
         let why = self.cluster_read()?.unread.object(kind, key)?;
-        let is_there = self.outcome.resources.metadata(kind.names().kind, key).is_some();
-        (!is_there || self.is_stand_in(kind, key)).then_some(why)
+        let is_stored = self.outcome.resources.metadata(kind.names().kind, key).is_some();
+        if is_stored && !self.is_stand_in(kind, key) {
+            return None;
+        }
+        Some(why)
     }
 
     /// Filters `keys`, objects of `resource`, to those that suggestions may name.
@@ -152,26 +155,29 @@ impl<'a> ExplainContext<'a> {
 
     /// The message for when there is no object of `kind` that suggestions may name.
     pub(super) fn no_object_message(&self, kind: &str) -> String {
-        match self.visible {
-            VisibleObjects::Everything if self.cluster_read().is_none_or(|it| it.unread.lists.is_empty()) => {
-                format!("no {kind} at all")
-            }
-            VisibleObjects::Everything | VisibleObjects::Only(_) => format!("no {kind} that you may list"),
+        let is_all_listed = self
+            .cluster_read()
+            .is_none_or(|reading| reading.unread.lists.is_empty());
+        if is_all_listed && self.visible == VisibleObjects::Everything {
+            format!("no {kind} at all")
+        } else {
+            format!("no {kind} that you may list")
         }
     }
 
     /// The object of `kind` with this key, as reports name it.
     pub fn subject(&self, kind: &str, key: &ObjectKey) -> ReportedObject {
-        let generation = self
-            .outcome
-            .resources
-            .metadata(kind, key)
-            .map(|metadata| metadata.generation);
         // The key of an extension resource includes its real kind.
-        let extension = of_extension_key(key).filter(|_| kind == ObjectKind::Extension.names().kind);
-        let (own_kind, name) = extension.map_or((kind, &*key.name), |(_, kind, name)| (kind, name));
+        let is_extension = kind == ObjectKind::Extension.names().kind;
+        let (real_kind, name) = match split_extension_key(key) {
+            Some((_group, real_kind, name)) if is_extension => (real_kind, name),
+            _ => (kind, &*key.name),
+        };
+
+        let metadata = self.outcome.resources.metadata(kind, key);
+        let generation = metadata.map(|metadata| metadata.generation);
         ReportedObject {
-            kind: own_kind.to_owned(),
+            kind: real_kind.to_owned(),
             namespace: key.namespace.to_string(),
             name: name.to_owned(),
             generation: generation.filter(|generation| *generation > 0),
@@ -201,17 +207,13 @@ impl<'a> ExplainContext<'a> {
         listener: &ListenerContext,
     ) -> impl Iterator<Item = (ObjectKey, Option<&'a [u8]>)> {
         let secrets = self.outcome.resources.secrets();
-        listener
-            .listener
-            .tls
-            .iter()
-            .flat_map(|tls| &tls.certificate_refs)
-            .map(move |reference| {
-                let namespace = reference.namespace.as_deref().unwrap_or(&listener.parent.key.namespace);
-                let key = ObjectKey::new(namespace, &reference.name);
-                let chain = secrets.get(&key).and_then(|secret| secret.value("tls.crt"));
-                (key, chain)
-            })
+        let references = listener.listener.tls.iter().flat_map(|tls| &tls.certificate_refs);
+        references.map(move |reference| {
+            let namespace = reference.namespace.as_deref().unwrap_or(&listener.parent.key.namespace);
+            let key = ObjectKey::new(namespace, &reference.name);
+            let chain = secrets.get(&key).and_then(|secret| secret.value("tls.crt"));
+            (key, chain)
+        })
     }
 
     /// The layer `name` when live state can't decide it: because of `reason`, or because only files were read.
@@ -234,31 +236,51 @@ impl<'a> ExplainContext<'a> {
             .ok_or_else(|| format!("the agent has no data on the proxies of {ir_key} yet"))
     }
 
-    /// Whether the request log has all recent requests of a fleet. Otherwise Envoy's counters have to do: the log is
-    /// switched off, or the agent has just started.
+    /// Whether the request log has all recent requests of a fleet. It doesn't if it is switched off, or if the agent
+    /// has just started. Reports then use Envoy's counters.
     pub(crate) fn has_request_log(&self, ir_key: &Arc<str>) -> bool {
-        let Some(all) = self.live.and_then(|live| live.requests.as_ref()) else {
+        let Some(recent) = self.live.and_then(|live| live.requests.as_ref()) else {
             return false;
         };
-        let first = requests::RuleId {
+
+        // The map is sorted by fleet, and no rule name sorts before the empty one.
+        let start_of_fleet = requests::RuleId {
             ir_key: Arc::clone(ir_key),
             rule: Arc::default(),
         };
-        let is_settled = |proxy: &evidence::ProxyFacts| proxy.connected_seconds >= requests::WINDOW_SECONDS;
-        all.range(first..).next().is_some_and(|(id, _)| id.ir_key == *ir_key)
-            || matches!(self.fleet(ir_key).map(|fleet| &fleet.proxies), Ok(MaybeKnown::Is(all)) if all.iter().all(is_settled))
+        let first_entry = recent.range(start_of_fleet..).next();
+        if first_entry.is_some_and(|(id, _)| id.ir_key == *ir_key) {
+            return true;
+        }
+
+        // A log without entries is complete if every proxy has been connected for the whole window.
+        let Some(proxies) = self.known_proxies(ir_key) else {
+            return false;
+        };
+        proxies
+            .iter()
+            .all(|proxy| proxy.connected_seconds >= requests::WINDOW_SECONDS)
+    }
+
+    /// The proxies of one fleet, if they are known.
+    fn known_proxies(&self, ir_key: &str) -> Option<&'a [ProxyFacts]> {
+        match &self.fleet(ir_key).ok()?.proxies {
+            MaybeKnown::Is(proxies) => Some(proxies),
+            MaybeKnown::Unknown(_) => None,
+        }
     }
 
     /// The admin data of the connected proxies of a fleet that responded.
     pub(crate) fn admin_facts(&self, ir_key: &str) -> Vec<&'a AdminFacts> {
-        let Ok(MaybeKnown::Is(proxies)) = self.fleet(ir_key).map(|fleet| &fleet.proxies) else {
-            return Vec::new();
-        };
-        let admin = |proxy: &'a evidence::ProxyFacts| match &proxy.admin {
-            Some(MaybeKnown::Is(admin)) if proxy.connected => Some(admin),
-            _ => None,
-        };
-        proxies.iter().filter_map(admin).collect()
+        let mut responses = Vec::new();
+        for proxy in self.known_proxies(ir_key).unwrap_or_default() {
+            if proxy.connected
+                && let Some(MaybeKnown::Is(admin)) = &proxy.admin
+            {
+                responses.push(admin);
+            }
+        }
+        responses
     }
 
     /// The infrastructure state of one fleet, if known.
@@ -289,7 +311,7 @@ impl<'a> ExplainContext<'a> {
     /// Where an extension resource is used.
     pub(super) fn extension_uses(&self, object: &RawObject) -> ExtensionUses {
         self.extension_uses
-            .get_or_init(|| ExtensionUseIndex::of(self.outcome))
+            .get_or_init(|| ExtensionUseIndex::new(self.outcome))
             .uses_of(object)
     }
 
@@ -298,13 +320,9 @@ impl<'a> ExplainContext<'a> {
         if let Some(known) = self.usages.borrow().get(&kind) {
             return Rc::clone(known);
         }
-        let tables = self
-            .outcome
-            .translation
-            .fleets
-            .keys()
-            .filter_map(|ir_key| Some((ir_key, self.table(ir_key).ok()?)));
-        let usages = Rc::new(usage::of_all(kind, &self.outcome.resources, tables));
+        let ir_keys = self.outcome.translation.fleets.keys();
+        let tables = ir_keys.filter_map(|ir_key| Some((ir_key, self.table(ir_key).ok()?)));
+        let usages = Rc::new(usage::for_kind(kind, &self.outcome.resources, tables));
         self.usages.borrow_mut().insert(kind, Rc::clone(&usages));
         usages
     }
@@ -314,7 +332,7 @@ impl<'a> ExplainContext<'a> {
         if let Some(known) = self.indexes.borrow().get(ir_key) {
             return Rc::clone(known);
         }
-        let index = Rc::new(self.table(ir_key).map(XdsIndex::of).unwrap_or_default());
+        let index = Rc::new(self.table(ir_key).map(XdsIndex::new).unwrap_or_default());
         self.indexes.borrow_mut().insert(Arc::clone(ir_key), Rc::clone(&index));
         index
     }
@@ -340,27 +358,45 @@ pub(crate) fn value_at<'v>(manifest: &'v Value, path: &str) -> Option<&'v Value>
 
 /// The object reference at or enclosing `path` in `manifest`, with its path.
 pub(super) fn reference_at<'v, 'p>(manifest: &'v Value, path: &'p str) -> Option<(&'p str, &'v Value)> {
-    // Many values have a `name`; only the field name shows that this one is an object reference.
-    let is_reference = |(path, value): &(&str, &Value)| {
-        let field = path
-            .rsplit('.')
-            .next()
-            .unwrap_or_default()
-            .split('[')
-            .next()
-            .unwrap_or_default();
-        let refers = ["Ref", "Refs", "Secret"].iter().any(|ending| field.ends_with(ending)) || field == "users";
-        refers && value.get("name").is_some_and(Value::is_string)
-    };
-    let ends = path.match_indices(['.', '[']).map(|(end, _)| end).chain([path.len()]);
-    let around = ends
-        .collect::<Vec<_>>()
-        .into_iter()
-        .rev()
-        .filter_map(|end| path.get(..end));
-    around
-        .filter_map(|path| Some((path, value_at(manifest, path)?)))
-        .find(is_reference)
+    let mut path = path;
+    loop {
+        if let Some(value) = value_at(manifest, path)
+            && is_object_reference(path, value)
+        {
+            return Some((path, value));
+        }
+        let (parent, _last_step) = path.rsplit_once(['.', '['])?;
+        path = parent;
+    }
+}
+
+/// Whether `value`, which is at `path`, refers to an object. Many values have a `name`, so the field's name decides.
+fn is_object_reference(path: &str, value: &Value) -> bool {
+    let last_step = path.rsplit('.').next().unwrap_or_default();
+    let field = last_step.split('[').next().unwrap_or_default();
+    let is_reference_field = field == "users" || ["Ref", "Refs", "Secret"].iter().any(|ending| field.ends_with(ending));
+    is_reference_field && value.get("name").is_some_and(Value::is_string)
+}
+
+/// The object reference at or enclosing `path` in `manifest`, or else the value at `path`.
+pub(super) fn reference_or_value_at<'v>(manifest: &'v Value, path: &str) -> Option<&'v Value> {
+    match reference_at(manifest, path) {
+        Some((_, reference)) => Some(reference),
+        None => value_at(manifest, path),
+    }
+}
+
+/// The items of the list at `path` in `manifest`; none if there is no list.
+pub(super) fn items_at<'v>(manifest: &'v Value, path: &str) -> &'v [Value] {
+    value_at(manifest, path).map(list_items).unwrap_or_default()
+}
+
+/// The items of `value`; none if it isn't a list.
+pub(super) fn list_items(value: &Value) -> &[Value] {
+    match value {
+        Value::Array(items) => items,
+        _ => &[],
+    }
 }
 
 #[cfg(test)]

@@ -42,27 +42,24 @@ impl Sources {
     /// The faults that may have kept the object from being read: its own, or else those of documents whose object can't
     /// be identified.
     pub(in crate::reports) fn faults_of(&self, kind: &str, key: &ObjectKey) -> Vec<&Remark> {
-        let is_of_it = |fault: &&Remark| fault.is_about(kind, key) || fault.is_unknown_kind_for(key);
-        let of_it: Vec<&Remark> = self.faults.iter().filter(is_of_it).collect();
-        let is_nameless = |fault: &&Remark| fault.object.as_ref().is_none_or(|object| object == kind);
-        if of_it.is_empty() {
-            self.faults.iter().filter(is_nameless).collect()
-        } else {
-            of_it
+        let is_about_object = |fault: &&Remark| fault.is_about(kind, key) || fault.is_unknown_kind_for(key);
+        let own_faults: Vec<&Remark> = self.faults.iter().filter(is_about_object).collect();
+        if !own_faults.is_empty() {
+            return own_faults;
         }
+        let is_nameless = |fault: &&Remark| fault.object.as_ref().is_none_or(|object| object == kind);
+        self.faults.iter().filter(is_nameless).collect()
     }
 
     /// The object's first unknown field, at `within` or below, that has an obvious correction.
     pub(in crate::reports) fn unknown_field(&self, kind: &str, key: &ObjectKey, within: &str) -> Option<&Remark> {
-        let has_correction = |it: &Remark| it.instead.as_ref().is_some_and(|instead| !instead.value.is_null());
-        let of_it = self
-            .warnings
-            .iter()
-            .filter(|it| has_correction(it) && it.is_about(kind, key));
-        of_it.into_iter().find(|it| {
-            it.field()
+        self.warnings.iter().find(|warning| {
+            let has_correction = warning.instead.as_ref().is_some_and(|instead| !instead.value.is_null());
+            let is_within = warning
+                .field()
                 .strip_prefix(within)
-                .is_some_and(|rest| rest.starts_with('.'))
+                .is_some_and(|rest| rest.starts_with('.'));
+            has_correction && is_within && warning.is_about(kind, key)
         })
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
 use gateway_api::gateway_api::gateway_class::GatewayClass;
+use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{RawKind, RawObject};
 use gateway_ir::destination::RouteDestination;
@@ -19,7 +20,7 @@ use gateway_xds::{EMPTY_CLUSTER, LOG_CLUSTER, plain_name, rate_limit_service};
 
 use super::ExplainContext;
 use super::evidence::MaybeKnown;
-use super::extension_uses::RouteReference;
+use super::index::XdsIndex;
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{GeneratedNames, ReportedObject};
 
@@ -69,38 +70,14 @@ pub(in crate::reports) fn of_route(context: &ExplainContext<'_>, parents: &[&Par
             else {
                 continue;
             };
+
             if let Some(destination) = layer4.as_ref().and_then(Layer4Route::destination) {
                 let generated = provenance.entry(Arc::clone(ir_key)).or_default();
-                let clusters = only_cluster(destination);
-                // Without a valid backend, the listener still refers to a cluster with the destination's name.
-                let listeners = index
-                    .proxied
-                    .get(clusters.as_deref().unwrap_or(&destination.name))
-                    .into_iter()
-                    .flatten();
-                generated.listeners.extend(listeners.cloned());
-                if generated.listeners.is_empty() {
-                    // If no listener is in the index, fall back to the IR listener's name.
-                    generated.listeners.insert(listener.ir_name.to_string());
-                }
-                generated.clusters.extend(clusters);
+                generated.add_layer4_route(&index, &listener.ir_name, destination);
             }
-            if routes.is_empty() {
-                continue;
-            }
-            let generated = provenance.entry(Arc::clone(ir_key)).or_default();
             for route in routes {
-                // If the route isn't in the index, fall back to its listener's name.
-                let host = index.hosts.get(&*route.name);
-                let configuration = host.map_or(&*listener.ir_name, |(configuration, _)| configuration);
-                generated.listeners.extend(index.listeners.get(configuration).cloned());
-                generated.route_configurations.insert(configuration.to_owned());
-                generated.routes.insert(route.name.to_string());
-                generated.virtual_hosts.extend(host.map(|(_, host)| host.clone()));
-                generated
-                    .clusters
-                    .extend(clusters(route).chain(required_service_clusters(route)));
-                generated.counted |= has_global_rate_limit(route);
+                let generated = provenance.entry(Arc::clone(ir_key)).or_default();
+                generated.add_http_route(&index, &listener.ir_name, route);
             }
         }
     }
@@ -114,22 +91,19 @@ pub(in crate::reports) fn of_fleets<'k>(
 ) -> Provenance {
     let mut provenance = listeners_and_routes_of(context, fleets);
     for (ir_key, generated) in &mut provenance {
-        generated.clusters = context
-            .table(ir_key)
-            .map(|table| names(table, ResourceType::Cluster))
-            .unwrap_or_default();
+        if let Ok(table) = context.table(ir_key) {
+            generated.clusters = names(table, ResourceType::Cluster);
+        }
         // This cluster is meant to have no endpoints.
         generated.clusters.remove(EMPTY_CLUSTER);
         // No client's request depends on this one.
         generated.clusters.remove(LOG_CLUSTER);
         // The rate limit service's cluster is checked separately.
         generated.counted = generated.clusters.remove(rate_limit_service::CLUSTER);
+
         // Another controller has other clusters of its own. Those of Routes are judged with their Routes.
-        if let (Some(_), Ok(MaybeKnown::Is(proxies))) = (
-            context.cluster_read(),
-            context.fleet(ir_key).map(|fleet| &fleet.proxies),
-        ) {
-            for proxy in proxies {
+        if context.cluster_read().is_some() {
+            for proxy in context.known_proxies(ir_key).unwrap_or_default() {
                 if let Some(MaybeKnown::Is(admin)) = &proxy.admin {
                     generated.clusters.retain(|name| admin.has_cluster(name));
                 }
@@ -144,15 +118,16 @@ pub(in crate::reports) fn listeners_and_routes_of<'k>(
     context: &ExplainContext<'_>,
     fleets: impl IntoIterator<Item = &'k Arc<str>>,
 ) -> Provenance {
-    let entries = |ir_key: &'k Arc<str>| {
-        let generated = context.table(ir_key).map(|table| GeneratedResources {
-            listeners: names(table, ResourceType::Listener),
-            route_configurations: names(table, ResourceType::Route),
-            ..GeneratedResources::default()
-        });
-        (Arc::clone(ir_key), generated.unwrap_or_default())
-    };
-    fleets.into_iter().map(entries).collect()
+    let mut provenance = Provenance::new();
+    for ir_key in fleets {
+        let mut generated = GeneratedResources::default();
+        if let Ok(table) = context.table(ir_key) {
+            generated.listeners = names(table, ResourceType::Listener);
+            generated.route_configurations = names(table, ResourceType::Route);
+        }
+        provenance.insert(Arc::clone(ir_key), generated);
+    }
+    provenance
 }
 
 fn names(table: &XdsResources, kind: ResourceType) -> BTreeSet<String> {
@@ -170,11 +145,11 @@ pub(in crate::reports) fn fleets_of(context: &ExplainContext<'_>, policy: &RawOb
 
 /// The listeners and route configurations that a policy affects, without clusters.
 pub(in crate::reports) fn of_policy(context: &ExplainContext<'_>, policy: &RawObject) -> Provenance {
-    let neighbours = listeners_on_target_ports(context, policy);
-    let mut provenance = listeners_and_routes_of(context, neighbours.keys());
+    let affected = listeners_on_target_ports(context, policy);
+    let mut provenance = listeners_and_routes_of(context, affected.keys());
     for (ir_key, generated) in &mut provenance {
         generated.counted = configures_global_rate_limit(policy);
-        if let Some(Some(listeners)) = neighbours.get(ir_key) {
+        if let Some(AffectedListeners::Named(listeners)) = affected.get(ir_key) {
             generated.keep_ports_of(listeners);
         }
     }
@@ -187,16 +162,22 @@ pub(in crate::reports) fn of_listener(
     gateway: &GatewayContext,
     listener: &ListenerContext,
 ) -> Provenance {
-    let of_port = gateway
+    let on_same_port = listeners_on_ports(gateway, &[listener.listener.port]);
+    let mut provenance = listeners_and_routes_of(context, [&gateway.ir_key]);
+    for generated in provenance.values_mut() {
+        generated.keep_ports_of(&on_same_port);
+    }
+    provenance
+}
+
+/// The IR names of the listeners of `gateway` that are on one of `ports`.
+fn listeners_on_ports(gateway: &GatewayContext, ports: &[i32]) -> BTreeSet<Arc<str>> {
+    gateway
         .listeners
         .iter()
-        .filter(|other| other.listener.port == listener.listener.port);
-    let names = of_port.map(|it| Arc::clone(&it.ir_name)).collect();
-    let mut provenance = listeners_and_routes_of(context, [&gateway.ir_key]);
-    provenance
-        .values_mut()
-        .for_each(|generated| generated.keep_ports_of(&names));
-    provenance
+        .filter(|listener| ports.contains(&listener.listener.port))
+        .map(|listener| Arc::clone(&listener.ir_name))
+        .collect()
 }
 
 /// The clusters that one rule of a Route sends to, plus those of the external services it requires.
@@ -206,14 +187,16 @@ pub(in crate::reports) fn of_rule(route: &RouteFragment, rule: usize) -> Provena
         let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
             continue;
         };
-        let of_http = routes_of(parent, rule).flat_map(|route| clusters(route).chain(required_service_clusters(route)));
-        // TLS, TCP and UDP Routes have a single rule.
-        let below = parent
-            .layer4_routes()
-            .filter_map(|(_, route)| only_cluster(route.destination()?));
         let generated = provenance.entry(Arc::clone(ir_key)).or_default();
-        generated.clusters.extend(of_http.chain(below));
-        generated.counted |= routes_of(parent, rule).any(|route| has_global_rate_limit(route));
+        for http_route in routes_of(parent, rule) {
+            generated.add_clusters_of(http_route);
+        }
+        // TLS, TCP and UDP Routes have a single rule.
+        for (_, layer4_route) in parent.layer4_routes() {
+            generated
+                .clusters
+                .extend(layer4_route.destination().and_then(only_cluster));
+        }
     }
     provenance
 }
@@ -226,91 +209,181 @@ pub(in crate::reports) fn routes_of(parent: &ParentDecision, rule: usize) -> imp
         .filter(move |route| rule_of(&route.name) == Some(rule))
 }
 
-/// By fleet: the IR names of the listeners that share a port with a policy's targets; `None` if it targets a whole
-/// GatewayClass.
-fn listeners_on_target_ports(
-    context: &ExplainContext<'_>,
-    policy: &RawObject,
-) -> BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> {
+/// The listeners of one fleet that a policy affects.
+enum AffectedListeners {
+    /// Every listener, for example because the policy targets a GatewayClass.
+    All,
+    /// The listeners with these IR names.
+    Named(BTreeSet<Arc<str>>),
+}
+
+/// The affected listeners, by the fleet's IR key.
+type AffectedFleets = BTreeMap<Arc<str>, AffectedListeners>;
+
+/// The listeners that share a port with a policy's targets.
+fn listeners_on_target_ports(context: &ExplainContext<'_>, policy: &RawObject) -> AffectedFleets {
     let resources = &context.outcome.resources;
     let translation = &context.outcome.translation;
-    let mut found: BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> = BTreeMap::new();
-    for place in (PolicyAncestors { resources, translation }).of(policy) {
-        let key = ObjectKey::new(place.namespace.as_deref().unwrap_or_default(), &place.name);
-        if place.kind.as_deref() == Some(GatewayClass::KIND) {
-            let fleets = translation.fleets.values().filter(|fleet| *fleet.class == *place.name);
-            found.extend(fleets.map(|fleet| (Arc::clone(&fleet.ir_key), None)));
-            continue;
-        }
-        let set = resources
-            .listener_sets()
-            .get(&key)
-            .filter(|_| place.kind.as_deref() == Some(ListenerSet::KIND));
-        let gateway = set.map_or_else(|| Some(key.clone()), |set| set.gateway());
-        let Some(gateway_context) = gateway.and_then(|gateway| translation.gateway(&gateway)) else {
-            continue;
-        };
-        let is_meant = |listener: &&ListenerContext| {
-            (set.is_none() || listener.parent.key == key)
-                && place
-                    .section_name
-                    .as_ref()
-                    .is_none_or(|section| listener.listener.name == *section)
-        };
-        let ports: BTreeSet<i32> = gateway_context
-            .listeners
-            .iter()
-            .filter(is_meant)
-            .map(|it| it.listener.port)
-            .collect();
-        let near = gateway_context
-            .listeners
-            .iter()
-            .filter(|it| ports.contains(&it.listener.port));
-        if let Some(names) = found
-            .entry(Arc::clone(&gateway_context.ir_key))
-            .or_insert_with(|| Some(BTreeSet::new()))
-        {
-            names.extend(near.map(|it| Arc::clone(&it.ir_name)));
+    let mut affected = AffectedFleets::new();
+
+    let ancestors = PolicyAncestors { resources, translation }.of(policy);
+    for ancestor in &ancestors {
+        if ancestor.kind.as_deref() == Some(GatewayClass::KIND) {
+            for fleet in translation
+                .fleets
+                .values()
+                .filter(|fleet| *fleet.class == *ancestor.name)
+            {
+                affected.insert(Arc::clone(&fleet.ir_key), AffectedListeners::All);
+            }
+        } else if let Some((gateway, ports)) = ports_of_ancestor(context, ancestor) {
+            add_listeners(&mut affected, &gateway.ir_key, listeners_on_ports(gateway, &ports));
         }
     }
+
     // The ancestor may be the policy or EnvoyProxy that calls the backend.
     if policy.id.kind == RawKind::BackendTlsPolicy {
         for ir_key in deciding_fleets(translation, policy) {
-            found.entry(ir_key).or_default();
+            affected.entry(ir_key).or_insert(AffectedListeners::All);
         }
     }
+
     if policy.id.kind == RawKind::Extension {
         let uses = context.extension_uses(policy);
-        let of_routes = uses.references.into_iter().map(
-            |RouteReference {
-                 ir_key,
-                 listener,
-                 route: _,
-             }| (ir_key, listener),
-        );
-        for (ir_key, listener) in of_routes.chain(uses.listeners.into_iter().map(|it| (it.ir_key, it.listener))) {
-            if let Some(names) = found.entry(ir_key).or_insert_with(|| Some(BTreeSet::new())) {
-                names.insert(listener);
-            }
+        for reference in uses.references {
+            add_listeners(&mut affected, &reference.ir_key, [reference.listener]);
+        }
+        for reference in uses.listeners {
+            add_listeners(&mut affected, &reference.ir_key, [reference.listener]);
         }
     }
-    found
+    affected
+}
+
+/// Adds the listeners with these IR `names` to those of the fleet `ir_key`.
+fn add_listeners(affected: &mut AffectedFleets, ir_key: &Arc<str>, names: impl IntoIterator<Item = Arc<str>>) {
+    let listeners = affected
+        .entry(Arc::clone(ir_key))
+        .or_insert(AffectedListeners::Named(BTreeSet::new()));
+    if let AffectedListeners::Named(known) = listeners {
+        known.extend(names);
+    }
+}
+
+/// The Gateway behind `ancestor`, which is a Gateway or a ListenerSet, and the ports of the listeners that it selects.
+fn ports_of_ancestor<'c>(
+    context: &ExplainContext<'c>,
+    ancestor: &ParentReference,
+) -> Option<(&'c GatewayContext, Vec<i32>)> {
+    let outcome = context.outcome;
+    let key = ObjectKey::new(ancestor.namespace.as_deref().unwrap_or_default(), &ancestor.name);
+    let listener_set = if ancestor.kind.as_deref() == Some(ListenerSet::KIND) {
+        outcome.resources.listener_sets().get(&key)
+    } else {
+        None
+    };
+    let gateway = match listener_set {
+        Some(set) => outcome.translation.gateway(&set.gateway()?)?,
+        None => outcome.translation.gateway(&key)?,
+    };
+
+    let mut ports = Vec::new();
+    for listener in &gateway.listeners {
+        let is_in_parent = listener_set.is_none() || listener.parent.key == key;
+        let is_in_section = ancestor
+            .section_name
+            .as_ref()
+            .is_none_or(|section| listener.listener.name == *section);
+        if is_in_parent && is_in_section {
+            ports.push(listener.listener.port);
+        }
+    }
+    Some((gateway, ports))
 }
 
 impl GeneratedResources {
+    /// Adds the resources of a TCP, TLS or UDP route that sends to `destination`, at the IR listener `ir_name`.
+    fn add_layer4_route(&mut self, index: &XdsIndex, ir_name: &str, destination: &RouteDestination) {
+        let cluster = only_cluster(destination);
+        // Without a valid backend, the listener still refers to a cluster with the destination's name.
+        let cluster_name = cluster.as_deref().unwrap_or(&destination.name);
+        if let Some(listeners) = index.proxied.get(cluster_name) {
+            self.listeners.extend(listeners.iter().cloned());
+        }
+        if self.listeners.is_empty() {
+            // If no listener is in the index, fall back to the IR listener's name.
+            self.listeners.insert(ir_name.to_owned());
+        }
+        self.clusters.extend(cluster);
+    }
+
+    /// Adds the resources of an HTTP route at the IR listener `ir_name`.
+    fn add_http_route(&mut self, index: &XdsIndex, ir_name: &str, route: &HttpRoute) {
+        let configuration = match index.hosts.get(&*route.name) {
+            Some((configuration, virtual_host)) => {
+                self.virtual_hosts.insert(virtual_host.clone());
+                configuration.as_str()
+            }
+            // If the route isn't in the index, fall back to its listener's name.
+            None => ir_name,
+        };
+        if let Some(listener) = index.listeners.get(configuration) {
+            self.listeners.insert(listener.clone());
+        }
+        self.route_configurations.insert(configuration.to_owned());
+        self.routes.insert(route.name.to_string());
+        self.add_clusters_of(route);
+    }
+
+    /// Adds the clusters of the backends of `route`, and the services that its requests depend on.
+    fn add_clusters_of(&mut self, route: &HttpRoute) {
+        self.clusters.extend(clusters(route));
+        self.add_required_services(route);
+        self.counted |= has_global_rate_limit(route);
+    }
+
+    /// Adds the clusters of the ext_authz and ext_proc services that must respond for a request to `route` to succeed.
+    fn add_required_services(&mut self, route: &HttpRoute) {
+        if let Some(security) = &route.security
+            && let Some(auth) = &security.ext_auth
+            && auth.fail_open != Some(true)
+        {
+            if let Some(http) = &auth.http {
+                self.add_service(&http.destination);
+            } else if let Some(grpc) = &auth.grpc {
+                self.add_service(&grpc.destination);
+            }
+        }
+        for auth in route.external_auth.iter() {
+            self.add_service(&auth.destination);
+        }
+        if let Some(extensions) = &route.envoy_extensions {
+            for processor in &extensions.ext_procs {
+                if processor.fail_open != Some(true) && processor.shadow_mode != Some(true) {
+                    self.add_service(&processor.destination);
+                }
+            }
+        }
+    }
+
+    /// Adds the cluster of an external service, if it has backends.
+    fn add_service(&mut self, service: &RouteDestination) {
+        if !service.settings.is_empty() {
+            self.clusters.insert(service.name.to_string());
+        }
+    }
+
     /// Keeps only the listeners and route configurations on the ports of these IR listeners.
     fn keep_ports_of(&mut self, listeners: &BTreeSet<Arc<str>>) {
         // A port's resources are named after one of its listeners.
-        let is_of_port = |name: &String| {
+        let is_on_port = |name: &String| {
             let name = plain_name(name);
             listeners.contains(name) || name.strip_suffix("-quic").is_some_and(|name| listeners.contains(name))
         };
         for names in [&mut self.listeners, &mut self.route_configurations] {
-            let near: BTreeSet<String> = names.iter().filter(|name| is_of_port(name)).cloned().collect();
             // Names in the V2 naming scheme don't identify the listener, so keep them all.
-            if !near.is_empty() {
-                *names = near;
+            if names.iter().any(is_on_port) {
+                names.retain(is_on_port);
             }
         }
     }
@@ -353,53 +426,36 @@ pub(in crate::reports) fn destinations(route: &HttpRoute) -> impl Iterator<Item 
 
 /// The clusters that `route` sends requests to.
 pub(in crate::reports) fn clusters(route: &HttpRoute) -> impl Iterator<Item = String> {
-    let own = route.destination.as_deref().into_iter().flat_map(|destination| {
-        let shared = destination
-            .backend_cluster_refs
-            .iter()
-            .map(|shared| shared.name.to_string());
-        let splits = route.needs_cluster_per_setting() || !destination.backend_cluster_refs.is_empty();
-        // For backends without endpoints, Envoy sends a direct response.
-        let used = destination
-            .settings
-            .iter()
-            .filter(|it| !it.endpoints.is_empty() || it.is_dynamic_resolver);
-        let each = used.filter(move |_| splits).map(|setting| setting.name.to_string());
-        (!splits)
-            .then(|| only_cluster(destination))
-            .flatten()
-            .into_iter()
-            .chain(each)
-            .chain(shared)
-    });
-    own.chain(
-        route
-            .mirrors
-            .iter()
-            .filter_map(|mirror| only_cluster(&mirror.destination)),
-    )
+    let of_backends = route
+        .destination
+        .iter()
+        .flat_map(|destination| backend_clusters(route, destination));
+    let of_mirrors = route
+        .mirrors
+        .iter()
+        .filter_map(|mirror| only_cluster(&mirror.destination));
+    of_backends.chain(of_mirrors)
 }
 
-/// The clusters of the ext_authz and ext_proc services that must respond for a request to `route` to succeed.
-pub(super) fn required_service_clusters(route: &HttpRoute) -> impl Iterator<Item = String> {
-    let auth = route
-        .security
-        .as_ref()
-        .and_then(|security| security.ext_auth.as_deref());
-    let auth = auth.filter(|auth| auth.fail_open != Some(true)).and_then(|auth| {
-        let http = auth.http.as_ref().map(|http| &http.destination);
-        http.or_else(|| auth.grpc.as_ref().map(|grpc| &grpc.destination))
-    });
-    let processors = route
-        .envoy_extensions
+/// The clusters of the backends of `route`: one for all of them, or one for each.
+fn backend_clusters<'d>(
+    route: &HttpRoute,
+    destination: &'d RouteDestination,
+) -> impl Iterator<Item = String> + use<'d> {
+    let is_split = route.needs_cluster_per_setting() || !destination.backend_cluster_refs.is_empty();
+    let for_all = if is_split { None } else { only_cluster(destination) };
+
+    // For backends without endpoints, Envoy sends a direct response.
+    let for_each = destination
+        .settings
         .iter()
-        .flat_map(|extensions| &extensions.ext_procs);
-    let needed = processors.filter(|it| it.fail_open != Some(true) && it.shadow_mode != Some(true));
-    let own = route.external_auth.iter().map(|auth| &auth.destination);
-    let destinations = auth.into_iter().chain(own).chain(needed.map(|it| &it.destination));
-    destinations
-        .filter(|it| !it.settings.is_empty())
-        .map(|it| it.name.to_string())
+        .filter(move |setting| is_split && (!setting.endpoints.is_empty() || setting.is_dynamic_resolver))
+        .map(|setting| setting.name.to_string());
+    let shared_with_other_routes = destination
+        .backend_cluster_refs
+        .iter()
+        .map(|shared| shared.name.to_string());
+    for_all.into_iter().chain(for_each).chain(shared_with_other_routes)
 }
 
 /// Whether the rate limit service counts requests to `route`.
@@ -415,23 +471,17 @@ pub fn configures_global_rate_limit(policy: &RawObject) -> bool {
 
 /// The cluster of a destination that has one for all its backends.
 pub(in crate::reports) fn only_cluster(destination: &RouteDestination) -> Option<String> {
-    let shared = destination
-        .backend_cluster_refs
-        .first()
-        .map(|shared| shared.name.to_string());
-    shared.or_else(|| {
-        destination
-            .settings
-            .iter()
-            .any(|it| !it.invalid)
-            .then(|| destination.name.to_string())
-    })
+    if let Some(shared) = destination.backend_cluster_refs.first() {
+        return Some(shared.name.to_string());
+    }
+    let has_valid_backend = destination.settings.iter().any(|setting| !setting.invalid);
+    has_valid_backend.then(|| destination.name.to_string())
 }
 
 /// Converts `provenance` to its report form.
 pub(in crate::reports) fn for_report(provenance: &Provenance) -> Vec<GeneratedNames> {
-    let list = |names: &BTreeSet<String>| names.iter().cloned().collect();
-    let became = provenance.iter().map(|(fleet, generated)| {
+    let mut by_fleet = Vec::new();
+    for (fleet, generated) in provenance {
         let GeneratedResources {
             listeners,
             route_configurations,
@@ -440,16 +490,16 @@ pub(in crate::reports) fn for_report(provenance: &Provenance) -> Vec<GeneratedNa
             routes: _,
             counted: _,
         } = generated;
-        GeneratedNames {
+        by_fleet.push(GeneratedNames {
             fleet: fleet.to_string(),
-            listeners: list(listeners),
+            listeners: listeners.iter().cloned().collect(),
             route_configurations: route_configurations
                 .iter()
                 .map(|name| plain_name(name).to_owned())
                 .collect(),
-            virtual_hosts: list(virtual_hosts),
-            clusters: list(clusters),
-        }
-    });
-    became.collect()
+            virtual_hosts: virtual_hosts.iter().cloned().collect(),
+            clusters: clusters.iter().cloned().collect(),
+        });
+    }
+    by_fleet
 }

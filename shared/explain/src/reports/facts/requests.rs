@@ -36,11 +36,11 @@ pub struct RuleId {
 impl RuleId {
     /// The part of the name of an Envoy route that names its rule.
     pub fn prefix(route: &str) -> &str {
-        route
-            .match_indices('/')
-            .nth(4)
-            .and_then(|(end, _)| route.get(..end))
-            .unwrap_or(route)
+        // The prefix has five parts: `kind/namespace/name/rule/index`.
+        match route.match_indices('/').nth(4) {
+            Some((end, _)) => route.get(..end).unwrap_or(route),
+            None => route,
+        }
     }
 
     /// The Route and the index of the rule that `name`, of an Envoy route or cluster, belongs to.
@@ -240,19 +240,14 @@ pub struct RequestOutcome {
 impl RequestOutcome {
     /// The outcome of `line`.
     pub fn of(line: &RequestLogLine<'_>, cause: Cause) -> Self {
-        let [flags, details, reason, cluster] =
-            [line.flags, line.details, line.reason, line.cluster].map(str::to_owned);
-        let status = line.status;
-        let grpc_status = line.grpc_status;
-        let is_upgrade = line.is_upgrade;
         Self {
-            status,
-            flags,
-            details,
-            reason,
-            cluster,
-            grpc_status,
-            is_upgrade,
+            status: line.status,
+            flags: line.flags.to_owned(),
+            details: line.details.to_owned(),
+            reason: line.reason.to_owned(),
+            cluster: line.cluster.to_owned(),
+            grpc_status: line.grpc_status,
+            is_upgrade: line.is_upgrade,
             cause: Some(cause),
         }
     }
@@ -266,23 +261,20 @@ impl RequestOutcome {
 impl OutcomeGroup {
     /// Why they didn't succeed.
     pub fn cause(&self) -> Cause {
-        let RequestOutcome {
-            status,
-            flags,
-            details,
-            reason,
-            cause,
-            ..
-        } = &self.outcome;
+        let outcome = &self.outcome;
+        if let Some(cause) = outcome.cause {
+            return cause;
+        }
+        // An agent replica of an earlier release sends no cause, so derive it from the logged fields.
         let line = RequestLogLine {
-            status: *status,
-            flags,
-            details,
-            reason,
+            status: outcome.status,
+            flags: &outcome.flags,
+            details: &outcome.details,
+            reason: &outcome.reason,
             route: &self.route,
             ..RequestLogLine::default()
         };
-        cause.or_else(|| Cause::of(&line)).unwrap_or(Cause::Unknown)
+        Cause::of(&line).unwrap_or(Cause::Unknown)
     }
 }
 
@@ -321,55 +313,64 @@ pub enum TrafficHealth {
     Degraded,
     /// Nearly all fail.
     Failing,
+    /// The log is a sample that has a few failures and no success, so it shows neither that they succeed nor that they fail.
+    Unknown,
 }
 
 impl RuleRequests {
     /// How many recent requests failed.
     pub fn failed(&self) -> u64 {
-        self.others.iter().filter(|it| it.failed).map(|it| it.count).sum()
+        self.others
+            .iter()
+            .filter(|group| group.failed)
+            .map(|group| group.count)
+            .sum()
     }
 
     /// How many recent requests there were.
     pub fn total(&self) -> u64 {
-        self.succeeded + self.others.iter().map(|it| it.count).sum::<u64>()
+        self.succeeded + self.others.iter().map(|group| group.count).sum::<u64>()
     }
 
     /// How many recent requests had an outcome with `effect`.
     pub fn with_effect(&self, effect: CauseEffect) -> u64 {
         self.others
             .iter()
-            .filter(|it| it.cause().effect() == effect)
-            .map(|it| it.count)
+            .filter(|group| group.cause().effect() == effect)
+            .map(|group| group.count)
             .sum()
     }
 
     /// The outcomes other than success, the most frequent first.
     pub fn by_count(&self) -> Vec<&OutcomeGroup> {
         let mut outcomes: Vec<&OutcomeGroup> = self.others.iter().collect();
-        outcomes.sort_by_key(|it| (std::cmp::Reverse(it.count), it.last));
+        outcomes.sort_by_key(|group| (std::cmp::Reverse(group.count), group.last));
         outcomes
     }
 
     /// How many of the last requests failed in a row, as far as that is recorded.
     pub fn failures_in_a_row(&self) -> u64 {
-        let is_later = |time: &&u64| self.last_success.is_none_or(|success| **time < success);
-        let later = self.last_failures.iter().filter(is_later).count();
-        let uncounted = if later == self.last_failures.len() {
-            self.failures_since_success
-        } else {
-            0
-        };
-        (later as u64).max(uncounted).min(self.failed())
+        // Times are ages, so a smaller one is later.
+        let is_after_success = |failure: &&u64| self.last_success.is_none_or(|success| **failure < success);
+        let listed = self.last_failures.iter().filter(is_after_success).count();
+
+        let mut in_a_row = listed as u64;
+        // Only the last few failures are listed. If all of them came after the success, there may be more.
+        if listed == self.last_failures.len() {
+            in_a_row = in_a_row.max(self.failures_since_success);
+        }
+        in_a_row.min(self.failed())
     }
 
     /// Adds what another agent recorded about the same rule.
     pub fn merge(&mut self, other: Self) {
+        let merged_successes_in_a_row = self.successes_in_a_row_with(&other);
         let Self {
             succeeded,
             others,
             last_success,
             last_failures,
-            successes_in_a_row,
+            successes_in_a_row: _,
             rejected,
             failed_below_400,
             failures_since_success,
@@ -381,16 +382,8 @@ impl RuleRequests {
             outage,
             restarted,
         } = other;
-        let latest = |failures: &[u64]| failures.first().copied().unwrap_or(u64::MAX);
-        // The agent with the earlier failure doesn't know how many of its successes came after the later one.
-        let ours = latest(&self.last_failures);
-        let theirs = latest(&last_failures);
-        let (run, failure, other_success) = if theirs < ours {
-            (successes_in_a_row, theirs, self.last_success)
-        } else {
-            (self.successes_in_a_row, ours, last_success)
-        };
-        self.successes_in_a_row = run + u64::from(other_success.is_some_and(|success| success < failure));
+
+        self.successes_in_a_row = merged_successes_in_a_row;
         self.succeeded += succeeded;
         self.rejected += rejected;
         self.failures_since_success += failures_since_success;
@@ -399,47 +392,91 @@ impl RuleRequests {
         self.restarted = self.restarted.max(restarted);
         self.clients.0 |= clients.0;
         self.sampling = self.sampling.max(sampling);
-        self.last_success = self.last_success.into_iter().chain(last_success).min();
+        self.last_success = match (self.last_success, last_success) {
+            (Some(age), Some(other_age)) => Some(age.min(other_age)),
+            (age, other_age) => age.or(other_age),
+        };
         self.last_failures.extend(last_failures);
         self.last_failures.sort_unstable();
         self.streak.merge(streak);
-        others.into_iter().for_each(|responses| self.add(responses));
-        for attempts in endpoints {
-            match self
-                .endpoints
-                .iter_mut()
-                .find(|known| known.address == attempts.address)
-            {
-                Some(known) => {
-                    known.failed += attempts.failed;
-                    known.succeeded += attempts.succeeded;
-                    known.first = known.first.max(attempts.first);
-                }
-                None => self.endpoints.push(attempts),
-            }
+
+        for group in others {
+            self.add_outcome_group(group);
         }
-        let latest = self.outage.take().into_iter().chain(outage).min_by_key(|it| it.last);
-        self.outage = latest.filter(|it| self.last_success.is_none_or(|success| success > it.last));
+        for attempts in endpoints {
+            self.add_endpoint_attempts(attempts);
+        }
+        self.merge_outage(outage);
     }
 
-    fn add(&mut self, responses: OutcomeGroup) {
-        let Some(known) = self.others.iter_mut().find(|known| known.outcome == responses.outcome) else {
-            self.others.push(responses);
+    /// The successes since the last failure that either of two agents recorded.
+    fn successes_in_a_row_with(&self, other: &Self) -> u64 {
+        let (failed_last, failed_earlier) = if other.last_failure_age() < self.last_failure_age() {
+            (other, self)
+        } else {
+            (self, other)
+        };
+        // The agent with the earlier failure doesn't know how many of its successes came after the later one.
+        // Only its last success is certain.
+        let has_later_success = failed_earlier
+            .last_success
+            .is_some_and(|age| age < failed_last.last_failure_age());
+        failed_last.successes_in_a_row + u64::from(has_later_success)
+    }
+
+    /// How long ago the last request failed; the greatest age if none has.
+    fn last_failure_age(&self) -> u64 {
+        self.last_failures.first().copied().unwrap_or(u64::MAX)
+    }
+
+    fn add_outcome_group(&mut self, group: OutcomeGroup) {
+        let Some(known) = self.others.iter_mut().find(|known| known.outcome == group.outcome) else {
+            self.others.push(group);
             return;
         };
-        (known.count, known.last) = (known.count + responses.count, known.last.min(responses.last));
-        known.first = known.first.max(responses.first);
-        known.clients.0 |= responses.clients.0;
-        known.endpoints.extend(responses.endpoints);
+        known.count += group.count;
+        known.last = known.last.min(group.last);
+        known.first = known.first.max(group.first);
+        known.clients.0 |= group.clients.0;
+        known.endpoints.extend(group.endpoints);
         known.endpoints.sort_unstable();
         known.endpoints.dedup();
+    }
+
+    fn add_endpoint_attempts(&mut self, attempts: EndpointAttempts) {
+        let Some(known) = self
+            .endpoints
+            .iter_mut()
+            .find(|known| known.address == attempts.address)
+        else {
+            self.endpoints.push(attempts);
+            return;
+        };
+        known.failed += attempts.failed;
+        known.succeeded += attempts.succeeded;
+        known.first = known.first.max(attempts.first);
+    }
+
+    /// Keeps the later of two outages, unless a request has succeeded since.
+    fn merge_outage(&mut self, other: Option<OutcomeGroup>) {
+        if let Some(other) = other
+            && self.outage.as_ref().is_none_or(|outage| other.last < outage.last)
+        {
+            self.outage = Some(other);
+        }
+        if let Some(outage) = &self.outage
+            && self.last_success.is_some_and(|success| success <= outage.last)
+        {
+            self.outage = None;
+        }
     }
 }
 
 impl Streak {
     fn merge(&mut self, other: Self) {
         if self.succeeded == other.succeeded && self.length > 0 && other.length > 0 {
-            (self.length, self.last) = (self.length + other.length, self.last.min(other.last));
+            self.length += other.length;
+            self.last = self.last.min(other.last);
         } else if other.length > 0 && (self.length == 0 || other.last < self.last) {
             *self = other;
         }

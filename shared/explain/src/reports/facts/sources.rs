@@ -1,7 +1,6 @@
 //! Findings from an object's source file: parse errors, unknown fields, and whether an older version is still in use.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
@@ -27,73 +26,90 @@ pub(in crate::reports) fn with_file_findings(
     subject: &ReportedObject,
     mut layers: Vec<Layer>,
 ) -> Vec<Layer> {
-    let key = subject.object_key();
-    let Some(attachment) = layers.first_mut().filter(|layer| layer.name == LayerName::Attachment) else {
-        return layers;
-    };
-    // A policy's invalid fields are already reported where the policy is evaluated.
-    let policy = context.outcome.resources.raw_objects().get(&subject.kind, &key);
-    let is_reported =
-        |it: &&Remark| policy.is_some_and(|policy| policy.refusals.iter().any(|refusal| refusal.path == it.field()));
-    let unknown = context
-        .sources
-        .warnings
-        .iter()
-        .filter(|it| !it.path.is_empty() && it.is_about(&subject.kind, &key));
-    let unknown = unknown.filter(|it| !is_reported(it));
-    for remark in unknown {
-        let finding = remark_finding(catalogue::FIELD_NOT_READ, remark, subject);
-        let meant = remark.instead.as_ref().map(|instead| &instead.path);
-        match attachment
-            .findings
-            .iter_mut()
-            .find(|missing| meant.is_some() && missing.path.as_ref() == meant)
-        {
-            // The missing field is present under another name.
-            Some(missing) => {
-                let Finding { object, path, fix, .. } = finding;
-                *missing = Finding {
-                    object,
-                    path,
-                    fix,
-                    ..missing.clone()
-                };
-                missing.evidence.push(Fact::new("written", remark.message.clone()));
-            }
-            None => attachment.findings.push(finding),
+    if let Some(attachment) = layers.first_mut()
+        && attachment.name == LayerName::Attachment
+    {
+        add_field_warnings(context, subject, attachment);
+        let faults = file_fault_findings(context.sources, subject);
+        if !faults.is_empty() {
+            mark_edit_as_ignored(subject, attachment, faults);
         }
     }
-    let is_kept = context.sources.kept.contains(&(subject.kind.clone(), key.clone()));
-    let faults = context.sources.faults_of(&subject.kind, &key);
-    let faults = faults
-        .into_iter()
-        .filter(|fault| is_kept || fault.is_about(&subject.kind, &key));
-    // The object may still be in the file, with an unknown kind or version.
-    let passed_over = context
-        .sources
-        .warnings
-        .iter()
-        .filter(|it| is_kept && it.ignores_object(&key));
-    let faults = faults.chain(passed_over);
-    let mut findings: Vec<Finding> = faults.map(|fault| broken_file_finding(fault, subject)).collect();
-    if findings.is_empty() {
-        return layers;
+    layers
+}
+
+/// Adds a finding for each field of `subject` that wasn't read as it is written.
+fn add_field_warnings(context: &ExplainContext<'_>, subject: &ReportedObject, attachment: &mut Layer) {
+    let key = subject.object_key();
+    let policy = context.outcome.resources.raw_objects().get(&subject.kind, &key);
+    for warning in &context.sources.warnings {
+        if warning.path.is_empty() || !warning.is_about(&subject.kind, &key) {
+            continue;
+        }
+        // A policy's invalid fields are already reported where the policy is evaluated.
+        if let Some(policy) = policy
+            && policy.refusals.iter().any(|refusal| refusal.path == warning.field())
+        {
+            continue;
+        }
+        add_field_warning(subject, warning, &mut attachment.findings);
     }
-    findings.append(&mut attachment.findings);
-    let before = match (attachment.verdict, subject.generation) {
+}
+
+/// Adds the finding for `warning`. If it is about a misspelled field that another finding reports as missing, that
+/// finding gets the location and the fix instead.
+fn add_field_warning(subject: &ReportedObject, warning: &Remark, findings: &mut Vec<Finding>) {
+    let finding = remark_finding(catalogue::FIELD_NOT_READ, warning, subject);
+    if let Some(intended) = &warning.instead
+        && let Some(missing) = findings
+            .iter_mut()
+            .find(|other| other.path.as_ref() == Some(&intended.path))
+    {
+        missing.object = finding.object;
+        missing.path = finding.path;
+        missing.fix = finding.fix;
+        missing.evidence.push(Fact::new("written", warning.message.clone()));
+    } else {
+        findings.push(finding);
+    }
+}
+
+/// The findings for what keeps the latest version of `subject` from being read.
+fn file_fault_findings(sources: &Sources, subject: &ReportedObject) -> Vec<Finding> {
+    let key = subject.object_key();
+    let is_kept = sources.kept.contains(&(subject.kind.clone(), key.clone()));
+
+    let mut findings = Vec::new();
+    for fault in sources.faults_of(&subject.kind, &key) {
+        if is_kept || fault.is_about(&subject.kind, &key) {
+            findings.push(broken_file_finding(fault, subject));
+        }
+    }
+    if is_kept {
+        // The object may still be in the file, with an unknown kind or version.
+        for warning in sources.warnings.iter().filter(|warning| warning.ignores_object(&key)) {
+            findings.push(broken_file_finding(warning, subject));
+        }
+    }
+    findings
+}
+
+/// Breaks the `attachment` layer with `faults`. Its summary describes the previous version, so it becomes evidence.
+fn mark_edit_as_ignored(subject: &ReportedObject, attachment: &mut Layer, faults: Vec<Finding>) {
+    let previous = match (attachment.verdict, subject.generation) {
         (Verdict::Yes, Some(generation)) => format!("generation {generation}: {}", attachment.summary),
         _ => attachment.summary.clone(),
     };
+    let mut findings = faults;
+    findings.append(&mut attachment.findings);
+
     *attachment = Layer::no(
         LayerName::Attachment,
         "the last edit is ignored: it can't be parsed",
         findings,
     );
-    attachment.evidence.push(Fact::new(
-        "until then",
-        format!("the previous version is still served: {before}"),
-    ));
-    layers
+    let still_served = format!("the previous version is still served: {previous}");
+    attachment.evidence.push(Fact::new("until then", still_served));
 }
 
 /// The fixes for the field at `path` of `subject`, if its file shows what was intended.
@@ -103,13 +119,10 @@ pub(in crate::reports) fn suggested_fixes(
     path: &str,
 ) -> Option<Vec<Fix>> {
     let key = subject.object_key();
-    let remarks = context
-        .sources
-        .warnings
-        .iter()
-        .filter(|it| it.instead.is_some() && it.field() == path);
-    let remark = remarks.into_iter().find(|it| it.is_about(&subject.kind, &key))?;
-    Some(remark_finding(catalogue::FIELD_NOT_READ, remark, subject).fix)
+    let warning = context.sources.warnings.iter().find(|warning| {
+        warning.instead.is_some() && warning.field() == path && warning.is_about(&subject.kind, &key)
+    })?;
+    Some(remark_finding(catalogue::FIELD_NOT_READ, warning, subject).fix)
 }
 
 /// Adds to `layers` the file faults of the object's dependencies, which are either unreadable or served at their
@@ -119,138 +132,152 @@ pub(in crate::reports) fn with_dependency_file_findings(
     subject: &ReportedObject,
     mut layers: Vec<Layer>,
 ) -> Vec<Layer> {
-    let Some(attachment) = layers.first_mut().filter(|_| !context.sources.faults.is_empty()) else {
+    if context.sources.faults.is_empty() {
+        return layers;
+    }
+    let Some(attachment) = layers.first_mut() else {
         return layers;
     };
-    let own = (subject.kind.clone(), subject.object_key());
-    let needed = dependencies(context, vec![own.clone()]);
-    let of_policies = policies_on(context, needed.iter().chain([&own]));
-    for (kind, key) in needed.into_iter().chain(of_policies) {
-        let is_there = context.outcome.resources.get(&kind, &key).is_some();
-        let other = context.subject(&kind, &key);
-        for fault in context
-            .sources
-            .faults
-            .iter()
-            .filter(|fault| fault.is_about(&kind, &key))
-        {
-            let finding = broken_file_finding(fault, &other);
-            if is_there {
-                let before = Fact::new("until then", format!("the previous version of {other} is still served"));
-                attachment.findings.push(Finding {
-                    severity: Severity::Warning,
-                    evidence: vec![before],
-                    ..finding
-                });
-                continue;
-            }
-            attachment.findings.insert(0, finding);
-            (attachment.verdict, attachment.code) = (Verdict::No, None);
-            attachment.summary = format!("it depends on {other}, which can't be parsed");
-        }
+
+    let subject_id = (subject.kind.clone(), subject.object_key());
+    let referenced = dependencies(context, vec![subject_id.clone()]);
+    let targets: Vec<&KindAndKey> = referenced.iter().chain([&subject_id]).collect();
+    let policies = faulty_policies_on(context, &targets);
+    for (kind, key) in referenced.iter().chain(&policies) {
+        add_dependency_faults(context, kind, key, attachment);
     }
     layers
 }
 
+/// Adds the file faults of one dependency: as warnings if its previous version is served, and else as errors.
+fn add_dependency_faults(context: &ExplainContext<'_>, kind: &str, key: &ObjectKey, attachment: &mut Layer) {
+    let has_previous_version = context.outcome.resources.get(kind, key).is_some();
+    let dependency = context.subject(kind, key);
+    for fault in context.sources.faults.iter().filter(|fault| fault.is_about(kind, key)) {
+        let mut finding = broken_file_finding(fault, &dependency);
+        if has_previous_version {
+            let still_served = format!("the previous version of {dependency} is still served");
+            finding.severity = Severity::Warning;
+            finding.evidence = vec![Fact::new("until then", still_served)];
+            attachment.findings.push(finding);
+        } else {
+            attachment.findings.insert(0, finding);
+            attachment.verdict = Verdict::No;
+            attachment.code = None;
+            attachment.summary = format!("it depends on {dependency}, which can't be parsed");
+        }
+    }
+}
+
 /// The policies in files with faults that are attached to one of `objects`.
-fn policies_on<'i>(
-    context: &ExplainContext<'_>,
-    objects: impl Iterator<Item = &'i KindAndKey> + Clone,
-) -> BTreeSet<KindAndKey> {
-    let policies = context.outcome.resources.raw_objects().iter();
-    let is_faulty = |policy: &&Arc<RawObject>| {
-        context
+fn faulty_policies_on(context: &ExplainContext<'_>, objects: &[&KindAndKey]) -> BTreeSet<KindAndKey> {
+    let mut found = BTreeSet::new();
+    for policy in context.outcome.resources.raw_objects().iter() {
+        let kind = policy.id.kind.names().kind;
+        let is_faulty = context
             .sources
             .faults
             .iter()
-            .any(|fault| fault.is_about(policy.id.kind.names().kind, &policy.id.key))
-    };
-    let is_on = |policy: &RawObject, (kind, key): &KindAndKey| {
-        policy.targets.iter().any(|target| match target {
-            PolicyTarget::Named {
-                kind: wanted,
-                name,
-                section: _,
-            } => wanted.names().1 == kind && *name == key.name && key.namespace == policy.id.key.namespace,
-            PolicyTarget::Selected { .. } => false,
-        })
-    };
-    let attached = policies
-        .filter(is_faulty)
-        .filter(|policy| objects.clone().any(|object| is_on(policy, object)));
-    attached
-        .map(|policy| (policy.id.kind.names().kind.to_owned(), policy.id.key.clone()))
-        .collect()
-}
-
-/// The objects (kind and key) that the objects in `open` refer to, directly or transitively.
-pub(in crate::reports) fn dependencies(
-    context: &ExplainContext<'_>,
-    mut open: Vec<KindAndKey>,
-) -> BTreeSet<KindAndKey> {
-    let mut found = BTreeSet::new();
-    while let Some((kind, key)) = open.pop() {
-        let object = context.outcome.resources.get(&kind, &key);
-        let Some(Ok(manifest)) = object.map(|object| object.manifest()) else {
-            continue;
-        };
-        let mut references = Vec::new();
-        let spec = manifest.get("spec").unwrap_or(&Value::Null);
-        collect_references(spec, &key.namespace, &mut references);
-        let class = spec.get("gatewayClassName").and_then(Value::as_str);
-        references.extend(class.map(|class| (GatewayClass::KIND.to_owned(), ObjectKey::cluster(class))));
-        open.extend(
-            references
-                .into_iter()
-                .filter(|reference| found.insert(reference.clone())),
-        );
+            .any(|fault| fault.is_about(kind, &policy.id.key));
+        if is_faulty && objects.iter().any(|object| targets_by_name(policy, object)) {
+            found.insert((kind.to_owned(), policy.id.key.clone()));
+        }
     }
     found
+}
+
+/// Whether `policy` names `object` as a target. Selectors are ignored.
+fn targets_by_name(policy: &RawObject, object: &KindAndKey) -> bool {
+    let (object_kind, key) = object;
+    if key.namespace != policy.id.key.namespace {
+        return false;
+    }
+    policy.targets.iter().any(|target| match target {
+        PolicyTarget::Named { kind, name, section: _ } => kind.names().1 == object_kind && *name == key.name,
+        PolicyTarget::Selected { .. } => false,
+    })
+}
+
+/// The objects (kind and key) that the objects in `pending` refer to, directly or transitively.
+pub(in crate::reports) fn dependencies(
+    context: &ExplainContext<'_>,
+    mut pending: Vec<KindAndKey>,
+) -> BTreeSet<KindAndKey> {
+    let mut found = BTreeSet::new();
+    while let Some((kind, key)) = pending.pop() {
+        for reference in direct_references(context, &kind, &key) {
+            let is_new = found.insert(reference.clone());
+            if is_new {
+                pending.push(reference);
+            }
+        }
+    }
+    found
+}
+
+/// The objects that the spec of one object names.
+fn direct_references(context: &ExplainContext<'_>, kind: &str, key: &ObjectKey) -> Vec<KindAndKey> {
+    let object = context.outcome.resources.get(kind, key);
+    let Some(Ok(manifest)) = object.map(|object| object.manifest()) else {
+        return Vec::new();
+    };
+    let spec = manifest.get("spec").unwrap_or(&Value::Null);
+
+    let mut references = Vec::new();
+    collect_references(spec, &key.namespace, &mut references);
+    if let Some(class) = spec.get("gatewayClassName").and_then(Value::as_str) {
+        references.push((GatewayClass::KIND.to_owned(), ObjectKey::cluster(class)));
+    }
+    references
 }
 
 /// Collects every reference (anything with a kind and a name) in `value`, an object in `namespace`.
 fn collect_references(value: &Value, namespace: &str, found: &mut Vec<KindAndKey>) {
     match value {
         Value::Object(fields) => {
-            let text = |field: &str| fields.get(field).and_then(Value::as_str);
-            if let (Some(kind), Some(name)) = (text("kind"), text("name")) {
-                found.push((
-                    kind.to_owned(),
-                    ObjectKey::new(text("namespace").unwrap_or(namespace), name),
-                ));
+            let string_field = |name: &str| fields.get(name).and_then(Value::as_str);
+            if let (Some(kind), Some(name)) = (string_field("kind"), string_field("name")) {
+                let key = ObjectKey::new(string_field("namespace").unwrap_or(namespace), name);
+                found.push((kind.to_owned(), key));
             }
-            fields
-                .values()
-                .for_each(|value| collect_references(value, namespace, found));
+            for field in fields.values() {
+                collect_references(field, namespace, found);
+            }
         }
-        Value::Array(items) => items
-            .iter()
-            .for_each(|value| collect_references(value, namespace, found)),
+        Value::Array(items) => {
+            for item in items {
+                collect_references(item, namespace, found);
+            }
+        }
         _ => {}
     }
 }
 
 /// The faults and warnings of all files, as findings.
 pub fn file_findings(sources: &Sources) -> Vec<Finding> {
-    let faults = sources
-        .faults
-        .iter()
-        .map(|fault| broken_file_finding(fault, &subject_of_remark(fault)));
-    let warnings = sources.warnings.iter();
-    faults
-        .chain(warnings.map(|it| remark_finding(catalogue::FIELD_NOT_READ, it, &subject_of_remark(it))))
-        .collect()
+    let mut findings = Vec::new();
+    for fault in &sources.faults {
+        findings.push(broken_file_finding(fault, &subject_of_remark(fault)));
+    }
+    for warning in &sources.warnings {
+        findings.push(remark_finding(
+            catalogue::FIELD_NOT_READ,
+            warning,
+            &subject_of_remark(warning),
+        ));
+    }
+    findings
 }
 
 /// The object that a remark is about, or else its file.
 pub(in crate::reports) fn subject_of_remark(remark: &Remark) -> ReportedObject {
-    let (kind, name) = remark
-        .object
-        .as_deref()
-        .unwrap_or("File")
-        .split_once(' ')
-        .unwrap_or(("File", &remark.file));
-    let (namespace, name) = name.split_once('/').filter(|_| kind != "File").unwrap_or(("", name));
+    // A remark names its object as `Kind namespace/name` or `Kind name`.
+    let object = remark.object.as_deref().and_then(|object| object.split_once(' '));
+    let (kind, key) = object.unwrap_or(("File", &remark.file));
+    let (namespace, name) = match key.split_once('/') {
+        Some((namespace, name)) if kind != "File" => (namespace, name),
+        _ => ("", key),
+    };
     ReportedObject {
         kind: kind.to_owned(),
         namespace: namespace.to_owned(),
@@ -262,32 +289,43 @@ pub(in crate::reports) fn subject_of_remark(remark: &Remark) -> ReportedObject {
 
 /// The finding for a file remark about `subject`.
 pub(in crate::reports) fn remark_finding(
-    what: catalogue::FindingType,
+    definition: catalogue::FindingType,
     remark: &Remark,
     subject: &ReportedObject,
 ) -> Finding {
-    let subject = ReportedObject {
+    let object = ReportedObject {
         origin: Some(remark.location()),
         ..subject.clone()
     };
-    let field = remark.field();
-    let finding = what.found(subject.clone(), remark.message.clone());
-    let finding = if field.is_empty() { finding } else { finding.at(field) };
-    let Some(Suggestion { path, value }) = remark.instead.as_deref() else {
-        return finding;
-    };
-    if value.is_null() {
-        return finding.fix(Fix::remove(&subject, path));
+    let mut finding = definition.found(object, remark.message.clone());
+    if !remark.field().is_empty() {
+        finding = finding.at(remark.field());
     }
-    let wrong = (path != field && !field.is_empty()).then(|| fix::remove(field));
+    if let Some(suggestion) = &remark.instead {
+        finding = finding.fix(suggestion_fix(remark, suggestion, subject));
+    }
+    finding
+}
+
+/// The fix that replaces the field of `remark` with `suggestion`. A suggestion without a value removes the field.
+fn suggestion_fix(remark: &Remark, suggestion: &Suggestion, subject: &ReportedObject) -> Fix {
+    let Suggestion { path, value } = suggestion;
+    if value.is_null() {
+        return Fix::remove(subject, path);
+    }
+
+    let mut operations = Vec::new();
+    let written_field = remark.field();
+    if !written_field.is_empty() && written_field != path {
+        operations.push(fix::remove(written_field));
+    }
+    operations.push(fix::set(path, value.clone()));
+
     // The kind itself may be wrong, and the patch must use the kind as written in the file.
-    let written = remark.object.as_deref().and_then(|object| object.split(' ').next());
-    let written = ReportedObject {
-        kind: written.unwrap_or(&subject.kind).to_owned(),
-        ..subject
+    let written_kind = remark.object.as_deref().and_then(|object| object.split(' ').next());
+    let written_object = ReportedObject {
+        kind: written_kind.unwrap_or(&subject.kind).to_owned(),
+        ..subject.clone()
     };
-    finding.fix(Fix::patch(
-        &written,
-        wrong.into_iter().chain([fix::set(path, value.clone())]).collect(),
-    ))
+    Fix::patch(&written_object, operations)
 }

@@ -27,32 +27,32 @@ impl ObservedGenerations {
             parents,
             ancestors,
         } = self;
-        let inside = [conditions, parents, ancestors]
-            .into_iter()
-            .flatten()
-            .filter_map(|it| it.by(controller));
-        inside
-            .chain(*observed_generation)
-            .max()
-            .filter(|_| controller_name.as_ref().is_none_or(|it| it == controller))
+        if controller_name.as_ref().is_some_and(|name| name != controller) {
+            return None;
+        }
+        let mut latest = *observed_generation;
+        for entry in conditions.iter().chain(parents).chain(ancestors) {
+            latest = latest.max(entry.by(controller));
+        }
+        latest
     }
 }
 
 /// The finding for an object whose status is stale.
 pub(in crate::reports) fn finding(context: &ExplainContext<'_>, subject: &ReportedObject) -> Option<Finding> {
-    let stale = context.live.map(|live| &live.stale).filter(|stale| !stale.is_empty())?;
+    let stale = &context.live?.stale;
+    if stale.is_empty() {
+        return None;
+    }
     let cause = match stale.get(&(subject.kind.clone(), subject.object_key()))? {
-        Some(observed) => format!(
-            "its status describes generation {observed}, not {}",
-            subject.generation?
-        ),
+        Some(observed) => {
+            let current = subject.generation?;
+            format!("its status describes generation {observed}, not {current}")
+        }
         None => "it has no status".to_owned(),
     };
-    Some(
-        catalogue::STATUS_STALE.found(subject.clone(), cause).fix(
-            "run `kubectl gateway check` to see whether an agent is the leader, and check its log for write errors",
-        ),
-    )
+    let fix = "run `kubectl gateway check` to see whether an agent is the leader, and check its log for write errors";
+    Some(catalogue::STATUS_STALE.found(subject.clone(), cause).fix(fix))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use gateway_api::any_object::AnyObject;
 use gateway_api::backend::Backend;
-use gateway_api::gateway_api::reference_grant::ReferenceGrant;
+use gateway_api::gateway_api::reference_grant::{ReferenceGrant, ReferenceGrantTo};
 use gateway_api::kinds::{Capability, ObjectKind};
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::PolicyTarget;
@@ -14,7 +14,9 @@ use gateway_resources::Resources;
 use gateway_resources::references::referenced_by_object;
 use gateway_xds::table::{ResourceType, XdsResources};
 
-use super::localities::{Locality, localities};
+use super::localities::localities;
+use super::origins::KindAndKey;
+use crate::reports::report::ReportedObject;
 
 /// Objects that refer to another one.
 pub(in crate::reports) type Users = BTreeSet<(ObjectKind, ObjectKey)>;
@@ -33,108 +35,132 @@ pub(in crate::reports) struct Usage {
 }
 
 /// The usage of each used object of `kind`, given the tables served to the fleets.
-pub(super) fn of_all<'t>(
+pub(super) fn for_kind<'t>(
     kind: ObjectKind,
     resources: &Resources,
     tables: impl Iterator<Item = (&'t Arc<str>, &'t XdsResources)>,
 ) -> BTreeMap<ObjectKey, Usage> {
-    let mut all: BTreeMap<ObjectKey, Usage> = BTreeMap::new();
+    let mut usages: BTreeMap<ObjectKey, Usage> = BTreeMap::new();
     if kind == ObjectKind::ReferenceGrant {
-        let usage = |grant| Usage {
-            users: permitted_referrers(grant, resources),
-            ..Usage::default()
-        };
-        return resources
-            .reference_grants()
-            .iter()
-            .map(|grant| (grant.key(), usage(grant)))
-            .collect();
+        for grant in resources.reference_grants().iter() {
+            usages.entry(grant.key()).or_default().users = permitted_referrers(grant, resources);
+        }
+        return usages;
     }
-    // Objects in other API groups have no relevant references.
-    for row in ObjectKind::ALL
-        .iter()
-        .filter(|row| row.names().group.starts_with("gateway."))
-    {
-        for key in resources.keys(row.names().kind) {
-            let Some(object) = resources.get(row.names().kind, &key) else {
-                continue;
-            };
-            for named in referenced_by_object(&object, kind) {
-                all.entry(named).or_default().users.insert((*row, key.clone()));
-            }
+
+    add_users(&mut usages, kind, resources);
+    if kind.has(Capability::Backend) {
+        for (ir_key, table) in tables {
+            add_clusters(&mut usages, kind, resources, ir_key, table);
         }
     }
-    for (ir_key, table) in tables.filter(|_| kind.has(Capability::Backend)) {
-        for cluster in table.of(ResourceType::Cluster).iter() {
-            let mut endpoints: BTreeMap<(String, ObjectKey), usize> = BTreeMap::new();
-            for Locality {
-                object,
-                endpoints: more,
-                ..
-            } in localities(table, &cluster.name)
-            {
-                let key = object.object_key();
-                // A Backend of type KubernetesService stands for its Service.
-                let backend = resources.backends().get(&key).filter(|_| object.kind == Backend::KIND);
-                let service = backend.and_then(|it| it.spec.kubernetes_service.as_ref());
-                let named = match service.filter(|_| kind == ObjectKind::Service) {
-                    Some(service) => (
-                        kind.names().kind.to_owned(),
-                        ObjectKey::new(&key.namespace, &service.name),
-                    ),
-                    None => (object.kind, key),
-                };
-                *endpoints.entry(named).or_default() += more;
-            }
-            let is_shared = endpoints.len() > 1;
-            for ((_, key), count) in endpoints.into_iter().filter(|((of, _), _)| of == kind.names().kind) {
-                let usage = all.entry(key).or_default();
-                usage
-                    .clusters
-                    .entry(Arc::clone(ir_key))
-                    .or_default()
-                    .insert(cluster.name.to_string());
-                usage.is_shared |= is_shared;
-                usage.endpoints = usage.endpoints.max(count);
-            }
-        }
-    }
-    all
+    usages
 }
 
-/// The objects with a reference that `grant` permits. A policy with a label selector may target any object of a kind.
+/// Records which objects refer to each object of `kind`.
+fn add_users(usages: &mut BTreeMap<ObjectKey, Usage>, kind: ObjectKind, resources: &Resources) {
+    for user_kind in ObjectKind::ALL.iter() {
+        let names = user_kind.names();
+        // Objects in other API groups have no relevant references.
+        if !names.group.starts_with("gateway.") {
+            continue;
+        }
+        for user_key in resources.keys(names.kind) {
+            let Some(user) = resources.get(names.kind, &user_key) else {
+                continue;
+            };
+            for referenced in referenced_by_object(&user, kind) {
+                let usage = usages.entry(referenced).or_default();
+                usage.users.insert((*user_kind, user_key.clone()));
+            }
+        }
+    }
+}
+
+/// Records which clusters of the fleet `ir_key` route to each object of `kind`.
+fn add_clusters(
+    usages: &mut BTreeMap<ObjectKey, Usage>,
+    kind: ObjectKind,
+    resources: &Resources,
+    ir_key: &Arc<str>,
+    table: &XdsResources,
+) {
+    for cluster in table.of(ResourceType::Cluster).iter() {
+        let mut endpoints_by_owner: BTreeMap<KindAndKey, usize> = BTreeMap::new();
+        for locality in localities(table, &cluster.name) {
+            let owner = endpoint_owner(locality.object, kind, resources);
+            *endpoints_by_owner.entry(owner).or_default() += locality.endpoints;
+        }
+
+        let is_shared = endpoints_by_owner.len() > 1;
+        for ((owner_kind, key), endpoints) in endpoints_by_owner {
+            if owner_kind != kind.names().kind {
+                continue;
+            }
+            let usage = usages.entry(key).or_default();
+            let clusters = usage.clusters.entry(Arc::clone(ir_key)).or_default();
+            clusters.insert(cluster.name.to_string());
+            usage.is_shared |= is_shared;
+            usage.endpoints = usage.endpoints.max(endpoints);
+        }
+    }
+}
+
+/// The object that the endpoints of `object` are counted for. In the usage of Services, those of a Backend of type
+/// KubernetesService are counted for its Service.
+fn endpoint_owner(object: ReportedObject, used_kind: ObjectKind, resources: &Resources) -> KindAndKey {
+    let key = object.object_key();
+    if used_kind == ObjectKind::Service
+        && object.kind == Backend::KIND
+        && let Some(backend) = resources.backends().get(&key)
+        && let Some(service) = &backend.spec.kubernetes_service
+    {
+        let service_key = ObjectKey::new(&key.namespace, &service.name);
+        return (used_kind.names().kind.to_owned(), service_key);
+    }
+    (object.kind, key)
+}
+
+/// The objects with a reference that `grant` permits.
 fn permitted_referrers(grant: &ReferenceGrant, resources: &Resources) -> Users {
     let namespace = grant.key().namespace;
-    let known = |group: &str, kind: &str| ObjectKind::named(kind).filter(|kind| kind.names().group == group);
-    let needs_it = |object: &AnyObject| {
-        let targets = if let AnyObject::Raw(policy) = object {
-            policy.targets.as_slice()
-        } else {
-            &[]
-        };
-        grant.spec.to.iter().any(|to| {
-            let is_granted = |key: &ObjectKey| {
-                key.namespace == namespace && to.name.as_deref().is_none_or(|name| *name == *key.name)
-            };
-            known(&to.group, &to.kind).is_some_and(|kind| referenced_by_object(object, kind).iter().any(is_granted))
-                || targets
-                    .iter()
-                    .any(|target| matches!(target, PolicyTarget::Selected { kind, .. } if kind.names().1 == to.kind))
-        })
+    let mut users = Users::new();
+    for from in &grant.spec.from {
+        if kind_in_group(&from.group, &from.kind).is_none() {
+            continue;
+        }
+        for key in resources.keys_in(&from.kind, &from.namespace) {
+            if let Some(object) = resources.get(&from.kind, &key)
+                && grant.spec.to.iter().any(|to| may_refer_to(&object, to, &namespace))
+            {
+                users.insert((object.row(), object.key()));
+            }
+        }
+    }
+    users
+}
+
+/// Whether `object` may refer to an object that the entry `to` of a grant in `namespace` covers.
+fn may_refer_to(object: &AnyObject, to: &ReferenceGrantTo, namespace: &str) -> bool {
+    if let Some(kind) = kind_in_group(&to.group, &to.kind) {
+        for key in referenced_by_object(object, kind) {
+            if *key.namespace == *namespace && to.name.as_deref().is_none_or(|name| *name == *key.name) {
+                return true;
+            }
+        }
+    }
+
+    // A policy with a label selector may target any object of a kind.
+    let AnyObject::Raw(policy) = object else {
+        return false;
     };
-    let referrers = grant
-        .spec
-        .from
-        .iter()
-        .filter(|from| known(&from.group, &from.kind).is_some())
-        .flat_map(|from| {
-            resources
-                .keys_in(&from.kind, &from.namespace)
-                .into_iter()
-                .filter_map(|key| resources.get(&from.kind, &key))
-        });
-    referrers
-        .filter(needs_it)
-        .map(|object| (object.row(), object.key()))
-        .collect()
+    policy.targets.iter().any(|target| match target {
+        PolicyTarget::Selected { kind, .. } => kind.names().1 == to.kind,
+        PolicyTarget::Named { .. } => false,
+    })
+}
+
+/// The kind with this name, if it is in the API `group`.
+fn kind_in_group(group: &str, name: &str) -> Option<ObjectKind> {
+    ObjectKind::named(name).filter(|kind| kind.names().group == group)
 }

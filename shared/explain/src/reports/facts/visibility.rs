@@ -15,12 +15,12 @@ pub enum VisibleObjects {
 impl VisibleObjects {
     /// Whether objects of `resource` in `namespace` may be named.
     pub fn allows(&self, resource: &str, namespace: &str) -> bool {
-        match self {
-            Self::Everything => true,
-            Self::Only(allowed) => allowed
-                .iter()
-                .any(|(named, within)| *named == resource && within.as_ref().is_none_or(|within| within == namespace)),
-        }
+        let Self::Only(allowed) = self else {
+            return true;
+        };
+        allowed.iter().any(|(allowed_resource, allowed_namespace)| {
+            *allowed_resource == resource && allowed_namespace.as_ref().is_none_or(|only| only == namespace)
+        })
     }
 }
 
