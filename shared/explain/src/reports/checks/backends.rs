@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use gateway_api::backend::{Backend, BackendType};
 use gateway_api::kinds::ObjectKind;
-use gateway_api::kubernetes::metadata::Object as _;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_ir::destination::DestinationSetting;
 use gateway_ir::route::http::HttpRoute;
 use gateway_resources::references::referenced_by_value;
 use gateway_translate::decision::{ParentDecision, RouteFragment};
@@ -12,26 +13,22 @@ use gateway_translate::routes::filters::backend_priority::{is_ineffective, why_s
 use gateway_translate::routes::reason::REF_NOT_PERMITTED;
 use serde_json::Value;
 
-use crate::reports::facts::ExplainContext;
+use crate::reports::facts::{ExplainContext, items_at};
 use crate::reports::findings::{BACKEND_INVALID, SPLIT_BACKENDS};
 use crate::reports::report::Finding;
 use crate::reports::traffic::rule::ServedRule;
 
 /// The finding for a fallback, session persistence or hashing in a rule whose backends have separate clusters.
 pub(super) fn split_cluster_finding(rule: &ServedRule<'_>) -> Option<Finding> {
-    let destination = rule.ir.destination.as_deref()?;
-    let usable = || {
-        destination
-            .settings
-            .iter()
-            .filter(|setting| !setting.endpoints.is_empty())
-    };
-    let (field, what) = if is_ineffective(rule.ir) {
+    if rule.ir.destination.is_none() || !rule.ir.needs_cluster_per_setting() {
+        return None;
+    }
+    let (field, effect) = if is_ineffective(rule.ir) {
         (
             "backendRefs",
             "the fallback backend gets requests even when the other backends are healthy",
         )
-    } else if rule.ir.session_persistence.is_some() && usable().count() > 1 {
+    } else if rule.ir.session_persistence.is_some() && backends_with_endpoints(rule.ir).count() > 1 {
         ("sessionPersistence", "sessions don't stay with one backend")
     } else if is_hash_ignored(rule.ir) {
         (
@@ -41,14 +38,16 @@ pub(super) fn split_cluster_finding(rule: &ServedRule<'_>) -> Option<Finding> {
     } else {
         return None;
     };
-    let (why, fix) = rule.ir.needs_cluster_per_setting().then(|| why_separate(rule.ir))?;
-    let cause = format!("{what}: the backends need separate Envoy clusters, because {why}");
-    Some(
-        SPLIT_BACKENDS
-            .found(rule.subject(), cause)
-            .at(rule.path(field))
-            .fix(fix),
-    )
+
+    let (why, fix) = why_separate(rule.ir);
+    let cause = format!("{effect}: the backends need separate Envoy clusters, because {why}");
+    let finding = SPLIT_BACKENDS.found(rule.subject(), cause);
+    Some(finding.at(rule.path(field)).fix(fix))
+}
+
+fn backends_with_endpoints(route: &HttpRoute) -> impl Iterator<Item = &DestinationSetting> {
+    let settings = route.destination.iter().flat_map(|destination| &destination.settings);
+    settings.filter(|setting| !setting.endpoints.is_empty())
 }
 
 /// Whether the route hashes requests, but its backends rewrite the path differently or have their own ExternalAuth
@@ -58,13 +57,17 @@ fn is_hash_ignored(route: &HttpRoute) -> bool {
         .traffic
         .as_ref()
         .and_then(|traffic| traffic.cluster.load_balancer.as_ref());
-    let settings = route.destination.iter().flat_map(|destination| &destination.settings);
-    let usable = settings.filter(|setting| !setting.endpoints.is_empty());
-    let mut paths = usable.map(|setting| setting.filters.as_ref()?.url_rewrite.as_ref()?.path.as_ref());
-    balancer.is_some_and(|it| it.consistent_hash.is_some())
-        && paths
-            .next()
-            .is_some_and(|first| paths.any(|other| other != first || route.has_backend_with_external_auth()))
+    let uses_hashing = balancer.is_some_and(|balancer| balancer.consistent_hash.is_some());
+    if !uses_hashing {
+        return false;
+    }
+
+    let mut path_rewrites =
+        backends_with_endpoints(route).map(|setting| setting.filters.as_ref()?.url_rewrite.as_ref()?.path.as_ref());
+    let Some(first) = path_rewrites.next() else {
+        return false;
+    };
+    path_rewrites.any(|other| other != first || route.has_backend_with_external_auth())
 }
 
 /// The findings for the Backends without endpoints that `route` sends traffic to.
@@ -82,31 +85,43 @@ pub(super) fn empty_backend_findings(
     if is_refused || !context.outcome.config.backend_enabled || !backends.iter().any(|backend| is_empty(backend)) {
         return Vec::new();
     }
+
+    let mut findings = Vec::new();
+    for key in backends_with_traffic(context, route) {
+        if let Some(backend) = backends.get(&key) {
+            findings.extend(without_endpoints(context, backend));
+        }
+    }
+    findings
+}
+
+/// The Backends that the rules of `route` refer to with a weight other than 0.
+fn backends_with_traffic(context: &ExplainContext<'_>, route: &RouteFragment) -> BTreeSet<ObjectKey> {
     let manifest = context.route_manifest(route.kind, &route.key);
-    let rules = manifest
-        .pointer("/spec/rules")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten();
-    let references = rules.filter_map(|rule| rule.get("backendRefs")?.as_array()).flatten();
-    let used = references.filter(|reference| reference.get("weight").and_then(Value::as_i64) != Some(0));
-    let keys: BTreeSet<_> = used
-        .flat_map(|it| referenced_by_value(it, &route.key.namespace, ObjectKind::Backend))
-        .collect();
-    keys.iter()
-        .filter_map(|key| without_endpoints(context, backends.get(key)?))
-        .collect()
+    let mut keys = BTreeSet::new();
+    for rule in items_at(&manifest, "spec.rules") {
+        for reference in items_at(rule, "backendRefs") {
+            if reference.get("weight").and_then(Value::as_i64) != Some(0) {
+                keys.extend(referenced_by_value(
+                    reference,
+                    &route.key.namespace,
+                    ObjectKind::Backend,
+                ));
+            }
+        }
+    }
+    keys
 }
 
 /// The finding for a Backend of type Endpoints that has none.
 pub(in crate::reports) fn without_endpoints(context: &ExplainContext<'_>, backend: &Backend) -> Option<Finding> {
-    is_empty(backend).then(|| {
-        let cause = "the Backend has no endpoints, so traffic to it fails";
-        let finding = BACKEND_INVALID.found(context.subject(Backend::KIND, &backend.key()), cause);
-        finding
-            .at("spec.endpoints")
-            .fix("add `endpoints`, or set `type` to KubernetesService or DynamicResolver")
-    })
+    if !is_empty(backend) {
+        return None;
+    }
+    let cause = "the Backend has no endpoints, so traffic to it fails";
+    let fix = "add `endpoints`, or set `type` to KubernetesService or DynamicResolver";
+    let finding = BACKEND_INVALID.found(context.subject(Backend::KIND, &backend.key()), cause);
+    Some(finding.at("spec.endpoints").fix(fix))
 }
 
 fn is_empty(backend: &Backend) -> bool {

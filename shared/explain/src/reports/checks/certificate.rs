@@ -20,14 +20,16 @@ fn certificate_names(context: &ExplainContext<'_>, listener: &ListenerContext) -
     if !listener.ready || !terminates_tls(listener) {
         return None;
     }
-    let each = context
-        .certificates_of(listener)
-        .map(|(_, pem)| in_pem(pem?).into_iter().next().map(|leaf| leaf.names));
-    Some(each.collect::<Option<Vec<_>>>()?.concat()).filter(|names| !names.is_empty())
+    let mut names = Vec::new();
+    for (_secret, chain) in context.certificates_of(listener) {
+        let leaf = in_pem(chain?).into_iter().next()?;
+        names.extend(leaf.names);
+    }
+    if names.is_empty() { None } else { Some(names) }
 }
 
-/// The finding for a listener whose certificates aren't valid for `hostname`.
-fn finding(
+/// The finding for a listener whose certificates, which are for `names`, aren't valid for `hostname`.
+fn mismatch_finding(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
@@ -37,58 +39,59 @@ fn finding(
     if names.iter().any(|name| covers(name, hostname)) {
         return None;
     }
-    let index = gateway
-        .listeners_of(&listener.parent)
+    let siblings = gateway.listeners_of(&listener.parent);
+    let index = siblings
         .iter()
-        .position(|it| it.ir_name == listener.ir_name)?;
+        .position(|sibling| sibling.ir_name == listener.ir_name)?;
+
+    let parent = context.subject(listener.parent.kind.kind(), &listener.parent.key);
     let cause = format!(
         "the certificate of listener {} is for {}, so clients reject it for {hostname}",
         listener.listener.name,
         list(names, "and")
     );
-    let finding = CERTIFICATE_FOR_ANOTHER_NAME.found(
-        context.subject(listener.parent.kind.kind(), &listener.parent.key),
-        cause,
-    );
-    Some(
-        finding
-            .at(format!("spec.listeners[{index}].tls.certificateRefs"))
-            .fix(format!("use a certificate for {hostname}, or correct the hostname")),
-    )
+    let finding = CERTIFICATE_FOR_ANOTHER_NAME
+        .found(parent, cause)
+        .at(format!("spec.listeners[{index}].tls.certificateRefs"))
+        .fix(format!("use a certificate for {hostname}, or correct the hostname"));
+    Some(finding)
 }
 
 /// The finding for a listener whose certificates don't fit its own hostname.
-pub(in crate::reports) fn of_listener(
+pub(in crate::reports) fn listener_finding(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
 ) -> Option<Finding> {
     let hostname = listener.listener.hostname.as_deref()?;
-    finding(
-        context,
-        gateway,
-        listener,
-        &certificate_names(context, listener)?,
-        hostname,
-    )
+    let names = certificate_names(context, listener)?;
+    mismatch_finding(context, gateway, listener, &names, hostname)
 }
 
 /// A finding for each listener whose certificates don't fit a hostname of the Route.
-pub(super) fn of_route(
+pub(super) fn route_findings(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     parent: &ParentDecision,
 ) -> Vec<Finding> {
-    let each = parent.attachments().filter_map(|(decision, _, routes)| {
-        let listener = gateway.listener(&decision.ir_name)?;
-        let names = certificate_names(context, listener)?;
-        let mut hostnames = listener
-            .listener
-            .hostname
-            .as_deref()
-            .into_iter()
-            .chain(routes.iter().map(|route| &*route.hostname));
-        hostnames.find_map(|hostname| finding(context, gateway, listener, &names, hostname))
-    });
-    each.collect()
+    let mut findings = Vec::new();
+    for (decision, _, routes) in parent.attachments() {
+        let Some(listener) = gateway.listener(&decision.ir_name) else {
+            continue;
+        };
+        let Some(names) = certificate_names(context, listener) else {
+            continue;
+        };
+
+        // Only the first mismatch is reported, and the listener's own hostname comes first.
+        let listener_hostname = listener.listener.hostname.as_deref();
+        let route_hostnames = routes.iter().map(|route| &*route.hostname);
+        for hostname in listener_hostname.into_iter().chain(route_hostnames) {
+            if let Some(finding) = mismatch_finding(context, gateway, listener, &names, hostname) {
+                findings.push(finding);
+                break;
+            }
+        }
+    }
+    findings
 }

@@ -13,7 +13,7 @@ use gateway_ir::traffic::retry::Retry;
 use gateway_ir::traffic::timeout::{HttpTimeout, Timeout};
 use serde_json::Value;
 
-use crate::reports::facts::value_at;
+use crate::reports::facts::{items_at, value_at};
 use crate::reports::question::ExplainKind;
 use crate::reports::traffic::refusals::filter_setting;
 use crate::reports::traffic::rule::{ServedRule, Setting};
@@ -28,11 +28,14 @@ pub(super) enum Amount {
 
 impl Amount {
     /// Whether a manifest's `value` is this amount.
-    fn is(self, value: &Value) -> bool {
-        let quantity = || Quantity(value.as_str()?.to_owned()).value();
-        match self {
-            Self::Time(time) => value.as_str().and_then(|text| text.parse().ok()) == Some(time),
-            Self::Bytes(number) | Self::Count(number) => value.as_i64().or_else(quantity) == Some(number),
+    fn equals(self, value: &Value) -> bool {
+        match (self, value) {
+            (Self::Time(time), Value::String(text)) => text.parse().ok() == Some(time),
+            (Self::Time(_), _) => false,
+            (Self::Bytes(number) | Self::Count(number), Value::String(text)) => {
+                Quantity(text.clone()).value() == Some(number)
+            }
+            (Self::Bytes(number) | Self::Count(number), _) => value.as_i64() == Some(number),
         }
     }
 }
@@ -70,9 +73,12 @@ pub(super) struct Limit {
 }
 
 impl Limit {
-    /// A zero duration disables a timeout.
+    /// A timeout; `None` for a zero duration, which disables it.
     fn time(name: &'static str, time: Duration, fields: &'static [Field]) -> Option<Self> {
-        (!time.is_zero()).then_some(Self {
+        if time.is_zero() {
+            return None;
+        }
+        Some(Self {
             name,
             amount: Amount::Time(time),
             fields,
@@ -81,40 +87,50 @@ impl Limit {
 
     /// The field that sets it; `None` if it is a default.
     pub(super) fn source(&self, rule: &ServedRule<'_>) -> Option<(Setting, Scope)> {
-        let of_route = |setting: Setting| self.amount.is(&setting.value).then_some((setting, Scope::Route));
         self.fields.iter().find_map(|field| match *field {
-            Field::Rule(path) => of_route(rule.field(path)?),
-            Field::Filter(path) => of_route(filter_setting(rule, path)?),
-            Field::Policy(kind, path) => rule.policies(kind).iter().find_map(|id| {
-                let spec = &rule.context.outcome.resources.raw_objects().with_id(id)?.spec;
-                let value = value_at(spec, path).filter(|value| self.amount.is(value))?.clone();
-                let object = rule.context.subject_of(ExplainKind::Raw(kind), &id.key);
-                Some((
-                    Setting {
-                        object,
-                        path: format!("spec.{path}"),
-                        value,
-                    },
-                    scope(spec),
-                ))
-            }),
+            Field::Rule(path) => self.source_in_route(rule.field(path)?),
+            Field::Filter(path) => self.source_in_route(filter_setting(rule, path)?),
+            Field::Policy(kind, path) => self.source_in_policies(rule, kind, path),
         })
+    }
+
+    /// The Route's own `setting`, if it has the limit's value.
+    fn source_in_route(&self, setting: Setting) -> Option<(Setting, Scope)> {
+        if !self.amount.equals(&setting.value) {
+            return None;
+        }
+        Some((setting, Scope::Route))
+    }
+
+    /// The field `path` of the most specific policy of `kind` in which it has the limit's value.
+    fn source_in_policies(&self, rule: &ServedRule<'_>, kind: RawKind, path: &str) -> Option<(Setting, Scope)> {
+        for id in rule.policies(kind) {
+            if let Some(policy) = rule.context.outcome.resources.raw_objects().with_id(&id)
+                && let Some(value) = value_at(&policy.spec, path)
+                && self.amount.equals(value)
+            {
+                let setting = Setting {
+                    object: rule.context.subject_of(ExplainKind::Raw(kind), &id.key),
+                    path: format!("spec.{path}"),
+                    value: value.clone(),
+                };
+                return Some((setting, policy_scope(&policy.spec)));
+            }
+        }
+        None
     }
 }
 
-fn scope(policy: &Value) -> Scope {
-    let lists = ["targetRefs", "targetSelectors"]
-        .into_iter()
-        .filter_map(|field| policy.get(field)?.as_array());
-    let mut kinds = lists
-        .flatten()
-        .chain(policy.get("targetRef"))
-        .filter_map(|target| target.get("kind")?.as_str());
-    if kinds.all(|kind| kind.ends_with("Route")) {
-        Scope::Route
-    } else {
-        Scope::Gateway
+/// The scope of the policy with this `spec`: [`Scope::Route`] if all its targets are Routes.
+fn policy_scope(spec: &Value) -> Scope {
+    let references = items_at(spec, "targetRefs").iter().chain(spec.get("targetRef"));
+    for target in references.chain(items_at(spec, "targetSelectors")) {
+        let kind = target.get("kind").and_then(Value::as_str);
+        if kind.is_some_and(|kind| !kind.ends_with("Route")) {
+            return Scope::Gateway;
+        }
     }
+    Scope::Route
 }
 
 /// Reads one limit of a rule at a listener; `None` if it doesn't apply.
@@ -150,21 +166,19 @@ pub(super) fn request_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Option
     } else {
         &[BACKEND_REQUEST, REQUEST, OF_POLICY]
     };
-    Limit::time(
-        "request timeout",
-        rule.ir.request_timeout().unwrap_or(HttpRoute::DEFAULT_TIMEOUT),
-        fields,
-    )
+    let timeout = rule.ir.request_timeout().unwrap_or(HttpRoute::DEFAULT_TIMEOUT);
+    Limit::time("request timeout", timeout, fields)
 }
 
 /// The rule's `timeouts.request`, if its retries come from a policy. `backendRequest` then replaces it in the IR.
 pub(super) fn timeout_of_policy_retries(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
-    retry(rule).filter(|_| rule.ir.retry.is_none() && rule.ir.timeout.is_some())?;
-    Limit::time(
-        "request timeout",
-        rule.field("timeouts.request")?.value.as_str()?.parse().ok()?,
-        &[REQUEST],
-    )
+    let has_policy_retries = rule.ir.retry.is_none() && retry(rule).is_some();
+    if !has_policy_retries || rule.ir.timeout.is_none() {
+        return None;
+    }
+    let written = rule.field("timeouts.request")?;
+    let timeout = written.value.as_str()?.parse().ok()?;
+    Limit::time("request timeout", timeout, &[REQUEST])
 }
 
 pub(super) fn per_try_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
@@ -174,11 +188,8 @@ pub(super) fn per_try_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Option
     } else {
         &[OF_POLICY]
     };
-    Limit::time(
-        "per-try timeout",
-        rule.ir.effective_retry()?.per_retry.as_ref()?.timeout?,
-        fields,
-    )
+    let per_retry = rule.ir.effective_retry()?.per_retry.as_ref()?;
+    Limit::time("per-try timeout", per_retry.timeout?, fields)
 }
 
 /// How long Envoy waits for one response.
@@ -193,11 +204,8 @@ pub(super) fn back_off(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit>
     } else {
         &[OF_POLICY]
     };
-    Limit::time(
-        "retry backoff",
-        retry(rule)?.per_retry.as_ref()?.back_off.as_ref()?.base_interval?,
-        fields,
-    )
+    let back_off = retry(rule)?.per_retry.as_ref()?.back_off.as_ref()?;
+    Limit::time("retry backoff", back_off.base_interval?, fields)
 }
 
 pub(super) fn retries(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
@@ -230,26 +238,27 @@ pub(super) fn connect_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Option
 
 pub(super) fn idle_timeout(rule: &ServedRule<'_>, listener: &HttpListener) -> Option<Limit> {
     const PATH: &str = "timeout.http.streamIdleTimeout";
-    let own = http_timeouts(rule).and_then(|it| it.stream_idle_timeout);
     let fields = &[
         Field::Policy(BackendTrafficPolicy, PATH),
         Field::Policy(ClientTrafficPolicy, PATH),
     ];
-    Limit::time(
-        "stream idle timeout",
-        own.or_else(|| client_timeouts(listener)?.stream_idle_timeout)?,
-        fields,
-    )
+    let timeout = match http_timeouts(rule).and_then(|timeouts| timeouts.stream_idle_timeout) {
+        Some(of_route) => of_route,
+        None => client_timeouts(listener)?.stream_idle_timeout?,
+    };
+    Limit::time("stream idle timeout", timeout, fields)
 }
 
 pub(super) fn stream_duration(rule: &ServedRule<'_>, listener: &HttpListener) -> Option<Limit> {
-    let own = http_timeouts(rule).and_then(|it| it.cluster.max_stream_duration);
-    let of_listener = || listener.connection.as_ref()?.limit.as_ref()?.max_stream_duration;
     let fields = &[
         Field::Policy(BackendTrafficPolicy, "timeout.http.maxStreamDuration"),
         Field::Policy(ClientTrafficPolicy, "connection.connectionLimit.maxStreamDuration"),
     ];
-    Limit::time("maximum stream duration", own.or_else(of_listener)?, fields)
+    let duration = match http_timeouts(rule).and_then(|timeouts| timeouts.cluster.max_stream_duration) {
+        Some(of_route) => of_route,
+        None => listener.connection.as_ref()?.limit.as_ref()?.max_stream_duration?,
+    };
+    Limit::time("maximum stream duration", duration, fields)
 }
 
 pub(super) fn received_timeout(_: &ServedRule<'_>, listener: &HttpListener) -> Option<Limit> {
@@ -278,14 +287,12 @@ pub(super) fn headers_timeout(_: &ServedRule<'_>, listener: &HttpListener) -> Op
 
 pub(super) fn fault_delay(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
     let delay = rule.ir.traffic.as_ref()?.fault_injection.as_ref()?.delay.as_ref()?;
+    let delays_requests = delay.percentage.is_none_or(|percentage| percentage > 0.0);
+    if !delays_requests {
+        return None;
+    }
     let fields = &[Field::Policy(BackendTrafficPolicy, "faultInjection.delay.fixedDelay")];
-    Limit::time(
-        "injected delay",
-        delay
-            .fixed_delay
-            .filter(|_| delay.percentage.is_none_or(|it| it > 0.0))?,
-        fields,
-    )
+    Limit::time("injected delay", delay.fixed_delay?, fields)
 }
 
 pub(super) fn ext_auth_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
@@ -298,15 +305,8 @@ pub(super) fn ext_auth_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Optio
 }
 
 pub(super) fn ext_auth_backend_timeout(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
-    let timeout = ext_auth(rule)?
-        .traffic
-        .as_ref()?
-        .cluster
-        .timeout
-        .as_ref()?
-        .http
-        .as_ref()?
-        .request_timeout?;
+    let cluster = &ext_auth(rule)?.traffic.as_ref()?.cluster;
+    let timeout = cluster.timeout.as_ref()?.http.as_ref()?.request_timeout?;
     let fields = &[
         Field::Policy(
             SecurityPolicy,
@@ -332,7 +332,10 @@ pub(super) fn buffer_limit(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Li
 
 /// The buffer limit, if it is meant to reject larger requests.
 pub(super) fn maximum_body(rule: &ServedRule<'_>, listener: &HttpListener) -> Option<Limit> {
-    buffer_limit(rule, listener).filter(|_| rule.ir.traffic.as_ref().is_some_and(|it| it.buffers_requests()))
+    if !rule.ir.traffic.as_ref()?.buffers_requests() {
+        return None;
+    }
+    buffer_limit(rule, listener)
 }
 
 pub(super) fn ext_auth_body(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
@@ -346,17 +349,11 @@ pub(super) fn ext_auth_body(rule: &ServedRule<'_>, _: &HttpListener) -> Option<L
 }
 
 pub(super) fn external_auth_body(rule: &ServedRule<'_>, _: &HttpListener) -> Option<Limit> {
-    let amount = Amount::Bytes(
-        rule.ir
-            .external_auth
-            .iter()
-            .filter_map(|it| it.max_body_bytes)
-            .min()?
-            .into(),
-    );
+    let filters = rule.ir.external_auth.iter();
+    let smallest = filters.filter_map(|filter| filter.max_body_bytes).min()?;
     Some(Limit {
         name: "authorization body limit",
-        amount,
+        amount: Amount::Bytes(smallest.into()),
         fields: &[Field::Filter("externalAuth.forwardBody.maxSize")],
     })
 }

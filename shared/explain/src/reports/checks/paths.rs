@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::raw_object::RawKind;
+use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::route::string_match::has_path_prefix;
+use serde_json::Value;
 
-use crate::reports::facts::ExplainContext;
+use crate::reports::facts::{ExplainContext, list_items};
 use crate::reports::findings::{LITERAL_STAR, OIDC_PATH_NOT_MATCHED};
 use crate::reports::fix::Fix;
 use crate::reports::report::Finding;
-use crate::reports::traffic::rule::ServedRule;
+use crate::reports::traffic::rule::{ServedRule, Setting};
 
 /// The route that takes a request without special headers.
 pub(super) enum PathLookup<'f> {
@@ -22,42 +24,45 @@ pub(super) enum PathLookup<'f> {
 }
 
 /// The paths of an OIDC policy that Envoy doesn't match as they are written.
-pub(super) fn unmatched_oidc_paths(rule: &ServedRule<'_>, _: &str) -> Vec<Finding> {
+pub(super) fn unmatched_oidc_paths(rule: &ServedRule<'_>) -> Vec<Finding> {
     let Some(oidc) = rule.ir.security.as_ref().and_then(|security| security.oidc.as_deref()) else {
         return Vec::new();
     };
-    let mut causes = Vec::new();
-    if oidc.redirect_path.contains("%REQ(") {
-        causes.push((
-            "spec.oidc.redirectURL",
-            format!("logins fail: no request has the path {}", oidc.redirect_path),
-        ));
-    }
-    let field = "spec.oidc.logoutPath";
-    let path = &oidc.logout_path;
-    if !path.starts_with('/') || path.contains(['?', '#']) {
-        causes.push((field, format!("users can't log out: no request has the path {path}")));
-    } else if rule
-        .setting(RawKind::SecurityPolicy, field)
-        .is_some_and(|written| written.value.as_str() != Some(path.as_str()))
-    {
-        causes.push((
-            field,
-            format!("every request for {path} ends the session, with any query"),
-        ));
-    }
     let mut findings = Vec::new();
-    for (field, cause) in causes {
-        if let Some(setting) = rule.setting(RawKind::SecurityPolicy, field) {
-            findings.push(
-                OIDC_PATH_NOT_MATCHED
-                    .found(setting.object, cause)
-                    .at(setting.path)
-                    .fix(OIDC_PATH_NOT_MATCHED.fix),
-            );
-        }
+    if oidc.redirect_path.contains("%REQ(")
+        && let Some(setting) = rule.setting(RawKind::SecurityPolicy, "spec.oidc.redirectURL")
+    {
+        let cause = format!("logins fail: no request has the path {}", oidc.redirect_path);
+        findings.push(oidc_path_finding(setting, cause));
     }
+    findings.extend(unmatched_logout_path(rule, &oidc.logout_path));
     findings
+}
+
+/// The finding for a logout `path` that no request can have, or that differs from the one in the policy.
+fn unmatched_logout_path(rule: &ServedRule<'_>, path: &str) -> Option<Finding> {
+    let setting = rule.setting(RawKind::SecurityPolicy, "spec.oidc.logoutPath")?;
+    let cause = if !path.starts_with('/') || path.contains(['?', '#']) {
+        format!("users can't log out: no request has the path {path}")
+    } else if setting.value.as_str() != Some(path) {
+        format!("every request for {path} ends the session, with any query")
+    } else {
+        return None;
+    };
+    Some(oidc_path_finding(setting, cause))
+}
+
+fn oidc_path_finding(setting: Setting, cause: String) -> Finding {
+    OIDC_PATH_NOT_MATCHED
+        .found(setting.object, cause)
+        .at(setting.path)
+        .fix(OIDC_PATH_NOT_MATCHED.fix)
+}
+
+/// The HTTP listener `ir_name` in the IR of the fleet `ir_key`.
+pub(super) fn http_listener<'f>(context: &ExplainContext<'f>, ir_key: &str, ir_name: &str) -> Option<&'f HttpListener> {
+    let xds = context.outcome.translation.xds.get(ir_key)?;
+    xds.http.iter().find(|listener| listener.core.name == ir_name)
 }
 
 /// The routes with `hostname` at the listener `ir_name`, in order of precedence.
@@ -67,30 +72,26 @@ pub(super) fn routes_of_host<'f>(
     ir_name: &str,
     hostname: &str,
 ) -> Vec<&'f HttpRoute> {
-    let mut listeners = context
-        .outcome
-        .translation
-        .xds
-        .get(ir_key)
-        .into_iter()
-        .flat_map(|xds| &xds.http);
-    let Some(listener) = listeners.find(|it| *it.core.name == *ir_name) else {
+    let Some(listener) = http_listener(context, ir_key, ir_name) else {
         return Vec::new();
     };
-    let mut known = context.routes_by_host.borrow_mut();
-    let hosts = known.entry(ir_name.to_owned()).or_insert_with(|| {
-        let mut hosts = BTreeMap::<_, Vec<usize>>::new();
-        for (index, route) in listener.routes.iter().enumerate() {
-            hosts.entry(Arc::clone(&route.hostname)).or_default().push(index);
-        }
-        hosts
-    });
-    hosts
-        .get(hostname)
-        .into_iter()
-        .flatten()
-        .filter_map(|index| Some(&**listener.routes.get(*index)?))
-        .collect()
+    let mut cache = context.routes_by_host.borrow_mut();
+    let indexes_by_host = cache
+        .entry(ir_name.to_owned())
+        .or_insert_with(|| route_indexes_by_host(listener));
+    let Some(indexes) = indexes_by_host.get(hostname) else {
+        return Vec::new();
+    };
+    let routes = indexes.iter().filter_map(|index| listener.routes.get(*index));
+    routes.map(|route| &**route).collect()
+}
+
+fn route_indexes_by_host(listener: &HttpListener) -> BTreeMap<Arc<str>, Vec<usize>> {
+    let mut by_host: BTreeMap<Arc<str>, Vec<usize>> = BTreeMap::new();
+    for (index, route) in listener.routes.iter().enumerate() {
+        by_host.entry(Arc::clone(&route.hostname)).or_default().push(index);
+    }
+    by_host
 }
 
 /// The route for `path` among those with `hostname` at the listener `ir_name`.
@@ -102,18 +103,38 @@ pub(super) fn route_for_path<'f>(
     path: &str,
 ) -> PathLookup<'f> {
     for route in routes_of_host(context, ir_key, ir_name, hostname) {
-        let Some(fits) = matches_path(route, path) else {
-            return PathLookup::Unknown;
-        };
-        if fits {
-            return if has_conditions(route) {
-                PathLookup::Unknown
-            } else {
-                PathLookup::Route(route)
-            };
+        match matches_path(route, path) {
+            Some(false) => {}
+            Some(true) if !has_conditions(route) => return PathLookup::Route(route),
+            Some(true) | None => return PathLookup::Unknown,
         }
     }
     PathLookup::None
+}
+
+/// The exact path or the prefix that `route` matches: `/` if it matches every path, and `None` for a regular expression.
+pub(super) fn literal_path(route: &HttpRoute) -> Option<&str> {
+    match &route.path_match {
+        Some(path) => path.exact.as_deref().or(path.prefix.as_deref()),
+        None => Some("/"),
+    }
+}
+
+/// The domains of virtual hosts that match `hostname`, in Envoy's order of precedence.
+pub(super) fn matching_domains(hostname: &str) -> Vec<String> {
+    let mut domains = vec![hostname.to_owned()];
+    let mut rest = hostname;
+    while let Some((_, suffix)) = rest.split_once('.') {
+        domains.push(format!("*.{suffix}"));
+        rest = suffix;
+    }
+    domains.push("*".to_owned());
+    domains
+}
+
+/// Whether `route` sends requests to backends, instead of responding itself.
+pub(super) fn forwards(route: &HttpRoute) -> bool {
+    route.direct_response.is_none() && route.redirect.is_none()
 }
 
 /// Whether the path match of `route` takes `path`; `None` for a regular expression.
@@ -134,32 +155,35 @@ pub(super) fn has_conditions(route: &HttpRoute) -> bool {
 
 /// The finding for a `*` in a prefix or exact path.
 pub(super) fn literal_star(rule: &ServedRule<'_>) -> Option<Finding> {
-    let wanted = rule.ir.path_match.as_ref()?;
-    let value = wanted
-        .prefix
-        .as_deref()
-        .or(wanted.exact.as_deref())
-        .filter(|value| value.contains('*'))?;
+    let path_match = rule.ir.path_match.as_ref()?;
+    let value = path_match.prefix.as_deref().or(path_match.exact.as_deref())?;
+    if !value.contains('*') {
+        return None;
+    }
+    let field = field_of_path_value(rule, value)?;
+
+    // Only a prefix that ends with the `*` has an obvious correction.
+    let without_star = value.trim_end_matches(['*', '.', '/']);
+    let fix = if path_match.prefix.is_none() || without_star.contains('*') {
+        LITERAL_STAR.fix.into()
+    } else if without_star.is_empty() {
+        Fix::set(&rule.subject(), &field, "/")
+    } else {
+        Fix::set(&rule.subject(), &field, without_star)
+    };
+
+    let cause = format!("the `*` in {value} isn't a wildcard: it only matches a literal `*` in the URL");
+    Some(LITERAL_STAR.found(rule.subject(), cause).at(field).fix(fix))
+}
+
+/// The field among the rule's matches that has the path `value`, ignoring trailing slashes.
+fn field_of_path_value(rule: &ServedRule<'_>, value: &str) -> Option<String> {
     let matches = rule.field("matches")?;
-    let is_it = |it: &serde_json::Value| {
-        it.pointer("/path/value")
-            .and_then(|it| it.as_str())
-            .is_some_and(|it| it.trim_end_matches('/') == value.trim_end_matches('/'))
-    };
-    let path = format!(
-        "{}[{}].path.value",
-        matches.path,
-        matches.value.as_array()?.iter().position(is_it)?
-    );
-    let finding = LITERAL_STAR.found(
-        rule.subject(),
-        format!("the `*` in {value} isn't a wildcard: it only matches a literal `*` in the URL"),
-    );
-    let prefix = value.trim_end_matches(['*', '.', '/']);
-    let fix = match prefix {
-        _ if wanted.prefix.is_none() || prefix.contains('*') => LITERAL_STAR.fix.into(),
-        "" => Fix::set(&rule.subject(), &path, "/"),
-        prefix => Fix::set(&rule.subject(), &path, prefix),
-    };
-    Some(finding.fix(fix).at(path))
+    for (index, entry) in list_items(&matches.value).iter().enumerate() {
+        let written = entry.pointer("/path/value").and_then(Value::as_str);
+        if written.is_some_and(|written| written.trim_end_matches('/') == value.trim_end_matches('/')) {
+            return Some(format!("{}[{index}].path.value", matches.path));
+        }
+    }
+    None
 }

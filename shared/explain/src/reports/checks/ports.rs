@@ -1,17 +1,20 @@
 //! A listener's socket: the settings that apply to its whole port, and the addresses that policies and backends get
 //! from it.
 
+use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, ClientTrafficPolicy};
 use gateway_api::raw_object::RawObject;
+use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::layer4::Layer4Route;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::xds::Xds;
 use gateway_translate::decision::{ListenerDecision, ParentDecision, ParentOutcome, RouteFragment};
-use gateway_translate::fleets::fleet::ListenerContext;
+use gateway_translate::fleets::fleet::GatewayContext;
 use gateway_translate::status::places::PolicyAncestors;
 use serde_json::{Value, json};
 
+use super::paths::http_listener;
 use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::findings::{CLIENT_CHOOSES_ADDRESS, CONTAINER_PORT_SENT, SETTING_OF_PORT};
 use crate::reports::question::ExplainKind;
@@ -22,7 +25,7 @@ use crate::reports::traffic::rule::ServedRule;
 const PROXY_PROTOCOL: &str = "spec.proxyProtocol";
 const PROXY_HEADER: &str = "the PROXY header for the backend";
 
-/// The fields, in the order of the values of [`sockets`].
+/// The settings of a socket, each with the fields of a ClientTrafficPolicy that can set it.
 const FIELDS: [&[&str]; 5] = [
     &["proxyProtocol", "enableProxyProtocol"],
     &["tcpKeepalive"],
@@ -31,27 +34,37 @@ const FIELDS: [&[&str]; 5] = [
     &["timeout.tcp.connectionInspectionTimeout"],
 ];
 
-/// The name, port and socket settings of each HTTP and TCP listener.
-fn sockets(xds: &Xds) -> Vec<(&str, u32, [Value; 5])> {
+/// The socket that one listener asks for.
+struct Socket<'x> {
+    ir_name: &'x str,
+    port: u32,
+    /// The values of the settings, in the order of [`FIELDS`].
+    settings: [Value; 5],
+}
+
+/// The socket of each HTTP and TCP listener.
+fn sockets(xds: &Xds) -> Vec<Socket<'_>> {
+    // The two types of listeners have the same fields.
     macro_rules! socket {
         ($listener:expr) => {{
             let connection = $listener.connection.as_ref();
-            let timeout = $listener.timeout.as_ref();
-            let values = [
-                json!($listener.proxy_protocol),
-                json!($listener.tcp_keepalive),
-                json!(connection.and_then(|it| it.buffer_limit)),
-                json!(connection.and_then(|it| it.max_accept_per_socket_event)),
-                json!(timeout.and_then(|it| it.tcp.as_ref()?.connection_inspection_timeout)),
-            ];
-            ($listener.core.name.as_str(), $listener.core.port, values)
+            let tcp_timeouts = $listener.timeout.as_ref().and_then(|timeouts| timeouts.tcp.as_ref());
+            Socket {
+                ir_name: &$listener.core.name,
+                port: $listener.core.port,
+                settings: [
+                    json!($listener.proxy_protocol),
+                    json!($listener.tcp_keepalive),
+                    json!(connection.and_then(|connection| connection.buffer_limit)),
+                    json!(connection.and_then(|connection| connection.max_accept_per_socket_event)),
+                    json!(tcp_timeouts.and_then(|timeouts| timeouts.connection_inspection_timeout)),
+                ],
+            }
         }};
     }
-    xds.http
-        .iter()
-        .map(|it| socket!(it))
-        .chain(xds.tcp.iter().map(|it| socket!(it)))
-        .collect()
+    let http = xds.http.iter().map(|listener| socket!(listener));
+    let tcp = xds.tcp.iter().map(|listener| socket!(listener));
+    http.chain(tcp).collect()
 }
 
 /// A finding for each socket setting of `policy` that another listener on the same port doesn't share.
@@ -62,36 +75,68 @@ pub(super) fn conflicting_socket_settings(
 ) -> Vec<Finding> {
     let resources = &context.outcome.resources;
     let translation = &context.outcome.translation;
-    let places = PolicyAncestors { resources, translation }.of(policy);
-    let of_field = |(index, fields): (usize, &[&str])| {
-        let field = fields.iter().find(|field| value_at(&policy.spec, field).is_some())?;
-        let (port, other) = places.iter().find_map(|place| {
-            let key = ObjectKey::new(place.namespace.as_deref().unwrap_or_default(), &place.name);
-            let of_set = || translation.gateway(&resources.listener_sets().get(&key)?.gateway()?);
-            let gateway = translation.gateway(&key).or_else(of_set)?;
-            let all = sockets(translation.xds.get(&gateway.ir_key)?);
-            let is_meant = |it: &&ListenerContext| {
-                it.parent.key == key && place.section_name.as_ref().is_none_or(|name| *name == it.listener.name)
-            };
-            gateway.listeners.iter().filter(is_meant).find_map(|listener| {
-                let (_, port, own) = all.iter().find(|(name, ..)| **name == *listener.ir_name)?;
-                let (other, ..) = all
-                    .iter()
-                    .find(|(_, at, values)| at == port && values.get(index) != own.get(index))?;
-                Some((listener.listener.port, *other))
-            })
-        })?;
+    let ancestors = PolicyAncestors { resources, translation }.of(policy);
+
+    let mut findings = Vec::new();
+    for (setting_index, fields) in FIELDS.into_iter().enumerate() {
+        let Some(field) = fields.iter().find(|field| value_at(&policy.spec, field).is_some()) else {
+            continue;
+        };
+        let conflict = ancestors
+            .iter()
+            .find_map(|ancestor| conflicting_listener(context, ancestor, setting_index));
+        let Some((port, other)) = conflict else {
+            continue;
+        };
         let cause = format!(
             "spec.{field} applies to all of port {port}, and listener {other} there doesn't have the same value"
         );
-        Some(
-            SETTING_OF_PORT
-                .found(subject.clone(), cause)
-                .at(format!("spec.{field}"))
-                .fix(SETTING_OF_PORT.fix),
-        )
-    };
-    FIELDS.into_iter().enumerate().filter_map(of_field).collect()
+        let finding = SETTING_OF_PORT.found(subject.clone(), cause);
+        findings.push(finding.at(format!("spec.{field}")).fix(SETTING_OF_PORT.fix));
+    }
+    findings
+}
+
+/// The port and IR name of a listener that shares its port with a listener of `ancestor`, but has another value for
+/// the setting at `setting_index` of [`FIELDS`].
+fn conflicting_listener<'c>(
+    context: &ExplainContext<'c>,
+    ancestor: &ParentReference,
+    setting_index: usize,
+) -> Option<(i32, &'c str)> {
+    let key = ObjectKey::new(ancestor.namespace.as_deref().unwrap_or_default(), &ancestor.name);
+    let gateway = gateway_of(context, &key)?;
+    let sockets = sockets(context.outcome.translation.xds.get(&gateway.ir_key)?);
+
+    for listener in &gateway.listeners {
+        let is_in_section = ancestor
+            .section_name
+            .as_ref()
+            .is_none_or(|name| *name == listener.listener.name);
+        if listener.parent.key != key || !is_in_section {
+            continue;
+        }
+        let Some(socket) = sockets.iter().find(|socket| socket.ir_name == &*listener.ir_name) else {
+            continue;
+        };
+        for other in &sockets {
+            if other.port == socket.port && other.settings.get(setting_index) != socket.settings.get(setting_index) {
+                return Some((listener.listener.port, other.ir_name));
+            }
+        }
+    }
+    None
+}
+
+/// The Gateway `key`, or else the Gateway of the ListenerSet `key`.
+fn gateway_of<'c>(context: &ExplainContext<'c>, key: &ObjectKey) -> Option<&'c GatewayContext> {
+    let outcome = context.outcome;
+    if let Some(gateway) = outcome.translation.gateway(key) {
+        return Some(gateway);
+    }
+    let gateway_key = outcome.resources.listener_sets().get(key)?.gateway()?;
+    let gateway = outcome.translation.gateway(&gateway_key)?;
+    Some(gateway)
 }
 
 /// The findings for the settings of `route` that tell a backend a container port other than the listener's port.
@@ -106,62 +151,86 @@ pub(super) fn container_port(
     let Some(xds) = context.outcome.translation.xds.get(ir_key) else {
         return Vec::new();
     };
+
     let mut findings = Vec::new();
-    let mut add = |object: ReportedObject, path: String, what: &str, listener: &ListenerDecision, port: u32| {
-        let cause = format!(
-            "{what} has the container port {port} instead of the listener's port {}",
-            listener.port
-        );
-        let finding = CONTAINER_PORT_SENT
-            .found(object, cause)
-            .at(path)
-            .fix(CONTAINER_PORT_SENT.fix);
-        if !findings.contains(&finding) {
-            findings.push(finding);
-        }
-    };
-    for rule in ServedRule::under(context, route, parent).filter(|rule| rule.ir.destination.is_some()) {
-        let Some(port) = other_local_port(xds, rule.listener) else {
-            continue;
-        };
-        if let Some(setting) = rule.setting(BackendTrafficPolicy, PROXY_PROTOCOL) {
-            add(setting.object, setting.path, PROXY_HEADER, rule.listener, port);
-        }
-        for header in &rule.ir.add_request_headers {
-            if header
-                .value
-                .iter()
-                .any(|value| value.as_str().contains("%DOWNSTREAM_LOCAL_PORT%"))
-            {
-                add(
-                    rule.subject(),
-                    rule.path("filters"),
-                    &format!("the header {}", header.name),
-                    rule.listener,
-                    port,
-                );
-            }
+    for rule in ServedRule::at_parent(context, route, parent) {
+        if rule.ir.destination.is_some()
+            && let Some(ports) = port_mapping(xds, rule.listener)
+        {
+            add_container_port_findings(&rule, ports, &mut findings);
         }
     }
     for (listener, served) in parent.layer4_routes() {
         if matches!(served, Layer4Route::Tcp(tcp) if tcp.proxy_protocol.is_some())
-            && let Some(port) = other_local_port(xds, listener)
+            && let Some(ports) = port_mapping(xds, listener)
             && let Some(policy) = policy_with_proxy_protocol(context, route)
         {
-            add(policy, PROXY_PROTOCOL.to_owned(), PROXY_HEADER, listener, port);
+            push_if_new(
+                &mut findings,
+                ports.finding(policy, PROXY_PROTOCOL.to_owned(), PROXY_HEADER),
+            );
         }
     }
     findings
 }
 
-/// The local port of the listener's connections, if it isn't the listener's port. A load balancer's PROXY header
-/// replaces it.
-fn other_local_port(xds: &Xds, listener: &ListenerDecision) -> Option<u32> {
-    let http = xds.http.iter().map(|it| (&it.core, &it.proxy_protocol));
-    let mut all = http.chain(xds.tcp.iter().map(|it| (&it.core, &it.proxy_protocol)));
-    let (core, expected) = all.find(|(core, _)| *core.name == *listener.ir_name)?;
-    let is_replaced = expected.as_ref().is_some_and(|it| !it.optional);
-    (!is_replaced && i64::from(core.port) != i64::from(listener.port)).then_some(core.port)
+/// Adds a finding for each way in which an HTTP rule sends the local port: a PROXY header, or a request header.
+fn add_container_port_findings(rule: &ServedRule<'_>, ports: PortMapping, findings: &mut Vec<Finding>) {
+    if let Some(setting) = rule.setting(BackendTrafficPolicy, PROXY_PROTOCOL) {
+        push_if_new(findings, ports.finding(setting.object, setting.path, PROXY_HEADER));
+    }
+    for header in &rule.ir.add_request_headers {
+        let has_local_port = header
+            .value
+            .iter()
+            .any(|value| value.as_str().contains("%DOWNSTREAM_LOCAL_PORT%"));
+        if has_local_port {
+            let carrier = format!("the header {}", header.name);
+            push_if_new(findings, ports.finding(rule.subject(), rule.path("filters"), &carrier));
+        }
+    }
+}
+
+fn push_if_new(findings: &mut Vec<Finding>, finding: Finding) {
+    if !findings.contains(&finding) {
+        findings.push(finding);
+    }
+}
+
+/// A listener's port, and the other port on which Envoy accepts its connections.
+#[derive(Clone, Copy)]
+struct PortMapping {
+    listener: i32,
+    container: u32,
+}
+
+impl PortMapping {
+    /// The finding for the field `path` of `object`, which sends the container port in `carrier`.
+    fn finding(self, object: ReportedObject, path: String, carrier: &str) -> Finding {
+        let Self { listener, container } = self;
+        let cause = format!("{carrier} has the container port {container} instead of the listener's port {listener}");
+        CONTAINER_PORT_SENT
+            .found(object, cause)
+            .at(path)
+            .fix(CONTAINER_PORT_SENT.fix)
+    }
+}
+
+/// The ports of `listener`, if the local port of its connections isn't the listener's port.
+fn port_mapping(xds: &Xds, listener: &ListenerDecision) -> Option<PortMapping> {
+    let http = xds.http.iter().map(|http| (&http.core, &http.proxy_protocol));
+    let tcp = xds.tcp.iter().map(|tcp| (&tcp.core, &tcp.proxy_protocol));
+    let (core, proxy_protocol) = http.chain(tcp).find(|(core, _)| *core.name == *listener.ir_name)?;
+
+    // A load balancer's PROXY header replaces the local port.
+    let requires_proxy_header = proxy_protocol.as_ref().is_some_and(|settings| !settings.optional);
+    if requires_proxy_header || i64::from(core.port) == i64::from(listener.port) {
+        return None;
+    }
+    Some(PortMapping {
+        listener: listener.port,
+        container: core.port,
+    })
 }
 
 /// The BackendTrafficPolicy of `route` that sets `proxyProtocol`.
@@ -176,56 +245,66 @@ fn policy_with_proxy_protocol(context: &ExplainContext<'_>, route: &RouteFragmen
 }
 
 /// The finding for a rule that depends on the client address, on a listener that lets every client name its own.
-pub(super) fn chosen_client_address(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
-    let Some(protection) = protection_by_address(rule.ir) else {
-        return Vec::new();
-    };
-    let Some(xds) = rule.context.outcome.translation.xds.get(ir_key) else {
-        return Vec::new();
-    };
-    let Some(listener) = xds.http.iter().find(|it| *it.core.name == *rule.listener.ir_name) else {
-        return Vec::new();
-    };
-    let (path, why, fix) = if listener.client_trust().is_ok_and(|trust| trust.trusts_every_address()) {
-        (
-            "spec.clientIPDetection.xForwardedFor.trustedCIDRs",
-            "`trustedCIDRs` contains all addresses, so a client can choose its address with X-Forwarded-For",
-            "list only the addresses of the load balancers in `trustedCIDRs`",
-        )
-    } else if listener.proxy_protocol.as_ref().is_some_and(|it| it.optional) {
-        (
-            "spec.proxyProtocol.optional",
-            "the PROXY header is optional, so a client that connects directly can choose its address by sending one",
-            "require the PROXY header, and let only the load balancer reach the port",
-        )
-    } else {
-        return Vec::new();
-    };
-    let Some(setting) = rule.setting(ClientTrafficPolicy, path) else {
-        return Vec::new();
-    };
+pub(super) fn chosen_client_address(rule: &ServedRule<'_>, ir_key: &str) -> Option<Finding> {
+    let protection = protection_by_address(rule.ir)?;
+    let listener = http_listener(rule.context, ir_key, &rule.listener.ir_name)?;
+    let SpoofableAddress { path, why, fix } = spoofable_address(listener)?;
+    let setting = rule.setting(ClientTrafficPolicy, path)?;
     let cause = format!("{why}, and bypass {protection} of {}", rule.subject());
-    vec![
+    Some(
         CLIENT_CHOOSES_ADDRESS
             .found(setting.object, cause)
             .at(setting.path)
             .fix(fix),
-    ]
+    )
+}
+
+/// A setting of a ClientTrafficPolicy that lets every client name its own address.
+struct SpoofableAddress {
+    path: &'static str,
+    why: &'static str,
+    fix: &'static str,
+}
+
+fn spoofable_address(listener: &HttpListener) -> Option<SpoofableAddress> {
+    if listener.client_trust().is_ok_and(|trust| trust.trusts_every_address()) {
+        return Some(SpoofableAddress {
+            path: "spec.clientIPDetection.xForwardedFor.trustedCIDRs",
+            why: "`trustedCIDRs` contains all addresses, so a client can choose its address with X-Forwarded-For",
+            fix: "list only the addresses of the load balancers in `trustedCIDRs`",
+        });
+    }
+    if listener
+        .proxy_protocol
+        .as_ref()
+        .is_some_and(|settings| settings.optional)
+    {
+        return Some(SpoofableAddress {
+            path: "spec.proxyProtocol.optional",
+            why: "the PROXY header is optional, so a client that connects directly can choose its address by sending one",
+            fix: "require the PROXY header, and let only the load balancer reach the port",
+        });
+    }
+    None
 }
 
 /// The protection of `route` that depends on the client address.
 fn protection_by_address(route: &HttpRoute) -> Option<&'static str> {
-    if let Some(authorization) = route.security.as_ref().and_then(|it| it.authorization.as_deref())
-        && (authorization.uses_client_ip_geo_locations()
-            || authorization
-                .rules
-                .iter()
-                .any(|rule| !rule.principal.client_cidrs.is_empty()))
+    if let Some(security) = &route.security
+        && let Some(authorization) = &security.authorization
     {
-        return Some("the authorization rules");
+        let matches_cidrs = authorization
+            .rules
+            .iter()
+            .any(|rule| !rule.principal.client_cidrs.is_empty());
+        if matches_cidrs || authorization.uses_client_ip_geo_locations() {
+            return Some("the authorization rules");
+        }
     }
+
     let limit = route.traffic.as_ref()?.rate_limit.as_ref()?;
-    let global = limit.global.iter().flat_map(|it| &it.rules);
-    let mut rules = global.chain(limit.local.iter().flat_map(|it| &it.rules));
-    rules.any(|rule| rule.cidr_match.is_some()).then_some("the rate limit")
+    let global_rules = limit.global.iter().flat_map(|global| &global.rules);
+    let local_rules = limit.local.iter().flat_map(|local| &local.rules);
+    let limits_by_address = global_rules.chain(local_rules).any(|rule| rule.cidr_match.is_some());
+    limits_by_address.then_some("the rate limit")
 }

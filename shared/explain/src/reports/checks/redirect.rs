@@ -1,10 +1,11 @@
 //! Redirects that lead back to themselves, or to where nothing responds.
 
-use gateway_api::gateway_api::gateway::listener::ProtocolType;
+use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use gateway_ir::route::redirect::Redirect;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
-use super::paths::{PathLookup, has_conditions, route_for_path};
+use super::paths::{PathLookup, has_conditions, literal_path, route_for_path};
+use crate::reports::facts::list_items;
 use crate::reports::findings::USELESS_REDIRECT;
 use crate::reports::fix::{Fix, candidates};
 use crate::reports::report::Finding;
@@ -20,90 +21,159 @@ fn scheme_of(listener: &ListenerContext) -> &'static str {
 
 /// The finding for the redirect of `rule`, if it stays on the same host and can't work.
 pub(super) fn finding(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option<Finding> {
+    let redirect = rule.ir.redirect.as_deref()?;
     let Redirect {
         scheme,
         hostname,
-        path,
+        path: _,
         port,
         status_code: _,
-    } = rule.ir.redirect.as_deref()?;
-    if hostname.as_deref().is_some_and(|it| *it != *rule.ir.hostname) {
+    } = redirect;
+    if hostname
+        .as_deref()
+        .is_some_and(|hostname| *hostname != *rule.ir.hostname)
+    {
         return None;
     }
-    let filters = rule.field("filters")?;
-    let (index, written) = filters
-        .value
-        .as_array()?
-        .iter()
-        .enumerate()
-        .find_map(|(index, it)| Some((index, it.get("requestRedirect")?)))?;
-    let field = format!("{}[{index}].requestRedirect", filters.path);
-    let found = |cause: String| USELESS_REDIRECT.found(rule.subject(), cause).at(&field);
+    let filter = redirect_filter(rule)?;
+    let listener = gateway.listener(&rule.listener.ir_name)?;
 
-    let here = gateway.listener(&rule.listener.ir_name)?;
-    let default_port = scheme
-        .as_deref()
-        .map_or(here.listener.port, |it| if it == "https" { 443 } else { 80 });
-    let port = port.and_then(|it| i32::try_from(it).ok()).unwrap_or(default_port);
-    let scheme = scheme.as_deref().unwrap_or_else(|| scheme_of(here));
-    let is_here = port == here.listener.port && scheme == scheme_of(here);
-    if !is_here {
-        // Another Gateway may serve the host on that port.
-        let mut all = rule
-            .context
-            .outcome
-            .resources
-            .gateways()
-            .iter()
-            .flat_map(|it| &it.spec.listeners)
-            .chain(gateway.listeners.iter().map(|it| &it.listener));
-        let is_plain = scheme == "http";
+    let default_port = match scheme.as_deref() {
+        Some("https") => 443,
+        Some(_) => 80,
+        None => listener.listener.port,
+    };
+    let target_port = port.and_then(|port| i32::try_from(port).ok()).unwrap_or(default_port);
+    let target_scheme = scheme.as_deref().unwrap_or_else(|| scheme_of(listener));
+
+    let check = RedirectCheck {
+        rule,
+        gateway,
+        listener,
+        filter,
+    };
+    if target_port == listener.listener.port && target_scheme == scheme_of(listener) {
+        check.at_same_listener(redirect)
+    } else {
+        check.at_other_listener(target_scheme, target_port)
+    }
+}
+
+/// A rule's `requestRedirect` as its Route has it.
+struct RedirectFilter {
+    /// Its field path.
+    field: String,
+    has_scheme: bool,
+}
+
+fn redirect_filter(rule: &ServedRule<'_>) -> Option<RedirectFilter> {
+    let filters = rule.field("filters")?;
+    for (index, filter) in list_items(&filters.value).iter().enumerate() {
+        if let Some(redirect) = filter.get("requestRedirect") {
+            return Some(RedirectFilter {
+                field: format!("{}[{index}].requestRedirect", filters.path),
+                has_scheme: redirect.get("scheme").is_some(),
+            });
+        }
+    }
+    None
+}
+
+/// Checks the target of one redirect that stays on its host.
+struct RedirectCheck<'c, 'f> {
+    rule: &'c ServedRule<'f>,
+    gateway: &'c GatewayContext,
+    /// The listener that the request arrives at.
+    listener: &'c ListenerContext,
+    filter: RedirectFilter,
+}
+
+impl RedirectCheck<'_, '_> {
+    /// The finding for a redirect to a `scheme` and `port` that no listener serves.
+    fn at_other_listener(&self, scheme: &str, port: i32) -> Option<Finding> {
         // A condition on a header suggests that a load balancer terminates TLS.
-        if has_conditions(rule.ir) || all.any(|it| it.port == port && (it.protocol == ProtocolType::Http) == is_plain) {
+        if has_conditions(self.rule.ir) || self.is_served(scheme, port) {
             return None;
         }
-        let is_http = |it: &&ListenerContext| matches!(it.listener.protocol, ProtocolType::Http | ProtocolType::Https);
-        let meant = gateway
-            .listeners
-            .iter()
-            .filter(is_http)
-            .filter(|it| scheme_of(it) == scheme && it.ir_name != here.ir_name);
-        let patch = meant.map(|it| Fix::set(&rule.subject(), &format!("{field}.port"), it.listener.port));
-        let finding = found(format!(
-            "the redirect leads to {scheme} on port {port}, and no Gateway has such a listener"
-        ));
-        return Some(finding.fixes(candidates::one_of(patch)).fix(format!(
-            "add an {} listener, and set `{field}.port` to its port",
+
+        let port_field = format!("{}.port", self.filter.field);
+        let mut port_fixes = Vec::new();
+        for other in &self.gateway.listeners {
+            let is_http = matches!(other.listener.protocol, ProtocolType::Http | ProtocolType::Https);
+            if is_http && scheme_of(other) == scheme && other.ir_name != self.listener.ir_name {
+                port_fixes.push(Fix::set(&self.rule.subject(), &port_field, other.listener.port));
+            }
+        }
+
+        let cause = format!("the redirect leads to {scheme} on port {port}, and no Gateway has such a listener");
+        let add_listener = format!(
+            "add an {} listener, and set `{port_field}` to its port",
             scheme.to_uppercase()
-        )));
+        );
+        Some(
+            self.finding(cause)
+                .fixes(candidates::one_of(port_fixes))
+                .fix(add_listener),
+        )
     }
 
-    let own = rule
-        .ir
-        .path_match
-        .as_ref()
-        .map_or(Some("/"), |it| it.exact.as_deref().or(it.prefix.as_deref()))?;
-    let replaced = path
-        .as_ref()
-        .and_then(|it| it.full_replace.as_deref().or(it.prefix_match_replace.as_deref()));
-    let target = replaced.unwrap_or(own).split('?').next()?;
-    match route_for_path(rule.context, &gateway.ir_key, &here.ir_name, &rule.ir.hostname, target) {
-        PathLookup::Route(route) if route.name == rule.ir.name => {
-            let cause = format!(
-                "the redirect loops: on listener {}, {target} is redirected by the same rule again",
-                here.listener.name
-            );
-            Some(found(cause).fix(match (replaced, written.get("scheme")) {
-                (None, Some(_)) => {
-                    "attach the Route to the other listener only, with `sectionName` in its parentRef".to_owned()
-                }
-                _ => format!("narrow the rule's match (`type: Exact`), or add a rule that serves {target}"),
-            }))
+    /// Whether any listener serves `scheme` on `port`. Another Gateway may serve the same host there.
+    fn is_served(&self, scheme: &str, port: i32) -> bool {
+        let is_plain_http = scheme == "http";
+        let serves =
+            |listener: &Listener| listener.port == port && (listener.protocol == ProtocolType::Http) == is_plain_http;
+
+        let gateways = self.rule.context.outcome.resources.gateways();
+        gateways.iter().flat_map(|gateway| &gateway.spec.listeners).any(serves)
+            || self.gateway.listeners.iter().any(|other| serves(&other.listener))
+    }
+
+    /// The finding for a redirect that leads back to its own rule, or to a path without a route.
+    fn at_same_listener(&self, redirect: &Redirect) -> Option<Finding> {
+        let route = self.rule.ir;
+        let matched_path = literal_path(route)?;
+        let full_path = redirect.path.as_ref().and_then(|path| path.full_replace.as_deref());
+        let new_prefix = redirect
+            .path
+            .as_ref()
+            .and_then(|path| path.prefix_match_replace.as_deref());
+        let new_path = full_path.or(new_prefix);
+        let target = new_path.unwrap_or(matched_path).split('?').next()?;
+
+        let ir_key = &self.gateway.ir_key;
+        match route_for_path(
+            self.rule.context,
+            ir_key,
+            &self.listener.ir_name,
+            &route.hostname,
+            target,
+        ) {
+            PathLookup::Route(next) if next.name == route.name => Some(self.loop_finding(target, new_path.is_some())),
+            PathLookup::None if full_path.is_some() => {
+                let cause = format!("the redirect leads to {target}, which no Route matches");
+                let fix = format!("correct the path, or add a rule for {target}");
+                Some(self.finding(cause).fix(fix))
+            }
+            PathLookup::Route(_) | PathLookup::None | PathLookup::Unknown => None,
         }
-        PathLookup::None if path.as_ref().is_some_and(|it| it.full_replace.is_some()) => Some(
-            found(format!("the redirect leads to {target}, which no Route matches"))
-                .fix(format!("correct the path, or add a rule for {target}")),
-        ),
-        PathLookup::Route(_) | PathLookup::None | PathLookup::Unknown => None,
+    }
+
+    fn loop_finding(&self, target: &str, changes_path: bool) -> Finding {
+        let cause = format!(
+            "the redirect loops: on listener {}, {target} is redirected by the same rule again",
+            self.listener.listener.name
+        );
+        let fix = if self.filter.has_scheme && !changes_path {
+            "attach the Route to the other listener only, with `sectionName` in its parentRef".to_owned()
+        } else {
+            format!("narrow the rule's match (`type: Exact`), or add a rule that serves {target}")
+        };
+        self.finding(cause).fix(fix)
+    }
+
+    fn finding(&self, cause: String) -> Finding {
+        USELESS_REDIRECT
+            .found(self.rule.subject(), cause)
+            .at(&self.filter.field)
     }
 }

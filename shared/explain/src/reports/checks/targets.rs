@@ -5,7 +5,8 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{PolicyTarget, RawKind, RawObject};
 use gateway_translate::fleets::fleet::ListenerContext;
 
-use crate::reports::facts::ExplainContext;
+use super::certificate::terminates_tls;
+use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::findings::NO_EFFECT_ON_TARGET;
 use crate::reports::fix::Fix;
 use crate::reports::report::{Finding, ReportedObject};
@@ -17,7 +18,16 @@ enum TargetRequirement {
     Tls,
 }
 
-/// The settings that need something.
+impl TargetRequirement {
+    fn is_met_by(self, listener: &ListenerContext) -> bool {
+        match self {
+            Self::Http => matches!(listener.listener.protocol, ProtocolType::Http | ProtocolType::Https),
+            Self::Tls => terminates_tls(listener),
+        }
+    }
+}
+
+/// The fields of each kind of policy that need something of their target.
 const SETTINGS: &[(RawKind, TargetRequirement, &[&str])] = &[
     (
         RawKind::BackendTrafficPolicy,
@@ -54,30 +64,31 @@ const SETTINGS: &[(RawKind, TargetRequirement, &[&str])] = &[
     (RawKind::ClientTrafficPolicy, TargetRequirement::Tls, &["http3", "tls"]),
 ];
 
-/// Whether `target` has what is needed; `None` if that isn't known.
-fn meets_requirement(
+/// Whether `target` is known not to meet `requirement`.
+fn fails_requirement(
     context: &ExplainContext<'_>,
     namespace: &str,
     target: &PolicyTarget,
-    need: TargetRequirement,
-) -> Option<bool> {
+    requirement: TargetRequirement,
+) -> bool {
     let PolicyTarget::Named { kind, name, section } = target else {
-        return None;
+        return false;
     };
     match kind.names().1 {
-        "TCPRoute" | "TLSRoute" | "UDPRoute" => Some(need != TargetRequirement::Http),
+        "TCPRoute" | "TLSRoute" | "UDPRoute" => requirement == TargetRequirement::Http,
         "Gateway" => {
-            let gateway = context.outcome.translation.gateway(&ObjectKey::new(namespace, name))?;
-            let is_meant =
-                |it: &&ListenerContext| section.as_deref().is_none_or(|section| *section == *it.listener.name);
-            let mut listeners = gateway.listeners.iter().filter(is_meant).peekable();
-            listeners.peek()?;
-            Some(listeners.any(|it| match need {
-                TargetRequirement::Http => matches!(it.listener.protocol, ProtocolType::Http | ProtocolType::Https),
-                TargetRequirement::Tls => super::certificate::terminates_tls(it),
-            }))
+            let Some(gateway) = context.outcome.translation.gateway(&ObjectKey::new(namespace, name)) else {
+                return false;
+            };
+            let is_targeted = |listener: &&ListenerContext| {
+                section
+                    .as_deref()
+                    .is_none_or(|section| *section == *listener.listener.name)
+            };
+            let targeted: Vec<&ListenerContext> = gateway.listeners.iter().filter(is_targeted).collect();
+            !targeted.is_empty() && !targeted.iter().any(|listener| requirement.is_met_by(listener))
         }
-        _ => None,
+        _ => false,
     }
 }
 
@@ -87,32 +98,31 @@ pub(super) fn without_effect(
     subject: &ReportedObject,
     policy: &RawObject,
 ) -> Vec<Finding> {
-    let lacks = |need| {
-        policy
-            .targets
-            .iter()
-            .all(|target| meets_requirement(context, &subject.namespace, target, need) == Some(false))
+    let mut findings = Vec::new();
+    for &(kind, requirement, fields) in SETTINGS {
+        let is_unsuitable = |target: &PolicyTarget| fails_requirement(context, &subject.namespace, target, requirement);
+        if kind != policy.id.kind || !policy.targets.iter().all(is_unsuitable) {
+            continue;
+        }
+        for field in fields {
+            if value_at(&policy.spec, field).is_some() {
+                findings.push(no_effect_finding(subject, field, requirement));
+            }
+        }
+    }
+    findings
+}
+
+fn no_effect_finding(subject: &ReportedObject, field: &str, requirement: TargetRequirement) -> Finding {
+    let path = format!("spec.{field}");
+    let ability = match requirement {
+        TargetRequirement::Http => "carries HTTP",
+        TargetRequirement::Tls => "terminates TLS",
     };
-    let idle = SETTINGS
-        .iter()
-        .filter(|(kind, need, _)| *kind == policy.id.kind && lacks(*need));
-    let fields = idle.flat_map(|(_, need, fields)| fields.iter().map(move |field| (need, field)));
-    let set = fields.filter(|(_, field)| policy.spec.pointer(&format!("/{}", field.replace('.', "/"))).is_some());
-    let finding = |(need, field): (&TargetRequirement, &&str)| {
-        let path = format!("spec.{field}");
-        let why = if *need == TargetRequirement::Http {
-            "carries HTTP"
-        } else {
-            "terminates TLS"
-        };
-        let finding = NO_EFFECT_ON_TARGET.found(
-            subject.clone(),
-            format!("{path} has no effect: no target of the policy {why}"),
-        );
-        finding
-            .fix(format!("attach the policy to a listener or Route that {why}"))
-            .fix(Fix::remove(subject, &path))
-            .at(path)
-    };
-    set.map(finding).collect()
+    let cause = format!("{path} has no effect: no target of the policy {ability}");
+    NO_EFFECT_ON_TARGET
+        .found(subject.clone(), cause)
+        .fix(format!("attach the policy to a listener or Route that {ability}"))
+        .fix(Fix::remove(subject, &path))
+        .at(path)
 }

@@ -4,11 +4,12 @@ use gateway_api::backend::retry::TriggerEnum;
 use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
 use gateway_ir::listener::http::HttpListener;
 
-use super::limits::{self, Reader};
+use super::limits::{self, Amount, Reader, Scope};
+use super::paths::{forwards, http_listener};
 use crate::reports::findings::UNREACHABLE_SETTING;
 use crate::reports::fix::{self, Fix};
-use crate::reports::report::Finding;
-use crate::reports::traffic::rule::ServedRule;
+use crate::reports::report::{Finding, ReportedObject};
+use crate::reports::traffic::rule::{ServedRule, Setting};
 use crate::reports::words::list;
 
 /// When a setting conflicts with another. A Route may shorten what its Gateway allows, so that is no conflict.
@@ -20,14 +21,52 @@ enum Condition {
     AtLeast,
     /// It is above the other, which isn't a default.
     AboveExplicit,
-    /// It is for a Route, and above the other, which is for the Gateway. In one scope the pair suits streams.
+    /// It is for a Route, and above the other, which is for the Gateway. If both have the same scope, they may be
+    /// meant for streaming responses.
     AboveInherited,
     /// It is below the other, in any scope.
     Below,
 }
 
-/// A setting, the condition, the other setting, the consequence, and the fix.
-struct Conflict(Reader, Condition, Reader, &'static str, &'static str);
+impl Condition {
+    /// Whether the amounts of the two limits conflict.
+    fn holds_for_amounts(self, amount: Amount, other: Amount) -> bool {
+        match self {
+            Self::Above | Self::AboveExplicit | Self::AboveInherited => amount > other,
+            Self::AtLeast => amount >= other,
+            Self::Below => amount < other,
+        }
+    }
+
+    /// Whether a conflict between settings of these scopes is a mistake. `other` is `None` for a default.
+    fn holds_for_scopes(self, scope: Scope, other: Option<Scope>) -> bool {
+        match self {
+            Self::Above | Self::AtLeast => other.is_none_or(|other| other >= scope),
+            Self::AboveExplicit => other.is_some_and(|other| other >= scope),
+            Self::AboveInherited => other.is_some_and(|other| other > scope),
+            Self::Below => true,
+        }
+    }
+
+    /// How a finding words the relation between the two limits.
+    const fn relation(self) -> &'static str {
+        match self {
+            Self::Above | Self::AboveExplicit | Self::AboveInherited => "above",
+            Self::AtLeast => "not below",
+            Self::Below => "below",
+        }
+    }
+}
+
+/// Two limits that conflict under a condition.
+struct Conflict {
+    /// The limit that the finding is about.
+    limit: Reader,
+    condition: Condition,
+    other: Reader,
+    consequence: &'static str,
+    fix: &'static str,
+}
 
 const ENDS_FIRST: &str = "Envoy ends the request first";
 const NEVER_FORWARDED: &str = "delayed requests time out, and never reach the backend";
@@ -48,129 +87,147 @@ const CONFLICTS: &[Conflict] = {
         timeout_of_policy_retries,
     };
     &[
-        Conflict(
-            per_try_timeout,
-            Above,
-            request_timeout,
-            ENDS_FIRST,
-            RAISE_REQUEST_TIMEOUT,
-        ),
-        Conflict(
-            back_off,
-            AtLeast,
-            request_timeout,
-            "requests can time out before their first retry",
-            RAISE_REQUEST_TIMEOUT,
-        ),
-        Conflict(
-            connect_timeout,
-            Above,
-            request_timeout,
-            ENDS_FIRST,
-            RAISE_REQUEST_TIMEOUT,
-        ),
-        Conflict(
-            timeout_of_policy_retries,
-            Above,
-            request_timeout,
-            "with the retries of a policy, `backendRequest` limits all tries together",
-            "set `retry` on the rule, or replace `backendRequest` with `retry.perRetry.timeout` in the policy",
-        ),
-        Conflict(
-            attempts_per_priority,
-            Above,
-            retries,
-            "no retry goes to the next priority",
-            "lower it, or raise `retry.numRetries`",
-        ),
-        Conflict(
-            request_timeout,
-            Above,
-            stream_duration,
-            ENDS_FIRST,
-            RAISE_STREAM_DURATION,
-        ),
-        Conflict(
-            per_try_timeout,
-            Above,
-            stream_duration,
-            ENDS_FIRST,
-            RAISE_STREAM_DURATION,
-        ),
-        Conflict(
-            response_wait,
-            AboveInherited,
-            idle_timeout,
-            "Envoy ends the request first if the backend sends nothing",
-            "set `timeout.http.streamIdleTimeout` in a BackendTrafficPolicy for the Route",
-        ),
-        Conflict(
-            headers_timeout,
-            Above,
-            received_timeout,
-            ENDS_FIRST,
-            "lower it, or raise `requestReceivedTimeout`",
-        ),
-        Conflict(fault_delay, AtLeast, idle_timeout, NEVER_FORWARDED, SHORTEN_DELAY),
-        Conflict(fault_delay, AtLeast, stream_duration, NEVER_FORWARDED, SHORTEN_DELAY),
-        Conflict(fault_delay, AtLeast, received_timeout, NEVER_FORWARDED, SHORTEN_DELAY),
-        Conflict(
-            fault_delay,
-            AboveExplicit,
-            request_timeout,
-            "that timeout starts after the delay, so delayed requests don't time out",
-            "to test the timeout, delay the response in the backend; otherwise shorten the delay",
-        ),
-        Conflict(
-            ext_auth_backend_timeout,
-            Above,
-            ext_auth_timeout,
-            "Envoy ends the call to the authorization service first",
-            "set `extAuth.timeout` instead",
-        ),
-        Conflict(
-            buffer_limit,
-            Above,
-            ext_auth_body,
-            BODY_REJECTED,
-            "lower it, or raise `extAuth.bodyToExtAuth.maxRequestBytes` in the SecurityPolicy",
-        ),
-        Conflict(
-            buffer_limit,
-            Above,
-            external_auth_body,
-            BODY_REJECTED,
-            "lower it, or raise `forwardBody.maxSize`",
-        ),
-        Conflict(
-            maximum_body,
-            Below,
-            ext_auth_body,
-            "Envoy reads the body for the authorization service first, and then forwards it whatever its size",
-            "set `extAuth.bodyToExtAuth.maxRequestBytes` in the SecurityPolicy to the same size",
-        ),
+        Conflict {
+            limit: per_try_timeout,
+            condition: Above,
+            other: request_timeout,
+            consequence: ENDS_FIRST,
+            fix: RAISE_REQUEST_TIMEOUT,
+        },
+        Conflict {
+            limit: back_off,
+            condition: AtLeast,
+            other: request_timeout,
+            consequence: "requests can time out before their first retry",
+            fix: RAISE_REQUEST_TIMEOUT,
+        },
+        Conflict {
+            limit: connect_timeout,
+            condition: Above,
+            other: request_timeout,
+            consequence: ENDS_FIRST,
+            fix: RAISE_REQUEST_TIMEOUT,
+        },
+        Conflict {
+            limit: timeout_of_policy_retries,
+            condition: Above,
+            other: request_timeout,
+            consequence: "with the retries of a policy, `backendRequest` limits all tries together",
+            fix: "set `retry` on the rule, or replace `backendRequest` with `retry.perRetry.timeout` in the policy",
+        },
+        Conflict {
+            limit: attempts_per_priority,
+            condition: Above,
+            other: retries,
+            consequence: "no retry goes to the next priority",
+            fix: "lower it, or raise `retry.numRetries`",
+        },
+        Conflict {
+            limit: request_timeout,
+            condition: Above,
+            other: stream_duration,
+            consequence: ENDS_FIRST,
+            fix: RAISE_STREAM_DURATION,
+        },
+        Conflict {
+            limit: per_try_timeout,
+            condition: Above,
+            other: stream_duration,
+            consequence: ENDS_FIRST,
+            fix: RAISE_STREAM_DURATION,
+        },
+        Conflict {
+            limit: response_wait,
+            condition: AboveInherited,
+            other: idle_timeout,
+            consequence: "Envoy ends the request first if the backend sends nothing",
+            fix: "set `timeout.http.streamIdleTimeout` in a BackendTrafficPolicy for the Route",
+        },
+        Conflict {
+            limit: headers_timeout,
+            condition: Above,
+            other: received_timeout,
+            consequence: ENDS_FIRST,
+            fix: "lower it, or raise `requestReceivedTimeout`",
+        },
+        Conflict {
+            limit: fault_delay,
+            condition: AtLeast,
+            other: idle_timeout,
+            consequence: NEVER_FORWARDED,
+            fix: SHORTEN_DELAY,
+        },
+        Conflict {
+            limit: fault_delay,
+            condition: AtLeast,
+            other: stream_duration,
+            consequence: NEVER_FORWARDED,
+            fix: SHORTEN_DELAY,
+        },
+        Conflict {
+            limit: fault_delay,
+            condition: AtLeast,
+            other: received_timeout,
+            consequence: NEVER_FORWARDED,
+            fix: SHORTEN_DELAY,
+        },
+        Conflict {
+            limit: fault_delay,
+            condition: AboveExplicit,
+            other: request_timeout,
+            consequence: "that timeout starts after the delay, so delayed requests don't time out",
+            fix: "to test the timeout, delay the response in the backend; otherwise shorten the delay",
+        },
+        Conflict {
+            limit: ext_auth_backend_timeout,
+            condition: Above,
+            other: ext_auth_timeout,
+            consequence: "Envoy ends the call to the authorization service first",
+            fix: "set `extAuth.timeout` instead",
+        },
+        Conflict {
+            limit: buffer_limit,
+            condition: Above,
+            other: ext_auth_body,
+            consequence: BODY_REJECTED,
+            fix: "lower it, or raise `extAuth.bodyToExtAuth.maxRequestBytes` in the SecurityPolicy",
+        },
+        Conflict {
+            limit: buffer_limit,
+            condition: Above,
+            other: external_auth_body,
+            consequence: BODY_REJECTED,
+            fix: "lower it, or raise `forwardBody.maxSize`",
+        },
+        Conflict {
+            limit: maximum_body,
+            condition: Below,
+            other: ext_auth_body,
+            consequence: "Envoy reads the body for the authorization service first, and then forwards it whatever its size",
+            fix: "set `extAuth.bodyToExtAuth.maxRequestBytes` in the SecurityPolicy to the same size",
+        },
     ]
 };
 
+/// The findings for the retries, timeouts and size limits of a rule that forwards requests.
 pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
-    let mut listeners = rule
-        .context
-        .outcome
-        .translation
-        .xds
-        .get(ir_key)
-        .into_iter()
-        .flat_map(|xds| &xds.http);
-    let forwards = rule.ir.direct_response.is_none() && rule.ir.redirect.is_none();
-    let Some(listener) = listeners.find(|it| forwards && *it.core.name == *rule.listener.ir_name) else {
+    if !forwards(rule.ir) {
+        return Vec::new();
+    }
+    let Some(listener) = http_listener(rule.context, ir_key, &rule.listener.ir_name) else {
         return Vec::new();
     };
-    let mut findings: Vec<Finding> = status_codes_without_trigger(rule).into_iter().collect();
-    for finding in CONFLICTS.iter().filter_map(|conflict| conflict.finding(rule, listener)) {
-        if findings
+
+    let mut findings: Vec<Finding> = Vec::new();
+    findings.extend(status_codes_without_trigger(rule));
+    for conflict in CONFLICTS {
+        let Some(finding) = conflict.finding(rule, listener) else {
+            continue;
+        };
+        let is_field_reported = findings
             .iter()
-            .all(|it| (&it.object, &it.path) != (&finding.object, &finding.path))
-        {
+            .any(|known| known.object == finding.object && known.path == finding.path);
+        if !is_field_reported {
             findings.push(finding);
         }
     }
@@ -179,75 +236,66 @@ pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
 
 impl Conflict {
     fn finding(&self, rule: &ServedRule<'_>, listener: &HttpListener) -> Option<Finding> {
-        let Self(own, condition, other, consequence, fix) = *self;
-        let own = own(rule, listener)?;
-        let other = other(rule, listener)?;
-        let (holds, relation) = match condition {
-            Condition::Above | Condition::AboveExplicit | Condition::AboveInherited => {
-                (own.amount > other.amount, "above")
-            }
-            Condition::AtLeast => (own.amount >= other.amount, "not below"),
-            Condition::Below => (own.amount < other.amount, "below"),
-        };
-        let (setting, scope) = holds.then(|| own.source(rule))??;
-        let source = other.source(rule);
-        let other_scope = source.as_ref().map(|(_, scope)| *scope);
-        let is_mistake = match condition {
-            Condition::Above | Condition::AtLeast => other_scope.is_none_or(|other| other >= scope),
-            Condition::AboveExplicit => other_scope.is_some_and(|other| other >= scope),
-            Condition::AboveInherited => other_scope.is_some_and(|other| other > scope),
-            Condition::Below => true,
-        };
-        if !is_mistake {
+        let limit = (self.limit)(rule, listener)?;
+        let other = (self.other)(rule, listener)?;
+        if !self.condition.holds_for_amounts(limit.amount, other.amount) {
             return None;
         }
-        let limit = match source {
+        let (setting, scope) = limit.source(rule)?;
+        let (other_setting, other_scope) = other.source(rule).unzip();
+        if !self.condition.holds_for_scopes(scope, other_scope) {
+            return None;
+        }
+
+        let other_value = match other_setting {
+            Some(other_setting) => value_with_location(rule, &other_setting, &setting.object),
             None => format!("{} (the default)", other.amount),
-            Some((it, _)) if it.object == setting.object => format!("{} ({})", it.text(), it.path),
-            Some((it, _)) if rule.context.may_name_object(&it.object) => {
-                format!("{} ({} of {})", it.text(), it.path, it.object)
-            }
-            Some((it, _)) => it.text(),
         };
         let cause = format!(
-            "the {} of {} is {relation} the {} of {limit}: {consequence}",
-            own.name,
-            setting.text(),
-            other.name
+            "the {} of {} is {} the {} of {other_value}: {}",
+            limit.name,
+            setting.value_text(),
+            self.condition.relation(),
+            other.name,
+            self.consequence
         );
-        Some(
-            UNREACHABLE_SETTING
-                .found(setting.object, cause)
-                .at(setting.path)
-                .fix(fix),
-        )
+        let finding = UNREACHABLE_SETTING.found(setting.object, cause);
+        Some(finding.at(setting.path).fix(self.fix))
+    }
+}
+
+/// The value of `setting` and where it is set, for a finding about the object `reported`. The location is left out if
+/// the report may not name its object.
+fn value_with_location(rule: &ServedRule<'_>, setting: &Setting, reported: &ReportedObject) -> String {
+    let value = setting.value_text();
+    if setting.object == *reported {
+        format!("{value} ({})", setting.path)
+    } else if rule.context.may_name_object(&setting.object) {
+        format!("{value} ({} of {})", setting.path, setting.object)
+    } else {
+        value
     }
 }
 
 /// Envoy reads a policy's `httpStatusCodes` only for the trigger `retriable-status-codes`.
 fn status_codes_without_trigger(rule: &ServedRule<'_>) -> Option<Finding> {
     let retry = rule.ir.effective_retry().filter(|retry| retry.retries() > 0)?;
-    let codes = retry
-        .retry_on
-        .as_ref()?
-        .http_status_codes
-        .iter()
-        .filter(|code| !retry.is_triggered_by_status(**code));
-    let codes: Vec<String> = codes.map(u16::to_string).collect();
-    if codes.is_empty() {
+    let listed = retry.retry_on.as_ref()?.http_status_codes.iter();
+    let not_retried: Vec<String> = listed
+        .filter(|code| !retry.is_triggered_by_status(**code))
+        .map(u16::to_string)
+        .collect();
+    if not_retried.is_empty() {
         return None;
     }
+
     let setting = rule.setting(BackendTrafficPolicy, "spec.retry.retryOn.triggers")?;
     let trigger = TriggerEnum::RetriableStatusCodes.as_str();
     let cause = format!(
         "Envoy doesn't retry status {}: `httpStatusCodes` needs the trigger {trigger}",
-        list(codes, "or")
+        list(not_retried, "or")
     );
-    let add = Fix::patch(&setting.object, vec![fix::append(&setting.path, trigger)]);
-    Some(
-        UNREACHABLE_SETTING
-            .found(setting.object, cause)
-            .at(setting.path)
-            .fix(add),
-    )
+    let add_trigger = Fix::patch(&setting.object, vec![fix::append(&setting.path, trigger)]);
+    let finding = UNREACHABLE_SETTING.found(setting.object, cause);
+    Some(finding.at(setting.path).fix(add_trigger))
 }

@@ -11,17 +11,14 @@ use crate::reports::traffic::rule::ServedRule;
 
 /// The finding for `rule`, given the routes of its host that reach its backend without credentials.
 pub(super) fn finding(rule: &ServedRule<'_>, listener: &HttpListener, open: &[&HttpRoute]) -> Option<Finding> {
-    let cause = open
-        .iter()
-        .find_map(|route| way_around(rule.ir, listener, prefix(route)?))?;
-    let finding = OPEN_BY_PATH_SPELLING.found(
-        rule.subject(),
-        format!("rule {} requires credentials, but {cause}", rule.index),
-    );
+    let mut open_prefixes = open.iter().filter_map(|route| prefix(route));
+    let way = open_prefixes.find_map(|open_prefix| way_around(rule.ir, listener, open_prefix))?;
+    let cause = format!("rule {} requires credentials, but {way}", rule.index);
+    let finding = OPEN_BY_PATH_SPELLING.found(rule.subject(), cause);
     Some(
         finding
-            .fix(OPEN_BY_PATH_SPELLING.fix)
-            .at(format!("spec.rules[{}]", rule.index)),
+            .at(format!("spec.rules[{}]", rule.index))
+            .fix(OPEN_BY_PATH_SPELLING.fix),
     )
 }
 
@@ -31,43 +28,57 @@ fn prefix(route: &HttpRoute) -> Option<&str> {
     Some(path.prefix.as_deref()?.trim_end_matches('/'))
 }
 
-/// How a request that matches the prefix `open` can be a request for the path of `protected`.
-fn way_around(protected: &HttpRoute, listener: &HttpListener, open: &str) -> Option<String> {
-    let shown = if open.is_empty() { "/" } else { open };
-    let reaches = format!("the open rule for {shown} sends");
+/// How a request that matches `open_prefix` can be a request for the path of `protected`.
+fn way_around(protected: &HttpRoute, listener: &HttpListener, open_prefix: &str) -> Option<String> {
+    let is_catch_all = open_prefix.is_empty();
+    let open_rule = format!("the open rule for {}", if is_catch_all { "/" } else { open_prefix });
+
     let exact = protected.path_match.as_ref().and_then(|path| path.exact.as_deref());
     let Some(path) = exact.or(prefix(protected)) else {
-        return open
-            .is_empty()
-            .then(|| format!("{reaches} every spelling that its expression lacks to the same backend"));
+        // The protected rule matches a regular expression.
+        return is_catch_all
+            .then(|| format!("{open_rule} sends every spelling that its expression lacks to the same backend"));
     };
-    let below = path.strip_prefix(open).and_then(|rest| rest.strip_prefix('/'));
-    if let Some(below) = below.filter(|below| !below.is_empty()) {
-        let mut spellings = vec![format!("{path};x")];
-        if below.to_ascii_uppercase() != below {
-            spellings.push(format!("{open}/{}", below.to_ascii_uppercase()));
-        }
-        if exact.is_some() && !path.ends_with('/') {
-            spellings.push(format!("{path}/"));
-        }
-        if !listener.path.merge_slashes {
-            spellings.push(format!("{open}//{below}"));
-        }
+
+    let spellings = other_spellings(path, exact.is_some(), listener, open_prefix);
+    if !spellings.is_empty() {
+        let spellings = spellings.join(" or ");
         return Some(format!(
-            "{reaches} {} to the same backend, which may treat that as {path}",
-            spellings.join(" or ")
+            "{open_rule} sends {spellings} to the same backend, which may treat that as {path}"
         ));
     }
+
     let keeps_escaped_slashes = matches!(
         listener.path.escaped_slashes_action,
         None | Some(PathEscapedSlashAction::KeepUnchanged)
     );
-    if keeps_escaped_slashes && !open.is_empty() && open != path {
-        let up = "..%2F".repeat(open.matches('/').count());
-        let escaped = format!("{open}/{up}{}", path.trim_start_matches('/'));
+    if keeps_escaped_slashes && !is_catch_all && open_prefix != path {
+        let up_to_root = "..%2F".repeat(open_prefix.matches('/').count());
+        let escaped = format!("{open_prefix}/{up_to_root}{}", path.trim_start_matches('/'));
         return Some(format!(
-            "{reaches} {escaped} to the same backend, because the listener keeps escaped slashes"
+            "{open_rule} sends {escaped} to the same backend, because the listener keeps escaped slashes"
         ));
     }
     None
+}
+
+/// The spellings of `path` that match `open_prefix` instead of the protected rule; none unless `path` is below that prefix.
+fn other_spellings(path: &str, is_exact: bool, listener: &HttpListener, open_prefix: &str) -> Vec<String> {
+    let below_prefix = path.strip_prefix(open_prefix).and_then(|rest| rest.strip_prefix('/'));
+    let Some(rest) = below_prefix.filter(|rest| !rest.is_empty()) else {
+        return Vec::new();
+    };
+
+    let mut spellings = vec![format!("{path};x")];
+    let upper_case = rest.to_ascii_uppercase();
+    if upper_case != rest {
+        spellings.push(format!("{open_prefix}/{upper_case}"));
+    }
+    if is_exact && !path.ends_with('/') {
+        spellings.push(format!("{path}/"));
+    }
+    if !listener.path.merge_slashes {
+        spellings.push(format!("{open_prefix}//{rest}"));
+    }
+    spellings
 }
