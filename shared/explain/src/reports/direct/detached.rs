@@ -28,40 +28,45 @@ pub(super) fn outdated_endpoints(
     generated: &GeneratedResources,
     proxy: &DetachedProxy,
 ) -> Option<Finding> {
-    generated.clusters.iter().find_map(|cluster| {
-        let has = proxy.endpoints.get(cluster)?;
-        let current = addresses(table, cluster)?;
-        let in_words = |all: &BTreeSet<String>| {
-            if all.is_empty() {
-                "none".to_owned()
-            } else {
-                list(all, "and")
-            }
-        };
-        (*has != current).then(|| {
+    for cluster in &generated.clusters {
+        if let Some(at_proxy) = proxy.endpoints.get(cluster)
+            && let Some(current) = addresses(table, cluster)
+            && *at_proxy != current
+        {
             let cause = format!("Envoy's endpoints of cluster {cluster} are out of date: {}", proxy.why);
-            let finding = STALE_PROXY.found(subject.clone(), cause);
-            finding
-                .fact("Envoy has", in_words(has))
-                .fact("current", in_words(&current))
-                .fix(STALE_PROXY.fix)
-        })
-    })
+            let finding = STALE_PROXY
+                .found(subject.clone(), cause)
+                .fact("Envoy has", list_or_none(at_proxy))
+                .fact("current", list_or_none(&current))
+                .fix(STALE_PROXY.fix);
+            return Some(finding);
+        }
+    }
+    None
+}
+
+fn list_or_none(addresses: &BTreeSet<String>) -> String {
+    if addresses.is_empty() {
+        "none".to_owned()
+    } else {
+        list(addresses, "and")
+    }
 }
 
 /// The addresses of a cluster's endpoints; `None` if they don't come from EDS.
 fn addresses(table: &XdsResources, cluster: &str) -> Option<BTreeSet<String>> {
-    let assignment =
-        ClusterLoadAssignment::decode(table.of(ResourceType::Endpoints).get(cluster)?.body.as_ref()).ok()?;
-    let endpoints = assignment
-        .endpoints
-        .into_iter()
-        .flat_map(|locality| locality.lb_endpoints);
-    let addresses = endpoints.filter_map(|endpoint| match endpoint.host_identifier? {
-        HostIdentifier::Endpoint(endpoint) => format_address(&endpoint.address?),
-        HostIdentifier::EndpointName(_) => None,
-    });
-    Some(addresses.collect())
+    let resource = table.of(ResourceType::Endpoints).get(cluster)?;
+    let assignment = ClusterLoadAssignment::decode(resource.body.as_ref()).ok()?;
+
+    let mut addresses = BTreeSet::new();
+    for member in assignment.endpoints.iter().flat_map(|locality| &locality.lb_endpoints) {
+        if let Some(HostIdentifier::Endpoint(endpoint)) = &member.host_identifier
+            && let Some(address) = &endpoint.address
+        {
+            addresses.extend(format_address(address));
+        }
+    }
+    Some(addresses)
 }
 
 /// Why it is unknown whether the proxy has the current content of `subject`, or of something that it uses.
@@ -74,36 +79,45 @@ pub(super) fn why_unconfirmed(
     let kind = ExplainKind::parse(&subject.kind)?;
     let key = subject.object_key();
     let content = match kind {
-        // Their endpoints are compared.
-        ExplainKind::Used(kind) if kind.has(Capability::Backend) => None,
-        ExplainKind::Used(_) => Some(subject.to_string()),
+        // The endpoints of a backend are compared instead.
+        ExplainKind::Used(kind) if kind.has(Capability::Backend) => return None,
+        ExplainKind::Used(_) => subject.to_string(),
         ExplainKind::GatewayClass | ExplainKind::Gateway | ExplainKind::ListenerSet => {
-            (!table.of(ResourceType::Secret).is_empty()).then(|| "its certificates".to_owned())
+            if table.of(ResourceType::Secret).is_empty() {
+                return None;
+            }
+            "its certificates".to_owned()
         }
-        ExplainKind::Raw(_) => first_referenced(context, kind.row(), &key),
-        ExplainKind::Route(kind) => {
-            let route = context.outcome.translation.routes.get(&RouteId { kind, key })?;
-            let mut policies = route.policies.iter().map(|it| &it.policy);
-            let of_policies = policies.find_map(|policy| first_referenced(context, policy.kind.row(), &policy.key));
-            of_policies.or_else(|| {
-                route
-                    .gateways()
-                    .find_map(|gateway| first_referenced(context, ObjectKind::Gateway, gateway))
-            })
-        }
+        ExplainKind::Raw(_) => first_referenced(context, kind.row(), &key)?,
+        ExplainKind::Route(kind) => first_used_by_route(context, &RouteId { kind, key })?,
     };
     Some(format!(
-        "{}, so Envoy may have an earlier version of {}",
-        proxy.why, content?
+        "{}, so Envoy may have an earlier version of {content}",
+        proxy.why
     ))
+}
+
+/// The first Secret or ConfigMap that a policy or a Gateway of the Route `id` refers to.
+fn first_used_by_route(context: &ExplainContext<'_>, id: &RouteId) -> Option<String> {
+    let route = context.outcome.translation.routes.get(id)?;
+    for decision in &route.policies {
+        let policy = &decision.policy;
+        if let Some(object) = first_referenced(context, policy.kind.row(), &policy.key) {
+            return Some(object);
+        }
+    }
+    route
+        .gateways()
+        .find_map(|gateway| first_referenced(context, ObjectKind::Gateway, gateway))
 }
 
 /// The first Secret or ConfigMap that an object refers to.
 fn first_referenced(context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
     let object = context.outcome.resources.get(kind.names().kind, key)?;
-    let first =
-        |wanted: ObjectKind| Some(context.subject(wanted.names().kind, referenced_by_object(&object, wanted).first()?));
-    first(ObjectKind::Secret)
-        .or_else(|| first(ObjectKind::ConfigMap))
-        .map(|subject| subject.to_string())
+    for wanted in [ObjectKind::Secret, ObjectKind::ConfigMap] {
+        if let Some(referenced) = referenced_by_object(&object, wanted).first() {
+            return Some(context.subject(wanted.names().kind, referenced).to_string());
+        }
+    }
+    None
 }

@@ -9,43 +9,45 @@ use prost::Message as _;
 
 use super::detached::{outdated_endpoints, why_unconfirmed};
 use crate::reports::facts::ExplainContext;
-use crate::reports::facts::evidence::{AdminFacts, MaybeKnown};
+use crate::reports::facts::evidence::{AdminFacts, MaybeKnown, ProxyFacts};
 use crate::reports::facts::provenance::{GeneratedResources, Provenance};
 use crate::reports::facts::requests::RuleId;
 use crate::reports::findings::{NO_PROXY, NOT_AT_PROXY};
-use crate::reports::report::{Layer, LayerName, ReportedObject};
+use crate::reports::report::{Finding, Layer, LayerName, ReportedObject};
 use crate::reports::words::{self, list};
 use crate::trace::backend::format_address;
 
 /// `admin` under the names of `table`. Controllers differ in which listener of a port names Envoy's listener and its
 /// route configuration. `addresses` is the text of Envoy's `/listeners`: a line `NAME::ADDRESS` for each active one.
 pub fn with_our_resource_names(mut admin: AdminFacts, addresses: &str, table: &XdsResources) -> AdminFacts {
-    let ours = table.of(ResourceType::Listener);
-    let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
-    let others = addresses
-        .lines()
-        .filter_map(|line| line.split_once("::"))
-        .filter(|(name, _)| ours.get(name).is_none());
-    let ports: BTreeSet<String> = others.filter_map(|(_, address)| port(address)).collect();
-    for resource in ours.iter() {
-        let address = Listener::decode(resource.body.as_ref())
-            .ok()
-            .and_then(|it| format_address(&it.address?));
-        if address
-            .as_deref()
-            .and_then(port)
-            .is_some_and(|port| ports.contains(&port))
+    let our_listeners = table.of(ResourceType::Listener);
+    let mut ports_with_other_names = BTreeSet::new();
+    for line in addresses.lines() {
+        if let Some((name, address)) = line.split_once("::")
+            && our_listeners.get(name).is_none()
+        {
+            ports_with_other_names.extend(port_of(address));
+        }
+    }
+
+    for resource in our_listeners.iter() {
+        if let Ok(listener) = Listener::decode(resource.body.as_ref())
+            && let Some(address) = listener.address.as_ref().and_then(format_address)
+            && port_of(&address).is_some_and(|port| ports_with_other_names.contains(port))
         {
             admin.active_listeners.push(resource.name.to_string());
         }
     }
-    // The routes in them are compared instead.
-    admin.routes = table
-        .of(ResourceType::Route)
-        .iter()
-        .map(|resource| resource.name.to_string())
-        .collect();
+
+    // Every route configuration is taken as present, because the routes in them are compared instead.
+    let configurations = table.of(ResourceType::Route).iter();
+    admin.routes = configurations.map(|resource| resource.name.to_string()).collect();
     admin
+}
+
+/// The port in `host:port`.
+fn port_of(address: &str) -> Option<&str> {
+    address.rsplit_once(':').map(|(_host, port)| port)
 }
 
 /// The delivery layer for the resources generated from `subject`.
@@ -54,9 +56,13 @@ pub(in crate::reports) fn layer(
     subject: &ReportedObject,
     provenance: &Provenance,
 ) -> Layer {
-    let mut findings = Vec::new();
-    let mut unknown = None;
-    let mut answered = 0;
+    let mut check = PresenceCheck {
+        context,
+        subject,
+        findings: Vec::new(),
+        why_unknown: None,
+        responding_proxies: 0,
+    };
     for (ir_key, generated) in provenance {
         let proxies = match context.fleet(ir_key).map(|fleet| &fleet.proxies) {
             Ok(MaybeKnown::Is(proxies)) => proxies,
@@ -65,53 +71,85 @@ pub(in crate::reports) fn layer(
         };
         if proxies.is_empty() {
             let finding = NO_PROXY.found(subject.clone(), format!("no proxy of {ir_key} is running"));
-            findings.push(finding.fix("check the Deployment of the proxies, and the controller's log"));
+            check
+                .findings
+                .push(finding.fix("check the Deployment of the proxies, and the controller's log"));
         }
         for proxy in proxies {
-            let admin = match &proxy.admin {
-                Some(MaybeKnown::Is(admin)) => admin,
-                Some(MaybeKnown::Unknown(why)) => {
-                    unknown = Some(why.clone());
-                    continue;
-                }
-                None => continue,
-            };
-            answered += 1;
-            let (lacking, named_otherwise) = missing_at_proxy(admin, generated);
-            if !lacking.is_empty() {
-                let cause = format!("Envoy doesn't have {}", list(lacking, "and"));
-                findings.push(
-                    NOT_AT_PROXY
-                        .found(subject.clone(), cause)
-                        .fact("proxy", &proxy.node)
-                        .fix(NOT_AT_PROXY.fix),
-                );
+            check.add_proxy(ir_key, proxy, generated);
+        }
+    }
+    check.into_layer()
+}
+
+/// What the proxies that were checked so far show about one object.
+struct PresenceCheck<'c, 'f> {
+    context: &'c ExplainContext<'f>,
+    subject: &'c ReportedObject,
+    findings: Vec<Finding>,
+    why_unknown: Option<String>,
+    responding_proxies: usize,
+}
+
+impl PresenceCheck<'_, '_> {
+    /// Checks whether a proxy of the fleet `ir_key` has the `generated` resources.
+    fn add_proxy(&mut self, ir_key: &str, proxy: &ProxyFacts, generated: &GeneratedResources) {
+        let admin = match &proxy.admin {
+            Some(MaybeKnown::Is(admin)) => admin,
+            Some(MaybeKnown::Unknown(why)) => {
+                self.why_unknown = Some(why.clone());
+                return;
             }
-            let otherwise = |name| format!("the controller generates other clusters for the rule than {name}");
-            unknown = named_otherwise.map(otherwise).or(unknown);
-            if let (Some(detached), Ok(table)) = (&proxy.detached, context.table(ir_key)) {
-                let outdated = outdated_endpoints(subject, table, generated, detached);
-                findings.extend(outdated.map(|finding| finding.fact("proxy", &proxy.node)));
-                unknown = unknown.or_else(|| why_unconfirmed(context, subject, table, detached));
+            None => return,
+        };
+        self.responding_proxies += 1;
+
+        let missing = missing_at_proxy(admin, generated);
+        if !missing.is_empty() {
+            let cause = format!("Envoy doesn't have {}", list(missing, "and"));
+            let finding = NOT_AT_PROXY.found(self.subject.clone(), cause);
+            self.findings
+                .push(finding.fact("proxy", &proxy.node).fix(NOT_AT_PROXY.fix));
+        }
+        let is_replaced = |name: &&String| !admin.has_cluster(name) && has_cluster_of_same_rule(admin, name);
+        if let Some(name) = generated.clusters.iter().find(is_replaced) {
+            self.why_unknown = Some(format!(
+                "the controller generates other clusters for the rule than {name}"
+            ));
+        }
+
+        if let Some(detached) = &proxy.detached
+            && let Ok(table) = self.context.table(ir_key)
+        {
+            if let Some(finding) = outdated_endpoints(self.subject, table, generated, detached) {
+                self.findings.push(finding.fact("proxy", &proxy.node));
+            }
+            if self.why_unknown.is_none() {
+                self.why_unknown = why_unconfirmed(self.context, self.subject, table, detached);
             }
         }
     }
-    match (findings.first(), unknown) {
-        (Some(worst), _) => Layer::no(LayerName::Delivery, worst.cause.clone(), findings),
-        (None, Some(why)) => Layer::unknown(LayerName::Delivery, &why),
-        (None, None) if answered == 0 => Layer::unknown(LayerName::Delivery, "there is no configuration to deliver"),
-        (None, None) => {
-            let summary = format!(
-                "its resources are at {}; only names are compared",
-                words::proxies(answered)
-            );
-            Layer::yes(LayerName::Delivery, summary)
+
+    fn into_layer(self) -> Layer {
+        if let Some(worst) = self.findings.first() {
+            return Layer::no(LayerName::Delivery, worst.cause.clone(), self.findings);
         }
+        if let Some(why) = &self.why_unknown {
+            return Layer::unknown(LayerName::Delivery, why);
+        }
+        if self.responding_proxies == 0 {
+            return Layer::unknown(LayerName::Delivery, "there is no configuration to deliver");
+        }
+        let proxies = words::proxies(self.responding_proxies);
+        Layer::yes(
+            LayerName::Delivery,
+            format!("its resources are at {proxies}; only names are compared"),
+        )
     }
 }
 
-/// What a proxy lacks of `generated`, and a cluster in whose place it has another one of the same rule.
-fn missing_at_proxy<'p>(admin: &AdminFacts, generated: &'p GeneratedResources) -> (Vec<String>, Option<&'p String>) {
+/// What a proxy lacks of `generated`. A cluster isn't listed if the proxy has another one of the same rule.
+fn missing_at_proxy(admin: &AdminFacts, generated: &GeneratedResources) -> Vec<String> {
     let GeneratedResources {
         listeners,
         routes,
@@ -120,30 +158,28 @@ fn missing_at_proxy<'p>(admin: &AdminFacts, generated: &'p GeneratedResources) -
         virtual_hosts: _,
         counted: _,
     } = generated;
-    let has_listener =
-        |name: &&String| admin.active_listeners.contains(name) || admin.warming_listeners.contains(*name);
-    let listeners = listeners
-        .iter()
-        .filter(|name| !has_listener(name))
-        .map(|name| format!("listener {name}"));
+
+    let mut missing = Vec::new();
+    for name in listeners {
+        if !admin.active_listeners.contains(name) && !admin.warming_listeners.contains(name) {
+            missing.push(format!("listener {name}"));
+        }
+    }
     let rules: BTreeSet<&str> = routes.iter().map(|name| RuleId::prefix(name)).collect();
-    let rules = rules
-        .into_iter()
-        .filter(|rule| !admin.rules.contains(*rule))
-        .map(|rule| format!("a route for {rule}"));
-    let is_replaced = |name: &&String| {
-        admin
-            .endpoints
-            .keys()
-            .any(|other| RuleId::prefix(other) == RuleId::prefix(name))
-    };
-    let (replaced, clusters): (Vec<&String>, Vec<&String>) = clusters
-        .iter()
-        .filter(|name| !admin.has_cluster(name))
-        .partition(is_replaced);
-    let clusters = clusters.into_iter().map(|name| format!("cluster {name}"));
-    (
-        listeners.chain(rules).chain(clusters).collect(),
-        replaced.first().copied(),
-    )
+    for rule in rules {
+        if !admin.rules.contains(rule) {
+            missing.push(format!("a route for {rule}"));
+        }
+    }
+    for name in clusters {
+        if !admin.has_cluster(name) && !has_cluster_of_same_rule(admin, name) {
+            missing.push(format!("cluster {name}"));
+        }
+    }
+    missing
+}
+
+fn has_cluster_of_same_rule(admin: &AdminFacts, cluster: &str) -> bool {
+    let rule = RuleId::prefix(cluster);
+    admin.endpoints.keys().any(|other| RuleId::prefix(other) == rule)
 }

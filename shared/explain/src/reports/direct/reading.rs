@@ -69,20 +69,23 @@ impl UnreadObjects {
     /// Why the objects of `kind` in `namespace`, or in all namespaces if that is empty, are unknown.
     pub fn list(&self, kind: ObjectKind, namespace: &str) -> Option<String> {
         let UnlistedKind { why, except } = self.lists.get(&kind)?;
-        match namespace {
-            _ if except.contains(namespace) => None,
-            _ if !kind.names().namespaced || kind == ObjectKind::Extension => Some(why.clone()),
-            "" => Some(format!("{why} in all namespaces")),
-            namespace => Some(format!("{why} in namespace {namespace}")),
+        if except.contains(namespace) {
+            None
+        } else if !kind.names().namespaced || kind == ObjectKind::Extension {
+            Some(why.clone())
+        } else if namespace.is_empty() {
+            Some(format!("{why} in all namespaces"))
+        } else {
+            Some(format!("{why} in namespace {namespace}"))
         }
     }
 
     /// Why it is unknown whether an object exists.
     pub fn object(&self, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
-        self.objects
-            .get(&(kind, key.clone()))
-            .cloned()
-            .unwrap_or_else(|| self.list(kind, &key.namespace))
+        match self.objects.get(&(kind, key.clone())) {
+            Some(why_request_failed) => why_request_failed.clone(),
+            None => self.list(kind, &key.namespace),
+        }
     }
 
     /// The objects whose request by name failed, each with the reason.
@@ -92,48 +95,63 @@ impl UnreadObjects {
 
     /// Why some Gateways, Routes or policies may be unknown.
     pub fn of_routing(&self) -> Option<String> {
-        let mut kinds = self
-            .lists
-            .keys()
-            .filter(|kind| kind.names().group.starts_with("gateway."));
-        kinds.find_map(|kind| self.list(*kind, "").filter(|_| kind.names().namespaced))
+        let is_routing_kind = |kind: &ObjectKind| kind.names().namespaced && kind.names().group.starts_with("gateway.");
+        let mut kinds = self.lists.keys().copied().filter(is_routing_kind);
+        kinds.find_map(|kind| self.list(kind, ""))
     }
 
     /// One of the reasons; `None` if everything was read.
     pub fn any(&self) -> Option<String> {
-        let of_list = || self.lists.keys().find_map(|kind| self.list(*kind, ""));
-        let of_object = || self.failed().next().map(|(_, why)| why.clone());
-        self.of_routing()
-            .or_else(of_object)
-            .or_else(|| self.configuration.clone())
-            .or_else(of_list)
+        if let Some(why) = self.of_routing() {
+            return Some(why);
+        }
+        if let Some((_, why)) = self.failed().next() {
+            return Some(why.clone());
+        }
+        if let Some(why) = &self.configuration {
+            return Some(why.clone());
+        }
+        self.lists.keys().find_map(|kind| self.list(*kind, ""))
     }
 
     /// Everything, with the objects of each kind in one entry.
     pub fn missing(&self) -> Vec<UnreadItem> {
-        let missing = |what: String, why: &String| UnreadItem { what, why: why.clone() };
-        let mut all: Vec<UnreadItem> = self
-            .configuration
-            .iter()
-            .map(|why| missing("the configuration".to_owned(), why))
-            .collect();
-        let failed: Vec<_> = self.failed().collect();
-        for of_kind in failed.chunk_by(|(one, _), (next, _)| one.0 == next.0) {
-            let keys = list(of_kind.iter().map(|((_, key), _)| key.to_string()), "and");
-            all.extend(
-                of_kind
-                    .first()
-                    .map(|((kind, _), why)| missing(format!("{} {keys}", kind.names().kind), why)),
-            );
+        let mut items = Vec::new();
+        if let Some(why) = &self.configuration {
+            items.push(UnreadItem {
+                what: "the configuration".to_owned(),
+                why: why.clone(),
+            });
         }
+        items.extend(self.failed_by_kind());
+
         for (kind, UnlistedKind { why, except }) in &self.lists {
-            let what = match (kind, except.is_empty()) {
-                (ObjectKind::Extension, _) => "the objects of extension servers".to_owned(),
-                (kind, true) => kind.names().plural.to_owned(),
-                (kind, false) => format!("{} outside of namespace {}", kind.names().plural, list(except, "and")),
+            let plural = kind.names().plural;
+            let what = if *kind == ObjectKind::Extension {
+                "the objects of extension servers".to_owned()
+            } else if except.is_empty() {
+                plural.to_owned()
+            } else {
+                format!("{plural} outside of namespace {}", list(except, "and"))
             };
-            all.push(missing(what, why));
+            items.push(UnreadItem { what, why: why.clone() });
         }
-        all
+        items
+    }
+
+    /// One entry for the failed requests of each kind, with the reason of the first.
+    fn failed_by_kind(&self) -> Vec<UnreadItem> {
+        let mut by_kind: BTreeMap<ObjectKind, (Vec<String>, &String)> = BTreeMap::new();
+        for ((kind, key), why) in self.failed() {
+            let (keys, _first_reason) = by_kind.entry(*kind).or_insert((Vec::new(), why));
+            keys.push(key.to_string());
+        }
+
+        let mut items = Vec::new();
+        for (kind, (keys, why)) in by_kind {
+            let what = format!("{} {}", kind.names().kind, list(keys, "and"));
+            items.push(UnreadItem { what, why: why.clone() });
+        }
+        items
     }
 }

@@ -20,7 +20,7 @@ use crate::reports::words;
 const TRANSLATED_DIFFERENTLY: &str = "the controller translates it differently than the plugin";
 
 /// The `layers` of `route` at `parents`, as the running controller has them.
-pub(in crate::reports) fn of_route(
+pub(in crate::reports) fn route_layers(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parents: &[&ParentDecision],
@@ -29,35 +29,33 @@ pub(in crate::reports) fn of_route(
     let Some(reading) = context.cluster_read() else {
         return layers;
     };
-    let places: Vec<String> = parents
-        .iter()
-        .map(|it| words::parent(&it.parent, &route.key.namespace))
-        .collect();
-    let gateways = parents.iter().filter_map(|parent| match &parent.outcome {
-        ParentOutcome::Ours { gateway, .. } | ParentOutcome::FailedGateway { gateway } => Some(gateway),
-        _ => None,
-    });
-    let mut policies: Vec<ObjectId> = route
-        .policies
-        .iter()
-        .map(|it| (it.policy.kind.row(), it.policy.key.clone()))
-        .collect();
+
+    let mut places = Vec::new();
+    let mut gateways = Vec::new();
+    for parent in parents {
+        places.push(words::parent(&parent.parent, &route.key.namespace));
+        if let ParentOutcome::Ours { gateway, .. } | ParentOutcome::FailedGateway { gateway } = &parent.outcome {
+            gateways.push(gateway.clone());
+        }
+    }
+    let policy_ids = route.policies.iter().map(|decision| &decision.policy);
+    let mut policies: Vec<ObjectId> = policy_ids.map(|id| (id.kind.row(), id.key.clone())).collect();
     policies.dedup();
+
     let subject = context.subject(route.kind.kind(), &route.key);
-    let own_status = SelectedStatus::of(reading, &subject, &places);
-    LayerReconciler {
+    let reconciler = LayerReconciler {
         context,
         reading,
+        own_status: SelectedStatus::select(reading, &subject, &places),
         subject,
-        own_status,
-        ancestors: UnreadAncestors::of(context, gateways),
+        ancestors: UnreadAncestors::for_gateways(context, &gateways),
         policies,
-    }
-    .reconcile(layers, None)
+    };
+    reconciler.reconcile(layers, None)
 }
 
 /// The `layers` of one listener, as the running controller has them.
-pub(in crate::reports) fn of_listener(
+pub(in crate::reports) fn listener_layers(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
@@ -67,21 +65,20 @@ pub(in crate::reports) fn of_listener(
         return layers;
     };
     let subject = context.subject(listener.parent.kind.kind(), &listener.parent.key);
-    let own_status = SelectedStatus::of(reading, &subject, &[listener_place(&listener.listener.name)]);
-    let ancestors = UnreadAncestors::of(context, [gateway.gateway.key()].iter());
-    LayerReconciler {
+    let place = listener_place(&listener.listener.name);
+    let reconciler = LayerReconciler {
         context,
         reading,
+        own_status: SelectedStatus::select(reading, &subject, &[place]),
         subject,
-        own_status,
-        ancestors,
+        ancestors: UnreadAncestors::for_gateways(context, &[gateway.gateway.key()]),
         policies: Vec::new(),
-    }
-    .reconcile(layers, None)
+    };
+    reconciler.reconcile(layers, None)
 }
 
-/// The `layers` of an object, as the running controller has them. Those of a Route are left to [`of_route`].
-pub(in crate::reports) fn of_object(
+/// The `layers` of an object, as the running controller has them. Those of a Route are left to [`route_layers`].
+pub(in crate::reports) fn object_layers(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     layers: Vec<Layer>,
@@ -89,40 +86,48 @@ pub(in crate::reports) fn of_object(
     let Some(reading) = context.cluster_read() else {
         return layers;
     };
-    let Some(kind) = ExplainKind::parse(&subject.kind).filter(|kind| kind.route().is_none()) else {
-        return layers;
+    let kind = match ExplainKind::parse(&subject.kind) {
+        None | Some(ExplainKind::Route(_)) => return layers,
+        Some(kind) => kind,
     };
-    if let Some(why) = reading
-        .unread
-        .of_routing()
-        .filter(|_| layers.iter().any(Layer::is_unused))
+    // An object that seems unused may be used by one that couldn't be read.
+    if layers.iter().any(Layer::is_unused)
+        && let Some(why) = reading.unread.of_routing()
     {
         return Layer::all_unknown(&why);
     }
-    let queried = (!reading.stand_ins.is_empty()).then(|| (kind, kind.key(&subject.namespace, &subject.name)));
-    let fleets = concern::of_objects(context, queried);
-    let fleets = fleets
-        .keys()
-        .filter_map(|ir_key| context.outcome.translation.fleets.get(ir_key));
-    let gateways: Vec<ObjectKey> = fleets
-        .flat_map(|fleet| &fleet.gateways)
-        .map(|it| it.gateway.key())
-        .collect();
-    let own_status = SelectedStatus::of(reading, subject, &[]);
-    let ancestors = UnreadAncestors::of(context, gateways.iter());
-    let incomplete = reading
-        .unread
-        .list(ObjectKind::Gateway, "")
-        .filter(|_| kind == ExplainKind::GatewayClass);
-    LayerReconciler {
+
+    // Without placeholders, no Gateway above the object is unread.
+    let gateways = if reading.stand_ins.is_empty() {
+        Vec::new()
+    } else {
+        serving_gateways(context, kind, subject)
+    };
+    let incomplete = match kind {
+        ExplainKind::GatewayClass => reading.unread.list(ObjectKind::Gateway, ""),
+        _ => None,
+    };
+    let reconciler = LayerReconciler {
         context,
         reading,
         subject: subject.clone(),
-        own_status,
-        ancestors,
+        own_status: SelectedStatus::select(reading, subject, &[]),
+        ancestors: UnreadAncestors::for_gateways(context, &gateways),
         policies: Vec::new(),
+    };
+    reconciler.reconcile(layers, incomplete)
+}
+
+/// The Gateways of all fleets that `subject` affects.
+fn serving_gateways(context: &ExplainContext<'_>, kind: ExplainKind, subject: &ReportedObject) -> Vec<ObjectKey> {
+    let key = kind.key(&subject.namespace, &subject.name);
+    let mut gateways = Vec::new();
+    for ir_key in concern::of_objects(context, [(kind, key)]).keys() {
+        if let Some(fleet) = context.outcome.translation.fleets.get(ir_key) {
+            gateways.extend(fleet.gateways.iter().map(|member| member.gateway.key()));
+        }
     }
-    .reconcile(layers, incomplete)
+    gateways
 }
 
 /// The parts of an object's stored status that a question is about.
@@ -136,25 +141,43 @@ struct SelectedStatus<'f> {
 
 impl<'f> SelectedStatus<'f> {
     /// The parts at `places`, or all if none is given. `None` for an object that gets no status, or wasn't read.
-    fn of(reading: &'f ClusterRead, object: &ReportedObject, places: &[String]) -> Option<Self> {
-        let id = (ObjectKind::named(&object.kind)?, object.object_key());
-        let all = reading.statuses.get(&id).into_iter().flatten();
-        let parts: Vec<&StoredStatus> = all
-            .filter(|part| places.is_empty() || places.contains(&part.place))
-            .collect();
-        let is_current = !parts.is_empty() && places.iter().all(|place| parts.iter().any(|it| it.place == *place));
-        (id.0.names().status && !reading.stand_ins.contains(&id)).then(|| Self {
+    fn select(reading: &'f ClusterRead, object: &ReportedObject, places: &[String]) -> Option<Self> {
+        let kind = ObjectKind::named(&object.kind)?;
+        let id = (kind, object.object_key());
+        if !kind.names().status || reading.stand_ins.contains(&id) {
+            return None;
+        }
+
+        let stored = reading.statuses.get(&id).map(Vec::as_slice).unwrap_or_default();
+        let is_selected = |part: &&StoredStatus| places.is_empty() || places.contains(&part.place);
+        let parts: Vec<&StoredStatus> = stored.iter().filter(is_selected).collect();
+        let has_part = |place: &String| parts.iter().any(|part| part.place == *place);
+        let is_current = !parts.is_empty() && places.iter().all(has_part);
+        Some(Self {
             object: object.clone(),
             parts,
             is_current,
         })
     }
 
+    /// The parts that report an error, each with it.
     fn errors(&self) -> impl Iterator<Item = (&'f StoredStatus, &'f ErrorCondition)> {
         self.parts.iter().filter_map(|part| Some((*part, part.error.as_ref()?)))
     }
 }
 
+/// The findings of one layer, after they were compared with the stored statuses.
+#[derive(Default)]
+struct ComparedFindings {
+    /// Our findings that still hold.
+    confirmed: Vec<Finding>,
+    /// The findings that come from the statuses: their errors, their disagreements with us, and what they leave unknown.
+    from_statuses: Vec<Finding>,
+    /// Whether the statuses had to decide something that we couldn't.
+    relies_on_statuses: bool,
+}
+
+/// Compares the layers of one object with the stored statuses.
 struct LayerReconciler<'f> {
     context: &'f ExplainContext<'f>,
     reading: &'f ClusterRead,
@@ -168,142 +191,184 @@ struct LayerReconciler<'f> {
 impl<'f> LayerReconciler<'f> {
     /// `incomplete` says why our translation isn't what the proxies get, if that is known already.
     fn reconcile(&self, layers: Vec<Layer>, incomplete: Option<String>) -> Vec<Layer> {
+        // Each layer can set these, which makes the later layers unknown.
         let mut incomplete = self.ancestors.gateway.clone().or(incomplete);
         let mut undelivered: Option<String> = None;
-        let one = |layer: Layer| match (layer.name, incomplete.clone()) {
-            (LayerName::Attachment, _) => {
-                let open = self
-                    .ancestors
-                    .gateway
-                    .clone()
-                    .or_else(|| self.ancestors.settings.clone());
-                self.reconcile_with_status(layer, open, &mut incomplete)
-            }
-            (LayerName::Ir, open) => self.reconcile_with_status(layer, open, &mut incomplete),
-            (name, Some(why)) => Layer::unknown(name, &why),
-            (LayerName::Snapshot, None) if layer.verdict == Verdict::Yes => Layer {
-                summary: format!("translated locally, {}", layer.summary),
-                ..layer
-            },
-            (LayerName::Snapshot, None) => self.reconcile_with_status(layer, None, &mut incomplete),
-            (LayerName::Delivery, None) => {
-                let why = match layer.verdict {
-                    Verdict::Yes => self.why_unprocessed(),
-                    Verdict::No if first_finding_is(&layer, catalogue::NOT_AT_PROXY) => self.ancestors.settings.clone(),
-                    _ => None,
-                };
-                let layer = why.map_or(layer, |why| Layer::unknown(LayerName::Delivery, &why));
-                undelivered = (layer.verdict != Verdict::Yes).then(|| layer.reason().to_owned());
-                layer
-            }
-            (LayerName::Warming, None) => match &undelivered {
-                Some(why) if layer.verdict == Verdict::Yes || first_finding_is(&layer, catalogue::NOT_LOADED) => {
-                    Layer::unknown(LayerName::Warming, why)
+
+        let mut reconciled = Vec::with_capacity(layers.len());
+        for layer in layers {
+            let layer = match (layer.name, incomplete.clone()) {
+                (LayerName::Attachment, _) => self.reconcile_with_status(layer, self.ancestors.any(), &mut incomplete),
+                (LayerName::Ir, undecidable) => self.reconcile_with_status(layer, undecidable, &mut incomplete),
+                (name, Some(why)) => Layer::unknown(name, &why),
+                (LayerName::Snapshot, None) => self.reconcile_snapshot(layer, &mut incomplete),
+                (LayerName::Delivery, None) => {
+                    let delivery = self.reconcile_delivery(layer);
+                    undelivered = (delivery.verdict != Verdict::Yes).then(|| delivery.reason().to_owned());
+                    delivery
                 }
-                _ => layer,
-            },
-        };
-        layers.into_iter().map(one).collect()
+                (LayerName::Warming, None) => reconcile_traffic(layer, undelivered.as_deref()),
+            };
+            reconciled.push(layer);
+        }
+        reconciled
     }
 
-    /// A layer that statuses cover. `open` is why it can't be judged as a whole, even if it has no finding.
-    fn reconcile_with_status(&self, layer: Layer, open: Option<String>, incomplete: &mut Option<String>) -> Layer {
-        let mut findings = Vec::new();
-        let mut answers = Vec::new();
-        let mut is_judged = false;
+    fn reconcile_snapshot(&self, mut layer: Layer, incomplete: &mut Option<String>) -> Layer {
+        if layer.verdict != Verdict::Yes {
+            return self.reconcile_with_status(layer, None, incomplete);
+        }
+        layer.summary = format!("translated locally, {}", layer.summary);
+        layer
+    }
+
+    /// Makes the delivery unknown if the names at the proxies don't prove its verdict.
+    fn reconcile_delivery(&self, layer: Layer) -> Layer {
+        let why_unknown = match layer.verdict {
+            Verdict::Yes => self.why_unprocessed(),
+            Verdict::No if first_finding_is(&layer, catalogue::NOT_AT_PROXY) => self.ancestors.settings.clone(),
+            _ => None,
+        };
+        match why_unknown {
+            Some(why) => Layer::unknown(LayerName::Delivery, &why),
+            None => layer,
+        }
+    }
+
+    /// A layer that statuses cover. `undecidable` is why we can't judge it as a whole, even if it has no finding.
+    fn reconcile_with_status(
+        &self,
+        mut layer: Layer,
+        undecidable: Option<String>,
+        incomplete: &mut Option<String>,
+    ) -> Layer {
+        let ComparedFindings {
+            confirmed,
+            from_statuses,
+            relies_on_statuses,
+        } = self.compare_findings(&layer, undecidable.as_deref(), incomplete);
+        if !relies_on_statuses && from_statuses.is_empty() {
+            self.hide_placeholder_details(&mut layer);
+            return layer;
+        }
+
+        let findings = merge_findings(confirmed, from_statuses);
+        let is_verdict_valid = match layer.verdict {
+            Verdict::No => false,
+            Verdict::Yes => !relies_on_statuses || incomplete.is_none(),
+            Verdict::Unknown | Verdict::NotReached => !relies_on_statuses,
+        };
+        let without_findings = if let Some(worst) = findings.iter().find(|finding| is_error(finding)) {
+            self.hide_placeholder_details(&mut layer);
+            Layer {
+                evidence: layer.evidence,
+                code: layer.code,
+                ..Layer::no(layer.name, worst.cause.clone(), Vec::new())
+            }
+        } else if let Some(unread) = findings.iter().find(|finding| has_code(finding, &[NOT_READ])) {
+            Layer::unknown(layer.name, &unread.cause)
+        } else if is_verdict_valid {
+            layer
+        } else {
+            Layer::yes(layer.name, "the status in the cluster reports no error")
+        };
+        Layer {
+            findings,
+            ..without_findings
+        }
+    }
+
+    /// Removes what `layer` says about a Gateway that is only a placeholder.
+    fn hide_placeholder_details(&self, layer: &mut Layer) {
+        if self.ancestors.gateway.is_some() {
+            layer.evidence.clear();
+            layer.code = None;
+        }
+    }
+
+    /// Compares the findings of `layer` with the statuses. Sets `incomplete` if an error of ours may not hold.
+    fn compare_findings(
+        &self,
+        layer: &Layer,
+        undecidable: Option<&str>,
+        incomplete: &mut Option<String>,
+    ) -> ComparedFindings {
+        let mut compared = ComparedFindings::default();
         for finding in &layer.findings {
-            if let Some(why) = self.why_uncertain(finding, layer.name, open.as_ref()) {
-                if finding.severity == Severity::Error || has_code(finding, &[catalogue::ATTACHED_TO_NOTHING]) {
+            if let Some(why) = self.why_uncertain(finding, layer.name, undecidable) {
+                if is_error(finding) || has_code(finding, &[catalogue::ATTACHED_TO_NOTHING]) {
                     incomplete.get_or_insert_with(|| why.clone());
                 }
-                answers.extend(self.finding_from_status(layer.name, &finding.object, finding.path.as_deref(), &why));
-                is_judged = true;
+                let replacement = self.finding_from_status(layer.name, &finding.object, finding.path.as_deref(), &why);
+                compared.from_statuses.extend(replacement);
+                compared.relies_on_statuses = true;
             } else if self.is_overruled(finding) {
                 incomplete.get_or_insert_with(|| TRANSLATED_DIFFERENTLY.to_owned());
-                answers.push(overruled_finding(finding));
+                compared.from_statuses.push(overruled_finding(finding));
             } else {
-                findings.push(finding.clone());
+                compared.confirmed.push(finding.clone());
             }
         }
-        if let Some(why) = open.filter(|_| !findings.iter().any(is_error)) {
-            answers.extend(self.finding_from_status(layer.name, &self.subject, None, &why));
-            is_judged = true;
+
+        // Unless we are certain of an error, the object's status decides a layer that we can't judge.
+        if let Some(why) = undecidable
+            && !compared.confirmed.iter().any(is_error)
+        {
+            compared
+                .from_statuses
+                .extend(self.finding_from_status(layer.name, &self.subject, None, why));
+            compared.relies_on_statuses = true;
         }
-        if !answers.iter().any(is_error) {
-            answers.extend(self.controller_only_errors(layer.name));
+        if !compared.from_statuses.iter().any(is_error) {
+            compared.from_statuses.extend(self.controller_only_errors(layer.name));
         }
-        let is_made_up = self.ancestors.gateway.is_some();
-        let (evidence, code) = if is_made_up {
-            (Vec::new(), None)
-        } else {
-            (layer.evidence.clone(), layer.code)
-        };
-        if !is_judged && answers.is_empty() {
-            return Layer {
-                evidence,
-                code,
-                ..layer
-            };
-        }
-        for answer in answers {
-            if !findings
-                .iter()
-                .any(|it| (&it.code, &it.cause) == (&answer.code, &answer.cause))
-            {
-                findings.push(answer);
-            }
-        }
-        findings.sort_by_key(|finding| (finding.severity, !has_code(finding, &[NOT_READ])));
-        let unknown = findings.iter().find(|finding| has_code(finding, &[NOT_READ]));
-        let judged = match (findings.first().filter(|it| is_error(it)), unknown) {
-            (Some(worst), _) => Layer {
-                evidence,
-                code,
-                ..Layer::no(layer.name, worst.cause.clone(), Vec::new())
-            },
-            (None, Some(unknown)) => Layer::unknown(layer.name, &unknown.cause),
-            (None, None) if !is_judged && layer.verdict != Verdict::No => layer,
-            (None, None) if layer.verdict == Verdict::Yes && incomplete.is_none() => layer,
-            (None, None) => Layer::yes(layer.name, "the status in the cluster reports no error"),
-        };
-        Layer { findings, ..judged }
+        compared
     }
 
-    fn why_uncertain(&self, finding: &Finding, layer: LayerName, open: Option<&String>) -> Option<String> {
+    /// Why `finding` may only be the effect of something that couldn't be read.
+    fn why_uncertain(&self, finding: &Finding, layer: LayerName, undecidable: Option<&str>) -> Option<String> {
         let unread = &self.reading.unread;
-        match layer {
-            // A patch applies to the resources of all objects.
-            LayerName::Snapshot => unread.any(),
-            LayerName::Ir if open.is_some() && has_code(finding, &[catalogue::NO_ROUTES]) => open.cloned(),
-            _ => uncertainty::why_uncertain(self.context, unread, &self.ancestors, &self.subject, finding),
+        // A patch applies to the resources of all objects.
+        if layer == LayerName::Snapshot {
+            return unread.any();
         }
+        if layer == LayerName::Ir
+            && let Some(why) = undecidable
+            && has_code(finding, &[catalogue::NO_ROUTES])
+        {
+            return Some(why.to_owned());
+        }
+        uncertainty::why_uncertain(self.context, unread, &self.ancestors, &self.subject, finding)
     }
 
     /// The statuses that would report an error at `path` of `object`.
     fn statuses(&self, object: &ReportedObject, path: Option<&str>) -> Vec<SelectedStatus<'f>> {
-        let listener = path.and_then(|path| {
-            let (listener, _) = path.split_once(']').filter(|_| path.starts_with("spec.listeners["))?;
-            let key = object.object_key();
-            let manifest = self
-                .context
-                .outcome
-                .resources
-                .get(&object.kind, &key)?
-                .manifest()
-                .ok()?;
-            Some(listener_place(
-                value_at(&manifest, &format!("{listener}].name"))?.as_str()?,
-            ))
-        });
-        let is_own = (&object.kind, object.key()) == (&self.subject.kind, self.subject.key());
-        let own = self.own_status.clone().filter(|_| !is_own || listener.is_none());
-        let other =
-            SelectedStatus::of(self.reading, object, listener.as_slice()).filter(|_| !is_own || listener.is_some());
-        other.into_iter().chain(own).collect()
+        let listener = path.and_then(|path| self.listener_place_at(object, path));
+        let is_subject = object.kind == self.subject.kind && object.key() == self.subject.key();
+
+        let mut statuses = Vec::new();
+        if !is_subject {
+            statuses.extend(SelectedStatus::select(self.reading, object, listener.as_slice()));
+            statuses.extend(self.own_status.clone());
+        } else if let Some(listener) = listener {
+            statuses.extend(SelectedStatus::select(self.reading, object, &[listener]));
+        } else {
+            statuses.extend(self.own_status.clone());
+        }
+        statuses
     }
 
-    /// What the stored statuses say in the place of a finding that is unknown because of `why`: an error, nothing, or
-    /// that they don't say.
+    /// The place in the status of `object` for the listener that `path` is in, if it is in one.
+    fn listener_place_at(&self, object: &ReportedObject, path: &str) -> Option<String> {
+        let (index, _rest) = path.strip_prefix("spec.listeners[")?.split_once(']')?;
+        let stored = self.context.outcome.resources.get(&object.kind, &object.object_key())?;
+        let manifest = stored.manifest().ok()?;
+        let name = value_at(&manifest, &format!("spec.listeners[{index}].name"))?.as_str()?;
+        Some(listener_place(name))
+    }
+
+    /// The replacement for a finding that is unknown because of `why`: the error in the stored statuses, `None` if they
+    /// show that the layer has no error, or else a finding that says what couldn't be read.
     fn finding_from_status(
         &self,
         layer: LayerName,
@@ -312,22 +377,27 @@ impl<'f> LayerReconciler<'f> {
         why: &str,
     ) -> Option<Finding> {
         let statuses = self.statuses(object, path);
-        let mut is_answered = !statuses.is_empty();
+        let mut has_earlier_error = false;
         for status in &statuses {
-            is_answered &= status.is_current;
-            for (part, refusal) in status.errors() {
-                if refusal.layer == layer || layer == LayerName::Snapshot {
+            for (part, error) in status.errors() {
+                if error.layer == layer || layer == LayerName::Snapshot {
                     return Some(controller_error_finding(
                         CONTROLLER_REFUSES,
                         &status.object,
                         part,
-                        refusal,
+                        error,
                     ));
                 }
-                is_answered &= refusal.layer > layer;
+                // After an error in an earlier layer, the controller may not have checked this one.
+                has_earlier_error |= error.layer < layer;
             }
         }
-        (!is_answered).then(|| NOT_READ.found(self.subject.clone(), why).fix(NOT_READ.fix))
+
+        let are_current = !statuses.is_empty() && statuses.iter().all(|status| status.is_current);
+        if are_current && !has_earlier_error {
+            return None;
+        }
+        Some(NOT_READ.found(self.subject.clone(), why).fix(NOT_READ.fix))
     }
 
     /// Whether the controller accepts what this error of ours is about.
@@ -336,67 +406,107 @@ impl<'f> LayerReconciler<'f> {
         if !is_error(finding) || has_code(finding, &[catalogue::NO_READY_ENDPOINTS, catalogue::UNKNOWN_PROVIDER]) {
             return false;
         }
-        // We write no status below a Gateway that can't be used. Otherwise a status that only the controller has may be
-        // left over from a parent or target that was deleted.
-        let is_of_parent = has_code(finding, &[catalogue::CLASS_NOT_ACCEPTED, catalogue::GATEWAY_NOT_USABLE]);
+
         let statuses = self.statuses(&finding.object, finding.path.as_deref());
-        let agrees = |status: &SelectedStatus<'_>| {
-            status.errors().next().is_none() && (status.is_current || RawKind::named(&status.object.kind).is_none())
-        };
+        for status in &statuses {
+            let has_error = status.errors().next().is_some();
+            let is_stale_policy = !status.is_current && RawKind::named(&status.object.kind).is_some();
+            if has_error || is_stale_policy {
+                return false;
+            }
+        }
+
+        let is_about_parent = has_code(finding, &[catalogue::CLASS_NOT_ACCEPTED, catalogue::GATEWAY_NOT_USABLE]);
         let mut parts = statuses.iter().flat_map(|status| &status.parts);
-        statuses.iter().all(agrees) && parts.any(|part| part.ours_is_error_free.map_or(is_of_parent, |holds| !holds))
+        parts.any(|part| match part.ours_is_error_free {
+            Some(is_error_free) => !is_error_free,
+            // We write no status below a Gateway that can't be used. Otherwise a status that only the controller has
+            // may be left over from a parent or target that was deleted.
+            None => is_about_parent,
+        })
     }
 
     /// The errors of `layer` that only the controller reports: for the object, and as warnings for its policies.
     fn controller_only_errors(&self, layer: LayerName) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        if let Some(status) = &self.own_status {
+            findings.extend(self.errors_not_in_ours(status, layer, Severity::Error));
+        }
+        for (kind, key) in &self.policies {
+            let policy = self.context.subject(kind.names().kind, key);
+            if let Some(status) = SelectedStatus::select(self.reading, &policy, &[]) {
+                findings.extend(self.errors_not_in_ours(&status, layer, Severity::Warning));
+            }
+        }
+        findings
+    }
+
+    /// A finding for each error of `layer` in `status` where our own status has none.
+    fn errors_not_in_ours(&self, status: &SelectedStatus<'_>, layer: LayerName, severity: Severity) -> Vec<Finding> {
         let is_comparable = self.ancestors.gateway.is_none() && self.ancestors.settings.is_none();
         let definition = if is_comparable {
             STATUS_DIFFERS
         } else {
             CONTROLLER_REFUSES
         };
-        let of_policies = self.policies.iter().filter_map(|(kind, key)| {
-            Some((
-                SelectedStatus::of(self.reading, &self.context.subject(kind.names().kind, key), &[])?,
-                Severity::Warning,
-            ))
-        });
-        let mut found = Vec::new();
-        for (status, severity) in self
-            .own_status
-            .clone()
-            .map(|own| (own, Severity::Error))
-            .into_iter()
-            .chain(of_policies)
-        {
-            let theirs = status
-                .errors()
-                .filter(|(part, it)| part.ours_is_error_free == Some(true) && it.layer == layer);
-            let finding = |(part, refusal)| Finding {
-                severity,
-                ..controller_error_finding(definition, &status.object, part, refusal)
-            };
-            found.extend(theirs.map(finding));
+
+        let mut findings = Vec::new();
+        for (part, error) in status.errors() {
+            if part.ours_is_error_free == Some(true) && error.layer == layer {
+                let finding = controller_error_finding(definition, &status.object, part, error);
+                findings.push(Finding { severity, ..finding });
+            }
         }
-        found
+        findings
     }
 
     /// Why the proxies may have an earlier generation under the same names.
     fn why_unprocessed(&self) -> Option<String> {
-        let is_served =
-            |own: &&SelectedStatus<'_>| !matches!(ExplainKind::parse(&own.object.kind), Some(ExplainKind::Used(_)));
-        let own = self
-            .own_status
-            .iter()
-            .filter(is_served)
-            .find(|own| !own.is_current)
-            .map(|own| own.object.clone());
-        let policy = self.policies.iter().find(|id| !self.reading.statuses.contains_key(id));
-        let object = own.or_else(|| policy.map(|(kind, key)| self.context.subject(kind.names().kind, key)))?;
+        let object = self.object_without_current_status()?;
         Some(format!(
             "the controller has written no status for the current generation of {object}"
         ))
     }
+
+    /// The subject, or else the first of its policies, if its status is missing or stale.
+    fn object_without_current_status(&self) -> Option<ReportedObject> {
+        if let Some(status) = &self.own_status {
+            let is_only_referenced = matches!(ExplainKind::parse(&status.object.kind), Some(ExplainKind::Used(_)));
+            if !status.is_current && !is_only_referenced {
+                return Some(status.object.clone());
+            }
+        }
+        let (kind, key) = self
+            .policies
+            .iter()
+            .find(|id| !self.reading.statuses.contains_key(id))?;
+        Some(self.context.subject(kind.names().kind, key))
+    }
+}
+
+/// Makes the traffic layer unknown if the configuration is `undelivered`, unless it has an error of its own.
+fn reconcile_traffic(layer: Layer, undelivered: Option<&str>) -> Layer {
+    match undelivered {
+        Some(why) if layer.verdict == Verdict::Yes || first_finding_is(&layer, catalogue::NOT_LOADED) => {
+            Layer::unknown(LayerName::Warming, why)
+        }
+        _ => layer,
+    }
+}
+
+/// `findings` and those of `additions` that say something else, worst first. Among equals, those about something unread
+/// come first.
+fn merge_findings(mut findings: Vec<Finding>, additions: Vec<Finding>) -> Vec<Finding> {
+    for addition in additions {
+        let is_duplicate = findings
+            .iter()
+            .any(|known| known.code == addition.code && known.cause == addition.cause);
+        if !is_duplicate {
+            findings.push(addition);
+        }
+    }
+    findings.sort_by_key(|finding| (finding.severity, !has_code(finding, &[NOT_READ])));
+    findings
 }
 
 fn is_error(finding: &Finding) -> bool {
@@ -415,29 +525,26 @@ fn controller_error_finding(
     definition: catalogue::FindingType,
     object: &ReportedObject,
     part: &StoredStatus,
-    refusal: &ErrorCondition,
+    error: &ErrorCondition,
 ) -> Finding {
     let ErrorCondition {
         layer: _,
         condition,
         message,
-    } = refusal;
-    let only = if definition == STATUS_DIFFERS {
-        " that the plugin doesn't find"
+    } = error;
+    let cause = if definition == STATUS_DIFFERS {
+        format!("the controller reports an error that the plugin doesn't find: {message}")
     } else {
-        ""
+        format!("the controller reports an error: {message}")
     };
-    let place = if part.place.is_empty() {
-        String::new()
+    let status = if part.place.is_empty() {
+        condition.clone()
     } else {
-        format!(", for {}", part.place)
+        format!("{condition}, for {}", part.place)
     };
-    let finding = definition.found(
-        object.clone(),
-        format!("the controller reports an error{only}: {message}"),
-    );
-    finding
-        .fact("status", format!("{condition}{place}"))
+    definition
+        .found(object.clone(), cause)
+        .fact("status", status)
         .fix(CONTROLLER_REFUSES.fix)
 }
 

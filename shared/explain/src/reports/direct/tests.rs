@@ -151,7 +151,7 @@ impl Cluster {
             let admin = self
                 .admin
                 .clone()
-                .map(|it| with_our_resource_names(it, "tcp-8080::0.0.0.0:8080\n", &snapshot.table));
+                .map(|admin| with_our_resource_names(admin, "tcp-8080::0.0.0.0:8080\n", &snapshot.table));
             let admin = Some(admin.map_or_else(|| MaybeKnown::unknown("no port-forward"), MaybeKnown::Is));
             let proxies = MaybeKnown::Is(vec![ProxyFacts {
                 connected: true,
@@ -199,7 +199,7 @@ impl Cluster {
         let found: Vec<&str> = layers
             .iter()
             .flat_map(|layer| &layer.findings)
-            .map(|it| it.code.as_str())
+            .map(|finding| finding.code.as_str())
             .collect();
         let actual: Vec<Verdict> = layers.iter().map(|layer| layer.verdict).collect();
         assert_eq!((actual.as_slice(), found.as_slice()), (verdicts, codes), "{report:#?}");

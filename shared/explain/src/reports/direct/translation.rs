@@ -22,8 +22,8 @@ use gateway_pipeline::{self as pipeline, PipelineOutput};
 
 /// The key of an object as the API server returns it.
 pub fn key_of(object: &Value) -> ObjectKey {
-    let text = |pointer| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-    ObjectKey::new(text("/metadata/namespace"), text("/metadata/name"))
+    let string_at = |pointer| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+    ObjectKey::new(string_at("/metadata/namespace"), string_at("/metadata/name"))
 }
 
 /// `objects` as the input of a translation at the time `now`, and their stored statuses. Those that can't be decoded
@@ -50,7 +50,9 @@ pub fn decode_cluster_objects(
             }
         }
     }
-    now.into_iter().for_each(|now| resources.set_now(now));
+    if let Some(now) = now {
+        resources.set_now(now);
+    }
     (resources, statuses)
 }
 
@@ -62,42 +64,45 @@ pub fn translate_cluster(
     config: &Config,
     now: Option<Timestamp>,
 ) -> (PipelineOutput, Sources) {
-    let (mut resources, stored) = decode_cluster_objects(objects, now, &mut unread);
+    let (mut resources, stored_statuses) = decode_cluster_objects(objects, now, &mut unread);
+
+    // An object that the manifests define needs no placeholder.
     let is_unread = |kind: ObjectKind, key: &ObjectKey| {
-        unread.object(kind, key).is_some() && !manifests.iter().any(|(of, it)| *of == kind && key_of(it) == *key)
+        unread.object(kind, key).is_some() && !contains_object(manifests, kind, key)
     };
-    let stand_ins = stand_ins::add(
-        &mut resources,
-        objects.iter().chain(manifests),
-        is_unread,
-        &config.controller_name,
-    );
-    let mut outcome = pipeline::run(&resources, config, &mut pipeline::Cache::default());
-    // Only the controller has fetched OIDC discovery documents and Wasm modules. Its statuses report failures.
-    if !resources
-        .externals()
-        .missing_urls(&outcome.translation.wanted)
-        .is_empty()
-    {
-        let answered = resources
-            .externals()
-            .clone()
-            .with_placeholders_for(&outcome.translation.wanted);
-        resources.set_externals(Arc::new(answered));
-        outcome = pipeline::run(&resources, config, &mut pipeline::Cache::default());
-    }
+    let referrers = objects.iter().chain(manifests);
+    let stand_ins = stand_ins::add(&mut resources, referrers, is_unread, &config.controller_name);
+
+    let outcome = translate_without_fetching(resources, config);
     let reading = ClusterRead {
-        statuses: compare_statuses(&outcome, &stored),
+        statuses: compare_statuses(&outcome, &stored_statuses),
         unread,
         stand_ins,
     };
-    (
-        outcome,
-        Sources {
-            cluster: Some(reading),
-            ..Sources::default()
-        },
-    )
+    let sources = Sources {
+        cluster: Some(reading),
+        ..Sources::default()
+    };
+    (outcome, sources)
+}
+
+fn contains_object(manifests: &[(ObjectKind, Value)], kind: ObjectKind, key: &ObjectKey) -> bool {
+    manifests
+        .iter()
+        .any(|(manifest_kind, manifest)| *manifest_kind == kind && key_of(manifest) == *key)
+}
+
+/// Translates `resources` with placeholders for OIDC discovery documents and Wasm modules. Only the controller has
+/// fetched those, and its statuses report failures.
+fn translate_without_fetching(mut resources: Resources, config: &Config) -> PipelineOutput {
+    let outcome = pipeline::run(&resources, config, &mut pipeline::Cache::default());
+    let wanted = &outcome.translation.wanted;
+    if resources.externals().missing_urls(wanted).is_empty() {
+        return outcome;
+    }
+    let with_placeholders = resources.externals().clone().with_placeholders_for(wanted);
+    resources.set_externals(Arc::new(with_placeholders));
+    pipeline::run(&resources, config, &mut pipeline::Cache::default())
 }
 
 /// The `stored` statuses that describe their object's current generation, each beside ours.
@@ -113,7 +118,7 @@ fn compare_statuses(
     } = outcome;
     let held = HeldFleets::new();
     let served = outcome.xds_build_report();
-    let statuses = Statuses {
+    let our_statuses = Statuses {
         resources,
         config,
         translation,
@@ -121,29 +126,39 @@ fn compare_statuses(
         held: &held,
         served: &served,
     };
+
     let controller = &config.controller_name;
-    let one = |(subject, status): (&StatusSubject, &Value)| {
-        let generation = resources.metadata(subject.kind.names().kind, &subject.key)?.generation;
-        ObservedGenerations::deserialize(status)
-            .ok()?
-            .by(controller)
-            .filter(|observed| *observed == generation)?;
-        let ours = error_conditions(subject, &statuses.of(subject).unwrap_or_default(), controller);
-        let beside_ours = |(place, error): (String, Option<ErrorCondition>)| {
-            let ours_is_error_free = ours.get(&place).map(Option::is_none);
-            StoredStatus {
-                place,
-                error,
-                ours_is_error_free,
-            }
-        };
-        let parts = error_conditions(subject, status, controller)
-            .into_iter()
-            .map(beside_ours)
-            .collect();
-        Some(((subject.kind.object_kind(), subject.key.clone()), parts))
+    let mut compared = BTreeMap::new();
+    for (subject, stored_status) in stored {
+        if is_current(resources, subject, stored_status, controller) {
+            let our_status = our_statuses.of(subject).unwrap_or_default();
+            let parts = compare_status(subject, stored_status, &our_status, controller);
+            compared.insert((subject.kind.object_kind(), subject.key.clone()), parts);
+        }
+    }
+    compared
+}
+
+/// Whether `controller` wrote `status` for the current generation of `subject`. An unreadable status isn't current.
+fn is_current(resources: &Resources, subject: &StatusSubject, status: &Value, controller: &str) -> bool {
+    let Some(metadata) = resources.metadata(subject.kind.names().kind, &subject.key) else {
+        return false;
     };
-    stored.iter().filter_map(one).collect()
+    ObservedGenerations::deserialize(status).is_ok_and(|observed| observed.by(controller) == Some(metadata.generation))
+}
+
+/// Each place of the `stored` status, with whether our status has an error there.
+fn compare_status(subject: &StatusSubject, stored: &Value, our_status: &Value, controller: &str) -> Vec<StoredStatus> {
+    let our_errors = error_conditions(subject, our_status, controller);
+    let mut parts = Vec::new();
+    for (place, error) in error_conditions(subject, stored, controller) {
+        parts.push(StoredStatus {
+            ours_is_error_free: our_errors.get(&place).map(Option::is_none),
+            place,
+            error,
+        });
+    }
+    parts
 }
 
 /// The places that a status covers, each with its error of the earliest layer. Controllers may report one mistake in
@@ -154,46 +169,67 @@ fn error_conditions(
     controller: &str,
 ) -> BTreeMap<String, Option<ErrorCondition>> {
     let mut places: BTreeMap<String, Option<ErrorCondition>> = BTreeMap::new();
-    for FlatCondition {
-        place,
-        about,
-        status,
-        reason,
-        message,
-    } in flat_conditions(status, controller)
-    {
-        let fails = match about {
-            _ if status == "Unknown" => continue,
-            "Accepted" | "ResolvedRefs" | "BackendsAvailable" => status == "False",
-            // For a Gateway as a whole, this condition is about its pods and its address.
-            "Programmed" if !place.is_empty() => status == "False" && reason != "Pending",
-            "PartiallyInvalid" | "Conflicted" => status == "True",
-            "Invalid" => true,
-            _ => continue,
+    for condition in flat_conditions(status, controller) {
+        let Some(is_error) = reports_error(&condition) else {
+            continue;
         };
-        let layer = match (subject.kind, about, reason) {
-            (StatusSubjectKind::Raw(_) | StatusSubjectKind::Backend, ..)
-            | (.., "UnsupportedValue" | "ListenersNotValid") => LayerName::Ir,
-            (_, "Accepted" | "Conflicted", _) | (StatusSubjectKind::Route(_), _, "RefNotPermitted") => {
-                LayerName::Attachment
-            }
-            _ => LayerName::Ir,
-        };
-        let place = match subject.kind {
-            // Controllers differ in how they name a policy's ancestors.
-            StatusSubjectKind::Raw(_) => String::new(),
-            StatusSubjectKind::Route(_) if !place.contains('/') => format!("{}/{place}", subject.key.namespace),
-            _ => place,
-        };
-        let known = places.entry(place).or_default();
-        if fails && known.as_ref().is_none_or(|known| layer < known.layer) {
-            let condition = format!("{about}={status} ({reason})");
-            *known = Some(ErrorCondition {
+        let layer = layer_of(subject.kind, &condition);
+        let FlatCondition {
+            place,
+            about,
+            status,
+            reason,
+            message,
+        } = condition;
+
+        let earliest = places.entry(normalize_place(subject, place)).or_default();
+        if is_error && earliest.as_ref().is_none_or(|earliest| layer < earliest.layer) {
+            *earliest = Some(ErrorCondition {
                 layer,
-                condition,
+                condition: format!("{about}={status} ({reason})"),
                 message: message.to_owned(),
             });
         }
     }
     places
+}
+
+/// Whether `condition` reports an error; `None` if it says nothing about the configuration.
+fn reports_error(condition: &FlatCondition<'_>) -> Option<bool> {
+    let status = condition.status;
+    if status == "Unknown" {
+        return None;
+    }
+    match condition.about {
+        "Accepted" | "ResolvedRefs" | "BackendsAvailable" => Some(status == "False"),
+        // For a Gateway as a whole, this condition is about its pods and its address.
+        "Programmed" if condition.place.is_empty() => None,
+        "Programmed" => Some(status == "False" && condition.reason != "Pending"),
+        "PartiallyInvalid" | "Conflicted" => Some(status == "True"),
+        "Invalid" => Some(true),
+        _ => None,
+    }
+}
+
+/// The layer that a condition in the status of an object of `kind` is about.
+fn layer_of(kind: StatusSubjectKind, condition: &FlatCondition<'_>) -> LayerName {
+    let is_policy_or_backend = matches!(kind, StatusSubjectKind::Raw(_) | StatusSubjectKind::Backend);
+    if is_policy_or_backend || matches!(condition.reason, "UnsupportedValue" | "ListenersNotValid") {
+        return LayerName::Ir;
+    }
+    let is_missing_grant = matches!(kind, StatusSubjectKind::Route(_)) && condition.reason == "RefNotPermitted";
+    if is_missing_grant || matches!(condition.about, "Accepted" | "Conflicted") {
+        return LayerName::Attachment;
+    }
+    LayerName::Ir
+}
+
+/// `place` in the form that is the same for all controllers.
+fn normalize_place(subject: &StatusSubject, place: String) -> String {
+    match subject.kind {
+        // Controllers differ in how they name a policy's ancestors.
+        StatusSubjectKind::Raw(_) => String::new(),
+        StatusSubjectKind::Route(_) if !place.contains('/') => format!("{}/{place}", subject.key.namespace),
+        _ => place,
+    }
 }
