@@ -13,26 +13,23 @@ pub(crate) fn distance(wanted: &str, name: &str) -> usize {
 /// All `names` that are similar to `wanted`, the nearest first.
 pub(crate) fn similar_names<'a>(wanted: &str, names: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
     let is_similar = |name: &&str| !gateway_documents::similar::similar(wanted, [*name]).is_empty();
-    let mut near: Vec<&str> = names.into_iter().filter(is_similar).collect();
-    near.sort_by_cached_key(|name| (distance(wanted, name), *name));
-    near.dedup();
-    near
+    let mut similar: Vec<&str> = names.into_iter().filter(is_similar).collect();
+    similar.sort_by_cached_key(|name| (distance(wanted, name), *name));
+    similar.dedup();
+    similar
 }
 
 /// Whether `wanted` is a slip of the keyboard for `name`. Names that differ in a number or in a one-letter part, such
 /// as `api-v1` and `api-v2`, are names of different things.
 pub(crate) fn is_typo(wanted: &str, name: &str) -> bool {
-    let marks = |text: &str| -> String {
-        let letters = text
-            .split(['-', '.', '/'])
-            .filter(|part| part.len() == 1)
-            .flat_map(str::chars);
-        letters
-            .chain(text.chars().filter(char::is_ascii_digit))
-            .collect::<String>()
-            .to_lowercase()
-    };
-    distance(wanted, name) <= 1 && marks(wanted) == marks(name)
+    distance(wanted, name) <= 1 && distinguishing_marks(wanted) == distinguishing_marks(name)
+}
+
+/// The one-letter parts of `name`, followed by its digits.
+fn distinguishing_marks(name: &str) -> String {
+    let mut marks: String = name.split(['-', '.', '/']).filter(|part| part.len() == 1).collect();
+    marks.extend(name.chars().filter(char::is_ascii_digit));
+    marks.to_lowercase()
 }
 
 /// The fix that `make` returns for each of `names` that is similar to `wanted`, the nearest first.
@@ -43,11 +40,8 @@ pub(crate) fn for_misspelled<'a>(
 ) -> Vec<Fix> {
     let mut fixes = Vec::new();
     for name in similar_names(wanted, names) {
-        fixes.push(if is_typo(wanted, name) {
-            make(name)
-        } else {
-            make(name).by_hand()
-        });
+        let fix = make(name);
+        fixes.push(if is_typo(wanted, name) { fix } else { fix.by_hand() });
     }
     one_of(fixes)
 }

@@ -8,12 +8,14 @@ use std::ops::Range;
 use gateway_documents::yaml::Budget;
 use gateway_ir::merge;
 use gateway_ir::patch::{JsonPatchOp, JsonPatchOperation};
-use gateway_resources::decode::documents;
-use granit_parser::{Event, Options, Parser};
-use serde_json::Value;
+use gateway_resources::decode::{YamlDocument, documents};
+use serde_json::{Value, json};
 
-use super::{Patch, flow_yaml, steps};
+use super::yaml_tree::{Content, YamlField, YamlNode};
+use super::{Patch, flow_yaml, is_list_step, steps, unescaped};
 use crate::reports::subject::ReportedObject;
+
+const NOT_EDITABLE: &str = "its YAML style can't be edited automatically";
 
 /// Applies `patch` to its object in `text`; `None` if the text doesn't contain the object. With duplicates the last one
 /// wins, as when they are applied in order.
@@ -21,31 +23,37 @@ use crate::reports::subject::ReportedObject;
 /// # Errors
 /// When the text can't be edited.
 pub fn patched(text: &str, patch: &Patch) -> Result<Option<String>, String> {
-    let found = documents(text).into_iter().rev().find_map(|document| {
-        let value = parse_document(document.text)?;
-        let place = object_pointer(&value, (&patch.kind, &patch.namespace, &patch.name))?;
-        Some((document, value, place))
-    });
-    let Some((document, mut value, place)) = found else {
+    let id = ObjectId {
+        kind: &patch.kind,
+        namespace: &patch.namespace,
+        name: &patch.name,
+    };
+    let Some(FoundObject {
+        document,
+        mut value,
+        pointer,
+    }) = find_object(text, id)
+    else {
         return Ok(None);
     };
-    let mut changed = document.text.to_owned();
+
+    let mut edited = document.text.to_owned();
     for operation in &patch.operations {
-        let steps = operation.path.as_deref().unwrap_or_default().split('/').skip(1);
-        let steps = steps.map(|step| step.replace("~1", "/").replace("~0", "~"));
-        let steps: Vec<String> = place.split('/').skip(1).map(str::to_owned).chain(steps).collect();
-        changed = apply_operation(&changed, &steps, operation).ok_or("its YAML style can't be edited automatically")?;
+        let path = format!("{pointer}{}", operation.path.as_deref().unwrap_or_default());
+        let steps: Vec<String> = path.split('/').skip(1).map(unescaped).collect();
+        edited = apply_operation(&edited, &steps, operation).ok_or(NOT_EDITABLE)?;
     }
-    let object = value.pointer_mut(&place).ok_or("the object has moved in the file")?;
+
+    // The edited text must parse to what the patch makes of the parsed object.
+    let object = value.pointer_mut(&pointer).ok_or("the object has moved in the file")?;
     merge::patch::apply(object, &patch.operations, "").map_err(|fault| fault.message)?;
-    if parse_document(&changed).as_ref() != Some(&value) {
-        return Err("its YAML style can't be edited automatically".to_owned());
+    if parse_document(&edited).as_ref() != Some(&value) {
+        return Err(NOT_EDITABLE.to_owned());
     }
-    let before = text.get(..document.start);
-    let after = text.get(document.start + document.text.len()..);
-    Ok(Some(
-        [before.unwrap_or_default(), &changed, after.unwrap_or_default()].concat(),
-    ))
+
+    let before = text.get(..document.start).unwrap_or_default();
+    let after = text.get(document.start + document.text.len()..).unwrap_or_default();
+    Ok(Some(format!("{before}{edited}{after}")))
 }
 
 /// Appends an object to the text.
@@ -68,37 +76,65 @@ pub fn with_object(text: &str, manifest: &Value) -> Result<String, String> {
 /// The 1-based line in `text` of the field at `path` of `object`, or of its closest existing parent. With duplicate
 /// objects the last one wins.
 pub fn line_of(text: &str, object: &ReportedObject, path: &str) -> Option<usize> {
-    let ReportedObject {
-        kind,
-        namespace,
-        name,
-        generation: _,
-        origin: _,
-    } = object;
-    let (document, place) = documents(text).into_iter().rev().find_map(|document| {
-        let place = object_pointer(&parse_document(document.text)?, (kind, namespace, name))?;
-        Some((document, place))
-    })?;
-    let root = YamlNode::of(document.text)?;
+    let id = ObjectId {
+        kind: &object.kind,
+        namespace: &object.namespace,
+        name: &object.name,
+    };
+    let found = find_object(text, id)?;
+    let root = YamlNode::parse(found.document.text)?;
+
+    // Follow the path as far as it exists.
     let mut node = &root;
-    let mut at = root.place.start;
-    for step in place.split('/').skip(1).chain(steps(path)) {
-        let next = match &node.content {
-            Content::Mapping(fields) => fields
-                .iter()
-                .find(|field| field.name == step)
-                .map(|it| (&it.value, it.start)),
-            Content::Sequence(items) => step
-                .parse::<usize>()
-                .ok()
-                .and_then(|index| items.get(index))
-                .map(|item| (item, item.place.start)),
-            Content::Scalar => None,
-        };
-        let Some(next) = next else { break };
-        (node, at) = next;
+    let mut offset = root.place.start;
+    for step in found.pointer.split('/').skip(1).chain(steps(path)) {
+        if let Some(field) = node.field(step) {
+            node = &field.value;
+            offset = field.start;
+        } else if let Some(item) = node.item(step) {
+            node = item;
+            offset = item.place.start;
+        } else {
+            break;
+        }
     }
-    Some(1 + text.get(..document.start + at)?.matches('\n').count())
+
+    let before = text.get(..found.document.start + offset)?;
+    Some(1 + before.matches('\n').count())
+}
+
+/// What identifies an object in a file.
+#[derive(Clone, Copy)]
+struct ObjectId<'i> {
+    kind: &'i str,
+    /// An empty namespace matches any.
+    namespace: &'i str,
+    name: &'i str,
+}
+
+/// An object in a file.
+struct FoundObject<'t> {
+    document: YamlDocument<'t>,
+    /// The parsed document.
+    value: Value,
+    /// The JSON pointer to the object in `value`.
+    pointer: String,
+}
+
+/// The last occurrence of the object `id` in `text`.
+fn find_object<'t>(text: &'t str, id: ObjectId<'_>) -> Option<FoundObject<'t>> {
+    for document in documents(text).into_iter().rev() {
+        if let Some(value) = parse_document(document.text)
+            && let Some(pointer) = object_pointer(&value, id)
+        {
+            return Some(FoundObject {
+                document,
+                value,
+                pointer,
+            });
+        }
+    }
+    None
 }
 
 /// Parses a JSON or YAML document.
@@ -107,133 +143,35 @@ fn parse_document(text: &str) -> Option<Value> {
     serde_json::from_str(text).or_else(|_| serde_yaml::from_str(text)).ok()
 }
 
-/// The JSON pointer to the object with this kind, namespace and name in `value`: its root, or a list item.
-fn object_pointer(value: &Value, object: (&str, &str, &str)) -> Option<String> {
-    let (kind, namespace, name) = object;
-    let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
-    if text("/kind") == Some(kind)
-        && text("/metadata/name") == Some(name)
-        && (namespace.is_empty() || text("/metadata/namespace").unwrap_or("default") == namespace)
-    {
+/// The JSON pointer to the object `id` in `value`: its root, or the last list item that is the object.
+fn object_pointer(value: &Value, id: ObjectId<'_>) -> Option<String> {
+    let string_at = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
+    let is_in_namespace =
+        id.namespace.is_empty() || string_at("/metadata/namespace").unwrap_or("default") == id.namespace;
+    if string_at("/kind") == Some(id.kind) && string_at("/metadata/name") == Some(id.name) && is_in_namespace {
         return Some(String::new());
     }
-    let items = value.get("items").and_then(Value::as_array)?;
-    let within = |(index, item)| Some(format!("/items/{index}{}", object_pointer(item, object)?));
-    items.iter().enumerate().rev().find_map(within)
+
+    let items = value.get("items")?.as_array()?;
+    for (index, item) in items.iter().enumerate().rev() {
+        if let Some(within_item) = object_pointer(item, id) {
+            return Some(format!("/items/{index}{within_item}"));
+        }
+    }
+    None
 }
 
 /// Applies one operation at the path `steps` to the text.
 fn apply_operation(text: &str, steps: &[String], operation: &JsonPatchOperation) -> Option<String> {
-    let root = YamlNode::of(text)?;
-    let source = TextEditor {
+    let root = YamlNode::parse(text)?;
+    let editor = TextEditor {
         text,
         is_json: text.trim_start().starts_with(['{', '[']),
     };
     match (&operation.op, &operation.value) {
-        (JsonPatchOp::Add | JsonPatchOp::Replace, Some(value)) => source.set(&root, steps, value),
-        (JsonPatchOp::Remove, None) => source.remove(&root, steps),
+        (JsonPatchOp::Add | JsonPatchOp::Replace, Some(value)) => editor.set(&root, steps, value),
+        (JsonPatchOp::Remove, None) => editor.remove(&root, steps),
         _ => None,
-    }
-}
-
-/// A value in a document, with its byte range.
-struct YamlNode {
-    place: Range<usize>,
-    is_flow: bool,
-    content: Content,
-}
-
-enum Content {
-    Scalar,
-    Mapping(Vec<YamlField>),
-    Sequence(Vec<YamlNode>),
-}
-
-struct YamlField {
-    name: String,
-    /// Where its name begins.
-    start: usize,
-    /// The offset just after the colon.
-    colon: usize,
-    value: YamlNode,
-}
-
-type Events<'t> = dyn Iterator<Item = (Event<'t>, Range<usize>)> + 't;
-
-impl YamlNode {
-    /// The tree of a document.
-    fn of(text: &str) -> Option<Self> {
-        let mut options = Options::default();
-        options.set_emit_comments(false);
-        let mut events = Parser::new_from_str_with_options(text, options)
-            .map_while(Result::ok)
-            .filter_map(|(event, span)| Some((event, span.byte_range()?)));
-        let (first, place) = events.by_ref().find(|(event, _)| {
-            matches!(
-                event,
-                Event::MappingStart(..) | Event::SequenceStart(..) | Event::Scalar(..)
-            )
-        })?;
-        Self::read(text, &first, place, &mut events)
-    }
-
-    fn read(text: &str, event: &Event<'_>, place: Range<usize>, events: &mut Events<'_>) -> Option<Self> {
-        let is_flow = text.get(place.start..)?.starts_with(['{', '[']);
-        let start = place.start;
-        // The parser's span for a closing bracket can extend past the end of the line.
-        let closed = |place: Range<usize>| Some(start + text.get(start..place.end)?.rfind(['}', ']'])? + 1);
-        let node = |end: usize, content| {
-            Some(Self {
-                place: start..end,
-                is_flow,
-                content,
-            })
-        };
-        match event {
-            Event::Scalar(..) | Event::Alias(..) => {
-                let written = text.get(place)?;
-                node(start + written.trim_end().len(), Content::Scalar)
-            }
-            Event::SequenceStart(..) => {
-                let mut items = Vec::new();
-                loop {
-                    let (event, place) = events.next()?;
-                    if matches!(event, Event::SequenceEnd) {
-                        let end = items.last().map_or(start, |item: &Self| item.place.end);
-                        return node(if is_flow { closed(place)? } else { end }, Content::Sequence(items));
-                    }
-                    items.push(Self::read(text, &event, place, events)?);
-                }
-            }
-            Event::MappingStart(..) => {
-                let mut fields = Vec::new();
-                loop {
-                    let (event, place) = events.next()?;
-                    let name = match event {
-                        Event::MappingEnd => {
-                            let end = fields.last().map_or(start, |field: &YamlField| field.value.place.end);
-                            return node(if is_flow { closed(place)? } else { end }, Content::Mapping(fields));
-                        }
-                        Event::Scalar(name, ..) => name.into_owned(),
-                        _ => return None,
-                    };
-                    let colon = place.end + text.get(place.end..)?.find(':')? + 1;
-                    let (event, value) = events.next()?;
-                    let mut value = Self::read(text, &event, value, events)?;
-                    if value.place.is_empty() {
-                        // The value is empty, so the parser's span points at the next token.
-                        value.place = colon..colon;
-                    }
-                    fields.push(YamlField {
-                        name,
-                        start: place.start,
-                        colon,
-                        value,
-                    });
-                }
-            }
-            _ => None,
-        }
     }
 }
 
@@ -249,7 +187,8 @@ impl TextEditor<'_> {
         Some([self.text.get(..place.start)?, new, self.text.get(place.end..)?].concat())
     }
 
-    fn value(&self, value: &Value) -> String {
+    /// `value` on one line, in the syntax of the text.
+    fn format_value(&self, value: &Value) -> String {
         if self.is_json {
             value.to_string()
         } else {
@@ -258,19 +197,17 @@ impl TextEditor<'_> {
     }
 
     /// `name: value`.
-    fn field(&self, name: &str, value: &Value) -> String {
-        let whole = self.value(&Value::Object([(name.to_owned(), value.clone())].into_iter().collect()));
-        whole
-            .trim_start_matches('{')
-            .strip_suffix('}')
-            .unwrap_or_default()
-            .to_owned()
+    fn format_field(&self, name: &str, value: &Value) -> String {
+        let mapping = self.format_value(&json!({name: value}));
+        let without_braces = mapping.trim_start_matches('{').strip_suffix('}');
+        without_braces.unwrap_or_default().to_owned()
     }
 
     /// The end of the line that `at` is on, before its line break.
     fn line_end(&self, at: usize) -> usize {
         let rest = self.text.get(at..).unwrap_or_default();
-        at + rest.split('\n').next().unwrap_or_default().trim_end_matches('\r').len()
+        let rest_of_line = rest.split('\n').next().unwrap_or_default();
+        at + rest_of_line.trim_end_matches('\r').len()
     }
 
     /// A line break, followed by indentation to the column of `at`.
@@ -284,62 +221,81 @@ impl TextEditor<'_> {
     /// Sets the value at `steps` below `root`, creating missing parents.
     fn set(&self, root: &YamlNode, steps: &[String], value: &Value) -> Option<String> {
         let mut node = root;
-        let mut around: Option<&YamlField> = None;
+        let mut enclosing_field: Option<&YamlField> = None;
         for (depth, step) in steps.iter().enumerate() {
-            let rest = steps.get(depth + 1..)?;
-            match &node.content {
-                Content::Mapping(fields) => match fields.iter().find(|field| field.name == *step) {
-                    Some(field) => (node, around) = (&field.value, Some(field)),
-                    None => return self.add_field(node, fields, step, &nest_in_path(rest, value)),
-                },
-                Content::Sequence(items) => match step.parse::<usize>().ok().and_then(|index| items.get(index)) {
-                    Some(item) => (node, around) = (item, None),
-                    None => return self.add_item(node, items, &nest_in_path(rest, value)),
-                },
-                Content::Scalar if node.place.is_empty() => {
-                    return self.replace(node, around, &nest_in_path(steps.get(depth..)?, value));
-                }
-                Content::Scalar => return None,
+            if let Some(field) = node.field(step) {
+                node = &field.value;
+                enclosing_field = Some(field);
+            } else if let Some(item) = node.item(step) {
+                node = item;
+                enclosing_field = None;
+            } else {
+                return self.create(node, enclosing_field, steps.get(depth..)?, value);
             }
         }
-        self.replace(node, around, value)
+        self.replace(node, enclosing_field, value)
     }
 
-    /// Replaces `node`, which is the value of the field `around` or a list item, with `value`.
-    fn replace(&self, node: &YamlNode, around: Option<&YamlField>, value: &Value) -> Option<String> {
-        let new = self.value(value);
-        match around {
-            Some(field) if node.place.is_empty() || self.text.get(field.colon..node.place.start)?.contains('\n') => {
-                self.splice(field.colon..node.place.end, &format!(" {new}"))
+    /// Adds `value` to `node` at the path `steps`, none of which exists yet.
+    fn create(
+        &self,
+        node: &YamlNode,
+        enclosing_field: Option<&YamlField>,
+        steps: &[String],
+        value: &Value,
+    ) -> Option<String> {
+        let (first_step, rest) = steps.split_first()?;
+        match &node.content {
+            Content::Mapping(fields) => self.add_field(node, fields, first_step, &nest_in_path(rest, value)),
+            Content::Sequence(items) => self.add_item(node, items, &nest_in_path(rest, value)),
+            Content::Scalar if node.place.is_empty() => {
+                self.replace(node, enclosing_field, &nest_in_path(steps, value))
             }
-            _ => self.splice(node.place.clone(), &new),
+            Content::Scalar => None,
         }
     }
 
+    /// Replaces `node`, which is the value of `enclosing_field` or a list item, with `value`.
+    fn replace(&self, node: &YamlNode, enclosing_field: Option<&YamlField>, value: &Value) -> Option<String> {
+        let new = self.format_value(value);
+        // If the old value is empty or starts on a later line, the new one follows the colon.
+        if let Some(field) = enclosing_field
+            && (node.place.is_empty() || self.text.get(field.colon..node.place.start)?.contains('\n'))
+        {
+            return self.splice(field.colon..node.place.end, &format!(" {new}"));
+        }
+        self.splice(node.place.clone(), &new)
+    }
+
+    /// Appends a field to the mapping `node`.
     fn add_field(&self, node: &YamlNode, fields: &[YamlField], name: &str, value: &Value) -> Option<String> {
-        let new = self.field(name, value);
-        match (fields.first(), fields.last()) {
-            (Some(_), Some(last)) if node.is_flow => {
-                self.splice(last.value.place.end..last.value.place.end, &format!(", {new}"))
-            }
-            (Some(first), Some(last)) => {
-                let end = self.line_end(last.value.place.end);
-                self.splice(end..end, &format!("{}{new}", self.new_line(first.start)))
-            }
-            _ => self.splice(node.place.clone(), &format!("{{{new}}}")),
+        let new = self.format_field(name, value);
+        let (Some(first), Some(last)) = (fields.first(), fields.last()) else {
+            return self.splice(node.place.clone(), &format!("{{{new}}}"));
+        };
+        if node.is_flow {
+            return self.insert(last.value.place.end, &format!(", {new}"));
         }
+        let new_line = self.new_line(first.start);
+        self.insert(self.line_end(last.value.place.end), &format!("{new_line}{new}"))
     }
 
+    /// Appends an item to the list `node`.
     fn add_item(&self, node: &YamlNode, items: &[YamlNode], value: &Value) -> Option<String> {
-        let new = self.value(value);
-        match (items.first(), items.last()) {
-            (Some(_), Some(last)) if node.is_flow => self.splice(last.place.end..last.place.end, &format!(", {new}")),
-            (Some(first), Some(last)) => {
-                let end = self.line_end(last.place.end);
-                self.splice(end..end, &format!("{}- {new}", self.new_line(self.dash(first)?)))
-            }
-            _ => self.splice(node.place.clone(), &format!("[{new}]")),
+        let new = self.format_value(value);
+        let (Some(first), Some(last)) = (items.first(), items.last()) else {
+            return self.splice(node.place.clone(), &format!("[{new}]"));
+        };
+        if node.is_flow {
+            return self.insert(last.place.end, &format!(", {new}"));
         }
+        let new_line = self.new_line(self.dash(first)?);
+        self.insert(self.line_end(last.place.end), &format!("{new_line}- {new}"))
+    }
+
+    /// The text with `new` inserted at the offset `at`.
+    fn insert(&self, at: usize, new: &str) -> Option<String> {
+        self.splice(at..at, new)
     }
 
     /// The offset of the dash before a list item.
@@ -350,71 +306,76 @@ impl TextEditor<'_> {
 
     /// Removes the value at `steps` below `root`.
     fn remove(&self, root: &YamlNode, steps: &[String]) -> Option<String> {
-        let (last, way) = steps.split_last()?;
-        let mut node = root;
-        for step in way {
-            node = match &node.content {
-                Content::Mapping(fields) => &fields.iter().find(|field| field.name == *step)?.value,
-                Content::Sequence(items) => items.get(step.parse::<usize>().ok()?)?,
-                Content::Scalar => return None,
-            };
-        }
-        let (parts, index, nothing) = match &node.content {
-            Content::Mapping(fields) => {
-                let parts: Vec<_> = fields.iter().map(|field| field.start..field.value.place.end).collect();
-                (
-                    parts,
-                    fields.iter().position(|field| field.name == *last)?,
-                    Value::Object(serde_json::Map::new()),
-                )
-            }
-            Content::Sequence(items) => {
-                let start = |item: &YamlNode| {
-                    if node.is_flow {
-                        Some(item.place.start)
-                    } else {
-                        self.dash(item)
-                    }
-                };
-                let parts = items
-                    .iter()
-                    .map(|item| Some(start(item)?..item.place.end))
-                    .collect::<Option<Vec<_>>>()?;
-                (parts, last.parse().ok()?, Value::Array(Vec::new()))
-            }
+        let (last_step, parent_steps) = steps.split_last()?;
+        let parent = root.descendant(parent_steps)?;
+        let (index, empty_parent) = match &parent.content {
+            Content::Mapping(fields) => (fields.iter().position(|field| field.name == *last_step)?, json!({})),
+            Content::Sequence(_) => (last_step.parse::<usize>().ok()?, json!([])),
             Content::Scalar => return None,
         };
-        let part = parts.get(index)?;
-        let before = index.checked_sub(1).and_then(|index| parts.get(index));
-        match (before, parts.get(index + 1)) {
-            (None, None) => self.set(root, way, &nothing),
-            (None, Some(next)) if node.is_flow => self.splice(part.start..next.start, ""),
-            (Some(before), _) if node.is_flow => self.splice(before.end..part.end, ""),
-            (_, Some(_)) => {
-                let end = self.line_end(part.end);
-                let rest = self.text.get(end..)?;
-                self.splice(part.start..end + rest.len() - rest.trim_start().len(), "")
+
+        let entries = self.entry_ranges(parent)?;
+        let entry = entries.get(index)?;
+        let previous = index.checked_sub(1).and_then(|index| entries.get(index));
+        let next = entries.get(index + 1);
+
+        // An entry is removed together with the separator on one of its sides.
+        let removed = match (previous, next) {
+            (None, None) => return self.set(root, parent_steps, &empty_parent),
+            (None, Some(next)) if parent.is_flow => entry.start..next.start,
+            (Some(previous), _) if parent.is_flow => previous.end..entry.end,
+            (_, Some(_)) => entry.start..self.skip_whitespace(self.line_end(entry.end))?,
+            (Some(previous), None) => self.line_end(previous.end)..self.line_end(entry.end),
+        };
+        self.splice(removed, "")
+    }
+
+    /// The range of each field or item of `node`, including its name or its dash.
+    fn entry_ranges(&self, node: &YamlNode) -> Option<Vec<Range<usize>>> {
+        let mut ranges = Vec::new();
+        match &node.content {
+            Content::Mapping(fields) => {
+                for field in fields {
+                    ranges.push(field.start..field.value.place.end);
+                }
             }
-            (Some(before), None) => self.splice(self.line_end(before.end)..self.line_end(part.end), ""),
+            Content::Sequence(items) => {
+                for item in items {
+                    let start = if node.is_flow {
+                        item.place.start
+                    } else {
+                        self.dash(item)?
+                    };
+                    ranges.push(start..item.place.end);
+                }
+            }
+            Content::Scalar => {}
         }
+        Some(ranges)
+    }
+
+    /// The offset of the first character from `at` that isn't whitespace.
+    fn skip_whitespace(&self, at: usize) -> Option<usize> {
+        let rest = self.text.get(at..)?.trim_start();
+        Some(self.text.len() - rest.len())
     }
 }
 
 /// Wraps `value` in the objects and lists along the path `steps`.
 fn nest_in_path(steps: &[String], value: &Value) -> Value {
-    steps.iter().rev().fold(value.clone(), |value, step| {
-        if step == "-" || step.parse::<usize>().is_ok() {
-            Value::Array(vec![value])
+    let mut nested = value.clone();
+    for step in steps.iter().rev() {
+        nested = if is_list_step(step) {
+            json!([nested])
         } else {
-            Value::Object([(step.clone(), value)].into_iter().collect())
-        }
-    })
+            json!({step: nested})
+        };
+    }
+    nested
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
     use crate::reports::fix::{append, remove, set};
 
@@ -517,14 +478,12 @@ spec:
     #[test]
     fn line_of_finds_the_field_or_its_closest_existing_parent() {
         let line = |kind: &str, name: &str, path: &str| {
-            let kind = kind.to_owned();
-            let name = name.to_owned();
             line_of(
                 TEXT,
                 &ReportedObject {
-                    kind,
+                    kind: kind.to_owned(),
                     namespace: String::new(),
-                    name,
+                    name: name.to_owned(),
                     generation: None,
                     origin: None,
                 },

@@ -4,6 +4,7 @@
 pub(crate) mod candidates;
 pub mod edit;
 pub(crate) mod namespaces;
+mod yaml_tree;
 
 use gateway_api::kinds::ObjectKind;
 use gateway_ir::patch::{JsonPatchOp, JsonPatchOperation};
@@ -108,7 +109,8 @@ impl Fix {
         while let Some((parent, field)) = path.rsplit_once('.')
             && manifest.pointer(&pointer(parent)).is_none()
         {
-            (path, value) = (parent, json!({field: value}));
+            path = parent;
+            value = json!({field: value});
         }
         Self::set(object, path, value)
     }
@@ -120,19 +122,17 @@ impl Fix {
 
     /// Create the object that `manifest` describes.
     pub fn create(manifest: Value) -> Self {
-        let text = |pointer: &str| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-        let place = match text("/metadata/namespace") {
+        let string_at = |pointer: &str| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+        let kind = string_at("/kind");
+        let api_version = string_at("/apiVersion");
+        let place = match string_at("/metadata/namespace") {
             "" => String::new(),
             namespace => format!(" in namespace {namespace}"),
         };
         let spec = flow_yaml(manifest.get("spec").unwrap_or(&Value::Null));
-        let words = format!(
-            "create a {} ({}){place} with `spec: {spec}`",
-            text("/kind"),
-            text("/apiVersion")
-        );
+        let text = format!("create a {kind} ({api_version}){place} with `spec: {spec}`");
         Self {
-            text: words,
+            text,
             action: Some(Action::Create(manifest)),
         }
     }
@@ -156,9 +156,7 @@ impl Fix {
     /// Prefixes the description with a "did you mean" suggestion.
     #[must_use]
     pub fn did_you_mean(mut self, name: &str) -> Self {
-        let mut words = self.text.chars();
-        let first: String = words.next().into_iter().flat_map(char::to_uppercase).collect();
-        self.text = format!("did you mean {name}? {first}{}", words.as_str());
+        self.text = format!("did you mean {name}? {}", capitalized(&self.text));
         self
     }
 
@@ -172,16 +170,7 @@ impl Fix {
     pub fn script(&self) -> Option<String> {
         Some(match self.action.as_ref()? {
             Action::Patch(patch) => patch.command(),
-            Action::Create(manifest) => {
-                // As JSON, a manifest with escapes stays on one line, so nothing in it can end the here-document.
-                let json = escape::json(&manifest.to_string()).into_owned();
-                let manifest = if json.contains('\\') {
-                    json + "\n"
-                } else {
-                    serde_yaml::to_string(manifest).unwrap_or_default()
-                };
-                format!("kubectl create -f - <<'EOF'\n{manifest}EOF")
-            }
+            Action::Create(manifest) => create_script(manifest),
             Action::Command(command) => escape::one_line(command).into_owned(),
         })
     }
@@ -215,15 +204,14 @@ impl Patch {
             name,
             operations,
         } = self;
-        let group = api_version
-            .split_once('/')
-            .map(|(group, _)| format!(".{group}"))
-            .unwrap_or_default();
-        let command = ShellCommand::new("kubectl patch")
-            .argument(&(kind.to_lowercase() + &group))
-            .argument(name);
+        let resource = match api_version.split_once('/') {
+            Some((group, _version)) => format!("{}.{group}", kind.to_lowercase()),
+            None => kind.to_lowercase(),
+        };
         let operations = json!(operations).to_string();
-        command
+        ShellCommand::new("kubectl patch")
+            .argument(&resource)
+            .argument(name)
             .namespace(namespace)
             .words("--type=json")
             .option("-p", &escape::json(&operations))
@@ -292,14 +280,47 @@ fn escaped(name: &str) -> String {
 fn field_path(pointer: &str) -> String {
     let mut path = String::new();
     for step in pointer.split('/').skip(1) {
-        if step == "-" || step.parse::<usize>().is_ok() {
+        if is_list_step(step) {
             path.push_str(&format!("[{step}]"));
-        } else {
-            path.push_str(if path.is_empty() { "" } else { "." });
-            path.push_str(&step.replace("~1", "/").replace("~0", "~"));
+            continue;
         }
+        if !path.is_empty() {
+            path.push('.');
+        }
+        path.push_str(&unescaped(step));
     }
     path
+}
+
+/// The name that a step of a JSON pointer stands for.
+fn unescaped(step: &str) -> String {
+    step.replace("~1", "/").replace("~0", "~")
+}
+
+/// Whether a step of a JSON pointer is an index, or `-` for the end of a list.
+fn is_list_step(step: &str) -> bool {
+    step == "-" || step.parse::<usize>().is_ok()
+}
+
+/// `text` with its first letter in upper case.
+fn capitalized(text: &str) -> String {
+    let mut characters = text.chars();
+    match characters.next() {
+        Some(first) => format!("{}{}", first.to_uppercase(), characters.as_str()),
+        None => String::new(),
+    }
+}
+
+/// The shell script that creates the object of `manifest`.
+fn create_script(manifest: &Value) -> String {
+    // As JSON, a manifest with escapes stays on one line, so nothing in it can end the here-document.
+    let json = escape::json(&manifest.to_string()).into_owned();
+    let document = if json.contains('\\') {
+        json + "\n"
+    } else {
+        serde_yaml::to_string(manifest).unwrap_or_default()
+    };
+    format!("kubectl create -f - <<'EOF'\n{document}EOF")
 }
 
 /// Describes one operation.
@@ -315,24 +336,29 @@ fn describe_operation(operation: &JsonPatchOperation) -> String {
 /// Formats a value as single-line (flow style) YAML.
 pub(super) fn flow_yaml(value: &Value) -> String {
     match value {
-        Value::String(text) if is_plain(text) => text.clone(),
-        Value::Array(items) => format!("[{}]", items.iter().map(flow_yaml).collect::<Vec<_>>().join(", ")),
+        Value::String(text) => yaml_string(text),
+        Value::Array(items) => {
+            let items: Vec<String> = items.iter().map(flow_yaml).collect();
+            format!("[{}]", items.join(", "))
+        }
         Value::Object(fields) => {
-            let key = |name: &String| {
-                if is_plain(name) {
-                    name.clone()
-                } else {
-                    Value::from(name.as_str()).to_string()
-                }
-            };
-            let fields: Vec<String> = fields
-                .iter()
-                .map(|(name, value)| format!("{}: {}", key(name), flow_yaml(value)))
-                .collect();
-            format!("{{{}}}", fields.join(", "))
+            let mut entries = Vec::new();
+            for (name, value) in fields {
+                entries.push(format!("{}: {}", yaml_string(name), flow_yaml(value)));
+            }
+            format!("{{{}}}", entries.join(", "))
         }
         // Everything else is written as JSON, which is valid YAML.
         other => other.to_string(),
+    }
+}
+
+/// `text` as a YAML string, quoted only if it has to be.
+fn yaml_string(text: &str) -> String {
+    if is_plain(text) {
+        text.to_owned()
+    } else {
+        Value::from(text).to_string()
     }
 }
 

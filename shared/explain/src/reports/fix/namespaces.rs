@@ -12,46 +12,50 @@ pub(crate) fn by_name(names: &[&str]) -> Value {
     json!({"matchExpressions": [{"key": Namespace::NAME_LABEL, "operator": "In", "values": names}]})
 }
 
-/// The fixes that make `selector`, at `path`.selector of `owner`, select the `namespace` of `what`, such as a Route.
+/// The fixes that make `selector`, at `path`.selector of `owner`, select `namespace`. `kind` is what is in that
+/// namespace, such as `Route`.
 pub(crate) fn select(
     owner: &ReportedObject,
     path: &str,
     selector: &LabelSelector,
     namespace: &ReportedObject,
-    what: &str,
+    kind: &str,
 ) -> Vec<Fix> {
     let LabelSelector {
         match_labels,
         match_expressions,
     } = selector;
     let name = namespace.name.as_str();
-    let named = match_labels.get(Namespace::NAME_LABEL);
-    let listed = match_expressions.iter().find(|it| it.key == Namespace::NAME_LABEL);
-    if named.is_none() && listed.is_none() {
-        if !match_expressions.is_empty() {
-            return vec![format!("label namespace {name} so that it matches `{path}.selector` of {owner}").into()];
-        }
-        return vec![Fix::patch(
-            namespace,
-            match_labels.iter().map(|(key, value)| label(key, value)).collect(),
-        )];
+    let required_name = match_labels.get(Namespace::NAME_LABEL);
+    let name_expression = match_expressions
+        .iter()
+        .find(|expression| expression.key == Namespace::NAME_LABEL);
+    if required_name.is_none() && name_expression.is_none() {
+        return vec![label_namespace(owner, path, selector, namespace)];
     }
+
     // The API server owns the name label, so relabeling the namespace can't help.
     let mut fixes = Vec::new();
-    if match_labels.len() + match_expressions.len() == 1 {
-        if let Some(other) = named {
-            fixes.push(Fix::set(
-                owner,
-                &format!("{path}.selector"),
-                by_name(&[other.as_str(), name]),
-            ));
-        } else if listed.is_some_and(|it| it.operator == LabelSelectorOperator::In) {
-            fixes.push(Fix::patch(
-                owner,
-                vec![append(&format!("{path}.selector.matchExpressions[0].values"), name)],
-            ));
+    let selects_by_name_only = match_labels.len() + match_expressions.len() == 1;
+    if selects_by_name_only {
+        if let Some(allowed) = required_name {
+            let both_names = by_name(&[allowed.as_str(), name]);
+            fixes.push(Fix::set(owner, &format!("{path}.selector"), both_names));
+        } else if name_expression.is_some_and(|expression| expression.operator == LabelSelectorOperator::In) {
+            let add_name = append(&format!("{path}.selector.matchExpressions[0].values"), name);
+            fixes.push(Fix::patch(owner, vec![add_name]));
         }
     }
-    fixes.push(format!("move the {what} to an allowed namespace, or change `{path}` in {owner}").into());
+    fixes.push(format!("move the {kind} to an allowed namespace, or change `{path}` in {owner}").into());
     fixes
+}
+
+/// The fix that gives `namespace` the labels that `selector` wants. It is only advice if the selector has expressions.
+fn label_namespace(owner: &ReportedObject, path: &str, selector: &LabelSelector, namespace: &ReportedObject) -> Fix {
+    if !selector.match_expressions.is_empty() {
+        let name = &namespace.name;
+        return format!("label namespace {name} so that it matches `{path}.selector` of {owner}").into();
+    }
+    let operations = selector.match_labels.iter().map(|(key, value)| label(key, value));
+    Fix::patch(namespace, operations.collect())
 }
