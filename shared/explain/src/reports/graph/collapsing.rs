@@ -10,40 +10,57 @@ use crate::reports::status::ObjectState;
 
 /// Keeps the worst `limit` parts of each tier. The rest are collapsed into a count below their parent, and their
 /// descendants are dropped.
-pub(super) fn collapse(links: Links, limit: usize, resolver: &StateResolver<'_>) -> Links {
-    Tier::ALL
-        .into_iter()
-        .fold(links, |links, tier| collapse_tier(links, tier, limit, resolver))
+pub(super) fn collapse(mut links: Links, limit: usize, resolver: &StateResolver<'_>) -> Links {
+    for tier in Tier::ALL {
+        links = collapse_tier(links, tier, limit, resolver);
+    }
+    links
 }
 
 fn collapse_tier(links: Links, tier: Tier, limit: usize, resolver: &StateResolver<'_>) -> Links {
+    let surplus = surplus_parts(&links, tier, limit, resolver);
+    if surplus.is_empty() {
+        return links;
+    }
+
+    let mut states_by_parent: BTreeMap<Option<&GraphPart>, Vec<ObjectState>> = BTreeMap::new();
+    for (state, part) in &surplus {
+        // A part with several parents is counted once.
+        let first_parent = links.parents(part).next();
+        states_by_parent.entry(first_parent).or_default().push(*state);
+    }
+
+    let mut remaining = links.without(surplus.iter().map(|(_, part)| *part).collect());
+    for (parent, states) in states_by_parent {
+        let group = GraphPart::More {
+            tier,
+            below: parent.map(|parent| Box::new(parent.clone())),
+            states,
+        };
+        match parent {
+            Some(parent) => remaining.link(parent, &group),
+            None => remaining.insert(&group),
+        }
+    }
+    remaining
+}
+
+/// The parts of `tier` that come after the worst `limit` ones, each with its state, worst first.
+fn surplus_parts<'l>(
+    links: &'l Links,
+    tier: Tier,
+    limit: usize,
+    resolver: &StateResolver<'_>,
+) -> Vec<(ObjectState, &'l GraphPart)> {
     let parts: Vec<&GraphPart> = links
         .parts()
         .filter(|part| part.tier() == tier && part.collapsed_count().is_none())
         .collect();
     if parts.len() <= limit {
-        return links;
+        return Vec::new();
     }
-    let mut parts: Vec<(ObjectState, &GraphPart)> =
+    let mut worst_first: Vec<(ObjectState, &GraphPart)> =
         parts.into_iter().map(|part| (resolver.row(part).state, part)).collect();
-    parts.sort();
-    let surplus = parts.split_off(limit);
-    let mut more: BTreeMap<Option<&GraphPart>, Vec<ObjectState>> = BTreeMap::new();
-    for (state, part) in &surplus {
-        // A part with several parents is counted once.
-        more.entry(links.parents(part).next()).or_default().push(*state);
-    }
-    let mut left = links.without(surplus.iter().map(|(_, part)| *part).collect());
-    for (above, states) in more {
-        let counted = GraphPart::More {
-            tier,
-            below: above.map(|above| Box::new(above.clone())),
-            states,
-        };
-        match above {
-            Some(above) => left.link(above, &counted),
-            None => left.insert(&counted),
-        }
-    }
-    left
+    worst_first.sort();
+    worst_first.split_off(limit)
 }

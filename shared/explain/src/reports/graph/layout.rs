@@ -41,77 +41,87 @@ struct LayoutProgress<'g> {
     filled: BTreeMap<Tier, usize>,
 }
 
+/// The children of each node by its ID. They keep the order of the nodes, which is worst first.
+fn children_by_parent(graph: &Graph) -> BTreeMap<&str, Vec<&Node>> {
+    let nodes = graph.by_id();
+    let mut children: BTreeMap<&str, Vec<&Node>> = BTreeMap::new();
+    for edge in &graph.edges {
+        if let Some(child) = nodes.get(edge.to.as_str()) {
+            children.entry(&edge.from).or_default().push(child);
+        }
+    }
+
+    let mut positions: BTreeMap<&str, usize> = BTreeMap::new();
+    for (position, node) in graph.nodes.iter().enumerate() {
+        positions.insert(&node.id, position);
+    }
+    for siblings in children.values_mut() {
+        siblings.sort_by_key(|node| positions.get(node.id.as_str()));
+    }
+    children
+}
+
 impl<'g> Layout<'g> {
     pub(super) fn new(graph: &'g Graph) -> Self {
-        let nodes = graph.by_id();
-        let mut children: BTreeMap<&str, Vec<&Node>> = BTreeMap::new();
-        let mut with_parent = BTreeSet::new();
-        for edge in &graph.edges {
-            children
-                .entry(&edge.from)
-                .or_default()
-                .extend(nodes.get(edge.to.as_str()));
-            with_parent.insert(edge.to.as_str());
-        }
-        // Keep the order of the nodes, which is worst first.
-        let order: BTreeMap<&str, usize> = graph
-            .nodes
-            .iter()
-            .enumerate()
-            .map(|(place, node)| (node.id.as_str(), place))
-            .collect();
-        children
-            .values_mut()
-            .for_each(|nodes| nodes.sort_by_key(|node| order.get(node.id.as_str())));
-        let has_parent = |node: &Node| with_parent.contains(node.id.as_str());
-        let roots: Vec<&Node> = graph.nodes.iter().filter(|node| !has_parent(node)).collect();
+        let with_parent: BTreeSet<&str> = graph.edges.iter().map(|edge| edge.to.as_str()).collect();
+        let is_root = |node: &Node| !with_parent.contains(node.id.as_str());
+
         let mut layout = Self::default();
-        let is_drawn = |tier: Tier| {
-            let mut of_tier = graph.nodes.iter().filter(|node| node.tier == tier);
+        for tier in Tier::ALL {
             // A policy is drawn below its target; only an unattached one needs its own column.
-            of_tier.any(|node| tier != Tier::Policy || !has_parent(node))
-        };
-        for (column, tier) in Tier::ALL.into_iter().filter(|tier| is_drawn(*tier)).enumerate() {
-            layout.columns.insert(tier, column * (WIDTH + COLUMN_GAP));
-            layout.width = column * (WIDTH + COLUMN_GAP) + WIDTH;
+            let needs_column = |node: &Node| node.tier == tier && (tier != Tier::Policy || is_root(node));
+            if graph.nodes.iter().any(needs_column) {
+                layout.add_column(tier);
+            }
         }
+
         let mut progress = LayoutProgress {
-            children,
+            children: children_by_parent(graph),
             filled: BTreeMap::new(),
         };
-        for root in roots {
+        for root in graph.nodes.iter().filter(|node| is_root(node)) {
             layout.place(root, HEADING_HEIGHT, &mut progress);
         }
         layout
     }
 
-    /// Places a node and its descendants, no higher than `from`; returns the node's y position.
-    fn place(&mut self, node: &'g Node, from: usize, progress: &mut LayoutProgress<'g>) -> usize {
+    /// Adds a column for `tier` to the right of the others.
+    fn add_column(&mut self, tier: Tier) {
+        let x = self.columns.len() * (WIDTH + COLUMN_GAP);
+        self.columns.insert(tier, x);
+        self.width = x + WIDTH;
+    }
+
+    /// Places a node and its descendants, no higher than `min_y`; returns the node's y position.
+    fn place(&mut self, node: &'g Node, min_y: usize, progress: &mut LayoutProgress<'g>) -> usize {
         if let Some(placed) = self.placed.get(node.id.as_str()) {
             return placed.y;
         }
-        let from = from.max(progress.filled.get(&node.tier).copied().unwrap_or_default());
-        let children = progress.children.get(node.id.as_str()).cloned().unwrap_or_default();
-        let (policies, others): (Vec<&Node>, Vec<&Node>) = children.into_iter().partition(|it| it.tier == Tier::Policy);
-        let fresh = others
-            .into_iter()
-            .filter(|it| !self.placed.contains_key(it.id.as_str()))
-            .collect::<Vec<_>>();
-        let beside = fresh.into_iter().map(|it| self.place(it, from, progress)).min();
-        let y = beside.unwrap_or(from).max(from);
-        let end = y + HEIGHT + policies.len() * POLICY_HEIGHT;
-        progress.filled.insert(node.tier, end + ROW_GAP);
-        self.height = self.height.max(end);
-        if let Some(x) = self.columns.get(&node.tier) {
-            self.placed.insert(
-                &node.id,
-                PlacedNode {
-                    node,
-                    policies,
-                    x: *x,
-                    y,
-                },
-            );
+        let filled = progress.filled.get(&node.tier).copied().unwrap_or_default();
+        let min_y = min_y.max(filled);
+
+        let mut policies = Vec::new();
+        let mut unplaced = Vec::new();
+        for &child in progress.children.get(node.id.as_str()).into_iter().flatten() {
+            if child.tier == Tier::Policy {
+                policies.push(child);
+            } else if !self.placed.contains_key(child.id.as_str()) {
+                unplaced.push(child);
+            }
+        }
+
+        // The node goes beside the highest of the children that it places.
+        let mut child_positions = Vec::new();
+        for child in unplaced {
+            child_positions.push(self.place(child, min_y, progress));
+        }
+        let y = child_positions.into_iter().min().unwrap_or(min_y).max(min_y);
+
+        let bottom = y + HEIGHT + policies.len() * POLICY_HEIGHT;
+        progress.filled.insert(node.tier, bottom + ROW_GAP);
+        self.height = self.height.max(bottom);
+        if let Some(&x) = self.columns.get(&node.tier) {
+            self.placed.insert(&node.id, PlacedNode { node, policies, x, y });
         }
         y
     }

@@ -22,14 +22,16 @@ impl Links {
         self.parents.entry(part.clone()).or_default();
     }
 
-    /// Adds two parts and links `lower` as a child of `upper`.
-    pub(super) fn link(&mut self, upper: &GraphPart, lower: &GraphPart) {
-        if !self.children.contains_key(upper) {
-            self.insert(upper);
+    /// Adds two parts and links `child` below `parent`.
+    pub(super) fn link(&mut self, parent: &GraphPart, child: &GraphPart) {
+        if !self.children.contains_key(parent) {
+            self.insert(parent);
         }
-        if self.children.entry(upper.clone()).or_default().insert(lower.clone()) {
-            let above = self.parents.entry(lower.clone()).or_default();
-            above.insert(above.partition_point(|other| other < upper), upper.clone());
+        let is_new = self.children.entry(parent.clone()).or_default().insert(child.clone());
+        if is_new {
+            let parents = self.parents.entry(child.clone()).or_default();
+            let sorted_position = parents.partition_point(|other| other < parent);
+            parents.insert(sorted_position, parent.clone());
         }
     }
 
@@ -47,7 +49,7 @@ impl Links {
     pub(super) fn pairs(&self) -> impl Iterator<Item = (&GraphPart, &GraphPart)> {
         self.children
             .iter()
-            .flat_map(|(upper, lower)| lower.iter().map(move |lower| (upper, lower)))
+            .flat_map(|(parent, children)| children.iter().map(move |child| (parent, child)))
     }
 
     /// The parents of `part`.
@@ -64,41 +66,48 @@ impl Links {
     pub(super) fn connected_to(&self, start: &[GraphPart]) -> Self {
         let mut kept = reachable(start, |part| self.parents(part));
         kept.extend(reachable(start, |part| self.children(part)));
-        let policies = kept
-            .iter()
-            .flat_map(|part| self.children(part))
-            .filter(|it| it.tier() == Tier::Policy);
-        kept.extend(policies.collect::<Vec<_>>());
+
+        let mut policies = Vec::new();
+        for part in &kept {
+            policies.extend(self.children(part).filter(|child| child.tier() == Tier::Policy));
+        }
+        kept.extend(policies);
         self.only(&|part| kept.contains(part))
     }
 
     /// The subgraph of the parts for which `is_kept` is true.
     fn only(&self, is_kept: &dyn Fn(&GraphPart) -> bool) -> Self {
-        let kept = |part: &&GraphPart| is_kept(part);
-        let above = self.parents.iter().filter(|(part, _)| is_kept(part));
-        let below = self.children.iter().filter(|(part, _)| is_kept(part));
-        Self {
-            parents: above
-                .map(|(part, next)| (part.clone(), next.iter().filter(kept).cloned().collect()))
-                .collect(),
-            children: below
-                .map(|(part, next)| (part.clone(), next.iter().filter(kept).cloned().collect()))
-                .collect(),
+        let mut subgraph = Self::default();
+        for (part, parents) in &self.parents {
+            if is_kept(part) {
+                let parents = parents.iter().filter(|parent| is_kept(parent));
+                subgraph.parents.insert(part.clone(), parents.cloned().collect());
+            }
         }
+        for (part, children) in &self.children {
+            if is_kept(part) {
+                let children = children.iter().filter(|child| is_kept(child));
+                subgraph.children.insert(part.clone(), children.cloned().collect());
+            }
+        }
+        subgraph
     }
 
     /// The graph without these parts and without the descendants that this orphans.
-    pub(super) fn without<'l>(&'l self, mut going: Vec<&'l GraphPart>) -> Self {
-        let mut gone = FxHashSet::default();
-        while let Some(part) = going.pop() {
-            if gone.insert(part) {
-                going.extend(
-                    self.children(part)
-                        .filter(|lower| self.parents(lower).all(|upper| gone.contains(upper))),
-                );
+    pub(super) fn without<'l>(&'l self, mut to_remove: Vec<&'l GraphPart>) -> Self {
+        let mut removed = FxHashSet::default();
+        while let Some(part) = to_remove.pop() {
+            if !removed.insert(part) {
+                continue;
+            }
+            for child in self.children(part) {
+                let is_orphan = self.parents(child).all(|parent| removed.contains(parent));
+                if is_orphan {
+                    to_remove.push(child);
+                }
             }
         }
-        self.only(&|part| !gone.contains(part))
+        self.only(&|part| !removed.contains(part))
     }
 }
 
@@ -108,10 +117,10 @@ fn reachable<'p, N: Iterator<Item = &'p GraphPart>>(
     next: impl Fn(&GraphPart) -> N,
 ) -> FxHashSet<&'p GraphPart> {
     let mut reached = FxHashSet::default();
-    let mut ahead = Vec::from_iter(start);
-    while let Some(part) = ahead.pop() {
+    let mut pending = Vec::from_iter(start);
+    while let Some(part) = pending.pop() {
         if reached.insert(part) {
-            ahead.extend(next(part));
+            pending.extend(next(part));
         }
     }
     reached

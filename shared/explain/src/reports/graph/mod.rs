@@ -42,9 +42,9 @@ fn with_rules(resolver: &StateResolver<'_>, selection: &Selection, mut links: Li
             links.link(&route, &rule);
             for backend in backends {
                 links.link(&rule, &backend);
-                selection
-                    .policies_on(&backend)
-                    .for_each(|policy| links.link(&backend, policy));
+                for policy in selection.policies_on(&backend) {
+                    links.link(&backend, policy);
+                }
             }
         }
     }
@@ -53,16 +53,17 @@ fn with_rules(resolver: &StateResolver<'_>, selection: &Selection, mut links: Li
 
 fn to_graph(links: &Links, resolver: &StateResolver<'_>) -> Graph {
     let mut nodes: Vec<Node> = links.parts().map(|part| node(part, resolver)).collect();
-    let edges = links
-        .pairs()
-        .map(|(from, to)| Edge {
-            from: from.to_string(),
-            to: to.to_string(),
-        })
-        .collect();
     nodes.sort_by(|a, b| {
         (a.tier, a.stands_for, a.state, &a.name, &a.id).cmp(&(b.tier, b.stands_for, b.state, &b.name, &b.id))
     });
+
+    let mut edges = Vec::new();
+    for (parent, child) in links.pairs() {
+        edges.push(Edge {
+            from: parent.to_string(),
+            to: child.to_string(),
+        });
+    }
     Graph {
         api_version: API_VERSION.to_owned(),
         kind: "Graph".to_owned(),
@@ -84,11 +85,11 @@ fn node(part: &GraphPart, resolver: &StateResolver<'_>) -> Node {
     } = resolver.row(part);
     let (name, detail) = resolver.display_name(part);
     let stands_for = part.collapsed_count();
-    let object = (stands_for.is_none() && !object.name.is_empty()).then_some(object);
+    let has_object = stands_for.is_none() && !object.name.is_empty();
     Node {
         id: part.to_string(),
         tier: part.tier(),
-        object,
+        object: has_object.then_some(object),
         name,
         detail,
         stands_for,

@@ -4,7 +4,7 @@ use std::fmt;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::engine::assembly::RouteId;
-use gateway_translate::parent::Parent;
+use gateway_translate::parent::{Parent, ParentKind};
 
 use super::node::Tier;
 use crate::reports::question::ExplainKind;
@@ -51,7 +51,6 @@ impl GraphPart {
 
     /// A Gateway or ListenerSet.
     pub(super) fn parent(parent: &Parent) -> Self {
-        use gateway_translate::parent::ParentKind;
         let kind = match parent.kind {
             ParentKind::Gateway => ExplainKind::Gateway,
             ParentKind::ListenerSet => ExplainKind::ListenerSet,

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, RawObject, TargetKind};
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment, RouteKind};
@@ -54,29 +55,33 @@ impl Selection {
             readable,
             ..Self::default()
         };
-        let all = concern::objects(context, &Filter::default());
-        let known: Vec<(ExplainKind, ObjectKey)> = all
-            .into_iter()
-            .filter(|(kind, key)| !matches!(kind, ExplainKind::Used(_)) && selection.readable.has(*kind, key))
-            .collect();
-        for (kind, key) in &known {
-            selection.add_object(context, *kind, key);
+        for (kind, key) in concern::objects(context, &Filter::default()) {
+            if !matches!(kind, ExplainKind::Used(_)) && selection.readable.has(kind, &key) {
+                selection.add_object(context, kind, &key);
+            }
         }
+
         if *filter != Filter::default() {
-            // Cluster-scoped objects match every namespace, and would pull in the whole graph.
-            let is_meant = |kind: ExplainKind| {
-                !filter.objects.is_empty() || kind.is_namespaced() && !matches!(kind, ExplainKind::Used(_))
-            };
-            let queried = concern::objects(context, filter)
-                .into_iter()
-                .filter(|(kind, _)| is_meant(*kind));
-            let start: Vec<GraphPart> = queried
-                .filter(|(kind, key)| selection.readable.has(*kind, key))
-                .flat_map(|(kind, key)| selection.start_parts(context, kind, &key))
-                .collect();
+            let start = selection.matching_parts(context, filter);
             selection.links = selection.links.connected_to(&start);
         }
         selection
+    }
+
+    /// The parts to start from for the readable objects that match `filter`.
+    fn matching_parts(&self, context: &ExplainContext<'_>, filter: &Filter) -> Vec<GraphPart> {
+        let mut parts = Vec::new();
+        for (kind, key) in concern::objects(context, filter) {
+            // Cluster-scoped objects match every namespace, and would pull in the whole graph.
+            let needs_explicit_request = !kind.is_namespaced() || matches!(kind, ExplainKind::Used(_));
+            if needs_explicit_request && filter.objects.is_empty() {
+                continue;
+            }
+            if self.readable.has(kind, &key) {
+                parts.extend(self.start_parts(context, kind, &key));
+            }
+        }
+        parts
     }
 
     /// The selected objects that the caller may read.
@@ -90,24 +95,34 @@ impl Selection {
     /// The parts to start from for a queried object; for a policy, these include its targets.
     fn start_parts(&self, context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<GraphPart> {
         let part = GraphPart::Object(kind, key.clone());
-        let kind = match kind {
-            ExplainKind::Raw(kind) => kind,
-            // Start from the objects that use it.
-            ExplainKind::Used(kind) => {
-                let usages = context.usages(kind);
-                let users = usages.get(key).into_iter().flat_map(|usage| &usage.users);
-                let users =
-                    users.filter_map(|(kind, key)| Some(GraphPart::Object(ExplainKind::of(*kind)?, key.clone())));
-                return users.filter(|part| self.links.has(part)).collect();
+        match kind {
+            ExplainKind::Raw(kind) => {
+                let mut parts: Vec<GraphPart> = self.links.parents(&part).cloned().collect();
+                parts.extend(routes_to_target_backends(context, &RawId { kind, key: key.clone() }));
+                if self.links.has(&part) {
+                    parts.push(part);
+                }
+                parts
             }
-            _ => return vec![part],
+            ExplainKind::Used(kind) => self.user_parts(context, kind, key),
+            _ => vec![part],
+        }
+    }
+
+    /// The parts in the graph that refer to an object such as a Service.
+    fn user_parts(&self, context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey) -> Vec<GraphPart> {
+        let usages = context.usages(kind);
+        let Some(usage) = usages.get(key) else {
+            return Vec::new();
         };
-        let routes = routes_to_target_backends(context, &RawId { kind, key: key.clone() });
-        let targets = self.links.parents(&part).cloned().chain(routes).collect::<Vec<_>>();
-        targets
-            .into_iter()
-            .chain(Some(part).filter(|part| self.links.has(part)))
-            .collect()
+        let mut parts = Vec::new();
+        for (user_kind, user_key) in &usage.users {
+            if let Some(user_kind) = ExplainKind::of(*user_kind) {
+                parts.push(GraphPart::Object(user_kind, user_key.clone()));
+            }
+        }
+        parts.retain(|part| self.links.has(part));
+        parts
     }
 
     pub(super) const fn links(&self) -> &Links {
@@ -119,59 +134,72 @@ impl Selection {
     }
 
     /// The policies on a backend.
-    pub(super) fn policies_on(&self, backend: &GraphPart) -> impl Iterator<Item = &GraphPart> {
-        let on = |(kind, key): &(&str, ObjectKey)| matches!(backend, GraphPart::Backend(BackendTarget { kind: of, key: it, .. }) if of == kind && it == key);
-        self.on_backends
-            .iter()
-            .filter(move |(target, _)| on(target))
-            .flat_map(|(_, policies)| policies)
+    pub(super) fn policies_on(&self, backend: &GraphPart) -> &[GraphPart] {
+        let GraphPart::Backend(BackendTarget { kind, key, port: _ }) = backend else {
+            return &[];
+        };
+        for ((target_kind, target_key), policies) in &self.on_backends {
+            if kind == target_kind && key == target_key {
+                return policies;
+            }
+        }
+        &[]
     }
 
     /// Adds an object and links it to the parents it declares.
     fn add_object(&mut self, context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) {
         let part = GraphPart::Object(kind, key.clone());
-        let resources = &context.outcome.resources;
-        if !matches!(kind, ExplainKind::Raw(kind) if !routes_to_target_backends(context, &RawId { kind, key: key.clone() }).is_empty())
-        {
+        // A policy on the backend of a rule is added later, with that backend.
+        let is_shown_below_backend = match kind {
+            ExplainKind::Raw(kind) => !routes_to_target_backends(context, &RawId { kind, key: key.clone() }).is_empty(),
+            _ => false,
+        };
+        if !is_shown_below_backend {
             self.links.insert(&part);
         }
+
         match kind {
             ExplainKind::GatewayClass | ExplainKind::Used(_) => {}
-            ExplainKind::Gateway => {
-                let Some(gateway) = resources.gateways().get(key) else {
-                    return;
-                };
-                let class = ObjectKey::cluster(&gateway.spec.gateway_class_name);
-                self.links
-                    .link(&GraphPart::Object(ExplainKind::GatewayClass, class), &part);
-                self.listeners(context, key, &Parent::gateway(key.clone()));
-            }
-            ExplainKind::ListenerSet => {
-                let Some(gateway) = resources.listener_sets().get(key).and_then(|set| set.gateway()) else {
-                    return;
-                };
-                self.links
-                    .link(&GraphPart::Object(ExplainKind::Gateway, gateway.clone()), &part);
-                self.listeners(context, &gateway, &Parent::listener_set(key.clone()));
-            }
+            ExplainKind::Gateway => self.link_gateway(context, &part, key),
+            ExplainKind::ListenerSet => self.link_listener_set(context, &part, key),
             ExplainKind::Route(kind) => {
-                let fragment = context
-                    .outcome
-                    .translation
-                    .routes
-                    .get(&RouteId { kind, key: key.clone() });
-                fragment
-                    .into_iter()
-                    .for_each(|fragment| self.route(context, &part, fragment));
+                let id = RouteId { kind, key: key.clone() };
+                if let Some(fragment) = context.outcome.translation.routes.get(&id) {
+                    self.link_route(context, &part, fragment);
+                }
             }
             ExplainKind::Raw(kind) => {
-                let policy = resources.raw_objects().get(kind.names().kind, key).cloned();
-                policy.iter().for_each(|policy| self.policy(context, &part, policy));
+                if let Some(policy) = context.outcome.resources.raw_objects().get(kind.names().kind, key) {
+                    self.link_policy(context, &part, policy);
+                }
             }
         }
     }
 
-    fn listeners(&mut self, context: &ExplainContext<'_>, gateway: &ObjectKey, parent: &Parent) {
+    /// Links a Gateway to its class and its listeners.
+    fn link_gateway(&mut self, context: &ExplainContext<'_>, part: &GraphPart, key: &ObjectKey) {
+        let Some(gateway) = context.outcome.resources.gateways().get(key) else {
+            return;
+        };
+        let class = ObjectKey::cluster(&gateway.spec.gateway_class_name);
+        self.links
+            .link(&GraphPart::Object(ExplainKind::GatewayClass, class), part);
+        self.link_listeners(context, key, &Parent::gateway(key.clone()));
+    }
+
+    /// Links a ListenerSet to its Gateway and its listeners.
+    fn link_listener_set(&mut self, context: &ExplainContext<'_>, part: &GraphPart, key: &ObjectKey) {
+        let set = context.outcome.resources.listener_sets().get(key);
+        let Some(gateway) = set.and_then(|set| set.gateway()) else {
+            return;
+        };
+        self.links
+            .link(&GraphPart::Object(ExplainKind::Gateway, gateway.clone()), part);
+        self.link_listeners(context, &gateway, &Parent::listener_set(key.clone()));
+    }
+
+    /// Links `parent` to the listeners that it adds to `gateway`.
+    fn link_listeners(&mut self, context: &ExplainContext<'_>, gateway: &ObjectKey, parent: &Parent) {
         let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
             return;
         };
@@ -182,92 +210,103 @@ impl Selection {
     }
 
     /// Links a Route to the listeners that accept it, or else to the parent that rejects it.
-    fn route(&mut self, context: &ExplainContext<'_>, part: &GraphPart, fragment: &RouteFragment) {
+    fn link_route(&mut self, context: &ExplainContext<'_>, part: &GraphPart, fragment: &RouteFragment) {
         for reference in &fragment.parents {
             let Some(parent) = parent_of(reference) else { continue };
-            let upper = GraphPart::parent(&parent);
-            let mut taken = false;
-            let is_known =
-                parent.kind != ParentKind::Gateway || !context.is_stand_in(ExplainKind::Gateway.row(), &parent.key);
-            for listener in reference
-                .listeners()
-                .iter()
-                .filter(|listener| is_known && listener.is_attached())
-            {
-                let listener = GraphPart::Listener(parent.clone(), listener.listener.clone());
-                self.links.link(&upper, &listener);
-                self.links.link(&listener, part);
-                taken = true;
+            let parent_part = GraphPart::parent(&parent);
+
+            // The listeners of a placeholder Gateway don't exist, so they aren't shown.
+            let is_stand_in =
+                parent.kind == ParentKind::Gateway && context.is_stand_in(ExplainKind::Gateway.row(), &parent.key);
+            let is_attached = reference.listeners().iter().any(|listener| listener.is_attached());
+            if is_stand_in || !is_attached {
+                self.links.link(&parent_part, part);
+                continue;
             }
-            if !taken {
-                self.links.link(&upper, part);
+
+            for listener in reference.listeners().iter().filter(|listener| listener.is_attached()) {
+                let listener_part = GraphPart::Listener(parent.clone(), listener.listener.clone());
+                self.links.link(&parent_part, &listener_part);
+                self.links.link(&listener_part, part);
             }
         }
     }
 
     /// Links a policy to its targets, and an extension resource to the Routes that refer to it.
-    fn policy(&mut self, context: &ExplainContext<'_>, part: &GraphPart, policy: &RawObject) {
+    fn link_policy(&mut self, context: &ExplainContext<'_>, part: &GraphPart, policy: &RawObject) {
         if policy.id.kind == RawKind::Extension {
-            let references = context.extension_uses(policy).references;
-            let routes = references
-                .iter()
-                .filter_map(|it| provenance::source_object(context, &it.route));
-            for (route, _) in routes {
-                let Some(kind) = ExplainKind::parse(&route.kind) else {
-                    continue;
-                };
-                self.links.link(&GraphPart::Object(kind, route.object_key()), part);
-            }
+            self.link_referring_routes(context, part, policy);
         }
+
+        let ancestors = PolicyAncestors {
+            resources: &context.outcome.resources,
+            translation: &context.outcome.translation,
+        };
         for target in &policy.targets {
-            let (kind, keys, section) = match target {
+            match target {
                 PolicyTarget::Named { kind, name, section } => {
                     let namespace = if kind.row().names().namespaced {
                         &*policy.id.key.namespace
                     } else {
                         ""
                     };
-                    (*kind, vec![ObjectKey::new(namespace, name)], section.as_deref())
+                    self.link_to_target(part, *kind, ObjectKey::new(namespace, name), section.as_deref());
                 }
                 PolicyTarget::Selected { kind, .. } => {
-                    let places = PolicyAncestors {
-                        resources: &context.outcome.resources,
-                        translation: &context.outcome.translation,
-                    };
-                    (*kind, places.selected(policy, *kind), None)
-                }
-            };
-            for key in keys {
-                match attached_to(kind, &key, section) {
-                    Some(target) => self.links.link(&target, part),
-                    None => self
-                        .on_backends
-                        .entry((kind.names().1, key))
-                        .or_default()
-                        .push(part.clone()),
+                    for key in ancestors.selected(policy, *kind) {
+                        self.link_to_target(part, *kind, key, None);
+                    }
                 }
             }
+        }
+    }
+
+    fn link_referring_routes(&mut self, context: &ExplainContext<'_>, part: &GraphPart, extension: &RawObject) {
+        for reference in context.extension_uses(extension).references {
+            if let Some((route, _rule)) = provenance::source_object(context, &reference.route)
+                && let Some(kind) = ExplainKind::parse(&route.kind)
+            {
+                self.links.link(&GraphPart::Object(kind, route.object_key()), part);
+            }
+        }
+    }
+
+    /// Links `policy` to one target. Backends aren't in the graph yet, so a policy on one is only recorded.
+    fn link_to_target(&mut self, policy: &GraphPart, kind: TargetKind, key: ObjectKey, section: Option<&str>) {
+        if let Some(target) = attached_to(kind, &key, section) {
+            self.links.link(&target, policy);
+        } else {
+            let policies = self.on_backends.entry((kind.names().1, key)).or_default();
+            policies.push(policy.clone());
         }
     }
 }
 
 /// The Routes that send to the backends that a policy targets: the policy is shown below their rules.
 fn routes_to_target_backends(context: &ExplainContext<'_>, policy: &RawId) -> Vec<GraphPart> {
-    let translation = &context.outcome.translation;
-    let is_on_backend = |id: &RouteId| {
-        let mut decisions = translation
-            .routes
-            .get(id)
-            .into_iter()
-            .flat_map(|route| decisions_for(&route.policies, policy));
-        policy.kind == RawKind::BackendTlsPolicy || decisions.any(|it| it.is_about_backend && !it.is_partial)
+    let mut routes = Vec::new();
+    for decider in context.outcome.translation.policies.deciders_of(policy) {
+        if let Decider::Route(id) = decider
+            && applies_to_backend_of(context, policy, id)
+        {
+            routes.push(GraphPart::route(id));
+        }
+    }
+    routes
+}
+
+/// Whether `policy`, which the Route `id` decided about, applies to a backend of that Route.
+fn applies_to_backend_of(context: &ExplainContext<'_>, policy: &RawId, id: &RouteId) -> bool {
+    if policy.kind == RawKind::BackendTlsPolicy {
+        return true;
+    }
+    let Some(route) = context.outcome.translation.routes.get(id) else {
+        return false;
     };
-    let deciders = translation.policies.of(policy);
-    let routes = deciders.filter_map(|decider| match decider {
-        Decider::Route(id) => is_on_backend(id).then(|| GraphPart::route(id)),
-        Decider::Fleet(_) => None,
-    });
-    routes.collect()
+    let decisions = decisions_for(&route.policies, policy);
+    decisions
+        .iter()
+        .any(|decision| decision.is_about_backend && !decision.is_partial)
 }
 
 /// The Gateway or ListenerSet that a parentRef names.
@@ -284,7 +323,7 @@ fn parent_of(reference: &ParentDecision) -> Option<Parent> {
 
 /// The parent part for a policy with this target; `None` if the target is a backend.
 fn attached_to(kind: TargetKind, key: &ObjectKey, section: Option<&str>) -> Option<GraphPart> {
-    let parent = |kind| {
+    let parent_or_listener = |kind| {
         let parent = Parent { kind, key: key.clone() };
         match section {
             Some(section) => GraphPart::Listener(parent, section.to_owned()),
@@ -293,8 +332,8 @@ fn attached_to(kind: TargetKind, key: &ObjectKey, section: Option<&str>) -> Opti
     };
     Some(match kind {
         TargetKind::GatewayClass => GraphPart::Object(ExplainKind::GatewayClass, key.clone()),
-        TargetKind::Gateway => parent(ParentKind::Gateway),
-        TargetKind::ListenerSet => parent(ParentKind::ListenerSet),
+        TargetKind::Gateway => parent_or_listener(ParentKind::Gateway),
+        TargetKind::ListenerSet => parent_or_listener(ParentKind::ListenerSet),
         TargetKind::Service | TargetKind::ServiceImport | TargetKind::Backend => return None,
         TargetKind::HttpRoute
         | TargetKind::GrpcRoute

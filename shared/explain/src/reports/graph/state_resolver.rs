@@ -14,13 +14,13 @@ use serde_json::Value;
 
 use super::part::{BackendTarget, GraphPart};
 use super::selection::ReadableObjects;
-use crate::reports::facts::{ExplainContext, value_at};
-use crate::reports::layers;
+use crate::reports::facts::{ExplainContext, items_at, value_at};
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{Layer, LayerName, Report, ReportedObject};
 use crate::reports::status::{ObjectState, StatusRow, row};
 use crate::reports::subjects::rule::RuleBackendRef;
 use crate::reports::subjects::{listener, rule};
+use crate::reports::{layers, words};
 
 /// Computes the state of each part.
 pub(super) struct StateResolver<'f> {
@@ -45,37 +45,36 @@ impl<'f> StateResolver<'f> {
     /// The state of a part, as `status` would report it.
     pub(super) fn row(&self, part: &GraphPart) -> StatusRow {
         match part {
-            GraphPart::Object(kind, key) if self.readable.has(*kind, key) => row(
-                self.context.subject_of(*kind, key),
-                String::new(),
-                &layers(self.context, *kind, key),
-                self.context.live.is_some(),
-            ),
-            GraphPart::Object(kind, key) => unreadable_row(&self.context.subject_of(*kind, key)),
-            GraphPart::Listener(parent, name) => self.listener(parent, name),
-            GraphPart::Rule(id, place) => {
-                let subject = self.context.subject(id.kind.kind(), &id.key);
-                let report = self.report(ExplainKind::Route(id.kind), &id.key);
-                let layers = self
-                    .fragment(id)
-                    .map(|route| rule::layers(self.context, route, &route.parents, &report.layers, *place));
-                row(
-                    subject,
-                    String::new(),
-                    &layers.unwrap_or_default(),
-                    self.context.live.is_some(),
-                )
-            }
+            GraphPart::Object(kind, key) => self.object_row(*kind, key),
+            GraphPart::Listener(parent, name) => self.listener_row(parent, name),
+            GraphPart::Rule(id, index) => self.rule_row(id, *index),
             GraphPart::Backend(BackendTarget { kind, key, port: _ }) => {
                 let known = self.backends.borrow().get(part).cloned();
                 known.unwrap_or_else(|| unreadable_row(&self.context.subject(kind, key)))
             }
-            GraphPart::More {
-                tier: _,
-                below: _,
-                states,
-            } => collapsed_row(states),
+            GraphPart::More { states, .. } => collapsed_row(states),
         }
+    }
+
+    fn row_from_layers(&self, subject: ReportedObject, layers: &[Layer]) -> StatusRow {
+        row(subject, String::new(), layers, self.context.live.is_some())
+    }
+
+    fn object_row(&self, kind: ExplainKind, key: &ObjectKey) -> StatusRow {
+        let subject = self.context.subject_of(kind, key);
+        if !self.readable.has(kind, key) {
+            return unreadable_row(&subject);
+        }
+        self.row_from_layers(subject, &layers(self.context, kind, key))
+    }
+
+    fn rule_row(&self, id: &RouteId, index: usize) -> StatusRow {
+        let report = self.report(ExplainKind::Route(id.kind), &id.key);
+        let layers = match self.fragment(id) {
+            Some(route) => rule::layers(self.context, route, &route.parents, &report.layers, index),
+            None => Vec::new(),
+        };
+        self.row_from_layers(self.context.subject(id.kind.kind(), &id.key), &layers)
     }
 
     /// A part's display name, and a detail that distinguishes it from others.
@@ -85,34 +84,28 @@ impl<'f> StateResolver<'f> {
                 let object = self.context.subject_of(*kind, key);
                 (object.key(), object.kind)
             }
-            GraphPart::Listener(parent, name) => {
-                let found = self
-                    .listener_context(parent, name)
-                    .map(|(_, listener)| describe_listener(&listener.listener));
-                (name.clone(), found.unwrap_or_default())
-            }
-            GraphPart::Rule(id, place) => {
+            GraphPart::Listener(parent, name) => match self.listener_context(parent, name) {
+                Some((_gateway, listener)) => (name.clone(), describe_listener(&listener.listener)),
+                None => (name.clone(), String::new()),
+            },
+            GraphPart::Rule(id, index) => {
                 let manifest = self.context.route_manifest(id.kind, &id.key);
-                let rule = value_at(&manifest, &format!("spec.rules[{place}]")).unwrap_or(&Value::Null);
-                let name = rule.get("name").and_then(Value::as_str);
-                (
-                    name.map_or_else(|| format!("rule {place}"), str::to_owned),
-                    describe_matches(rule),
-                )
+                let rule = value_at(&manifest, &format!("spec.rules[{index}]")).unwrap_or(&Value::Null);
+                let name = match rule.get("name").and_then(Value::as_str) {
+                    Some(name) => name.to_owned(),
+                    None => format!("rule {index}"),
+                };
+                (name, describe_matches(rule))
             }
-            GraphPart::Backend(BackendTarget { kind, key, port }) => {
-                let port = port.map(|port| format!(":{port}")).unwrap_or_default();
-                (format!("{key}{port}"), kind.clone())
-            }
-            GraphPart::More {
-                tier: _,
-                below: _,
-                states,
-            } => (format!("{} more", states.len()), String::new()),
+            GraphPart::Backend(BackendTarget { kind, key, port }) => match port {
+                Some(port) => (format!("{key}:{port}"), kind.clone()),
+                None => (key.to_string(), kind.clone()),
+            },
+            GraphPart::More { states, .. } => (format!("{} more", states.len()), String::new()),
         }
     }
 
-    /// The rules of an attached Route, each with its backends.
+    /// The rules of an attached Route, each with its backends. This also records the state of those backends.
     pub(super) fn rules(&self, route: &GraphPart) -> Vec<(GraphPart, Vec<GraphPart>)> {
         let GraphPart::Object(ExplainKind::Route(kind), key) = route else {
             return Vec::new();
@@ -121,46 +114,49 @@ impl<'f> StateResolver<'f> {
             kind: *kind,
             key: key.clone(),
         };
-        let fragment = self.fragment(&id);
-        let attached = fragment.filter(|it| it.parents.iter().any(|parent| parent.attachments().next().is_some()));
-        let Some(fragment) = attached else { return Vec::new() };
-        let manifest = self.context.route_manifest(*kind, key);
-        let rules = value_at(&manifest, "spec.rules")
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten()
-            .enumerate();
-        let report = self.report(ExplainKind::Route(*kind), key);
-        let backend = |reference: &RuleBackendRef| {
-            let RuleBackendRef { kind, key, port, .. } = reference;
-            let backend = GraphPart::Backend(BackendTarget {
-                kind: kind.clone(),
-                key: key.clone(),
-                port: *port,
-            });
-            let layers = rule::of_backend(self.context, fragment, &report.layers, reference);
-            let backend_row = row(
-                self.context.subject(kind, key),
-                String::new(),
-                &layers,
-                self.context.live.is_some(),
-            );
-            let mut known = self.backends.borrow_mut();
-            let worst = known.entry(backend.clone()).or_insert_with(|| backend_row.clone());
-            if backend_row.state < worst.state {
-                *worst = backend_row;
-            }
-            backend
+        let Some(fragment) = self.fragment(&id) else {
+            return Vec::new();
         };
+        let is_attached = fragment
+            .parents
+            .iter()
+            .any(|parent| parent.attachments().next().is_some());
+        if !is_attached {
+            return Vec::new();
+        }
+
+        let manifest = self.context.route_manifest(*kind, key);
+        let report = self.report(ExplainKind::Route(*kind), key);
+        let mut rules = Vec::new();
+        for (index, rule) in items_at(&manifest, "spec.rules").iter().enumerate() {
+            let mut backends = Vec::new();
+            for reference in RuleBackendRef::read_from_rule(rule, index, &key.namespace) {
+                backends.push(self.record_backend(fragment, &report.layers, &reference));
+            }
+            rules.push((GraphPart::Rule(id.clone(), index), backends));
+        }
         rules
-            .map(|(place, rule)| {
-                let backends = RuleBackendRef::all(rule, place, &key.namespace);
-                (
-                    GraphPart::Rule(id.clone(), place),
-                    backends.iter().map(backend).collect(),
-                )
-            })
-            .collect()
+    }
+
+    /// The part for one backend of `route`. Its state is recorded, unless another rule has shown a worse one.
+    fn record_backend(&self, route: &RouteFragment, route_layers: &[Layer], reference: &RuleBackendRef) -> GraphPart {
+        let RuleBackendRef { kind, key, port, .. } = reference;
+        let backend = GraphPart::Backend(BackendTarget {
+            kind: kind.clone(),
+            key: key.clone(),
+            port: *port,
+        });
+        let layers = rule::backend_layers(self.context, route, route_layers, reference);
+        let backend_row = self.row_from_layers(self.context.subject(kind, key), &layers);
+
+        let mut worst_rows = self.backends.borrow_mut();
+        if worst_rows
+            .get(&backend)
+            .is_none_or(|worst| backend_row.state < worst.state)
+        {
+            worst_rows.insert(backend.clone(), backend_row);
+        }
+        backend
     }
 
     fn fragment(&self, id: &RouteId) -> Option<&'f RouteFragment> {
@@ -181,34 +177,25 @@ impl<'f> StateResolver<'f> {
         report
     }
 
-    fn listener(&self, parent: &Parent, name: &str) -> StatusRow {
+    fn listener_row(&self, parent: &Parent, name: &str) -> StatusRow {
         let kind = match parent.kind {
             ParentKind::Gateway => ExplainKind::Gateway,
             ParentKind::ListenerSet => ExplainKind::ListenerSet,
         };
         let subject = self.context.subject_of(kind, &parent.key);
-        match self.listener_context(parent, name) {
-            _ if !self.readable.has(kind, &parent.key)
-                || self.context.why_unread(kind.row(), &parent.key).is_some() =>
-            {
-                unreadable_row(&subject)
-            }
-            Some((gateway, found)) => row(
-                subject,
-                String::new(),
-                &listener::layers(self.context, gateway, found),
-                self.context.live.is_some(),
-            ),
-            None => {
-                let words = format!("there is no listener {name}");
-                row(
-                    subject,
-                    String::new(),
-                    &[Layer::no(LayerName::Attachment, words, Vec::new())],
-                    true,
-                )
-            }
+        if !self.readable.has(kind, &parent.key) || self.context.why_unread(kind.row(), &parent.key).is_some() {
+            return unreadable_row(&subject);
         }
+
+        let Some((gateway, found)) = self.listener_context(parent, name) else {
+            let missing = Layer::no(
+                LayerName::Attachment,
+                format!("there is no listener {name}"),
+                Vec::new(),
+            );
+            return row(subject, String::new(), &[missing], true);
+        };
+        self.row_from_layers(subject, &listener::layers(self.context, gateway, found))
     }
 
     fn listener_context(&self, parent: &Parent, name: &str) -> Option<(&'f GatewayContext, &'f ListenerContext)> {
@@ -234,7 +221,7 @@ fn unreadable_row(subject: &ReportedObject) -> StatusRow {
 
 /// The row for a group of collapsed parts, with the worst of their states.
 fn collapsed_row(states: &[ObjectState]) -> StatusRow {
-    let words = [
+    const LABELS: [(ObjectState, &str); 6] = [
         (ObjectState::Broken, "broken"),
         (ObjectState::Warning, "with a warning"),
         (ObjectState::Unknown, "unknown"),
@@ -242,79 +229,76 @@ fn collapsed_row(states: &[ObjectState]) -> StatusRow {
         (ObjectState::Serving, "serving"),
         (ObjectState::Foreign, "of other controllers"),
     ];
-    let counts = words
-        .into_iter()
-        .map(|(state, word)| (states.iter().filter(|it| **it == state).count(), word));
-    let parts: Vec<String> = counts
-        .filter(|(number, _)| *number > 0)
-        .map(|(number, word)| format!("{number} {word}"))
-        .collect();
-    let object = ReportedObject {
+    let mut counts = Vec::new();
+    for (labeled_state, label) in LABELS {
+        let count = states.iter().filter(|state| **state == labeled_state).count();
+        if count > 0 {
+            counts.push(format!("{count} {label}"));
+        }
+    }
+
+    let no_object = ReportedObject {
         kind: String::new(),
         namespace: String::new(),
         name: String::new(),
         generation: None,
         origin: None,
     };
-    let state = states.iter().min().copied().unwrap_or(ObjectState::Unknown);
     StatusRow {
-        object,
+        object: no_object,
         parent: String::new(),
-        state,
+        state: states.iter().min().copied().unwrap_or(ObjectState::Unknown),
         layer: None,
-        why: parts.join(", "),
+        why: counts.join(", "),
         code: None,
     }
 }
 
 /// `HTTPS 443 shop.example.com`.
 fn describe_listener(listener: &Listener) -> String {
-    let hostname = listener
-        .hostname
-        .as_ref()
-        .map(|name| format!(" {name}"))
-        .unwrap_or_default();
-    format!("{} {}{hostname}", listener.protocol, listener.port)
+    match &listener.hostname {
+        Some(hostname) => format!("{} {} {hostname}", listener.protocol, listener.port),
+        None => format!("{} {}", listener.protocol, listener.port),
+    }
 }
 
 /// A one-line summary of a rule's matches: `PathPrefix /cart, GET or 2 others`.
 fn describe_matches(rule: &Value) -> String {
-    let matches = rule
-        .get("matches")
-        .and_then(Value::as_array)
-        .map(Vec::as_slice)
-        .unwrap_or_default();
-    let Some((first, others)) = matches.split_first() else {
-        return "everything".to_owned();
-    };
-    let text = |pointer: &str| first.pointer(pointer).and_then(Value::as_str);
-    let path = text("/path/value").map(|value| format!("{} {value}", text("/path/type").unwrap_or("PathPrefix")));
+    match items_at(rule, "matches") {
+        [] => "everything".to_owned(),
+        [only] => describe_match(only),
+        [first, others @ ..] => format!("{} or {}", describe_match(first), words::count(others.len(), "other")),
+    }
+}
+
+/// A summary of one match: `PathPrefix /cart, GET, 2 headers`.
+fn describe_match(entry: &Value) -> String {
+    let string_at = |pointer: &str| entry.pointer(pointer).and_then(Value::as_str);
+    let mut conditions = Vec::new();
+    if let Some(path) = string_at("/path/value") {
+        let match_type = string_at("/path/type").unwrap_or("PathPrefix");
+        conditions.push(format!("{match_type} {path}"));
+    }
+    if let Some(method) = string_at("/method") {
+        conditions.push(method.to_owned());
+    }
     // A GRPCRoute matches a method of a service.
-    let method = text("/method").map(str::to_owned);
-    let call = [text("/method/service"), text("/method/method")]
-        .into_iter()
-        .flatten()
-        .collect::<Vec<_>>()
-        .join("/");
-    let count = |field: &str, one: &str| {
-        let number = first.get(field).and_then(Value::as_array).map_or(0, Vec::len);
-        (number > 0).then(|| crate::reports::words::count(number, one))
-    };
-    let parts = [
-        path,
-        method,
-        Some(call),
-        count("headers", "header"),
-        count("queryParams", "parameter"),
-    ];
-    let parts: Vec<String> = parts.into_iter().flatten().filter(|part| !part.is_empty()).collect();
-    let parts = if parts.is_empty() {
+    match (string_at("/method/service"), string_at("/method/method")) {
+        (Some(service), Some(method)) => conditions.push(format!("{service}/{method}")),
+        (Some(name), None) | (None, Some(name)) => conditions.push(name.to_owned()),
+        (None, None) => {}
+    }
+    for (field, noun) in [("headers", "header"), ("queryParams", "parameter")] {
+        let number = items_at(entry, field).len();
+        if number > 0 {
+            conditions.push(words::count(number, noun));
+        }
+    }
+
+    conditions.retain(|condition| !condition.is_empty());
+    if conditions.is_empty() {
         "everything".to_owned()
     } else {
-        parts.join(", ")
-    };
-    match others.len() {
-        0 => parts,
-        others => format!("{parts} or {}", crate::reports::words::count(others, "other")),
+        conditions.join(", ")
     }
 }
