@@ -21,60 +21,74 @@ pub struct Certificate {
 
 /// The certificates among the blocks of a PEM file; those that can't be read are left out.
 pub fn in_pem(text: &[u8]) -> Vec<Certificate> {
-    let blocks = Pem::iter_from_buffer(text)
+    certificate_blocks(text)
+        .filter_map(|block| certificate(&block.contents))
+        .collect()
+}
+
+/// The readable `CERTIFICATE` blocks of a PEM file.
+fn certificate_blocks(text: &[u8]) -> impl Iterator<Item = Pem> {
+    Pem::iter_from_buffer(text)
         .filter_map(Result::ok)
-        .filter(|block| block.label == "CERTIFICATE");
-    blocks.filter_map(|block| certificate(&block.contents)).collect()
+        .filter(|block| block.label == "CERTIFICATE")
 }
 
 /// Whether the first certificate of a PEM file is its own issuer.
 pub fn is_self_signed(text: &[u8]) -> bool {
-    let first = Pem::iter_from_buffer(text)
-        .filter_map(Result::ok)
-        .find(|block| block.label == "CERTIFICATE");
-    first.is_some_and(|block| block.parse_x509().is_ok_and(|it| it.subject() == it.issuer()))
+    let Some(first) = certificate_blocks(text).next() else {
+        return false;
+    };
+    first
+        .parse_x509()
+        .is_ok_and(|certificate| certificate.subject() == certificate.issuer())
 }
 
 /// The certificate in `der`.
 pub fn certificate(der: &[u8]) -> Option<Certificate> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
-    let names = certificate.subject_alternative_name().ok().flatten();
-    let names = names
-        .map(|names| names.value.general_names.as_slice())
-        .unwrap_or_default();
-    let mut names: Vec<String> = names
-        .iter()
-        .filter_map(|name| match name {
-            GeneralName::DNSName(name) => Some((*name).to_owned()),
-            _ => None,
-        })
-        .collect();
-    if names.is_empty() {
-        names.extend(
-            certificate
-                .subject()
-                .iter_common_name()
-                .filter_map(|name| name.as_str().ok())
-                .map(str::to_owned),
-        );
-    }
-    let time = |seconds: i64| {
-        Timestamp::from_unix_seconds(seconds)
-            .map(|time| time.to_string())
-            .unwrap_or_default()
-    };
-    let fingerprint: Vec<String> = digest(&SHA256, der)
-        .as_ref()
-        .iter()
-        .map(|byte| format!("{byte:02X}"))
-        .collect();
+    let validity = certificate.validity();
     Some(Certificate {
-        names,
+        names: subject_names(&certificate),
         issuer: certificate.issuer().to_string(),
-        not_before: time(certificate.validity().not_before.timestamp()),
-        not_after: time(certificate.validity().not_after.timestamp()),
-        fingerprint: fingerprint.join(":"),
+        not_before: format_time(validity.not_before.timestamp()),
+        not_after: format_time(validity.not_after.timestamp()),
+        fingerprint: fingerprint(der),
     })
+}
+
+/// The DNS names among the subject alternative names, or else the common names.
+fn subject_names(certificate: &X509Certificate<'_>) -> Vec<String> {
+    let mut names = Vec::new();
+    if let Ok(Some(alternatives)) = certificate.subject_alternative_name() {
+        for name in &alternatives.value.general_names {
+            if let GeneralName::DNSName(name) = name {
+                names.push((*name).to_owned());
+            }
+        }
+    }
+
+    if names.is_empty() {
+        for common_name in certificate.subject().iter_common_name() {
+            if let Ok(name) = common_name.as_str() {
+                names.push(name.to_owned());
+            }
+        }
+    }
+    names
+}
+
+/// A time in RFC 3339 format; empty if it is out of range.
+fn format_time(unix_seconds: i64) -> String {
+    Timestamp::from_unix_seconds(unix_seconds)
+        .map(|time| time.to_string())
+        .unwrap_or_default()
+}
+
+/// The SHA-256 hash of `der`, as `AB:CD:…`.
+fn fingerprint(der: &[u8]) -> String {
+    let hash = digest(&SHA256, der);
+    let bytes: Vec<String> = hash.as_ref().iter().map(|byte| format!("{byte:02X}")).collect();
+    bytes.join(":")
 }
 
 /// Whether a certificate for `name` is valid for `hostname`, or for some host that the wildcard `hostname` matches. A

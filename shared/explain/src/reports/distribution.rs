@@ -76,10 +76,8 @@ impl Distribution {
     /// `120 connections`, or `about 9000 requests`.
     pub fn arrived(&self) -> String {
         let about = if self.estimated { "about " } else { "" };
-        format!(
-            "{about}{}",
-            count(usize::try_from(self.total).unwrap_or(usize::MAX), &self.unit)
-        )
+        let total = usize::try_from(self.total).unwrap_or(usize::MAX);
+        format!("{about}{}", count(total, &self.unit))
     }
 
     /// The word for those that didn't stop.
@@ -93,8 +91,11 @@ impl Distribution {
 
     /// `120 connections: 118 failed the TLS handshake (no client certificate), 2 accepted`.
     pub fn text(&self) -> String {
-        let stops = self.stops.iter().map(|stop| format!("{} {}", stop.count, stop.outcome));
-        let parts: Vec<String> = stops.chain([format!("{} {}", self.passed, self.passed_as())]).collect();
+        let mut parts = Vec::new();
+        for stop in &self.stops {
+            parts.push(format!("{} {}", stop.count, stop.outcome));
+        }
+        parts.push(format!("{} {}", self.passed, self.passed_as()));
         format!("{}: {}", self.arrived(), parts.join(", "))
     }
 }

@@ -37,23 +37,25 @@ pub fn json(json: &str) -> Cow<'_, str> {
     })
 }
 
+/// `text`, with `escape` applied to each unprintable character and to each `#` that starts a CI command.
 fn escaped(text: &str, escape: impl Fn(char) -> String) -> Cow<'_, str> {
     if is_printable(text) {
         return text.into();
     }
     let mut safe = String::with_capacity(text.len());
     for (index, character) in text.char_indices() {
-        let starts_command = || {
-            text.get(index..)
-                .is_some_and(|rest| CI_COMMANDS.iter().any(|it| rest.starts_with(it)))
-        };
-        if is_unprintable(character) || (character == '#' && starts_command()) {
+        if is_unprintable(character) || (character == '#' && has_ci_command_at(text, index)) {
             safe.push_str(&escape(character));
         } else {
             safe.push(character);
         }
     }
     safe.into()
+}
+
+fn has_ci_command_at(text: &str, index: usize) -> bool {
+    let rest = text.get(index..).unwrap_or_default();
+    CI_COMMANDS.iter().any(|start| rest.starts_with(start))
 }
 
 #[cfg(test)]

@@ -24,10 +24,14 @@ pub fn parse_type_and_name(word: &str, name: Option<&str>) -> (ExplainKind, Opti
 
 /// The inverse of [`parse_type_and_name`]: the type and name as the user typed them.
 pub fn as_typed(kind: ExplainKind, name: Option<&str>) -> (&str, Option<&str>) {
-    let apart = name.filter(|_| kind == EXTENSION).and_then(|name| name.split_once('/'));
-    apart.map_or((kind.kind(), name), |(word, name)| {
-        (word, Some(name).filter(|name| !name.is_empty()))
-    })
+    if kind != EXTENSION {
+        return (kind.kind(), name);
+    }
+    match name.and_then(|name| name.split_once('/')) {
+        Some((word, "")) => (word, None),
+        Some((word, name)) => (word, Some(name)),
+        None => (kind.kind(), name),
+    }
 }
 
 /// Whether the object name `name` matches the query `query`.
@@ -38,47 +42,55 @@ pub(super) fn name_matches(query: &str, name: &str) -> bool {
 /// Resolves the user's input against `kinds` to the name in the object's key.
 pub(super) fn resolve_extension_name(typed: &str, kinds: &[GroupVersionKind]) -> Result<String, String> {
     let (word, name) = typed.split_once('/').unwrap_or((typed, ""));
-    let found = kinds.iter().find(|kind| kind_matches(kind, word));
-    found
-        .map(
-            |GroupVersionKind {
-                 group,
-                 version: _,
-                 kind,
-             }| format!("{kind}.{group}/{name}"),
-        )
-        .ok_or_else(|| {
-            let ours = ExplainKind::every().map(|kind| kind.kind().to_lowercase());
-            let all: Vec<String> = ours.chain(kinds.iter().map(|kind| kind.kind.to_lowercase())).collect();
-            let near = similar(&word.to_lowercase(), all.iter().map(String::as_str));
-            let near = near
-                .first()
-                .map(|near| format!("; did you mean {near}?"))
-                .unwrap_or_default();
-            format!("unknown resource type `{word}`; use one of {}{near}", all.join(", "))
-        })
+    match kinds.iter().find(|kind| kind_matches(kind, word)) {
+        Some(found) => Ok(format!("{}.{}/{name}", found.kind, found.group)),
+        None => Err(unknown_type_message(word, kinds)),
+    }
+}
+
+/// The error for the type `word`. It lists the valid types and suggests the nearest.
+fn unknown_type_message(word: &str, extension_kinds: &[GroupVersionKind]) -> String {
+    let mut valid: Vec<String> = ExplainKind::every().map(|kind| kind.kind().to_lowercase()).collect();
+    valid.extend(extension_kinds.iter().map(|kind| kind.kind.to_lowercase()));
+
+    let candidates = similar(&word.to_lowercase(), valid.iter().map(String::as_str));
+    let suggestion = match candidates.first() {
+        Some(nearest) => format!("; did you mean {nearest}?"),
+        None => String::new(),
+    };
+    format!(
+        "unknown resource type `{word}`; use one of {}{suggestion}",
+        valid.join(", ")
+    )
 }
 
 /// Whether `word` is the kind or its plural in any case, with or without `.version` and `.group`.
 fn kind_matches(kind: &GroupVersionKind, word: &str) -> bool {
     let word = word.to_ascii_lowercase();
-    let (bare, place) = word
-        .split_once('.')
-        .map_or((word.as_str(), None), |(bare, place)| (bare, Some(place)));
-    let is_of = |place: &str| place == kind.group || place == format!("{}.{}", kind.version, kind.group);
-    (bare == kind.kind.to_ascii_lowercase() || bare == kind.plural()) && place.is_none_or(is_of)
+    let is_kind_name = |name: &str| name == kind.kind.to_ascii_lowercase() || name == kind.plural();
+    match word.split_once('.') {
+        None => is_kind_name(&word),
+        Some((name, suffix)) => {
+            is_kind_name(name) && (suffix == kind.group || suffix == format!("{}.{}", kind.version, kind.group))
+        }
+    }
 }
 
 /// Whether the input `query` refers to `name` of this kind, or to the whole kind, ignoring the group.
 pub fn query_matches(query: &str, kind: &str, name: &str) -> bool {
-    let Some((word, query)) = query.split_once('/') else {
+    let Some((queried_type, queried_name)) = query.split_once('/') else {
         return false;
     };
+    if !queried_name.is_empty() && queried_name != name {
+        return false;
+    }
+
     let kind = GroupVersionKind {
         kind: kind.to_owned(),
         ..GroupVersionKind::default()
     };
-    (query.is_empty() || query == name) && kind_matches(&kind, word.split('.').next().unwrap_or_default())
+    let type_without_group = queried_type.split('.').next().unwrap_or_default();
+    kind_matches(&kind, type_without_group)
 }
 
 impl ExplainQuery {

@@ -23,17 +23,19 @@ pub struct Filter {
 impl Filter {
     /// The requested kinds whose objects serve no traffic by themselves.
     pub(in crate::reports) fn referenced_kinds(&self) -> impl Iterator<Item = ObjectKind> {
-        let unasked = ExplainKind::every().filter(|kind| self.objects.is_empty() && kind.is_listed());
-        let kinds = self
-            .objects
-            .iter()
-            .map(|(kind, _)| *kind)
-            .chain(unasked)
-            .filter_map(|kind| match kind {
-                ExplainKind::Used(kind) => Some(kind),
-                _ => None,
-            });
-        kinds.collect::<BTreeSet<_>>().into_iter()
+        let requested: Vec<ExplainKind> = if self.objects.is_empty() {
+            ExplainKind::every().filter(|kind| kind.is_listed()).collect()
+        } else {
+            self.objects.iter().map(|(kind, _)| *kind).collect()
+        };
+
+        let mut referenced = BTreeSet::new();
+        for kind in requested {
+            if let ExplainKind::Used(kind) = kind {
+                referenced.insert(kind);
+            }
+        }
+        referenced.into_iter()
     }
 
     /// Resolves the extension types in the filter against the extension servers' `kinds`.
@@ -52,16 +54,27 @@ impl Filter {
         self.matches_named(kind, &metadata.name, metadata)
     }
 
-    /// Like `matches`, but matches on `called` instead of `metadata.name`.
-    pub(in crate::reports) fn matches_named(&self, kind: ExplainKind, called: &str, metadata: &ObjectMeta) -> bool {
-        let named = |(of, name): &(ExplainKind, Option<String>)| {
-            *of == kind && name.as_ref().is_none_or(|name| name_matches(name, called))
-        };
-        (self.objects.is_empty() || self.objects.iter().any(named))
-            && self.namespace.as_ref().is_none_or(|wanted| {
-                !kind.is_namespaced() || metadata.namespace.as_deref().unwrap_or("default") == wanted
-            })
+    /// Like `matches`, but matches on `name` instead of `metadata.name`.
+    pub(in crate::reports) fn matches_named(&self, kind: ExplainKind, name: &str, metadata: &ObjectMeta) -> bool {
+        self.matches_object(kind, name)
+            && self.matches_namespace(kind, metadata)
             && self.labels.iter().all(|term| term.matches(&metadata.labels))
+    }
+
+    fn matches_object(&self, kind: ExplainKind, name: &str) -> bool {
+        if self.objects.is_empty() {
+            return true;
+        }
+        self.objects.iter().any(|(wanted_kind, wanted_name)| {
+            *wanted_kind == kind && wanted_name.as_ref().is_none_or(|wanted| name_matches(wanted, name))
+        })
+    }
+
+    fn matches_namespace(&self, kind: ExplainKind, metadata: &ObjectMeta) -> bool {
+        let Some(wanted) = &self.namespace else {
+            return true;
+        };
+        !kind.is_namespaced() || metadata.namespace.as_deref().unwrap_or("default") == wanted
     }
 }
 
@@ -99,17 +112,7 @@ impl LabelTerm {
     }
 
     fn parse(term: &str) -> Result<Self, String> {
-        let word = |text: &str| {
-            let text = text.trim();
-            let known = |c: char| c.is_ascii_alphanumeric() || "-_./".contains(c);
-            if text.chars().all(known) {
-                Ok(text.to_owned())
-            } else {
-                Err(format!(
-                    "invalid label selector `{term}`; use key=value, key!=value, key or !key"
-                ))
-            }
-        };
+        let word = |text: &str| Self::parse_word(text, term);
         if let Some((key, value)) = term.split_once("!=") {
             return Ok(Self::Differs(word(key)?, word(value)?));
         }
@@ -120,6 +123,18 @@ impl LabelTerm {
             Some(key) => Ok(Self::Absent(word(key)?)),
             None => Ok(Self::Exists(word(term)?)),
         }
+    }
+
+    /// Parses `text`, which is the key or the value of `term`.
+    fn parse_word(text: &str, term: &str) -> Result<String, String> {
+        let text = text.trim();
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_./".contains(c);
+        if !text.chars().all(is_allowed) {
+            return Err(format!(
+                "invalid label selector `{term}`; use key=value, key!=value, key or !key"
+            ));
+        }
+        Ok(text.to_owned())
     }
 }
 

@@ -41,7 +41,7 @@ pub fn explain(question: &ExplainQuery, context: &ExplainContext<'_>) -> Report 
     let key = &resolve(context, *kind, key);
     Report {
         became: generated_names(context, *kind, key),
-        policies: subjects::effective_policies::of(context, *kind, key),
+        policies: subjects::effective_policies::for_object(context, *kind, key),
         ..Report::new(context.subject_of(*kind, key), layers(context, *kind, key), *all)
     }
 }
@@ -65,20 +65,16 @@ pub fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) 
 /// The names of the Envoy resources generated from a Route.
 fn generated_names(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<GeneratedNames> {
     let Some(kind) = kind.route() else { return Vec::new() };
-    let route = context
-        .outcome
-        .translation
-        .routes
-        .get(&RouteId { kind, key: key.clone() });
-    let is_known = |parent: &&ParentDecision| match &parent.outcome {
-        ParentOutcome::Ours { gateway, .. } => !context.is_stand_in(ExplainKind::Gateway.row(), gateway),
-        _ => true,
+    let id = RouteId { kind, key: key.clone() };
+    let Some(route) = context.outcome.translation.routes.get(&id) else {
+        return Vec::new();
     };
-    let parents: Vec<&ParentDecision> = route
-        .into_iter()
-        .flat_map(|route| &route.parents)
-        .filter(is_known)
-        .collect();
+
+    let is_stand_in = |parent: &ParentDecision| match &parent.outcome {
+        ParentOutcome::Ours { gateway, .. } => context.is_stand_in(ExplainKind::Gateway.row(), gateway),
+        _ => false,
+    };
+    let parents: Vec<&ParentDecision> = route.parents.iter().filter(|parent| !is_stand_in(parent)).collect();
     facts::provenance::for_report(&facts::provenance::of_route(context, &parents))
 }
 
@@ -87,16 +83,11 @@ pub fn resolve(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey)
     if !kind.is_namespaced() || !key.namespace.is_empty() {
         return key.clone();
     }
-    let in_default = ObjectKey::new("default", &key.name);
-    let resources = &context.outcome.resources;
-    let namesakes: Vec<ObjectKey> = resources
-        .keys(kind.kind())
-        .into_iter()
-        .filter(|other| other.name == key.name)
-        .collect();
-    match namesakes.as_slice() {
+    let mut same_name = context.outcome.resources.keys(kind.kind());
+    same_name.retain(|other| other.name == key.name);
+    match same_name.as_slice() {
         [only] => only.clone(),
-        _ => in_default,
+        _ => ObjectKey::new("default", &key.name),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::names::{ENVOY_VERSION, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
 use gateway_resources::Resources;
@@ -15,8 +16,9 @@ use super::facts::evidence::{Delivery, InfraFacts, MaybeKnown, PendingUpdate, Pr
 use super::facts::provenance::source_object;
 use super::filter::LabelTerm;
 use super::layers::delivery;
-use super::layers::nack::{self, Culprit};
+use super::layers::nack;
 use super::report::{API_VERSION, ReportedObject};
+use super::traffic::waiting::first_warming;
 use super::words::{age, count};
 
 /// The proxies of some Gateways.
@@ -111,23 +113,9 @@ pub struct ServedType {
 /// The proxies of these fleets, by IR key.
 pub fn proxies(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> ProxyList {
     let mut items = Vec::new();
-    for (ir_key, gateways) in fleets(context)
-        .into_iter()
-        .filter(|(ir_key, _)| ir_keys.contains(ir_key))
-    {
-        let gateways: Vec<String> = gateways.iter().map(ToString::to_string).collect();
-        let start = items.len();
-        match (delivery::proxies(context, &ir_key), context.table(&ir_key)) {
-            (Ok(found), Ok(table)) => {
-                let connected = found.iter().filter(|proxy| proxy.connected);
-                items.extend(connected.map(|proxy| proxy_row(context, &ir_key, &gateways, proxy, table)));
-                items.extend(missing_proxies_row(context, &ir_key, &gateways, items.len() - start));
-                items.extend(stuck_rollout_row(context, &ir_key, &gateways));
-            }
-            (Err(why), _) | (_, Err(why)) => items.push(placeholder_row(&gateways, ProxyState::Unknown, why)),
-        }
-        if let Some(of_fleet) = items.get_mut(start..) {
-            of_fleet.sort_by(|a, b| (a.state, &a.name).cmp(&(b.state, &b.name)));
+    for (ir_key, gateways) in fleets(context) {
+        if ir_keys.contains(&ir_key) {
+            items.extend(fleet_rows(context, &ir_key, &gateways));
         }
     }
     ProxyList {
@@ -138,17 +126,34 @@ pub fn proxies(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> ProxyList 
     }
 }
 
+/// The rows of one fleet, worst first.
+fn fleet_rows(context: &ExplainContext<'_>, ir_key: &str, gateways: &[ObjectKey]) -> Vec<ProxyRow> {
+    let gateways: Vec<String> = gateways.iter().map(ToString::to_string).collect();
+    let (proxies, table) = match (delivery::proxies(context, ir_key), context.table(ir_key)) {
+        (Ok(proxies), Ok(table)) => (proxies, table),
+        (Err(why), _) | (_, Err(why)) => return vec![placeholder_row(&gateways, ProxyState::Unknown, why)],
+    };
+
+    let mut rows = Vec::new();
+    for proxy in proxies.iter().filter(|proxy| proxy.connected) {
+        rows.push(proxy_row(context, ir_key, &gateways, proxy, table));
+    }
+    let connected = rows.len();
+    rows.extend(missing_proxies_row(context, ir_key, &gateways, connected));
+    rows.extend(stuck_rollout_row(context, ir_key, &gateways));
+
+    rows.sort_by(|a, b| (a.state, &a.name).cmp(&(b.state, &b.name)));
+    rows
+}
+
 /// All fleets, with their Gateways.
 pub fn fleets(context: &ExplainContext<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
-    let all = context.outcome.translation.fleets.values().map(|fleet| {
-        let gateways: Vec<ObjectKey> = fleet
-            .gateways
-            .iter()
-            .map(|gateway_context| gateway_context.gateway.key())
-            .collect();
-        (Arc::clone(&fleet.ir_key), gateways)
-    });
-    all.collect()
+    let mut fleets = Vec::new();
+    for fleet in context.outcome.translation.fleets.values() {
+        let gateways = fleet.gateways.iter().map(|member| member.gateway.key()).collect();
+        fleets.push((Arc::clone(&fleet.ir_key), gateways));
+    }
+    fleets
 }
 
 /// Selects the Gateways whose proxies are queried.
@@ -175,28 +180,21 @@ impl GatewaySelector {
 
     /// The Gateway's key, if one is selected by name.
     pub fn named(&self) -> Option<&ObjectKey> {
-        Some(&self.key).filter(|key| !key.name.is_empty())
+        if self.key.name.is_empty() {
+            None
+        } else {
+            Some(&self.key)
+        }
     }
 
     /// Whether a Gateway is selected. The selector sees its own labels plus the owning-Gateway labels of its proxies.
     pub fn has(&self, key: &ObjectKey, resources: &Resources) -> bool {
-        let gateway = resources.gateways().get(key);
-        let own = gateway.into_iter().flat_map(|it| {
-            it.metadata
-                .labels
-                .iter()
-                .chain([(OWNING_GATEWAY_CLASS, &*it.spec.gateway_class_name)])
-        });
-        let labels = own
-            .chain([
-                (OWNING_GATEWAY_NAMESPACE, &*key.namespace),
-                (OWNING_GATEWAY_NAME, &*key.name),
-            ])
-            .collect();
         let fits = |wanted: &str, found: &str| wanted.is_empty() || wanted == found;
-        fits(&self.key.namespace, &key.namespace)
-            && fits(&self.key.name, &key.name)
-            && self.labels.iter().all(|term| term.matches(&labels))
+        if !fits(&self.key.namespace, &key.namespace) || !fits(&self.key.name, &key.name) {
+            return false;
+        }
+        let labels = selectable_labels(key, resources);
+        self.labels.iter().all(|term| term.matches(&labels))
     }
 
     /// The fleets that serve them, with all their Gateways.
@@ -207,6 +205,19 @@ impl GatewaySelector {
     }
 }
 
+/// The labels of the Gateway `key`, and the labels with which its proxies name their owner.
+fn selectable_labels(key: &ObjectKey, resources: &Resources) -> Labels {
+    let mut labels: Vec<(&str, &str)> = Vec::new();
+    if let Some(gateway) = resources.gateways().get(key) {
+        labels.extend(gateway.metadata.labels.iter());
+        labels.push((OWNING_GATEWAY_CLASS, &gateway.spec.gateway_class_name));
+    }
+    labels.push((OWNING_GATEWAY_NAMESPACE, &key.namespace));
+    labels.push((OWNING_GATEWAY_NAME, &key.name));
+    labels.into_iter().collect()
+}
+
+/// A row that describes no single proxy.
 fn placeholder_row(gateways: &[String], state: ProxyState, why: String) -> ProxyRow {
     ProxyRow {
         gateways: gateways.to_vec(),
@@ -222,11 +233,8 @@ fn placeholder_row(gateways: &[String], state: ProxyState, why: String) -> Proxy
 
 /// A row for the proxies that a stuck rollout doesn't start.
 fn stuck_rollout_row(context: &ExplainContext<'_>, ir_key: &str, gateways: &[String]) -> Option<ProxyRow> {
-    let failure = context
-        .infra(ir_key)?
-        .rollout
-        .as_ref()
-        .filter(|failure| failure.stuck.is_some())?;
+    let rollout = context.infra(ir_key)?.rollout.as_ref();
+    let failure = rollout.filter(|failure| failure.stuck.is_some())?;
     Some(placeholder_row(gateways, ProxyState::Behind, failure.to_string()))
 }
 
@@ -237,47 +245,50 @@ fn missing_proxies_row(
     gateways: &[String],
     connected: usize,
 ) -> Option<ProxyRow> {
-    let (wanted, trouble) = match context.infra(ir_key) {
-        Some(InfraFacts {
-            wanted,
-            trouble,
-            remedy,
-            ..
-        }) => {
-            let remedy = remedy
-                .as_ref()
-                .map(|command| format!("; run `{command}` to fix it"))
-                .unwrap_or_default();
-            (*wanted, trouble.as_ref().map(|trouble| format!("{trouble}{remedy}")))
-        }
-        // Assume that at least one proxy is desired.
-        None => (1, None),
-    };
-    if wanted == 0 && connected == 0 {
-        let trouble = trouble.unwrap_or_else(|| "scaled to zero".to_owned());
-        return Some(placeholder_row(gateways, ProxyState::Missing, trouble));
+    let infra = context.infra(ir_key);
+    // If the infrastructure is unknown, assume that one proxy is desired.
+    let desired = infra.map_or(1, |infra| infra.wanted);
+    let error = infra.and_then(infra_error);
+    if desired == 0 && connected == 0 {
+        let why = error.unwrap_or_else(|| "scaled to zero".to_owned());
+        return Some(placeholder_row(gateways, ProxyState::Missing, why));
     }
+
     // During a rollout, more proxies are ready than desired.
-    let wanted = wanted.max(delivery::proxies(context, ir_key).map_or(0, <[_]>::len));
-    let short = wanted.checked_sub(connected).filter(|short| *short > 0)?;
-    let are = if short == 1 { "isn't" } else { "aren't" };
-    let trouble = trouble.map(|trouble| format!(": {trouble}")).unwrap_or_default();
-    Some(placeholder_row(
-        gateways,
-        ProxyState::Missing,
-        format!("{short} of {wanted} {are} connected{trouble}"),
-    ))
+    let known = delivery::proxies(context, ir_key).map_or(0, |proxies| proxies.len());
+    let expected = desired.max(known);
+    let missing = expected.saturating_sub(connected);
+    if missing == 0 {
+        return None;
+    }
+
+    let verb = if missing == 1 { "isn't" } else { "aren't" };
+    let why = match error {
+        Some(error) => format!("{missing} of {expected} {verb} connected: {error}"),
+        None => format!("{missing} of {expected} {verb} connected"),
+    };
+    Some(placeholder_row(gateways, ProxyState::Missing, why))
+}
+
+/// The latest error of the infrastructure, with the command that fixes it.
+fn infra_error(infra: &InfraFacts) -> Option<String> {
+    let error = infra.trouble.as_ref()?;
+    Some(match &infra.remedy {
+        Some(command) => format!("{error}; run `{command}` to fix it"),
+        None => error.clone(),
+    })
 }
 
 /// The state and a one-line summary of the worst of a proxy's `types`; `None` if all are current.
 pub fn worst_type(types: &[ServedType]) -> Option<(ProxyState, String)> {
-    let worst = types
-        .iter()
-        .min_by_key(|it| it.state)
-        .filter(|it| it.state != ProxyState::Current)?;
+    let worst = types.iter().min_by_key(|served| served.state)?;
+    if worst.state == ProxyState::Current {
+        return None;
+    }
     Some((worst.state, format!("{}: {}", worst.name, worst.why)))
 }
 
+/// The row of a connected proxy that should have the resources in `table`.
 fn proxy_row(
     context: &ExplainContext<'_>,
     ir_key: &str,
@@ -285,41 +296,42 @@ fn proxy_row(
     proxy: &ProxyFacts,
     table: &XdsResources,
 ) -> ProxyRow {
-    let ProxyFacts {
-        node,
-        agent,
-        envoy,
-        connected_seconds,
-        admin,
-        ..
-    } = proxy;
-    let kinds = ResourceType::ALL.into_iter().filter(|kind| !table.of(*kind).is_empty());
-    let types: Vec<ServedType> = kinds
-        .map(|kind| served_type(context, ir_key, kind, proxy, table))
-        .collect();
-    let skew = envoy.as_ref().filter(|version| !is_supported_envoy(version));
-    let (state, why) = match (worst_type(&types), admin, skew) {
-        (Some(worst), ..) => worst,
-        (None, Some(MaybeKnown::Unknown(why)), _) => (
-            ProxyState::Unknown,
-            format!("can't verify that its configuration is active: {why}"),
-        ),
-        (None, _, Some(version)) => (
-            ProxyState::Current,
-            format!("Envoy {version} gets configuration built for {ENVOY_VERSION}"),
-        ),
-        (None, _, None) => (ProxyState::Current, String::new()),
-    };
+    let mut types = Vec::new();
+    for kind in ResourceType::ALL {
+        if !table.of(kind).is_empty() {
+            types.push(served_type(context, ir_key, kind, proxy, table));
+        }
+    }
+
+    let (state, why) = proxy_state(proxy, &types);
     ProxyRow {
         gateways: gateways.to_vec(),
-        name: node.clone(),
-        envoy: envoy.clone(),
-        agent: agent.clone(),
-        connected_seconds: *connected_seconds,
+        name: proxy.node.clone(),
+        envoy: proxy.envoy.clone(),
+        agent: proxy.agent.clone(),
+        connected_seconds: proxy.connected_seconds,
         state,
         why,
         types,
     }
+}
+
+/// The state of a proxy as a whole, and the reason for it.
+fn proxy_state(proxy: &ProxyFacts, types: &[ServedType]) -> (ProxyState, String) {
+    if let Some(worst) = worst_type(types) {
+        return worst;
+    }
+    if let Some(MaybeKnown::Unknown(why)) = &proxy.admin {
+        let why = format!("can't verify that its configuration is active: {why}");
+        return (ProxyState::Unknown, why);
+    }
+    if let Some(version) = &proxy.envoy
+        && !is_supported_envoy(version)
+    {
+        let note = format!("Envoy {version} gets configuration built for {ENVOY_VERSION}");
+        return (ProxyState::Current, note);
+    }
+    (ProxyState::Current, String::new())
 }
 
 /// Whether configuration can be generated for this Envoy version. The patch version is ignored.
@@ -337,7 +349,7 @@ fn warming<'p>(
     let Some(MaybeKnown::Is(admin)) = &proxy.admin else {
         return None;
     };
-    let (names, what) = match kind {
+    let (names, usually_awaited) = match kind {
         ResourceType::Cluster => (
             &admin.warming_clusters,
             "endpoints, a certificate or its first health check",
@@ -345,23 +357,25 @@ fn warming<'p>(
         ResourceType::Listener => (&admin.warming_listeners, "routes or a certificate"),
         ResourceType::Endpoints | ResourceType::Secret | ResourceType::Route | ResourceType::Runtime => return None,
     };
-    let usual = || Some((names.first()?.as_str(), what.to_owned()));
-    let (name, what) = super::traffic::waiting::first_warming(context, table, admin, kind).or_else(usual)?;
-    Some((
-        name,
-        format!("{name}{} waits for {what}", and_more(names.len() - 1, kind.label())),
-    ))
+
+    let (name, awaited) = match first_warming(context, table, admin, kind) {
+        Some(known) => known,
+        None => (names.first()?.as_str(), usually_awaited.to_owned()),
+    };
+    let others = and_more(names.len() - 1, kind.label());
+    Some((name, format!("{name}{others} waits for {awaited}")))
 }
 
 /// ` (and 2 clusters more)`.
-fn and_more(number: usize, one: &str) -> String {
+fn and_more(number: usize, noun: &str) -> String {
     if number == 0 {
         String::new()
     } else {
-        format!(" (and {} more)", count(number, one))
+        format!(" (and {} more)", count(number, noun))
     }
 }
 
+/// The state of the resources of `kind` at one proxy.
 fn served_type(
     context: &ExplainContext<'_>,
     ir_key: &str,
@@ -369,21 +383,22 @@ fn served_type(
     proxy: &ProxyFacts,
     table: &XdsResources,
 ) -> ServedType {
-    let wants = table.of(kind).version_info();
-    let nothing = ServedType {
+    let latest = table.of(kind).version_info();
+    let mut served = ServedType {
         name: kind.label().to_owned(),
         resources: table.of(kind).len(),
         state: ProxyState::Behind,
         has: None,
-        wants: short_version(&wants),
+        wants: short_version(&latest),
         acknowledged_seconds: None,
-        why: "never requested".to_owned(),
+        why: String::new(),
         blame: None,
         effect: String::new(),
         risk: String::new(),
     };
-    let Some(row) = proxy.deliveries.iter().find(|row| row.kind == kind) else {
-        return nothing;
+    let Some(delivery) = proxy.deliveries.iter().find(|delivery| delivery.kind == kind) else {
+        served.why = "never requested".to_owned();
+        return served;
     };
     let Delivery {
         kind: _,
@@ -393,74 +408,67 @@ fn served_type(
         rejected,
         held,
         passages: _,
-    } = row;
-    let known = ServedType {
-        has: acked.as_deref().map(short_version),
-        acknowledged_seconds: *acked_seconds,
-        ..nothing
-    };
-    if let Some(ProxyRejection {
+    } = delivery;
+    served.has = acked.as_deref().map(short_version);
+    served.acknowledged_seconds = *acked_seconds;
+
+    if let Some(rejection) = rejected {
+        return with_rejection(served, context, ir_key, kind, rejection);
+    }
+    if let Some((name, why)) = warming(context, table, proxy, kind) {
+        // Envoy ACKs no clusters while one is warming, so warming is more informative than the missing ACK.
+        served.state = ProxyState::Warming;
+        served.why = why;
+        served.blame = first_object_named_in(context, name);
+    } else if acked.as_ref() == Some(&latest) {
+        served.state = ProxyState::Current;
+    } else if let Some((PendingUpdate { name, because }, others)) = held.split_first() {
+        let others = and_more(others.len(), "change");
+        served.why = format!("{} is pending: {because}{others}", plain_name(name));
+        served.blame = first_object_named_in(context, &served.why);
+    } else if sent.as_ref() == Some(&latest) {
+        served.why = "update sent, not acknowledged yet".to_owned();
+    } else {
+        served.why = "update not sent yet".to_owned();
+    }
+    served
+}
+
+/// Adds a NACK to `served`: its message, the object that caused it, and its effect on traffic.
+fn with_rejection(
+    served: ServedType,
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    kind: ResourceType,
+    rejection: &ProxyRejection,
+) -> ServedType {
+    let ProxyRejection {
         version: _,
         error,
         seconds_ago,
         resources,
-    }) = rejected
-    {
-        let error = resources.first().map_or(error, |resource| &resource.error);
-        let blame = nack::culprit(context, ir_key, error);
-        return ServedType {
-            state: ProxyState::Rejecting,
-            why: format!("rejected {} ago: {}", age(*seconds_ago), error.trim()),
-            blame: blame.map(
-                |Culprit {
-                     object,
-                     path: _,
-                     proven: _,
-                 }| object,
-            ),
-            effect: nack_effect(kind, acked.is_some()).to_owned(),
-            risk: "a new or restarted proxy won't get this configuration".to_owned(),
-            ..known
-        };
-    }
-    let object = |names: &str| names.split(' ').find_map(|name| Some(source_object(context, name)?.0));
-    // Envoy ACKs no clusters while one is warming, so warming is more informative than the missing ACK.
-    if let Some((name, why)) = warming(context, table, proxy, kind) {
-        return ServedType {
-            state: ProxyState::Warming,
-            why,
-            blame: object(name),
-            ..known
-        };
-    }
-    if acked.as_ref() == Some(&wants) {
-        return ServedType {
-            state: ProxyState::Current,
-            why: String::new(),
-            ..known
-        };
-    }
-    let why = match held.first() {
-        Some(PendingUpdate { name, because }) => {
-            format!(
-                "{} is pending: {because}{}",
-                plain_name(name),
-                and_more(held.len().saturating_sub(1), "change")
-            )
-        }
-        None if sent.as_ref() == Some(&wants) => "update sent, not acknowledged yet".to_owned(),
-        None => "update not sent yet".to_owned(),
-    };
+    } = rejection;
+    let error = resources.first().map_or(error, |resource| &resource.error);
+    let has_older_version = served.has.is_some();
     ServedType {
-        blame: held.first().and_then(|_| object(&why)),
-        why,
-        ..known
+        state: ProxyState::Rejecting,
+        why: format!("rejected {} ago: {}", age(*seconds_ago), error.trim()),
+        blame: nack::culprit(context, ir_key, error).map(|culprit| culprit.object),
+        effect: nack_effect(kind, has_older_version).to_owned(),
+        risk: "a new or restarted proxy won't get this configuration".to_owned(),
+        ..served
     }
 }
 
-/// The effect of a NACK of `kind` on traffic; `keeps` is whether the proxy has an older version.
-const fn nack_effect(kind: ResourceType, keeps: bool) -> &'static str {
-    match (kind, keeps) {
+/// The object behind the first word of `text` that is the name of an Envoy resource.
+fn first_object_named_in(context: &ExplainContext<'_>, text: &str) -> Option<ReportedObject> {
+    let (object, _rule) = text.split(' ').find_map(|word| source_object(context, word))?;
+    Some(object)
+}
+
+/// The effect of a NACK of `kind` on traffic.
+const fn nack_effect(kind: ResourceType, has_older_version: bool) -> &'static str {
+    match (kind, has_older_version) {
         (ResourceType::Cluster, true) => "requests use the previous clusters",
         (ResourceType::Cluster, false) => "requests to these backends get 503",
         (ResourceType::Endpoints, true) => "requests use the previous endpoints",

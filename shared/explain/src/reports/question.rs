@@ -26,11 +26,11 @@ impl ExplainKind {
     /// Every kind that serves traffic or configures how others do, in order.
     pub fn all() -> impl Iterator<Item = Self> {
         let routes = RouteKind::ALL.into_iter().map(Self::Route);
-        let written = RawKind::ALL.iter().copied().map(Self::Raw);
+        let raw_kinds = RawKind::ALL.iter().copied().map(Self::Raw);
         [Self::GatewayClass, Self::Gateway, Self::ListenerSet]
             .into_iter()
             .chain(routes)
-            .chain(written)
+            .chain(raw_kinds)
     }
 
     /// Every kind that can be queried, in order.
@@ -97,18 +97,29 @@ impl ExplainKind {
     /// The kind that `word` means: a kind, plural or short name in any case, with or without `.version` and `.group`.
     pub fn parse(word: &str) -> Option<Self> {
         let word = word.to_ascii_lowercase();
-        let (bare, group) = word
-            .split_once('.')
-            .map_or((word.as_str(), None), |(bare, group)| (bare, Some(group)));
-        let is_of = |kind: &Self, group: &str| {
-            group == kind.group() || group.split_once('.').is_some_and(|(_, group)| group == kind.group())
+        let (name, suffix) = match word.split_once('.') {
+            Some((name, suffix)) => (name, Some(suffix)),
+            None => (word.as_str(), None),
         };
-        let is_called = |kind: &Self| {
-            let names = kind.row().names();
-            bare == names.plural || Some(bare) == names.short || names.kind.eq_ignore_ascii_case(bare)
-        };
-        let found = Self::every().find(is_called);
-        found.filter(|kind| group.is_none_or(|group| is_of(kind, group)))
+        let kind = Self::every().find(|kind| kind.has_name(name))?;
+        match suffix {
+            Some(suffix) if !kind.is_in_group(suffix) => None,
+            _ => Some(kind),
+        }
+    }
+
+    /// Whether the lower-case `name` is its kind, its plural or its short name.
+    fn has_name(self, name: &str) -> bool {
+        let names = self.row().names();
+        name == names.plural || Some(name) == names.short || names.kind.eq_ignore_ascii_case(name)
+    }
+
+    /// Whether `suffix`, which is `group` or `version.group`, names its API group.
+    fn is_in_group(self, suffix: &str) -> bool {
+        suffix == self.group()
+            || suffix
+                .split_once('.')
+                .is_some_and(|(_version, group)| group == self.group())
     }
 }
 

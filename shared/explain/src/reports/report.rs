@@ -181,8 +181,11 @@ impl Layer {
 
     /// Whether its code is `code`. A layer of an older release has none, so its text decides.
     pub fn has_code(&self, code: LayerCode) -> bool {
+        if let Some(own_code) = self.code {
+            return own_code == code;
+        }
         let labels = self.evidence.iter().map(|fact| fact.label.as_str());
-        self.code.or_else(|| LayerCode::of_older_release(&self.summary, labels)) == Some(code)
+        LayerCode::of_older_release(&self.summary, labels) == Some(code)
     }
 
     /// The attachment layer of an object that nothing refers to.
@@ -195,14 +198,13 @@ impl Layer {
 
     /// A layer where all is well.
     pub fn yes(name: LayerName, summary: impl Into<String>) -> Self {
-        let (evidence, findings, stages) = Default::default();
         Self {
             name,
             verdict: Verdict::Yes,
             summary: summary.into(),
-            evidence,
-            findings,
-            stages,
+            evidence: Vec::new(),
+            findings: Vec::new(),
+            stages: Vec::new(),
             code: None,
         }
     }
@@ -320,19 +322,16 @@ pub struct Finding {
 impl Report {
     /// The report for `object`. Layers after the first broken one are marked as not reached, unless `all` is set.
     pub fn new(object: ReportedObject, mut layers: Vec<Layer>, all: bool) -> Self {
-        if !all {
-            let mut broken = false;
-            for layer in &mut layers {
-                if broken {
-                    *layer = Layer::not_reached(layer.name);
-                }
-                broken |= layer.verdict == Verdict::No;
+        let first_broken = layers.iter().position(|layer| layer.verdict == Verdict::No);
+        if !all && let Some(first_broken) = first_broken {
+            for layer in layers.iter_mut().skip(first_broken + 1) {
+                *layer = Layer::not_reached(layer.name);
             }
         }
-        let has = |verdict| layers.iter().any(|layer| layer.verdict == verdict);
-        let verdict = if has(Verdict::No) {
+
+        let verdict = if first_broken.is_some() {
             Verdict::No
-        } else if has(Verdict::Unknown) {
+        } else if layers.iter().any(|layer| layer.verdict == Verdict::Unknown) {
             Verdict::Unknown
         } else {
             Verdict::Yes

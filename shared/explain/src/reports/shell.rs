@@ -38,13 +38,11 @@ impl ShellCommand {
 
     /// Adds a positional argument.
     pub fn argument(mut self, value: &str) -> Self {
-        let is_last = value.starts_with('-') || !self.after_flags.is_empty();
-        if is_last {
-            &mut self.after_flags
+        if value.starts_with('-') || !self.after_flags.is_empty() {
+            self.after_flags.push(quoted(value));
         } else {
-            &mut self.words
+            self.words.push(quoted(value));
         }
-        .push(quoted(value));
         self
     }
 

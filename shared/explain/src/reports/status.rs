@@ -1,11 +1,9 @@
 //! The `status` list: one row per object, worst first.
 
-use std::sync::Arc;
-
-use gateway_api::kubernetes::metadata::{Object as _, ObjectKey, ObjectMeta};
-use gateway_api::raw_object::{RawKind, RawObject};
+use gateway_api::kubernetes::metadata::{Object as _, ObjectMeta};
+use gateway_api::raw_object::RawKind;
 use gateway_resources::Resources;
-use gateway_resources::decode::ManifestFinding as Remark;
+use gateway_translate::decision::RouteFragment;
 use serde::{Deserialize, Serialize};
 
 use super::extension_kind::{EXTENSION, query_matches};
@@ -128,130 +126,60 @@ impl StatusList {
     /// Keeps only the rows that match `filter`. Labels are looked up in `resources`.
     #[must_use]
     pub fn only(mut self, filter: &Filter, resources: &Resources) -> Self {
-        self.items.retain(|row| {
-            let ReportedObject {
-                kind, namespace, name, ..
-            } = &row.object;
-            let Some(kind) = ExplainKind::parse(kind) else {
-                let mut queried = filter.objects.iter().filter(|(of, _)| *of == EXTENSION);
-                let is_queried =
-                    |typed: &Option<String>| typed.as_ref().is_some_and(|typed| query_matches(typed, kind, name));
-                return (filter.objects.is_empty() || queried.any(|(_, typed)| is_queried(typed)))
-                    && filter.namespace.as_ref().is_none_or(|wanted| wanted == namespace)
-                    && filter.labels.is_empty();
-            };
-            let unknown = ObjectMeta {
-                name: name.clone(),
-                namespace: Some(namespace.clone()).filter(|namespace| !namespace.is_empty()),
-                ..ObjectMeta::default()
-            };
-            let known = resources.metadata(kind.kind(), &ObjectKey::new(namespace, name));
-            filter.matches(kind, known.unwrap_or(&unknown))
-        });
+        self.items.retain(|row| object_matches(filter, &row.object, resources));
         self
     }
 }
 
+/// Whether `object` matches `filter`. Its labels are looked up in `resources`.
+fn object_matches(filter: &Filter, object: &ReportedObject, resources: &Resources) -> bool {
+    let Some(kind) = ExplainKind::parse(&object.kind) else {
+        return extension_object_matches(filter, object);
+    };
+    if let Some(metadata) = resources.metadata(kind.kind(), &object.object_key()) {
+        return filter.matches(kind, metadata);
+    }
+
+    // The object isn't stored, so only its name and namespace are known.
+    let metadata = ObjectMeta {
+        name: object.name.clone(),
+        namespace: Some(object.namespace.clone()).filter(|namespace| !namespace.is_empty()),
+        ..ObjectMeta::default()
+    };
+    filter.matches(kind, &metadata)
+}
+
+/// Whether an object of an extension server's kind matches `filter`. It matches no label selector.
+fn extension_object_matches(filter: &Filter, object: &ReportedObject) -> bool {
+    let is_queried = filter.objects.iter().any(|(kind, query)| match query {
+        Some(query) => *kind == EXTENSION && query_matches(query, &object.kind, &object.name),
+        None => false,
+    });
+    let is_in_namespace = filter
+        .namespace
+        .as_ref()
+        .is_none_or(|wanted| *wanted == object.namespace);
+    (filter.objects.is_empty() || is_queried) && is_in_namespace && filter.labels.is_empty()
+}
+
 /// The rows for the objects that match `filter`.
 pub fn status(context: &ExplainContext<'_>, filter: &Filter) -> StatusList {
-    let mut items = Vec::new();
-    let row = |subject: ReportedObject, parent, layers| {
-        let layers = with_source_findings(context, &subject, layers);
-        row(subject, parent, &layers, context.live.is_some())
-    };
-    let resources = &context.outcome.resources;
-    for class in resources
-        .gateway_classes()
-        .iter()
-        .filter(|class| filter.matches(ExplainKind::GatewayClass, &class.metadata))
-    {
-        let subject = context.subject_of(ExplainKind::GatewayClass, &class.key());
-        items.push(row(subject, String::new(), gateway_class::layers(context, class)));
-    }
-    for gateway in resources
-        .gateways()
-        .iter()
-        .filter(|gateway| filter.matches(ExplainKind::Gateway, &gateway.metadata))
-    {
-        let subject = context.subject_of(ExplainKind::Gateway, &gateway.key());
-        items.push(row(
-            subject,
-            gateway.spec.gateway_class_name.clone(),
-            gateway::layers(context, gateway),
-        ));
-    }
-    for set in resources
-        .listener_sets()
-        .iter()
-        .filter(|set| filter.matches(ExplainKind::ListenerSet, &set.metadata))
-    {
-        let subject = context.subject_of(ExplainKind::ListenerSet, &set.key());
-        let parent = words::parent(&set.spec.parent_ref, &set.key().namespace);
-        items.push(row(subject, parent, listener_set::layers(context, set)));
-    }
-    for (id, fragment) in &context.outcome.translation.routes {
-        let kind = ExplainKind::Route(id.kind);
-        let Some(metadata) = context.route_metadata(id.kind, &id.key) else {
-            continue;
-        };
-        if !filter.matches(kind, metadata) {
-            continue;
-        }
-        let subject = context.subject_of(kind, &id.key);
-        if fragment.parents.is_empty() {
-            items.push(row(
-                subject.clone(),
-                String::new(),
-                route::layers(context, fragment, &[]),
-            ));
-        }
-        for parent in &fragment.parents {
-            let parent_name = words::parent(&parent.parent, &id.key.namespace);
-            let judged = row(
-                subject.clone(),
-                parent_name,
-                route::layers(context, fragment, &[parent]),
-            );
-            items.push(match route::served_elsewhere(context, fragment, parent) {
-                Some(why) => StatusRow {
-                    state: ObjectState::Foreign,
-                    why,
-                    ..judged
-                },
-                None => judged,
-            });
-        }
-    }
-    // Extension resources that routes refer to have no parent of their own, so they are only listed on request.
-    let is_listed = |object: &&Arc<RawObject>| {
-        object.id.kind != RawKind::Extension || !object.targets.is_empty() || !filter.objects.is_empty()
-    };
-    for object in resources.raw_objects().iter().filter(is_listed) {
-        let kind = ExplainKind::Raw(object.id.kind);
-        if filter.matches_named(kind, &object.id.key.name, &object.metadata) {
-            let (place, layers) = policy::layers(context, object);
-            items.push(row(context.subject_of(kind, &object.id.key), place, layers));
-        }
-    }
-    for kind in filter.referenced_kinds() {
-        let name = kind.names().kind;
-        for key in resources.keys(name) {
-            let is_wanted = resources
-                .metadata(name, &key)
-                .is_some_and(|it| filter.matches(ExplainKind::Used(kind), it));
-            let layers = is_wanted.then(|| referenced::layers(context, kind, &key)).flatten();
-            items.extend(layers.map(|layers| row(context.subject(name, &key), String::new(), layers)));
-        }
-    }
+    let mut items = gateway_class_rows(context, filter);
+    items.extend(gateway_rows(context, filter));
+    items.extend(listener_set_rows(context, filter));
+    items.extend(route_rows(context, filter));
+    items.extend(policy_rows(context, filter));
+    items.extend(referenced_object_rows(context, filter));
     items.extend(unparsable_object_rows(context, filter));
-    for (kind, key) in context
-        .cluster_read()
-        .into_iter()
-        .flat_map(|reading| &reading.stand_ins)
-    {
-        let made_up = context.subject(kind.names().kind, key);
-        items.retain(|row| row.object != made_up);
+
+    // The placeholders for unread objects are never shown.
+    if let Some(reading) = context.cluster_read() {
+        for (kind, key) in &reading.stand_ins {
+            let stand_in = context.subject(kind.names().kind, key);
+            items.retain(|row| row.object != stand_in);
+        }
     }
+
     items.sort_by(|a, b| (a.state, a.layer, &a.object, &a.parent).cmp(&(b.state, b.layer, &b.object, &b.parent)));
     StatusList {
         api_version: API_VERSION.to_owned(),
@@ -262,53 +190,168 @@ pub fn status(context: &ExplainContext<'_>, filter: &Filter) -> StatusList {
     }
 }
 
+/// The row of `subject`, from its `layers` and the findings of its source.
+fn object_row(context: &ExplainContext<'_>, subject: ReportedObject, parent: String, layers: Vec<Layer>) -> StatusRow {
+    let layers = with_source_findings(context, &subject, layers);
+    row(subject, parent, &layers, context.live.is_some())
+}
+
+fn gateway_class_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let mut rows = Vec::new();
+    for class in context.outcome.resources.gateway_classes().iter() {
+        if filter.matches(ExplainKind::GatewayClass, &class.metadata) {
+            let subject = context.subject_of(ExplainKind::GatewayClass, &class.key());
+            let layers = gateway_class::layers(context, class);
+            rows.push(object_row(context, subject, String::new(), layers));
+        }
+    }
+    rows
+}
+
+fn gateway_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let mut rows = Vec::new();
+    for gateway in context.outcome.resources.gateways().iter() {
+        if filter.matches(ExplainKind::Gateway, &gateway.metadata) {
+            let subject = context.subject_of(ExplainKind::Gateway, &gateway.key());
+            let class = gateway.spec.gateway_class_name.clone();
+            rows.push(object_row(context, subject, class, gateway::layers(context, gateway)));
+        }
+    }
+    rows
+}
+
+fn listener_set_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let mut rows = Vec::new();
+    for set in context.outcome.resources.listener_sets().iter() {
+        if filter.matches(ExplainKind::ListenerSet, &set.metadata) {
+            let subject = context.subject_of(ExplainKind::ListenerSet, &set.key());
+            let parent = words::parent(&set.spec.parent_ref, &set.key().namespace);
+            rows.push(object_row(context, subject, parent, listener_set::layers(context, set)));
+        }
+    }
+    rows
+}
+
+fn route_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let mut rows = Vec::new();
+    for (id, fragment) in &context.outcome.translation.routes {
+        if let Some(metadata) = context.route_metadata(id.kind, &id.key)
+            && filter.matches(ExplainKind::Route(id.kind), metadata)
+        {
+            add_route_rows(context, fragment, &mut rows);
+        }
+    }
+    rows
+}
+
+/// Adds a row for each parent of a Route, or a single row if it has none.
+fn add_route_rows(context: &ExplainContext<'_>, fragment: &RouteFragment, rows: &mut Vec<StatusRow>) {
+    let subject = context.subject_of(ExplainKind::Route(fragment.kind), &fragment.key);
+    if fragment.parents.is_empty() {
+        let layers = route::layers(context, fragment, &[]);
+        rows.push(object_row(context, subject, String::new(), layers));
+        return;
+    }
+
+    for parent in &fragment.parents {
+        let parent_name = words::parent(&parent.parent, &fragment.key.namespace);
+        let layers = route::layers(context, fragment, &[parent]);
+        let mut row = object_row(context, subject.clone(), parent_name, layers);
+        if let Some(why) = route::served_elsewhere(context, fragment, parent) {
+            row.state = ObjectState::Foreign;
+            row.why = why;
+        }
+        rows.push(row);
+    }
+}
+
+/// The rows of policies and extension resources.
+fn policy_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let mut rows = Vec::new();
+    for object in context.outcome.resources.raw_objects().iter() {
+        // Extension resources that routes refer to have no parent of their own, so they are only listed on request.
+        if object.id.kind == RawKind::Extension && object.targets.is_empty() && filter.objects.is_empty() {
+            continue;
+        }
+        let kind = ExplainKind::Raw(object.id.kind);
+        if filter.matches_named(kind, &object.id.key.name, &object.metadata) {
+            let (parent, layers) = policy::layers(context, object);
+            let subject = context.subject_of(kind, &object.id.key);
+            rows.push(object_row(context, subject, parent, layers));
+        }
+    }
+    rows
+}
+
+/// The rows of the objects that serve no traffic by themselves, such as Services.
+fn referenced_object_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let resources = &context.outcome.resources;
+    let mut rows = Vec::new();
+    for kind in filter.referenced_kinds() {
+        let kind_name = kind.names().kind;
+        for key in resources.keys(kind_name) {
+            if let Some(metadata) = resources.metadata(kind_name, &key)
+                && filter.matches(ExplainKind::Used(kind), metadata)
+                && let Some(layers) = referenced::layers(context, kind, &key)
+            {
+                let subject = context.subject(kind_name, &key);
+                rows.push(object_row(context, subject, String::new(), layers));
+            }
+        }
+    }
+    rows
+}
+
 /// A row for each object in the agent's files that can't be read and has no earlier version. Without an agent, file
 /// faults are already reported separately.
 fn unparsable_object_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
     if context.live.is_none() || !filter.labels.is_empty() {
         return Vec::new();
     }
-    let row = |fault: &Remark| {
+    let mut rows = Vec::new();
+    for fault in &context.sources.faults {
         let object = subject_of_remark(fault);
-        let ReportedObject {
-            kind,
-            namespace,
-            name,
-            generation: _,
-            origin: _,
-        } = &object;
-        let is_known = context
+        let has_earlier_version = context
             .outcome
             .resources
-            .get(kind, &ObjectKey::new(namespace, name))
+            .get(&object.kind, &object.object_key())
             .is_some();
-        let is_it = |(of, called): &(ExplainKind, Option<String>)| {
-            of.kind() == kind && called.as_ref().is_none_or(|it| it == name)
-        };
-        let is_meant = filter
-            .namespace
-            .as_ref()
-            .is_none_or(|wanted| namespace.is_empty() || wanted == namespace)
-            && (filter.objects.is_empty() || filter.objects.iter().any(is_it));
-        let layer = Layer::no(
-            LayerName::Attachment,
-            format!("it is ignored: {fault}"),
-            vec![broken_file_finding(fault, &object)],
-        );
-        (!is_known && is_meant).then(|| row(object, String::new(), &[layer], true))
-    };
-    context.sources.faults.iter().filter_map(row).collect()
+        if has_earlier_version || !unparsable_object_matches(filter, &object) {
+            continue;
+        }
+        let findings = vec![broken_file_finding(fault, &object)];
+        let layer = Layer::no(LayerName::Attachment, format!("it is ignored: {fault}"), findings);
+        rows.push(row(object, String::new(), &[layer], true));
+    }
+    rows
+}
+
+/// Whether `filter` selects an object of which only the kind and name, and perhaps the namespace, are known.
+fn unparsable_object_matches(filter: &Filter, object: &ReportedObject) -> bool {
+    if let Some(wanted) = &filter.namespace
+        && !object.namespace.is_empty()
+        && *wanted != object.namespace
+    {
+        return false;
+    }
+    filter.objects.is_empty()
+        || filter
+            .objects
+            .iter()
+            .any(|(kind, name)| kind.kind() == object.kind && name.as_ref().is_none_or(|name| *name == object.name))
 }
 
 /// Whether this broken layer only says that the object belongs to another controller.
 fn is_foreign(layer: &Layer) -> bool {
-    let mut errors = layer
-        .findings
-        .iter()
-        .filter(|finding| finding.severity == Severity::Error)
-        .peekable();
-    errors.peek().is_some()
-        && errors.all(|finding| finding.code == catalogue::FOREIGN_CLASS.code())
+    let errors = || {
+        layer
+            .findings
+            .iter()
+            .filter(|finding| finding.severity == Severity::Error)
+    };
+    let has_errors = errors().next().is_some();
+    has_errors
+        && errors().all(|finding| finding.code == catalogue::FOREIGN_CLASS.code())
         && !layer.has_code(LayerCode::PartlyAttached)
 }
 
@@ -317,37 +360,31 @@ fn is_foreign(layer: &Layer) -> bool {
 /// A broken layer comes first, then an unknown one, then a warning. Unless the answer `is_live`, only files were read,
 /// so unknown layers are expected and come last.
 pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>) {
-    let first = |verdict| layers.iter().find(|layer| layer.verdict == verdict);
-    let warned = layers.iter().find(|it| it.has_warning());
-    let unused = layers.first().filter(|it| it.is_unused());
-    match (
-        first(Verdict::No),
-        first(Verdict::Unknown).filter(|_| unused.is_none()),
-        warned,
-    ) {
-        (Some(layer), ..) => (
-            if is_foreign(layer) {
-                ObjectState::Foreign
-            } else {
-                ObjectState::Broken
-            },
-            Some(layer),
-        ),
-        // No evidence could decide the layers of an object that has no effect.
-        (None, Some(layer), _) if is_live && !layer.has_code(LayerCode::NoConfiguration) => {
-            (ObjectState::Unknown, Some(layer))
-        }
-        (None, _, Some(layer)) => (ObjectState::Warning, Some(layer)),
-        (None, Some(layer), None) if layer.has_code(LayerCode::FilesOnly) => (ObjectState::Valid, Some(layer)),
-        (None, Some(layer), None) => (ObjectState::Unknown, Some(layer)),
-        (None, None, None) => (
-            if unused.is_some() {
-                ObjectState::Unused
-            } else {
-                ObjectState::Serving
-            },
-            unused,
-        ),
+    if let Some(broken) = layers.iter().find(|layer| layer.verdict == Verdict::No) {
+        let state = if is_foreign(broken) {
+            ObjectState::Foreign
+        } else {
+            ObjectState::Broken
+        };
+        return (state, Some(broken));
+    }
+
+    let unknown = layers.iter().find(|layer| layer.verdict == Verdict::Unknown);
+    let is_unused = layers.first().is_some_and(Layer::is_unused);
+    // No evidence could decide the layers of an object that has no effect.
+    if is_live && !is_unused && unknown.is_some_and(|layer| !layer.has_code(LayerCode::NoConfiguration)) {
+        return (ObjectState::Unknown, unknown);
+    }
+    if let Some(warned) = layers.iter().find(|layer| layer.has_warning()) {
+        return (ObjectState::Warning, Some(warned));
+    }
+    if is_unused {
+        return (ObjectState::Unused, layers.first());
+    }
+    match unknown {
+        Some(layer) if layer.has_code(LayerCode::FilesOnly) => (ObjectState::Valid, unknown),
+        Some(_) => (ObjectState::Unknown, unknown),
+        None => (ObjectState::Serving, None),
     }
 }
 
@@ -355,28 +392,38 @@ pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>
 pub(super) fn row(object: ReportedObject, parent: String, layers: &[Layer], is_live: bool) -> StatusRow {
     let (state, layer) = state_of(layers, is_live);
     let finding = layer.and_then(first_problem);
-    let warning = layers
-        .iter()
-        .find(|it| state == ObjectState::Unknown && it.has_warning())
-        .and_then(first_problem);
-    let why = match (state, layer, finding, warning) {
-        (ObjectState::Warning, _, Some(finding), _) => finding.cause.clone(),
-        (ObjectState::Valid, ..) => "based on files only".to_owned(),
-        (_, Some(layer), None, Some(warning)) => format!("{}; warning: {}", layer.reason(), warning.cause),
-        (_, Some(layer), ..) => layer.reason().to_owned(),
-        _ => String::new(),
+    let warning = if state == ObjectState::Unknown {
+        layers.iter().find(|layer| layer.has_warning()).and_then(first_problem)
+    } else {
+        None
     };
-    let code = finding.or(warning).map(|finding| finding.code.clone());
+
+    let reason = layer.map_or("", Layer::reason);
+    let why = if state == ObjectState::Valid {
+        "based on files only".to_owned()
+    } else if state == ObjectState::Warning
+        && let Some(finding) = finding
+    {
+        finding.cause.clone()
+    } else if finding.is_none()
+        && let Some(warning) = warning
+    {
+        format!("{reason}; warning: {}", warning.cause)
+    } else {
+        reason.to_owned()
+    };
+
     StatusRow {
         object,
         parent,
         state,
         layer: layer.map(|layer| layer.name),
         why,
-        code,
+        code: finding.or(warning).map(|finding| finding.code.clone()),
     }
 }
 
+/// The layer's first error or warning.
 fn first_problem(layer: &Layer) -> Option<&Finding> {
     layer.findings.iter().find(|finding| finding.severity != Severity::Info)
 }

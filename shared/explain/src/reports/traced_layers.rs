@@ -1,12 +1,13 @@
 //! The layers of the one rule and the one listener that a traced request passes.
 
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_translate::decision::{ParentOutcome, RouteFragment};
+use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 
+use super::facts::provenance::Provenance;
 use super::facts::requests::RuleId;
 use super::facts::{ExplainContext, provenance};
 use super::findings::ROUTES_FAIL;
-use super::layers::warming;
+use super::layers::traffic;
 use super::report::{Layer, LayerName};
 use super::subjects::{listener, route, rule};
 
@@ -19,56 +20,87 @@ pub(crate) fn of_rule(
     ir_key: &str,
     listener: &str,
 ) -> Vec<Layer> {
-    let at = |is_meant: &dyn Fn(&str) -> bool| {
-        route.parents.iter().find_map(|parent| {
-            let mut parent = parent.clone();
-            let ParentOutcome::Ours {
-                ir_key: key, listeners, ..
-            } = &mut parent.outcome
-            else {
-                return None;
-            };
-            listeners.retain(|it| **key == *ir_key && it.is_attached() && is_meant(&it.ir_name));
-            (!listeners.is_empty()).then_some(parent)
-        })
-    };
-    let Some(parent) = at(&|name| name == listener).or_else(|| at(&|_| true)) else {
+    let at_listener = attached_parent(route, ir_key, Some(listener));
+    let Some(parent) = at_listener.or_else(|| attached_parent(route, ir_key, None)) else {
         return Vec::new();
     };
-    let mut whole = route::layers(context, route, &[&parent]);
+
+    let mut route_layers = route::layers(context, route, &[&parent]);
     let has_several_rules = route.kind.is_http() && parent.rules > 1;
     if !has_several_rules {
-        return whole;
+        return route_layers;
     }
-    whole.retain(|layer| layer.name != LayerName::Warming);
-    let mut layers = rule::layers(context, route, std::slice::from_ref(&parent), &whole, index);
-    let mut generated = provenance::of_route(context, &[&parent]);
-    let own = provenance::of_rule(route, index);
-    for (ir_key, generated) in &mut generated {
-        let own = own.get(ir_key);
+
+    // The traffic layer is built from the rule's own resources. The others are derived from the Route's layers.
+    route_layers.retain(|layer| layer.name != LayerName::Warming);
+    let mut layers = rule::layers(context, route, std::slice::from_ref(&parent), &route_layers, index);
+    let subject = context.subject(route.kind.kind(), &route.key);
+    let generated = rule_resources(context, route, &parent, index);
+    layers.push(traffic::layer(context, &subject, &generated));
+    layers
+}
+
+/// A copy of the first parent that attaches `route` in the fleet `ir_key`, with only the listeners that attach it.
+/// If `ir_name` is given, only that listener is considered.
+fn attached_parent(route: &RouteFragment, ir_key: &str, ir_name: Option<&str>) -> Option<ParentDecision> {
+    for mut parent in route.parents.iter().cloned() {
+        let ParentOutcome::Ours {
+            ir_key: fleet,
+            listeners,
+            ..
+        } = &mut parent.outcome
+        else {
+            continue;
+        };
+        if **fleet != *ir_key {
+            continue;
+        }
+        listeners.retain(|listener| listener.is_attached() && ir_name.is_none_or(|name| *name == *listener.ir_name));
+        if !listeners.is_empty() {
+            return Some(parent);
+        }
+    }
+    None
+}
+
+/// The Envoy resources of `route` at `parent`, without the routes and clusters of other rules than `index`.
+fn rule_resources(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+    index: usize,
+) -> Provenance {
+    let mut resources = provenance::of_route(context, &[parent]);
+    let rule_provenance = provenance::of_rule(route, index);
+    for (ir_key, generated) in &mut resources {
         generated
             .routes
             .retain(|name| RuleId::parse(name).is_some_and(|(_, rule)| rule == index));
-        generated
-            .clusters
-            .retain(|name| own.is_some_and(|own| own.clusters.contains(name)));
-        generated.counted &= own.is_some_and(|own| own.counted);
+        match rule_provenance.get(ir_key) {
+            Some(of_rule) => {
+                generated.clusters.retain(|name| of_rule.clusters.contains(name));
+                generated.counted &= of_rule.counted;
+            }
+            None => {
+                generated.clusters.clear();
+                generated.counted = false;
+            }
+        }
     }
-    layers.push(warming::layer(
-        context,
-        &context.subject(route.kind.kind(), &route.key),
-        &generated,
-    ));
-    layers
+    resources
 }
 
 /// The layers of the listener of `gateway` with the IR name `name`, without the findings about its Routes.
 pub(crate) fn of_listener(context: &ExplainContext<'_>, gateway: &ObjectKey, name: &str) -> Vec<Layer> {
-    let gateway = context.outcome.translation.gateway(gateway);
-    let layers = gateway.and_then(|gateway| Some(listener::layers(context, gateway, gateway.listener(name)?)));
-    let mut layers = layers.unwrap_or_default();
-    layers
-        .iter_mut()
-        .for_each(|layer| layer.findings.retain(|finding| finding.code != ROUTES_FAIL.code()));
+    let Some(gateway) = context.outcome.translation.gateway(gateway) else {
+        return Vec::new();
+    };
+    let Some(listener) = gateway.listener(name) else {
+        return Vec::new();
+    };
+    let mut layers = listener::layers(context, gateway, listener);
+    for layer in &mut layers {
+        layer.findings.retain(|finding| finding.code != ROUTES_FAIL.code());
+    }
     layers
 }

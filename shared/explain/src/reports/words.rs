@@ -3,11 +3,11 @@
 use gateway_api::gateway_api::references::ParentReference;
 
 /// `1 route`, `2 routes`.
-pub(crate) fn count(number: usize, one: &str) -> String {
+pub(crate) fn count(number: usize, noun: &str) -> String {
     if number == 1 {
-        format!("1 {one}")
+        format!("1 {noun}")
     } else {
-        format!("{number} {one}s")
+        format!("{number} {noun}s")
     }
 }
 
@@ -21,7 +21,7 @@ pub fn proxies(number: usize) -> String {
 }
 
 /// `a`, `a and b`, `a, b and c`; the tail of a long list is only counted.
-pub fn list<S: AsRef<str>>(items: impl IntoIterator<Item = S>, word: &str) -> String {
+pub fn list<S: AsRef<str>>(items: impl IntoIterator<Item = S>, conjunction: &str) -> String {
     const SHOWN: usize = 4;
     let items: Vec<S> = items.into_iter().collect();
     let mut shown: Vec<String> = items.iter().take(SHOWN).map(|item| item.as_ref().to_owned()).collect();
@@ -31,7 +31,7 @@ pub fn list<S: AsRef<str>>(items: impl IntoIterator<Item = S>, word: &str) -> St
     match shown.split_last() {
         None => String::new(),
         Some((last, [])) => last.clone(),
-        Some((last, rest)) => format!("{} {word} {last}", rest.join(", ")),
+        Some((last, rest)) => format!("{} {conjunction} {last}", rest.join(", ")),
     }
 }
 
@@ -48,14 +48,15 @@ pub fn age(seconds: u64) -> String {
 /// The words of `text` without the numbers that [`age`] wrote, which grow while nothing else changes.
 pub fn without_ages(text: &str) -> Vec<&str> {
     const UNITS: [&str; 4] = ["s", "min", "h", "d"];
-    let words: Vec<&str> = text.split([' ', ',', ':', ';']).collect();
-    let is_age = |index: usize| words.get(index + 1).is_some_and(|next| UNITS.contains(next));
-    words
-        .iter()
-        .enumerate()
-        .filter(|(index, _)| !is_age(*index))
-        .map(|(_, word)| *word)
-        .collect()
+    let mut kept = Vec::new();
+    let mut words = text.split([' ', ',', ':', ';']).peekable();
+    while let Some(word) = words.next() {
+        let is_age = words.peek().is_some_and(|next| UNITS.contains(next));
+        if !is_age {
+            kept.push(word);
+        }
+    }
+    kept
 }
 
 /// `infra/edge:https:443`.

@@ -76,7 +76,7 @@ impl Finding {
 
 /// Whether `finding` is of one of `types`.
 pub(crate) fn has_code(finding: &Finding, types: &[FindingType]) -> bool {
-    types.iter().any(|it| it.code() == finding.code)
+    types.iter().any(|definition| definition.code() == finding.code)
 }
 
 /// Whether the finding with this code may be transient: startup, warming and certificate issuance take time.

@@ -1,7 +1,5 @@
 //! Renders the catalogue as `docs/findings.md`. A test keeps the two in sync.
 
-use std::fmt::Write as _;
-
 use super::catalogue::{CATALOGUE, FindingType};
 use crate::reports::report::Severity;
 
@@ -13,31 +11,33 @@ pub fn page(mistakes: impl Fn(&str) -> Vec<String>) -> String {
          infrastructure, 9 client.\n"
             .to_owned();
     for definition in CATALOGUE {
-        let severity = match definition.severity {
-            Severity::Error => "error",
-            Severity::Warning => "warning",
-            Severity::Info => "info",
-        };
-        let FindingType {
-            number: _,
-            severity: _,
-            title,
-            cause,
-            fix,
-        } = definition;
-        let code = definition.code();
-        // Writing to a String never fails.
-        let _ = write!(
-            page,
-            "\n## {code}\n\n**{title}** ({severity})\n\n{cause}\n\n*Fix:* {fix}\n"
-        );
-        let mistakes = mistakes(&code);
-        if !mistakes.is_empty() {
-            page.push_str("\n*Common causes:*\n\n");
-            mistakes
-                .iter()
-                .for_each(|mistake| page.push_str(&format!("- {mistake}\n")));
-        }
+        page.push_str(&section(definition, &mistakes(&definition.code())));
     }
     page
+}
+
+/// The section of one finding, with the `mistakes` that lead to it.
+fn section(definition: &FindingType, mistakes: &[String]) -> String {
+    let FindingType {
+        number: _,
+        severity,
+        title,
+        cause,
+        fix,
+    } = definition;
+    let severity = match severity {
+        Severity::Error => "error",
+        Severity::Warning => "warning",
+        Severity::Info => "info",
+    };
+    let code = definition.code();
+    let mut section = format!("\n## {code}\n\n**{title}** ({severity})\n\n{cause}\n\n*Fix:* {fix}\n");
+
+    if !mistakes.is_empty() {
+        section.push_str("\n*Common causes:*\n\n");
+        for mistake in mistakes {
+            section.push_str(&format!("- {mistake}\n"));
+        }
+    }
+    section
 }
