@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use super::reader::Annotations;
 use crate::syntax::{duration, is_header_name, list};
 
+const ALLOW_ORIGIN: &str = "cors-allow-origin";
 const METHODS: &str = "GET, PUT, POST, DELETE, PATCH, OPTIONS";
 const HEADERS: &str =
     "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization";
@@ -15,46 +16,29 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Value> {
         annotations.ignore("cors-", "it has no effect without `enable-cors: true`");
         return None;
     }
-    let origins = |text: &str| {
-        let valid: Vec<String> = list(text)
-            .filter(|it| is_origin(it))
-            .map(str::to_ascii_lowercase)
-            .collect();
-        Some(valid).filter(|valid| !valid.is_empty())
-    };
-    let origins = annotations
-        .parsed("cors-allow-origin", origins)
-        .unwrap_or_else(|| vec!["*".to_owned()]);
-    let is_public = origins.iter().any(|origin| origin == "*");
-    if origins.iter().any(|origin| origin.contains("*.")) {
-        annotations.notes.approximated(
-            "cors-allow-origin",
-            "a wildcard covers any number of labels, not only one",
-        );
+    let origins = allowed_origins(annotations);
+    if origins.is_empty() {
+        annotations.ignore("cors-", "it has no effect without an allowed origin");
+        return None;
     }
-    let mut names = |name, default| {
-        let valid = |text: &str| list(text).all(|it| it == "*" || is_header_name(it));
-        list(
-            annotations
-                .parsed(name, |text| valid(text).then_some(text))
-                .unwrap_or(default),
-        )
-        .collect::<Vec<_>>()
-    };
+    let is_public = origins == ["*"];
+
     let mut cors = Map::new();
-    cors.insert(
-        "allowOrigins".to_owned(),
-        if is_public { json!(["*"]) } else { json!(origins) },
-    );
-    for (field, values) in [
-        ("allowMethods", names("cors-allow-methods", METHODS)),
-        ("allowHeaders", names("cors-allow-headers", HEADERS)),
-        ("exposeHeaders", names("cors-expose-headers", "")),
+    cors.insert("allowOrigins".to_owned(), json!(origins));
+    for (field, annotation, default) in [
+        ("allowMethods", "cors-allow-methods", METHODS),
+        ("allowHeaders", "cors-allow-headers", HEADERS),
+        ("exposeHeaders", "cors-expose-headers", ""),
     ] {
-        cors.extend((!values.is_empty()).then(|| (field.to_owned(), json!(values))));
+        let names: Vec<&str> = list(annotations.valid(annotation, is_name_list).unwrap_or(default)).collect();
+        if !names.is_empty() {
+            cors.insert(field.to_owned(), json!(names));
+        }
     }
+
     let max_age = annotations.number("cors-max-age").unwrap_or(MAX_AGE_SECONDS);
     cors.insert("maxAge".to_owned(), duration(max_age).into());
+
     // Envoy reflects the origin, so credentials with `*` would allow what browsers refuse today.
     if annotations.flag("cors-allow-credentials", true) && !is_public {
         cors.insert("allowCredentials".to_owned(), true.into());
@@ -67,14 +51,118 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Value> {
     Some(cors.into())
 }
 
+/// The allowed origins: only `*`, or those of the list that can be converted.
+///
+/// ingress-nginx skips an entry without a scheme. For other invalid entries it allows either every origin or only the
+/// valid ones, depending on the entry and on a flag of the controller, so those need a decision.
+fn allowed_origins(annotations: &mut Annotations<'_>) -> Vec<String> {
+    let text = annotations.take_own(ALLOW_ORIGIN).unwrap_or("*");
+    if list(text).any(|entry| entry == "*") {
+        return vec!["*".to_owned()];
+    }
+
+    let notes = &mut annotations.notes;
+    let untrimmed = annotations.ingress.annotation(ALLOW_ORIGIN).unwrap_or(text);
+    if untrimmed.contains(char::is_control) {
+        let why = "it has a line break or a tab, so ingress-nginx may allow every origin; write the list on one line";
+        notes.not_converted(ALLOW_ORIGIN, why);
+    }
+
+    let mut origins = Vec::new();
+    for entry in list(text) {
+        if is_origin(entry) {
+            notes.converted(ALLOW_ORIGIN);
+            origins.push(entry.to_ascii_lowercase());
+        } else if entry == "null" {
+            let why = "allowOrigins of a SecurityPolicy can't list the origin null, so it isn't allowed";
+            notes.not_converted(ALLOW_ORIGIN, why);
+        } else if is_authority(entry) {
+            let why = format!("ingress-nginx ignores {entry:?}, which has no scheme");
+            notes.not_needed(ALLOW_ORIGIN, &why);
+        } else {
+            let why = format!(
+                "{entry:?} is invalid and left out, but ingress-nginx may allow every origin because of it; \
+                 write SCHEME://HOST[:PORT], or *"
+            );
+            notes.not_converted(ALLOW_ORIGIN, &why);
+        }
+    }
+
+    if origins.iter().any(|origin| origin.contains("*.")) {
+        notes.approximated(ALLOW_ORIGIN, "a wildcard covers any number of labels, not only one");
+    }
+    origins
+}
+
+/// Whether both ingress-nginx and a SecurityPolicy accept `text` as an origin.
 fn is_origin(text: &str) -> bool {
     let Some((scheme, authority)) = text.split_once("://") else {
-        return text == "*";
+        return false;
     };
-    let (host, port) = authority.split_once(':').unwrap_or((authority, "0"));
-    let is_scheme = scheme.starts_with(char::is_alphabetic)
-        && scheme
-            .chars()
-            .all(|it| it.is_ascii_alphanumeric() || "+.-".contains(it));
-    is_scheme && port.parse::<u16>().is_ok() && host.strip_prefix("*.").unwrap_or(host).split('.').all(is_header_name)
+    !scheme.is_empty() && scheme.chars().all(|c| c.is_ascii_lowercase()) && is_authority(authority)
+}
+
+/// Whether `text` is a host, with an optional `*.` before it and an optional port after it.
+fn is_authority(text: &str) -> bool {
+    let (host, port) = text.split_once(':').unwrap_or((text, "0"));
+    let is_port = port.chars().all(|c| c.is_ascii_digit()) && port.parse::<u16>().is_ok();
+    let mut labels = host.strip_prefix("*.").unwrap_or(host).split('.');
+    is_port && labels.all(|label| is_header_name(label) && !label.contains('_'))
+}
+
+/// Whether `text` lists only methods, header names or `*`.
+fn is_name_list(text: &str) -> bool {
+    list(text).all(|name| name == "*" || is_header_name(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::annotations::reader::read_annotations;
+
+    /// `allowOrigins` for a value of the annotation, and whether the value needs a decision.
+    fn convert_origins(value: &str) -> (Option<Value>, bool) {
+        let (cors, notes) = read_annotations(&[("enable-cors", "true"), (ALLOW_ORIGIN, value)], read);
+        (cors.map(|cors| cors["allowOrigins"].clone()), notes.need_decision())
+    }
+
+    #[test]
+    fn origin_without_a_scheme_is_not_allowed() {
+        for value in ["app.example.com", "*.example.com", "localhost:8080", ","] {
+            assert_eq!(convert_origins(value), (None, false), "{value}");
+        }
+        assert_eq!(
+            convert_origins("app.example.com, https://B.example.com:8443"),
+            (Some(json!(["https://b.example.com:8443"])), false)
+        );
+    }
+
+    #[test]
+    fn invalid_origin_is_left_out_and_needs_a_decision() {
+        let values = [
+            "https://a.example.com/",
+            "HTTPS://a.example.com",
+            "https://a_b.example.com",
+            "chrome-extension://abc",
+            "$http_origin",
+            "null",
+        ];
+        for value in values {
+            assert_eq!(convert_origins(value), (None, true), "{value}");
+        }
+        for value in [
+            "https://a.example.com/, https://b.example.com",
+            "https://b.example.com\n",
+        ] {
+            let expected = (Some(json!(["https://b.example.com"])), true);
+            assert_eq!(convert_origins(value), expected, "{value}");
+        }
+    }
+
+    #[test]
+    fn empty_origin_list_or_one_with_a_star_allows_every_origin() {
+        for value in ["", "*", "https://a.example.com, *"] {
+            assert_eq!(convert_origins(value), (Some(json!(["*"])), false), "{value}");
+        }
+    }
 }
