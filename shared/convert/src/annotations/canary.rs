@@ -7,6 +7,12 @@ use crate::syntax::{is_header_name, is_header_value};
 
 const ONLY_ASCII: &str = "a header match takes only printable ASCII and single spaces; use escapes in a pattern";
 
+/// The default of `canary-weight-total`. ingress-nginx also uses it in place of a lower one.
+const MIN_TOTAL: u32 = 100;
+
+/// The highest weight that Gateway API allows.
+const MAX_TOTAL: u32 = 1_000_000;
+
 #[derive(Debug)]
 pub(crate) struct Canary {
     pub(crate) header: Option<(String, HeaderValue)>,
@@ -31,41 +37,107 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Canary> {
         annotations.ignore("canary-", "it has no effect without `canary: true`");
         return None;
     }
-    let name = |text: &str| is_header_name(text).then(|| text.to_owned());
-    let header = annotations.parsed("canary-by-header", name);
-    let value = match (
-        annotations.take("canary-by-header-value"),
-        annotations.take("canary-by-header-pattern"),
-    ) {
-        (Some(value), _) if is_header_value(value) => Some(HeaderValue::Exact(value.to_owned())),
-        (Some(_), _) => {
-            annotations.notes.not_converted("canary-by-header-value", ONLY_ASCII);
-            None
-        }
-        (None, Some(pattern)) if !is_header_value(&format!(".*({pattern}).*")) => {
-            annotations.notes.not_converted("canary-by-header-pattern", ONLY_ASCII);
-            None
-        }
-        (None, None) => Some(HeaderValue::AlwaysOrNever),
-        (None, Some(pattern)) => RegularExpression::new(pattern)
-            .inspect_err(|why| {
-                annotations
-                    .notes
-                    .not_converted("canary-by-header-pattern", &format!("RE2: {why}"))
-            })
-            .ok()
-            .map(HeaderValue::Pattern),
-    };
-    // Gateway API allows weights up to a million.
-    let total = annotations
-        .number("canary-weight-total")
-        .unwrap_or(100)
-        .clamp(1, 1_000_000);
-    let weight = annotations.number("canary-weight").unwrap_or(0).min(total);
+    let header = annotations.valid("canary-by-header", is_header_name).map(str::to_owned);
+    let value = header_value(annotations);
+    let (weight, total) = weight_and_total(annotations);
     Some(Canary {
         header: header.zip(value),
-        cookie: annotations.parsed("canary-by-cookie", name),
+        cookie: annotations.valid("canary-by-cookie", is_header_name).map(str::to_owned),
         weight,
         total,
     })
+}
+
+/// The values of the header that select the canary; `None` if they can't be converted.
+fn header_value(annotations: &mut Annotations<'_>) -> Option<HeaderValue> {
+    let value = annotations.take("canary-by-header-value");
+    let pattern = annotations.take("canary-by-header-pattern");
+    let notes = &mut annotations.notes;
+
+    if let Some(value) = value {
+        if !is_header_value(value) {
+            notes.not_converted("canary-by-header-value", ONLY_ASCII);
+            return None;
+        }
+        return Some(HeaderValue::Exact(value.to_owned()));
+    }
+
+    let Some(pattern) = pattern else {
+        return Some(HeaderValue::AlwaysOrNever);
+    };
+    if !is_header_value(&format!(".*({pattern}).*")) {
+        notes.not_converted("canary-by-header-pattern", ONLY_ASCII);
+        return None;
+    }
+    match RegularExpression::new(pattern) {
+        Ok(expression) => Some(HeaderValue::Pattern(expression)),
+        Err(why) => {
+            notes.not_converted("canary-by-header-pattern", &format!("RE2: {why}"));
+            None
+        }
+    }
+}
+
+/// The canary's share of the requests, within the limits of ingress-nginx and of Gateway API.
+fn weight_and_total(annotations: &mut Annotations<'_>) -> (u32, u32) {
+    const TOTAL: &str = "canary-weight-total";
+    let integer = |text: &str| text.parse::<i64>().ok();
+
+    let mut total = annotations.parsed(TOTAL, integer).unwrap_or(MIN_TOTAL.into());
+    if total < i64::from(MIN_TOTAL) {
+        annotations
+            .notes
+            .not_needed(TOTAL, "ingress-nginx ignores a total below 100");
+        total = MIN_TOTAL.into();
+    }
+    let weight = annotations
+        .parsed("canary-weight", integer)
+        .unwrap_or(0)
+        .clamp(0, total);
+
+    if total > i64::from(MAX_TOTAL) {
+        let difference = "the share is rounded down to millionths, because Gateway API allows no higher weight";
+        annotations.notes.approximated(TOTAL, difference);
+    }
+    let scaled_total = u32::try_from(total).unwrap_or(MAX_TOTAL).min(MAX_TOTAL);
+    let scaled_weight = i128::from(weight) * i128::from(scaled_total) / i128::from(total);
+    // The weight is at most the total, so it fits.
+    (u32::try_from(scaled_weight).unwrap_or(scaled_total), scaled_total)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::annotations::reader::read_annotations;
+
+    fn share(weight: &str, total: &str) -> (u32, u32) {
+        let annotations = [
+            ("canary", "true"),
+            ("canary-weight", weight),
+            ("canary-weight-total", total),
+        ];
+        let canary = read_annotations(&annotations, read).0.unwrap();
+        (canary.weight, canary.total)
+    }
+
+    #[test]
+    fn weight_total_below_100_or_invalid_counts_as_100() {
+        for total in ["10", "99", "0", "-1", "ten", ""] {
+            assert_eq!(share("5", total), (5, 100), "{total}");
+        }
+        assert_eq!(share("50", "10"), (50, 100));
+        assert_eq!(share("5", "1000"), (5, 1000));
+    }
+
+    #[test]
+    fn weight_total_above_a_million_keeps_the_share() {
+        assert_eq!(share("1000000", "10000000"), (100_000, 1_000_000));
+        assert_eq!(share("5000000000", "10000000000"), (500_000, 1_000_000));
+    }
+
+    #[test]
+    fn weight_outside_the_total_selects_no_request_or_all() {
+        assert_eq!(share("-5", "100"), (0, 100));
+        assert_eq!(share("99999999999", "100"), (100, 100));
+    }
 }
