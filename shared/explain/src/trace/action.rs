@@ -5,13 +5,13 @@ use envoy_types::pb::envoy::config::route::v3::redirect_action::{
     PathRewriteSpecifier, RedirectResponseCode, SchemeRewriteSpecifier,
 };
 use envoy_types::pb::envoy::config::route::v3::route::Action;
-use envoy_types::pb::envoy::config::route::v3::route_action::UpgradeConfig;
 use envoy_types::pb::envoy::config::route::v3::route_action::{
     ClusterNotFoundResponseCode, ClusterSpecifier, HostRewriteSpecifier,
 };
 use envoy_types::pb::envoy::config::route::v3::route_match::PathSpecifier;
 use envoy_types::pb::envoy::config::route::v3::{RedirectAction, Route, RouteAction, VirtualHost, weighted_cluster};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
+use envoy_types::pb::envoy::r#type::matcher::v3::RegexMatchAndSubstitute;
 use gateway_xds::{MISSING_CLUSTER, RETRY_ON_HEADER};
 
 use super::request::Request;
@@ -45,6 +45,12 @@ pub(super) struct Forward {
     pub(super) paths_differ: bool,
 }
 
+impl Forward {
+    fn total_weight(&self) -> u64 {
+        self.clusters.iter().map(|share| u64::from(share.weight)).sum()
+    }
+}
+
 /// A cluster that gets some of the requests.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct ClusterShare {
@@ -57,12 +63,12 @@ pub(super) struct ClusterShare {
 }
 
 impl ClusterShare {
-    fn of(cluster: &weighted_cluster::ClusterWeight) -> Self {
+    fn from_weighted(cluster: &weighted_cluster::ClusterWeight) -> Self {
+        use weighted_cluster::cluster_weight::HostRewriteSpecifier::HostRewriteLiteral;
+
         let host = match &cluster.host_rewrite_specifier {
-            Some(weighted_cluster::cluster_weight::HostRewriteSpecifier::HostRewriteLiteral(host)) => {
-                Some(host.clone()).filter(|host| !host.is_empty())
-            }
-            None => None,
+            Some(HostRewriteLiteral(host)) if !host.is_empty() => Some(host.clone()),
+            Some(HostRewriteLiteral(_)) | None => None,
         };
         let changes = header_changes(&HeaderChanges {
             to_request: &cluster.request_headers_to_add,
@@ -72,7 +78,7 @@ impl ClusterShare {
         });
         Self {
             name: cluster.name.clone(),
-            weight: cluster.weight.map_or(0, |it| it.value),
+            weight: cluster.weight.map_or(0, |weight| weight.value),
             changes,
             host,
         }
@@ -83,7 +89,9 @@ impl ClusterShare {
 pub(super) fn evaluate(route: &Route, request: &Request) -> ActionOutcome {
     match &route.action {
         Some(Action::DirectResponse(response)) => ActionOutcome::DirectResponse(response.status),
-        Some(Action::Redirect(action)) => ActionOutcome::Redirect(status_of(action), location(route, action, request)),
+        Some(Action::Redirect(action)) => {
+            ActionOutcome::Redirect(redirect_status(action), location(route, action, request))
+        }
         Some(Action::Route(RouteAction {
             cluster_specifier: Some(ClusterSpecifier::Cluster(name)),
             ..
@@ -95,71 +103,109 @@ pub(super) fn evaluate(route: &Route, request: &Request) -> ActionOutcome {
     }
 }
 
+/// Where `action` sends `request`; `None` if only Envoy can choose the cluster.
 fn forward(route: &Route, action: &RouteAction, request: &Request) -> Option<Forward> {
-    let clusters = match action.cluster_specifier.as_ref()? {
-        ClusterSpecifier::Cluster(name) => {
-            vec![ClusterShare {
-                name: name.clone(),
-                weight: 1,
-                ..ClusterShare::default()
-            }]
-        }
-        ClusterSpecifier::WeightedClusters(weighted) => weighted
-            .clusters
-            .iter()
-            .map(ClusterShare::of)
-            .filter(|share| share.weight > 0)
-            .collect(),
-        _ => return None,
-    };
+    let clusters = cluster_shares(action)?;
     let not_found = match action.cluster_not_found_response_code() {
         ClusterNotFoundResponseCode::ServiceUnavailable => 503,
         ClusterNotFoundResponseCode::NotFound => 404,
         ClusterNotFoundResponseCode::InternalServerError => 500,
     };
-    let own = Some(request.authority.clone());
-    let host = match &action.host_rewrite_specifier {
-        Some(HostRewriteSpecifier::HostRewriteLiteral(host)) => Some(host.clone()),
-        Some(HostRewriteSpecifier::HostRewriteHeader(name)) => request.header(name).or(own),
-        Some(HostRewriteSpecifier::HostRewritePathRegex(rewrite)) => regex_replace(rewrite, request.bare_path())
-            .filter(|host| !host.is_empty())
-            .or(own),
-        Some(HostRewriteSpecifier::AutoHostRewrite(auto)) if auto.value => None,
-        _ => own,
-    };
     let host = match clusters.as_slice() {
         [ClusterShare { host: Some(host), .. }] => Some(host.clone()),
-        _ => host,
+        _ => upstream_host(action, request),
     };
-    let by_expression = || {
-        let new = regex_replace(action.regex_rewrite.as_ref()?, request.bare_path()).filter(|path| !path.is_empty())?;
-        Some(new + query_suffix(request))
-    };
-    let path = with_prefix(route, request, &action.prefix_rewrite).or_else(by_expression);
     Some(Forward {
         clusters,
         not_found,
         host,
-        path: path.unwrap_or_else(|| request.path.clone()),
+        path: upstream_path(route, action, request),
         paths_differ: false,
     })
+}
+
+/// The clusters that get requests; `None` if only Envoy can choose the cluster.
+fn cluster_shares(action: &RouteAction) -> Option<Vec<ClusterShare>> {
+    match action.cluster_specifier.as_ref()? {
+        ClusterSpecifier::Cluster(name) => Some(vec![ClusterShare {
+            name: name.clone(),
+            weight: 1,
+            ..ClusterShare::default()
+        }]),
+        ClusterSpecifier::WeightedClusters(weighted) => {
+            let shares = weighted.clusters.iter().map(ClusterShare::from_weighted);
+            Some(shares.filter(|share| share.weight > 0).collect())
+        }
+        _ => None,
+    }
+}
+
+/// The host that the backend sees; `None` if it is the endpoint's own hostname.
+fn upstream_host(action: &RouteAction, request: &Request) -> Option<String> {
+    let rewritten = match &action.host_rewrite_specifier {
+        Some(HostRewriteSpecifier::AutoHostRewrite(auto)) if auto.value => return None,
+        Some(HostRewriteSpecifier::HostRewriteLiteral(host)) => Some(host.clone()),
+        Some(HostRewriteSpecifier::HostRewriteHeader(name)) => request.header(name),
+        Some(HostRewriteSpecifier::HostRewritePathRegex(rewrite)) => substitute_in_path(rewrite, request),
+        _ => None,
+    };
+    Some(rewritten.unwrap_or_else(|| request.authority.clone()))
+}
+
+/// The path that the backend sees, with the query.
+fn upstream_path(route: &Route, action: &RouteAction, request: &Request) -> String {
+    if let Some(path) = with_prefix(route, request, &action.prefix_rewrite) {
+        return path;
+    }
+    match &action.regex_rewrite {
+        Some(rewrite) => with_regex_rewrite(rewrite, request),
+        None => request.path.clone(),
+    }
+}
+
+/// The request's path after `rewrite`, with the query.
+fn with_regex_rewrite(rewrite: &RegexMatchAndSubstitute, request: &Request) -> String {
+    match substitute_in_path(rewrite, request) {
+        Some(path) => path + query_suffix(request),
+        None => request.path.clone(),
+    }
+}
+
+/// Applies `rewrite` to the path without its query; `None` if nothing is left, since Envoy ignores an empty result.
+fn substitute_in_path(rewrite: &RegexMatchAndSubstitute, request: &Request) -> Option<String> {
+    regex_replace(rewrite, request.bare_path()).filter(|result| !result.is_empty())
 }
 
 /// The weighted clusters of `route`.
 pub(super) fn weighted_clusters(route: &Route) -> &[weighted_cluster::ClusterWeight] {
     match &route.action {
         Some(Action::Route(RouteAction {
-            cluster_specifier: Some(ClusterSpecifier::WeightedClusters(all)),
+            cluster_specifier: Some(ClusterSpecifier::WeightedClusters(weighted)),
             ..
-        })) => &all.clusters,
+        })) => &weighted.clusters,
         _ => &[],
     }
 }
 
 /// Whether `route` takes only one backend's share of the requests, and leaves the others to `next`. Such routes exist
 /// where backends rewrite the path differently.
-pub(super) fn is_backend_route(route: &Route, next: &Route) -> bool {
-    route.name == next.name && route.r#match.as_ref().is_some_and(|it| it.runtime_fraction.is_some())
+fn is_backend_route(route: &Route, next: &Route) -> bool {
+    route.name == next.name
+        && route
+            .r#match
+            .as_ref()
+            .is_some_and(|wanted| wanted.runtime_fraction.is_some())
+}
+
+/// The routes of `host`, except those that take only one backend's share of the requests.
+pub(super) fn without_backend_routes(host: &VirtualHost) -> impl Iterator<Item = &Route> {
+    host.routes
+        .iter()
+        .enumerate()
+        .filter_map(move |(index, route)| match host.routes.get(index + 1) {
+            Some(next) if is_backend_route(route, next) => None,
+            _ => Some(route),
+        })
 }
 
 /// The routes of `host` that take a share of the requests of `route`.
@@ -174,56 +220,54 @@ pub(super) fn backend_routes<'h>(host: &'h VirtualHost, route: &Route) -> Vec<&'
 pub(super) fn with_all_clusters(route: &Route, backend_routes: &[&Route]) -> Route {
     let mut joined = route.clone();
     if let Some(Action::Route(action)) = &mut joined.action
-        && let Some(ClusterSpecifier::WeightedClusters(all)) = &mut action.cluster_specifier
+        && let Some(ClusterSpecifier::WeightedClusters(weighted)) = &mut action.cluster_specifier
     {
-        all.clusters
-            .extend(backend_routes.iter().flat_map(|it| weighted_clusters(it)).cloned());
+        for backend_route in backend_routes {
+            weighted.clusters.extend_from_slice(weighted_clusters(backend_route));
+        }
     }
     joined
 }
 
 /// Combines `last`, the outcome of a route, with those of its `backend_routes`.
 pub(super) fn with_backend_routes(last: Forward, backend_routes: &[&Route], request: &Request) -> Forward {
-    let of_route = |route: &&Route| match evaluate(route, request) {
-        ActionOutcome::Forward(forward) => Some(forward),
-        _ => None,
-    };
-    let all: Vec<Forward> = backend_routes
-        .iter()
-        .filter_map(of_route)
-        .chain([last.clone()])
-        .collect();
-    let paths_differ = all.iter().any(|it| it.path != last.path);
-    let hosts_differ = all.iter().any(|it| it.host != last.host);
-    let largest = all
-        .iter()
-        .max_by_key(|it| it.clusters.iter().map(|share| u64::from(share.weight)).sum::<u64>());
-    let path = largest.map_or(last.path, |it| it.path.clone());
-    let mut clusters = Vec::new();
-    for Forward {
-        clusters: shares,
-        not_found: _,
-        host,
-        path,
-        paths_differ: _,
-    } in all
-    {
-        let path = (paths_differ && path != request.path).then(|| format!("rewrites the path to {path}"));
-        let host = host.filter(|host| hosts_differ && *host != request.authority);
-        let rewrites: Vec<String> = path
-            .into_iter()
-            .chain(host.map(|it| format!("rewrites the host to {it}")))
-            .collect();
-        for mut share in shares {
-            share.changes.extend(rewrites.iter().cloned());
-            clusters.push(share);
+    let mut forwards = Vec::new();
+    for route in backend_routes {
+        if let ActionOutcome::Forward(forward) = evaluate(route, request) {
+            forwards.push(forward);
         }
     }
+    forwards.push(last.clone());
+
+    let paths_differ = forwards.iter().any(|forward| forward.path != last.path);
+    let hosts_differ = forwards.iter().any(|forward| forward.host != last.host);
+    let path = match forwards.iter().max_by_key(|forward| forward.total_weight()) {
+        Some(largest) => largest.path.clone(),
+        None => last.path,
+    };
     let host = if hosts_differ {
         Some(request.authority.clone())
     } else {
         last.host
     };
+
+    // A rewrite that the backends don't share is reported with each cluster.
+    let mut clusters = Vec::new();
+    for forward in forwards {
+        for mut share in forward.clusters {
+            if paths_differ && forward.path != request.path {
+                share.changes.push(format!("rewrites the path to {}", forward.path));
+            }
+            if hosts_differ
+                && let Some(host) = &forward.host
+                && *host != request.authority
+            {
+                share.changes.push(format!("rewrites the host to {host}"));
+            }
+            clusters.push(share);
+        }
+    }
+
     Forward {
         clusters,
         not_found: last.not_found,
@@ -238,19 +282,22 @@ fn query_suffix(request: &Request) -> &str {
     request.path.get(request.bare_path().len()..).unwrap_or_default()
 }
 
-/// The path with the part that the route matched replaced by `prefix`.
+/// The path with the part that the route matched replaced by `prefix`; `None` if `prefix` is empty, which means unset.
 fn with_prefix(route: &Route, request: &Request, prefix: &str) -> Option<String> {
-    let path = &request.path;
-    let matched = match route.r#match.as_ref()?.path_specifier.as_ref()? {
+    if prefix.is_empty() {
+        return None;
+    }
+    let matched_length = match route.r#match.as_ref()?.path_specifier.as_ref()? {
         PathSpecifier::Prefix(text) | PathSpecifier::Path(text) | PathSpecifier::PathSeparatedPrefix(text) => {
             text.len()
         }
         _ => request.bare_path().len(),
     };
-    (!prefix.is_empty()).then(|| format!("{prefix}{}", path.get(matched..).unwrap_or_default()))
+    let rest = request.path.get(matched_length..).unwrap_or_default();
+    Some(format!("{prefix}{rest}"))
 }
 
-fn status_of(action: &RedirectAction) -> u32 {
+fn redirect_status(action: &RedirectAction) -> u32 {
     match action.response_code() {
         RedirectResponseCode::MovedPermanently => 301,
         RedirectResponseCode::Found => 302,
@@ -260,7 +307,7 @@ fn status_of(action: &RedirectAction) -> u32 {
     }
 }
 
-/// The redirect's location. The request's port is kept, unless the scheme changes and it is the old scheme's default.
+/// The redirect's location.
 fn location(route: &Route, action: &RedirectAction, request: &Request) -> String {
     let old_scheme = if request.secure { "https" } else { "http" };
     let scheme = match &action.scheme_rewrite_specifier {
@@ -268,40 +315,46 @@ fn location(route: &Route, action: &RedirectAction, request: &Request) -> String
         Some(SchemeRewriteSpecifier::HttpsRedirect(true)) => "https",
         _ => old_scheme,
     };
-    let port = if action.port_redirect == 0 {
-        String::new()
-    } else {
-        format!(":{}", action.port_redirect)
-    };
-    let usual = if request.secure { ":443" } else { ":80" };
-    let own = request.authority.as_str();
-    let without_usual = if scheme == old_scheme {
-        own
-    } else {
-        own.strip_suffix(usual).unwrap_or(own)
-    };
-    let host = match action.host_redirect.as_str() {
-        "" if port.is_empty() => without_usual,
-        "" => request.host(),
-        host => host,
-    };
+    let authority = redirect_authority(action, request, scheme != old_scheme);
+    let path = redirect_path(route, action, request);
+    let slash = if path.starts_with('/') { "" } else { "/" };
+    format!("{scheme}://{authority}{slash}{path}")
+}
+
+/// The host and port of a redirect. If it sets neither, the request's port is kept, unless the scheme changes and the
+/// port is the old scheme's default.
+fn redirect_authority(action: &RedirectAction, request: &Request, changes_scheme: bool) -> String {
+    match (action.host_redirect.as_str(), action.port_redirect) {
+        ("", 0) if changes_scheme => {
+            let default_port = if request.secure { ":443" } else { ":80" };
+            let authority = request.authority.as_str();
+            authority.strip_suffix(default_port).unwrap_or(authority).to_owned()
+        }
+        ("", 0) => request.authority.clone(),
+        ("", port) => format!("{}:{port}", request.host()),
+        (host, 0) => host.to_owned(),
+        (host, port) => format!("{host}:{port}"),
+    }
+}
+
+/// The path and query of a redirect.
+fn redirect_path(route: &Route, action: &RedirectAction, request: &Request) -> String {
     let mut path = match &action.path_rewrite_specifier {
         Some(PathRewriteSpecifier::PathRedirect(path)) if path.contains('?') => path.clone(),
         Some(PathRewriteSpecifier::PathRedirect(path)) => format!("{path}{}", query_suffix(request)),
         Some(PathRewriteSpecifier::PrefixRewrite(prefix)) => {
             with_prefix(route, request, prefix).unwrap_or_else(|| request.path.clone())
         }
-        Some(PathRewriteSpecifier::RegexRewrite(rewrite)) => regex_replace(rewrite, request.bare_path())
-            .filter(|path| !path.is_empty())
-            .map_or_else(|| request.path.clone(), |path| path + query_suffix(request)),
+        Some(PathRewriteSpecifier::RegexRewrite(rewrite)) => with_regex_rewrite(rewrite, request),
         // We never send a formatter.
         Some(PathRewriteSpecifier::PathRewrite(_)) | None => request.path.clone(),
     };
-    if action.strip_query {
-        path.truncate(path.find('?').unwrap_or(path.len()));
+    if action.strip_query
+        && let Some(query_start) = path.find('?')
+    {
+        path.truncate(query_start);
     }
-    let slash = if path.starts_with('/') { "" } else { "/" };
-    format!("{scheme}://{host}{port}{slash}{path}")
+    path
 }
 
 /// Headers to add and remove.
@@ -323,61 +376,66 @@ pub(super) fn changes(route: &Route) -> Vec<String> {
 }
 
 fn header_changes(headers: &HeaderChanges<'_>) -> Vec<String> {
-    let added = |what: &str, headers: &[HeaderValueOption]| {
-        let headers = headers.iter().filter_map(|option| option.header.as_ref());
-        let words = |header: &HeaderValue| match header.key.as_str() {
-            RETRY_ON_HEADER if header.value.starts_with("%CEL(") => {
-                "retries idempotent requests after a reset or per-try timeout".to_owned()
-            }
-            key => format!("adds {key} {}{what}", header.value),
-        };
-        headers.map(words).collect::<Vec<_>>()
-    };
-    let removed = |what: &str, names: &[String]| {
-        names
-            .iter()
-            .map(|name| format!("removes {name}{what}"))
-            .collect::<Vec<_>>()
-    };
-    [
-        added("", headers.to_request),
-        removed("", headers.from_request),
-        added(" to the response", headers.to_response),
-        removed(" from the response", headers.from_response),
-    ]
-    .concat()
+    let mut changes = Vec::new();
+    for header in headers.to_request.iter().filter_map(|option| option.header.as_ref()) {
+        changes.push(describe_added_header(header, ""));
+    }
+    for name in headers.from_request {
+        changes.push(format!("removes {name}"));
+    }
+    for header in headers.to_response.iter().filter_map(|option| option.header.as_ref()) {
+        changes.push(describe_added_header(header, " to the response"));
+    }
+    for name in headers.from_response {
+        changes.push(format!("removes {name} from the response"));
+    }
+    changes
+}
+
+fn describe_added_header(header: &HeaderValue, suffix: &str) -> String {
+    if header.key == RETRY_ON_HEADER && header.value.starts_with("%CEL(") {
+        return "retries idempotent requests after a reset or per-try timeout".to_owned();
+    }
+    format!("adds {} {}{suffix}", header.key, header.value)
 }
 
 /// The protocol that `request` asks to upgrade to, if `route` doesn't allow it. Envoy ignores an upgrade to h2c,
 /// and to the protocols that `manager` lists.
 pub(super) fn refused_upgrade(manager: &HttpConnectionManager, route: &Route, request: &Request) -> Option<String> {
-    let connection = request.header("connection")?;
-    connection
-        .split(',')
-        .find(|word| word.trim().eq_ignore_ascii_case("upgrade"))?;
-    let ignored = || {
-        manager
-            .http_protocol_options
-            .iter()
-            .flat_map(|it| &it.ignore_http_11_upgrade)
-    };
-    let is_kept = |protocol: &&str| !ignored().any(|matcher| string_matches(matcher, protocol) == Some(true));
-    let wanted = request
-        .header("upgrade")?
+    if !request.header_lists("connection", "upgrade") {
+        return None;
+    }
+
+    let upgrade = request.header("upgrade")?;
+    let protocols: Vec<&str> = upgrade
         .split(',')
         .map(str::trim)
-        .filter(is_kept)
-        .collect::<Vec<_>>()
-        .join(",");
-    let wanted = Some(wanted).filter(|it| !it.is_empty() && !it.eq_ignore_ascii_case("h2c"))?;
-    let allowed = if let Some(Action::Route(action)) = &route.action {
-        action.upgrade_configs.as_slice()
-    } else {
-        &[]
+        .filter(|protocol| !ignores_upgrade(manager, protocol))
+        .collect();
+    let wanted = protocols.join(",");
+    if wanted.is_empty() || wanted.eq_ignore_ascii_case("h2c") || allows_upgrade(route, &wanted) {
+        return None;
+    }
+    Some(wanted)
+}
+
+fn ignores_upgrade(manager: &HttpConnectionManager, protocol: &str) -> bool {
+    let Some(options) = &manager.http_protocol_options else {
+        return false;
     };
-    let is_it =
-        |it: &UpgradeConfig| it.upgrade_type.eq_ignore_ascii_case(&wanted) && it.enabled.is_none_or(|it| it.value);
-    (!allowed.iter().any(is_it)).then_some(wanted)
+    options
+        .ignore_http_11_upgrade
+        .iter()
+        .any(|matcher| string_matches(matcher, protocol) == Some(true))
+}
+
+fn allows_upgrade(route: &Route, protocol: &str) -> bool {
+    let Some(Action::Route(action)) = &route.action else {
+        return false;
+    };
+    action.upgrade_configs.iter().any(|config| {
+        config.upgrade_type.eq_ignore_ascii_case(protocol) && config.enabled.is_none_or(|enabled| enabled.value)
+    })
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use envoy_types::pb::envoy::config::core::v3::{Address as Socket, HealthStatus, 
 use envoy_types::pb::envoy::config::endpoint::v3::lb_endpoint::HostIdentifier;
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LbEndpoint, LocalityLbEndpoints};
 use gateway_xds::table::{ResourceType, XdsResources};
-use prost::Message as _;
+use prost::Message;
 
 use super::report::TracedBackend;
 use crate::assumed::ASSUMED_ADDRESS;
@@ -17,6 +17,10 @@ use crate::reports::facts::ExplainContext;
 use crate::reports::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint, MaybeKnown};
 use crate::reports::facts::localities::{object_in_metadata, panic_threshold};
 use crate::reports::layers::endpoints::{describe_failure, failing_endpoints};
+
+/// The note on the backends of a cluster that has no ready endpoint, and sends to the unready ones.
+const PANIC_MODE_NOTE: &str = "no endpoint is ready, so Envoy is in panic mode and sends to the unready endpoints anyway; \
+                               `healthCheck.panicThreshold: 0` in a BackendTrafficPolicy turns this off";
 
 /// The backends behind the cluster `name`, which gets `percent` of the requests. With `use_counters`, Envoy's counters of
 /// failures decide whether they work.
@@ -28,7 +32,7 @@ pub(super) fn backends(
     percent: u32,
     use_counters: bool,
 ) -> Vec<TracedBackend> {
-    let bare = TracedBackend {
+    let mut whole_cluster = TracedBackend {
         name: name.to_owned(),
         cluster: name.to_owned(),
         percent,
@@ -37,129 +41,198 @@ pub(super) fn backends(
         panic_mode: false,
         notes: Vec::new(),
     };
-    let cluster = table.of(ResourceType::Cluster).get(name);
-    let Some(cluster) = cluster.and_then(|resource| Cluster::decode(resource.body.as_ref()).ok()) else {
-        return vec![TracedBackend {
-            trouble: Some("its backend doesn't exist or can't be used".to_owned()),
-            ..bare
-        }];
+    let Some(cluster) = decode_resource::<Cluster>(table, ResourceType::Cluster, name) else {
+        whole_cluster.trouble = Some("its backend doesn't exist or can't be used".to_owned());
+        return vec![whole_cluster];
     };
-    let sent = table.of(ResourceType::Endpoints).get(name);
-    let sent = sent.and_then(|resource| ClusterLoadAssignment::decode(resource.body.as_ref()).ok());
-    let threshold = panic_threshold(&cluster);
-    let uses_eds = cluster.load_assignment.is_none();
-    let Some(assignment) = cluster.load_assignment.or(sent) else {
+    let Some(endpoints) = ClusterEndpoints::read(table, name, cluster) else {
         // The cluster resolves its endpoints at request time.
-        return vec![bare];
+        return vec![whole_cluster];
     };
-    let localities = &assignment.endpoints;
-    let mut all = localities.iter().flat_map(|locality| &locality.lb_endpoints).peekable();
-    let panics = threshold > 0.0 && all.peek().is_some() && !all.any(gets_requests);
-    let endpoints = |locality: &LocalityLbEndpoints| {
+
+    let admins = admins(context, ir_key);
+    let (trouble, observations) = diagnose(&admins, name, &endpoints, use_counters);
+    whole_cluster.trouble = trouble;
+    let shares = endpoints.by_backend(name);
+    if shares.is_empty() {
+        return vec![whole_cluster];
+    }
+
+    let total_weight: u32 = shares.iter().map(|share| share.weight).sum();
+    let mut backends = Vec::new();
+    for mut share in shares {
+        let notes = observations.notes_for(&share.addresses);
+        if context.live.is_none() {
+            share.addresses.retain(|address| !is_assumed(address));
+        }
+        backends.push(TracedBackend {
+            name: share.name,
+            percent: percent
+                .saturating_mul(share.weight)
+                .checked_div(total_weight)
+                .unwrap_or(percent),
+            endpoints: share.addresses,
+            panic_mode: endpoints.is_in_panic_mode,
+            notes,
+            ..whole_cluster.clone()
+        });
+    }
+    backends
+}
+
+fn decode_resource<M: Message + Default>(table: &XdsResources, kind: ResourceType, name: &str) -> Option<M> {
+    M::decode(table.of(kind).get(name)?.body.as_ref()).ok()
+}
+
+/// Whether `address` is that of a pod that is only assumed to exist.
+fn is_assumed(address: &str) -> bool {
+    address.split(':').next() == Some(ASSUMED_ADDRESS)
+}
+
+/// Why every request to `cluster` fails, if that is so, and what is known about single endpoints.
+fn diagnose<'a>(
+    admins: &[&'a AdminFacts],
+    cluster: &'a str,
+    endpoints: &ClusterEndpoints,
+    use_counters: bool,
+) -> (Option<String>, EndpointObservations<'a>) {
+    let count = endpoints.count_used();
+    let trouble = if count == 0 {
+        Some("no endpoint is ready".to_owned())
+    } else if use_counters {
+        all_refuse_message(admins, cluster, count)
+    } else {
+        None
+    };
+
+    // If every request fails, notes on single endpoints add nothing.
+    let mut observations = EndpointObservations::default();
+    if trouble.is_none() {
+        observations.unhealthy = unhealthy_message(admins, cluster, endpoints, count);
+        if use_counters {
+            observations.failing = failing_by_address(admins, cluster);
+        }
+    }
+    if endpoints.is_in_panic_mode {
+        observations.unhealthy = Some(PANIC_MODE_NOTE.to_owned());
+    }
+    (trouble, observations)
+}
+
+/// The endpoints of a cluster, and the settings that decide which of them get requests.
+struct ClusterEndpoints {
+    localities: Vec<LocalityLbEndpoints>,
+    uses_eds: bool,
+    panic_threshold: f64,
+    /// Whether no endpoint is ready, and Envoy sends to all of them anyway.
+    is_in_panic_mode: bool,
+}
+
+/// One backend's part of a cluster.
+struct BackendShare {
+    name: String,
+    weight: u32,
+    /// The addresses that get requests.
+    addresses: Vec<String>,
+}
+
+impl ClusterEndpoints {
+    /// The endpoints in `cluster` itself, or else those that EDS sends for it.
+    fn read(table: &XdsResources, name: &str, cluster: Cluster) -> Option<Self> {
+        let panic_threshold = panic_threshold(&cluster);
+        let uses_eds = cluster.load_assignment.is_none();
+        let assignment = match cluster.load_assignment {
+            Some(assignment) => assignment,
+            None => decode_resource::<ClusterLoadAssignment>(table, ResourceType::Endpoints, name)?,
+        };
+
+        let localities = assignment.endpoints;
+        let has_endpoints = localities.iter().any(|locality| !locality.lb_endpoints.is_empty());
+        let has_ready = localities
+            .iter()
+            .flat_map(|locality| &locality.lb_endpoints)
+            .any(gets_requests);
+        Some(Self {
+            localities,
+            uses_eds,
+            panic_threshold,
+            is_in_panic_mode: panic_threshold > 0.0 && has_endpoints && !has_ready,
+        })
+    }
+
+    /// The addresses in `locality` that get requests.
+    fn used_addresses(&self, locality: &LocalityLbEndpoints) -> Vec<String> {
         locality
             .lb_endpoints
             .iter()
-            .filter(|it| panics || gets_requests(it))
+            .filter(|endpoint| self.is_in_panic_mode || gets_requests(endpoint))
             .filter_map(address)
-            .collect::<Vec<_>>()
-    };
-    // Group by object, since each zone may be its own locality. An object without endpoints leaves its share to the
-    // others.
-    let mut found: Vec<(String, u32, Vec<String>)> = Vec::new();
-    // Only the first priority with endpoints gets requests while those are healthy.
-    let first = localities
-        .iter()
-        .filter(|it| !endpoints(it).is_empty())
-        .map(|it| it.priority)
-        .min();
-    for locality in localities {
-        let name = locality
-            .metadata
-            .as_ref()
-            .and_then(backend_name)
-            .unwrap_or_else(|| name.to_owned());
-        let endpoints = endpoints(locality);
-        let weight = if panics {
-            // Envoy ignores priorities and the weights of localities.
-            let weights = locality
-                .lb_endpoints
-                .iter()
-                .map(|it| it.load_balancing_weight.map_or(1, |it| it.value));
-            weights.fold(0, u32::saturating_add)
-        } else if endpoints.is_empty() || Some(locality.priority) != first {
-            0
-        } else {
-            locality.load_balancing_weight.map_or(1, |it| it.value)
-        };
-        match found.iter_mut().find(|(known, ..)| *known == name) {
-            Some((_, weights, all)) => {
-                *weights = weights.saturating_add(weight);
-                all.extend(endpoints);
-            }
-            None => found.push((name, weight, endpoints)),
-        }
+            .collect()
     }
-    let total: u32 = found.iter().map(|(_, weight, _)| weight).sum();
-    let addresses = found.iter().flat_map(|(.., endpoints)| endpoints);
-    // From EDS, Envoy keeps one endpoint for each address.
-    let count = if uses_eds {
-        addresses.collect::<BTreeSet<_>>().len()
-    } else {
-        addresses.count()
-    };
-    let admins = admins(context, ir_key);
-    let trouble = match count {
-        0 => Some("no endpoint is ready".to_owned()),
-        _ => all_refuse_message(&admins, name, count).filter(|_| use_counters),
-    };
-    // If every request fails, notes on single endpoints add nothing.
-    let seen = if trouble.is_none() {
-        let has_fallback = localities
+
+    /// How many endpoints get requests.
+    fn count_used(&self) -> usize {
+        let addresses = self
+            .localities
             .iter()
-            .any(|it| !endpoints(it).is_empty() && Some(it.priority) != first);
-        EndpointObservations::new(&admins, name, count, threshold, has_fallback)
-    } else {
-        EndpointObservations::default()
-    };
-    let unready = "no endpoint is ready, so Envoy is in panic mode and sends to the unready endpoints anyway; \
-                   `healthCheck.panicThreshold: 0` in a BackendTrafficPolicy turns this off";
-    let seen = if panics {
-        EndpointObservations {
-            unhealthy: Some(unready.to_owned()),
-            ..seen
+            .flat_map(|locality| self.used_addresses(locality));
+        // From EDS, Envoy keeps one endpoint for each address.
+        if self.uses_eds {
+            addresses.collect::<BTreeSet<_>>().len()
+        } else {
+            addresses.count()
         }
-    } else {
-        seen
-    };
-    let seen = if use_counters {
-        seen
-    } else {
-        EndpointObservations {
-            failing: BTreeMap::new(),
-            ..seen
-        }
-    };
-    if found.is_empty() {
-        return vec![TracedBackend { trouble, ..bare }];
     }
-    let backend = |(name, weight, endpoints): (String, u32, Vec<String>)| {
-        let percent = percent.saturating_mul(weight).checked_div(total).unwrap_or(percent);
-        let notes = seen.notes_for(&endpoints);
-        let endpoints = endpoints
-            .into_iter()
-            .filter(|it| it.split(':').next() != Some(ASSUMED_ADDRESS) || context.live.is_some())
-            .collect();
-        TracedBackend {
-            name,
-            percent,
-            endpoints,
-            trouble: trouble.clone(),
-            panic_mode: panics,
-            notes,
-            ..bare.clone()
+
+    /// The priorities that have endpoints. Only the first gets requests while its endpoints are healthy.
+    fn priorities(&self) -> BTreeSet<u32> {
+        self.localities
+            .iter()
+            .filter(|locality| !self.used_addresses(locality).is_empty())
+            .map(|locality| locality.priority)
+            .collect()
+    }
+
+    /// Groups the localities by backend, since each zone may be its own locality. A backend without endpoints leaves
+    /// its share to the others.
+    fn by_backend(&self, cluster: &str) -> Vec<BackendShare> {
+        let first_priority = self.priorities().first().copied();
+        let mut shares: Vec<BackendShare> = Vec::new();
+        for locality in &self.localities {
+            let backend = locality.metadata.as_ref().and_then(backend_name);
+            let name = backend.unwrap_or_else(|| cluster.to_owned());
+            let addresses = self.used_addresses(locality);
+            let weight = if self.is_in_panic_mode {
+                // Envoy ignores priorities and the weights of localities.
+                sum_of_endpoint_weights(locality)
+            } else if addresses.is_empty() || Some(locality.priority) != first_priority {
+                0
+            } else {
+                locality.load_balancing_weight.map_or(1, |weight| weight.value)
+            };
+
+            match shares.iter_mut().find(|share| share.name == name) {
+                Some(share) => {
+                    share.weight = share.weight.saturating_add(weight);
+                    share.addresses.extend(addresses);
+                }
+                None => shares.push(BackendShare {
+                    name,
+                    weight,
+                    addresses,
+                }),
+            }
         }
-    };
-    found.into_iter().map(backend).collect()
+        shares
+    }
+}
+
+fn sum_of_endpoint_weights(locality: &LocalityLbEndpoints) -> u32 {
+    locality
+        .lb_endpoints
+        .iter()
+        .map(|endpoint| endpoint.load_balancing_weight.map_or(1, |weight| weight.value))
+        .fold(0, u32::saturating_add)
 }
 
 fn gets_requests(endpoint: &LbEndpoint) -> bool {
@@ -192,13 +265,13 @@ pub(crate) fn format_address(address: &Socket) -> Option<String> {
     }
 }
 
-/// `Service shop/cart:80`.
-fn backend_name(metadata: &Metadata) -> Option<String> {
+/// The backend that a locality's metadata names: `Service shop/cart:80`.
+pub(crate) fn backend_name(metadata: &Metadata) -> Option<String> {
     let (object, port) = object_in_metadata(metadata)?;
-    Some(format!(
-        "{object}{}",
-        port.map(|port| format!(":{port}")).unwrap_or_default()
-    ))
+    match port {
+        Some(port) => Some(format!("{object}:{port}")),
+        None => Some(object.to_string()),
+    }
 }
 
 /// The admin interface data of a fleet's proxies, for the ones that were queried.
@@ -215,20 +288,61 @@ fn admins<'a>(context: &ExplainContext<'a>, ir_key: &str) -> Vec<&'a AdminFacts>
 
 /// A message if a proxy reports that all endpoints refuse connections.
 fn all_refuse_message(admins: &[&AdminFacts], cluster: &str, endpoints: usize) -> Option<String> {
-    admins.iter().find_map(|admin| {
-        let failed = failing_endpoints(admin, cluster).filter_map(|it| match it.what {
-            EndpointFailure::Refuses { attempts, seconds: _ } => Some(attempts),
-            _ => None,
-        });
-        let failed: Vec<u64> = failed.collect();
-        let attempts: u64 = failed.iter().sum();
-        let last = if attempts == 1 {
-            "the last attempt".to_owned()
-        } else {
-            format!("the last {attempts} attempts")
-        };
-        (failed.len() >= endpoints).then(|| format!("no endpoint accepts connections: {last} failed"))
-    })
+    for admin in admins {
+        let mut refusing = 0;
+        let mut total_attempts = 0;
+        for endpoint in failing_endpoints(admin, cluster) {
+            if let EndpointFailure::Refuses { attempts, seconds: _ } = endpoint.what {
+                refusing += 1;
+                total_attempts += attempts;
+            }
+        }
+
+        if refusing >= endpoints {
+            let last_attempts = match total_attempts {
+                1 => "the last attempt".to_owned(),
+                attempts => format!("the last {attempts} attempts"),
+            };
+            return Some(format!("no endpoint accepts connections: {last_attempts} failed"));
+        }
+    }
+    None
+}
+
+/// A message if a proxy reports fewer healthy endpoints than the `ready` ones. Envoy leaves unready endpoints out of
+/// the share that is healthy.
+fn unhealthy_message(
+    admins: &[&AdminFacts],
+    cluster: &str,
+    endpoints: &ClusterEndpoints,
+    ready: usize,
+) -> Option<String> {
+    let counts = admins.iter().filter_map(|admin| admin.endpoints.get(cluster));
+    let healthy = counts.map(|count| count.healthy).min()?;
+    if healthy >= ready {
+        return None;
+    }
+    let mut message = format!("{healthy} of {ready} endpoints are healthy, based on health checks and earlier errors");
+
+    // A healthy fallback prevents panic mode, and the count doesn't say which priority is healthy.
+    let threshold = endpoints.panic_threshold;
+    let is_below_threshold = healthy as f64 * 100.0 < threshold * ready as f64;
+    let has_fallback = endpoints.priorities().len() > 1;
+    if is_below_threshold && (healthy == 0 || !has_fallback) {
+        message.push_str(&format!(
+            ", so Envoy is in panic mode and sends to all of them (`healthCheck.panicThreshold` is {threshold})"
+        ));
+    }
+    Some(message)
+}
+
+/// The endpoints of `cluster` that any proxy reports as failing.
+fn failing_by_address<'a>(admins: &[&'a AdminFacts], cluster: &'a str) -> BTreeMap<&'a str, &'a FailingEndpoint> {
+    admins
+        .iter()
+        .flat_map(|admin| failing_endpoints(admin, cluster))
+        .map(|endpoint| (endpoint.address.as_str(), endpoint))
+        .collect()
 }
 
 /// The proxies' recent observations of a cluster in which some endpoints take requests.
@@ -240,46 +354,19 @@ struct EndpointObservations<'a> {
     unhealthy: Option<String>,
 }
 
-impl<'a> EndpointObservations<'a> {
-    /// `endpoints` is the number of ready ones, since Envoy leaves the others out of the share that is healthy.
-    fn new(admins: &[&'a AdminFacts], cluster: &'a str, endpoints: usize, threshold: f64, has_fallback: bool) -> Self {
-        let found = admins
-            .iter()
-            .flat_map(|admin| failing_endpoints(admin, cluster))
-            .map(|it| (it.address.as_str(), it));
-        let healthy = admins
-            .iter()
-            .filter_map(|admin| admin.endpoints.get(cluster))
-            .map(|count| count.healthy)
-            .min();
-        let unhealthy = healthy.filter(|healthy| *healthy < endpoints).map(|healthy| {
-            let why = "based on health checks and earlier errors";
-            // A healthy fallback prevents panic mode, and the count doesn't say which priority is healthy.
-            let panics = healthy as f64 * 100.0 < threshold * endpoints as f64 && (healthy == 0 || !has_fallback);
-            let panic = if panics {
-                format!(
-                    ", so Envoy is in panic mode and sends to all of them (`healthCheck.panicThreshold` is {threshold})"
-                )
-            } else {
-                String::new()
-            };
-            format!("{healthy} of {endpoints} endpoints are healthy, {why}{panic}")
-        });
-        Self {
-            failing: found.collect(),
-            unhealthy,
-        }
-    }
-
+impl EndpointObservations<'_> {
     /// The notes for a backend with these endpoints.
-    fn notes_for(&self, endpoints: &[String]) -> Vec<String> {
-        let ailing = endpoints
-            .iter()
-            .filter_map(|address| self.failing.get(address.as_str()));
-        ailing
-            .map(|it| describe_failure(it))
-            .chain(self.unhealthy.clone())
-            .collect()
+    fn notes_for(&self, addresses: &[String]) -> Vec<String> {
+        let mut notes = Vec::new();
+        for address in addresses {
+            if let Some(endpoint) = self.failing.get(address.as_str()) {
+                notes.push(describe_failure(endpoint));
+            }
+        }
+        if let Some(message) = &self.unhealthy {
+            notes.push(message.clone());
+        }
+        notes
     }
 }
 

@@ -56,39 +56,48 @@ pub(super) fn prepare_request(
 ) -> Result<PreparedRequest, LocalRejection> {
     let mut request = request.clone();
     apply_early_mutations(manager, &mut request);
-    let detection = Detection::of(manager);
-    let given = if detection.trust == ClientTrust::NoProxy {
-        None
-    } else {
-        request.header(FORWARDED_PROTO)
-    };
-    let proto = given.unwrap_or_else(|| connection_protocol(manager, &request).to_owned());
-    request.secure = match proto.to_ascii_lowercase().as_str() {
-        "https" => true,
-        "http" => false,
-        _ => request.secure,
-    };
-    let replaced = request
-        .header(FORWARDED_PROTO)
-        .filter(|given| !given.eq_ignore_ascii_case(&proto));
-    let changes = replaced.map(|given| format!("replaces {FORWARDED_PROTO} {given} with {proto}, because {UNTRUSTED}"));
-    set(&mut request, FORWARDED_PROTO, proto);
-    let DetectedClient {
-        description: client,
-        address,
-    } = detect_client(&detection, &request)?;
+
+    let detection = Detection::from_manager(manager);
+    let changes = set_forwarded_proto(manager, &detection.trust, &mut request);
+    let client = detect_client(&detection, &request)?;
     if detection.appends_peer {
         append_client(&mut request);
     }
     if uses_remote_address(manager) {
-        set_external_address(&mut request, address);
+        set_external_address(&mut request, client.address);
     }
+
     Ok(PreparedRequest {
         request,
-        client,
-        address,
-        changes: changes.into_iter().collect(),
+        client: client.description,
+        address: client.address,
+        changes,
     })
+}
+
+/// Sets `x-forwarded-proto` and the request's scheme. Returns a line for the report if that replaces the client's value.
+fn set_forwarded_proto(manager: &HttpConnectionManager, trust: &ClientTrust, request: &mut Request) -> Vec<String> {
+    let given = request.header(FORWARDED_PROTO);
+    let proto = match &given {
+        Some(given) if *trust != ClientTrust::NoProxy => given.clone(),
+        _ => connection_protocol(manager, request).to_owned(),
+    };
+    match proto.to_ascii_lowercase().as_str() {
+        "https" => request.secure = true,
+        "http" => request.secure = false,
+        _ => {}
+    }
+
+    let mut changes = Vec::new();
+    if let Some(given) = given
+        && !given.eq_ignore_ascii_case(&proto)
+    {
+        changes.push(format!(
+            "replaces {FORWARDED_PROTO} {given} with {proto}, because {UNTRUSTED}"
+        ));
+    }
+    set_header(request, FORWARDED_PROTO, proto);
+    changes
 }
 
 /// `request` as filters see it. If Envoy doesn't set `x-envoy-external-address` before routing, a filter does.
@@ -100,26 +109,28 @@ pub(super) fn with_external_address(request: &Request, client: Option<IpAddr>) -
 
 /// Whether `action` is the mutation that [`with_external_address`] predicts.
 pub(super) fn writes_external_address(action: &Action) -> bool {
-    matches!(action, Action::Append(option) if option.header.as_ref().is_some_and(|it| it.key == EXTERNAL_ADDRESS))
+    matches!(action, Action::Append(option) if option.header.as_ref().is_some_and(|header| header.key == EXTERNAL_ADDRESS))
 }
 
 fn set_external_address(request: &mut Request, client: Option<IpAddr>) {
-    remove(request, |name| name == EXTERNAL_ADDRESS);
+    remove_headers(request, |name| name == EXTERNAL_ADDRESS);
     match client {
-        Some(client) => set(request, EXTERNAL_ADDRESS, client.to_string()),
+        Some(client) => set_header(request, EXTERNAL_ADDRESS, client.to_string()),
         None => request.hidden.push(EXTERNAL_ADDRESS.to_owned()),
     }
 }
 
 /// Whether Envoy acts as an edge proxy. After a patch, this can differ from [`ClientTrust::is_edge`].
 fn uses_remote_address(manager: &HttpConnectionManager) -> bool {
-    manager.use_remote_address.is_some_and(|it| it.value)
+    manager.use_remote_address.is_some_and(|flag| flag.value)
 }
 
-/// The client's address, if it is that of the connection.
-fn of_connection(request: &Request) -> String {
-    let from = request.from.map(|from| format!("{from}, ")).unwrap_or_default();
-    format!("{from}the source address of the connection")
+/// Describes the client's address, if it is that of the connection.
+fn describe_source_address(request: &Request) -> String {
+    match request.from {
+        Some(from) => format!("{from}, the source address of the connection"),
+        None => "the source address of the connection".to_owned(),
+    }
 }
 
 /// The protocol of the client's connection. The destination port in a PROXY header is taken to be the port of the URL.
@@ -136,7 +147,7 @@ fn connection_protocol(manager: &HttpConnectionManager, request: &Request) -> &'
 pub(super) fn within_header_limit(manager: &HttpConnectionManager, request: &Request) -> Result<(), LocalRejection> {
     let limit = manager
         .max_request_headers_kb
-        .map_or(DEFAULT_HEADER_LIMIT_KIB, |it| it.value);
+        .map_or(DEFAULT_HEADER_LIMIT_KIB, |limit| limit.value);
     let headers: usize = request
         .headers
         .iter()
@@ -158,16 +169,14 @@ pub(super) fn without_underscores(
     manager: &HttpConnectionManager,
     request: &mut Request,
 ) -> Result<(), LocalRejection> {
-    let options = manager.common_http_protocol_options.as_ref();
-    let odd = |(name, _): &(String, String)| name.contains('_');
-    match options
-        .map(|it| it.headers_with_underscores_action())
-        .unwrap_or_default()
-    {
+    let Some(options) = &manager.common_http_protocol_options else {
+        return Ok(());
+    };
+    match options.headers_with_underscores_action() {
         Underscores::Allow => {}
-        Underscores::DropHeader => request.headers.retain(|header| !odd(header)),
+        Underscores::DropHeader => request.headers.retain(|(name, _)| !name.contains('_')),
         Underscores::RejectRequest => {
-            if let Some((name, _)) = request.headers.iter().find(|header| odd(header)) {
+            if let Some((name, _)) = request.headers.iter().find(|(name, _)| name.contains('_')) {
                 return Err(LocalRejection {
                     status: 400,
                     why: format!("the header {name} has an underscore in its name"),
@@ -187,11 +196,11 @@ fn append_client(request: &mut Request) {
             request.hidden.push(FORWARDED_FOR.to_owned());
         }
         Some(from) => {
-            let before = request
-                .header(FORWARDED_FOR)
-                .map(|before| before + ",")
-                .unwrap_or_default();
-            set(request, FORWARDED_FOR, format!("{before}{from}"));
+            let addresses = match request.header(FORWARDED_FOR) {
+                Some(earlier) => format!("{earlier},{from}"),
+                None => from.to_string(),
+            };
+            set_header(request, FORWARDED_FOR, addresses);
         }
     }
 }
@@ -206,54 +215,62 @@ struct Detection {
 }
 
 impl Detection {
-    fn of(manager: &HttpConnectionManager) -> Self {
-        let new = |trust, appends_peer| Self {
+    const fn new(trust: ClientTrust, appends_peer: bool) -> Self {
+        Self {
             trust,
             appends_peer,
             rejection_status: 403,
-        };
-        if uses_remote_address(manager) {
-            return new(
-                ClientTrust::of_hops(manager.xff_num_trusted_hops),
-                !manager.skip_xff_append,
-            );
         }
-        // Without `use_remote_address`, Envoy's count of hops doesn't include the peer.
-        let with_peer = |hops: u32| ClientTrust::of_hops(hops.saturating_add(1));
-        let Some(config) = manager
-            .original_ip_detection_extensions
-            .first()
-            .and_then(|it| it.typed_config.as_ref())
-        else {
-            return new(with_peer(manager.xff_num_trusted_hops), false);
+    }
+
+    fn from_manager(manager: &HttpConnectionManager) -> Self {
+        if uses_remote_address(manager) {
+            let trust = ClientTrust::from_hops(manager.xff_num_trusted_hops);
+            return Self::new(trust, !manager.skip_xff_append);
+        }
+
+        let extension = manager.original_ip_detection_extensions.first();
+        let Some(config) = extension.and_then(|extension| extension.typed_config.as_ref()) else {
+            return Self::new(trust_peer_and_hops(manager.xff_num_trusted_hops), false);
         };
         if config.type_url.ends_with(".CustomHeaderConfig") {
-            let CustomHeaderConfig {
-                header_name,
-                reject_with_status,
-                ..
-            } = CustomHeaderConfig::decode(&*config.value).unwrap_or_default();
-            let status = reject_with_status.and_then(|status| u32::try_from(status.code).ok());
-            return Self {
-                trust: ClientTrust::Header {
-                    name: header_name,
-                    is_required: status.is_some(),
-                },
-                appends_peer: false,
-                rejection_status: status.unwrap_or(403),
-            };
+            Self::from_custom_header(CustomHeaderConfig::decode(&*config.value).unwrap_or_default())
+        } else {
+            Self::from_xff(XffConfig::decode(&*config.value).unwrap_or_default())
         }
+    }
+
+    fn from_custom_header(config: CustomHeaderConfig) -> Self {
+        let status = config
+            .reject_with_status
+            .and_then(|status| u32::try_from(status.code).ok());
+        Self {
+            trust: ClientTrust::Header {
+                name: config.header_name,
+                is_required: status.is_some(),
+            },
+            appends_peer: false,
+            rejection_status: status.unwrap_or(403),
+        }
+    }
+
+    fn from_xff(config: XffConfig) -> Self {
         let XffConfig {
             xff_num_trusted_hops,
             skip_xff_append,
             xff_trusted_cidrs,
-        } = XffConfig::decode(&*config.value).unwrap_or_default();
+        } = config;
         let trust = match xff_trusted_cidrs {
             Some(trusted) => ClientTrust::Ranges(trusted.cidrs.iter().filter_map(address_range).collect()),
-            None => with_peer(xff_num_trusted_hops),
+            None => trust_peer_and_hops(xff_num_trusted_hops),
         };
-        new(trust, skip_xff_append.is_some_and(|it| !it.value))
+        Self::new(trust, skip_xff_append.is_some_and(|skip| !skip.value))
     }
+}
+
+/// Without `use_remote_address`, Envoy's count of hops doesn't include the peer.
+fn trust_peer_and_hops(hops: u32) -> ClientTrust {
+    ClientTrust::from_hops(hops.saturating_add(1))
 }
 
 /// The client that Envoy detects.
@@ -263,33 +280,34 @@ struct DetectedClient {
     address: Option<IpAddr>,
 }
 
-fn detect_client(detection: &Detection, request: &Request) -> Result<DetectedClient, LocalRejection> {
-    let trust = &detection.trust;
-    let connection = of_connection(request);
-    let Some(header) = trust.header() else {
-        let ignored = format!("{connection}; X-Forwarded-For is ignored, because {UNTRUSTED}");
-        return Ok(DetectedClient {
-            description: request.header(FORWARDED_FOR).map(|_| ignored),
-            address: request.from,
-        });
-    };
-    let detected = |description, address| {
-        Ok(DetectedClient {
+impl DetectedClient {
+    const fn described(description: String, address: Option<IpAddr>) -> Self {
+        Self {
             description: Some(description),
             address,
-        })
+        }
+    }
+}
+
+fn detect_client(detection: &Detection, request: &Request) -> Result<DetectedClient, LocalRejection> {
+    let trust = &detection.trust;
+    let Some(header) = trust.header() else {
+        return Ok(client_without_trusted_proxy(request));
     };
-    if request.hidden.iter().any(|it| it.eq_ignore_ascii_case(header)) {
-        return detected(
-            format!("depends on the value that `earlyRequestHeaders` writes to {header}"),
-            None,
-        );
+
+    if request.hidden.iter().any(|name| name.eq_ignore_ascii_case(header)) {
+        let description = format!("depends on the value that `earlyRequestHeaders` writes to {header}");
+        return Ok(DetectedClient::described(description, None));
     }
     if matches!(trust, ClientTrust::Ranges(_)) && request.from.is_none() {
-        return detected("depends on the source address: set it with --client".to_owned(), None);
+        let description = "depends on the source address: set it with --client".to_owned();
+        return Ok(DetectedClient::described(description, None));
     }
-    if let Some(address) = trust.client_in(&request.header(header).unwrap_or_default(), request.from) {
-        return detected(format!("{address}, from the header {header}"), Some(address));
+
+    let value = request.header(header).unwrap_or_default();
+    if let Some(address) = trust.client_in(&value, request.from) {
+        let description = format!("{address}, from the header {header}");
+        return Ok(DetectedClient::described(description, Some(address)));
     }
     if matches!(trust, ClientTrust::Header { is_required: true, .. }) {
         return Err(LocalRejection {
@@ -298,7 +316,23 @@ fn detect_client(detection: &Detection, request: &Request) -> Result<DetectedCli
             fix: "send the header that `spec.clientIPDetection.customHeader` of the ClientTrafficPolicy names",
         });
     }
-    detected(connection, request.from)
+    Ok(DetectedClient::described(
+        describe_source_address(request),
+        request.from,
+    ))
+}
+
+/// The client if Envoy trusts no header. It is described only if the request tries to name another one.
+fn client_without_trusted_proxy(request: &Request) -> DetectedClient {
+    if request.header(FORWARDED_FOR).is_none() {
+        return DetectedClient {
+            description: None,
+            address: request.from,
+        };
+    }
+    let source = describe_source_address(request);
+    let description = format!("{source}; X-Forwarded-For is ignored, because {UNTRUSTED}");
+    DetectedClient::described(description, request.from)
 }
 
 /// Whether `address` lies in `range`.
@@ -307,7 +341,7 @@ pub(super) fn cidr_contains(range: &CidrRange, address: IpAddr) -> bool {
 }
 
 fn address_range(range: &CidrRange) -> Option<AddressRange> {
-    let length = u8::try_from(range.prefix_len.map_or(0, |it| it.value)).ok()?;
+    let length = u8::try_from(range.prefix_len.map_or(0, |length| length.value)).ok()?;
     Some(AddressRange {
         address: range.address_prefix.parse().ok()?,
         length,
@@ -316,27 +350,28 @@ fn address_range(range: &CidrRange) -> Option<AddressRange> {
 
 /// Applies the listener's early header mutations, which run before Envoy detects the client and sets its own headers.
 fn apply_early_mutations(manager: &HttpConnectionManager, request: &mut Request) {
-    let configs = manager
-        .early_header_mutation_extensions
-        .iter()
-        .filter_map(|it| it.typed_config.as_ref());
-    let mutations = configs
-        .filter_map(|config| HeaderMutation::decode(&*config.value).ok())
-        .flat_map(|it| it.mutations);
-    for action in mutations.filter_map(|mutation| mutation.action) {
-        match action {
-            Action::Remove(name) => remove(request, |other| other.eq_ignore_ascii_case(&name)),
-            Action::RemoveOnMatch(matched) => {
-                let matches = |name: &str| {
-                    matched
-                        .key_matcher
-                        .as_ref()
-                        .is_some_and(|it| string_matches(it, name) == Some(true))
-                };
-                remove(request, matches);
-            }
-            Action::Append(option) => append_header(request, &option),
+    for extension in &manager.early_header_mutation_extensions {
+        let Some(config) = &extension.typed_config else {
+            continue;
+        };
+        let Ok(config) = HeaderMutation::decode(&*config.value) else {
+            continue;
+        };
+        for action in config.mutations.into_iter().filter_map(|mutation| mutation.action) {
+            apply_mutation(&action, request);
         }
+    }
+}
+
+fn apply_mutation(action: &Action, request: &mut Request) {
+    match action {
+        Action::Remove(removed) => remove_headers(request, |name| name.eq_ignore_ascii_case(removed)),
+        Action::RemoveOnMatch(removed) => {
+            if let Some(matcher) = &removed.key_matcher {
+                remove_headers(request, |name| string_matches(matcher, name) == Some(true));
+            }
+        }
+        Action::Append(option) => append_header(request, option),
     }
 }
 
@@ -348,21 +383,25 @@ fn append_header(request: &mut Request, option: &HeaderValueOption) {
     if value.as_deref() == Some("") && !option.keep_empty_value {
         return;
     }
-    let is_there = request.header(&name).is_some();
+
+    let exists = request.header(&name).is_some();
     match option.append_action() {
-        HeaderAppendAction::AddIfAbsent if is_there => return,
-        HeaderAppendAction::OverwriteIfExists if !is_there => return,
+        HeaderAppendAction::AddIfAbsent if exists => return,
+        HeaderAppendAction::OverwriteIfExists if !exists => return,
         HeaderAppendAction::AppendIfExistsOrAdd | HeaderAppendAction::AddIfAbsent => {}
         HeaderAppendAction::OverwriteIfExistsOrAdd | HeaderAppendAction::OverwriteIfExists => {
-            remove(request, |other| other == name);
+            remove_headers(request, |other| other == name);
         }
     }
-    if value.is_none() {
-        request.hidden.push(name.clone());
+
+    match value {
+        Some(value) => request.headers.push((name, value)),
+        // The header is present, but only Envoy knows its value.
+        None => {
+            request.hidden.push(name.clone());
+            request.headers.push((name, header.value.clone()));
+        }
     }
-    request
-        .headers
-        .push((name, value.unwrap_or_else(|| header.value.clone())));
 }
 
 /// The value that `format` gives, if it is plain text or a copy of one header. Only Envoy can evaluate other command
@@ -372,16 +411,19 @@ fn expand_format(format: &str, request: &Request) -> Option<String> {
         return Some(format.replace("%%", "%"));
     }
     let source = format.strip_prefix("%REQ(")?.strip_suffix(")%")?.to_ascii_lowercase();
-    let is_known = !source.contains([':', '?', '%']) && !request.hidden.contains(&source);
-    is_known.then(|| request.values(&source).first().copied().unwrap_or_default().to_owned())
+    if source.contains([':', '?', '%']) || request.hidden.contains(&source) {
+        return None;
+    }
+    let value = request.values(&source).first().copied().unwrap_or_default();
+    Some(value.to_owned())
 }
 
-fn remove(request: &mut Request, is_meant: impl Fn(&str) -> bool) {
+fn remove_headers(request: &mut Request, is_meant: impl Fn(&str) -> bool) {
     request.headers.retain(|(name, _)| !is_meant(name));
     request.hidden.retain(|name| !is_meant(name));
 }
 
-fn set(request: &mut Request, name: &str, value: String) {
+fn set_header(request: &mut Request, name: &str, value: String) {
     request.headers.retain(|(other, _)| other != name);
     request.headers.push((name.to_owned(), value));
 }

@@ -31,12 +31,16 @@ pub(super) enum Handler {
     /// It parses HTTP requests.
     Http(Box<HttpConnectionManager>),
     /// It forwards bytes or datagrams.
-    Forward {
-        /// The name of the filter chain, which is that of its IR route; empty for UDP.
-        chain: String,
-        clusters: Vec<String>,
-        terminates_tls: bool,
-    },
+    Forward(ForwardingChain),
+}
+
+/// A filter chain, or a UDP listener, that forwards bytes or datagrams.
+#[derive(Debug)]
+pub(super) struct ForwardingChain {
+    /// The name of the filter chain, which is that of its IR route; empty for UDP.
+    pub(super) name: String,
+    pub(super) clusters: Vec<String>,
+    pub(super) terminates_tls: bool,
 }
 
 /// Why nothing can be sent over a connection.
@@ -64,149 +68,180 @@ pub(super) fn match_listener(
     request: &Request,
 ) -> Result<MatchedListener, ConnectionFailure> {
     let is_udp = request.protocol == request::Protocol::Udp;
-    let listeners = table.of(ResourceType::Listener);
-    let listener = listeners
-        .iter()
-        .filter_map(|resource| Listener::decode(resource.body.as_ref()).ok())
-        .find(|listener| socket(listener) == Some((if is_udp { Protocol::Udp } else { Protocol::Tcp }, port)))
-        .ok_or(ConnectionFailure::NoListener)?;
-    let proxy_protocol = listener_filters(&listener).find(|config| config.type_url.ends_with(".ProxyProtocol"));
-    let proxy_protocol = proxy_protocol.and_then(|config| ProxyProtocol::decode(config.value.as_slice()).ok());
+    let protocol = if is_udp { Protocol::Udp } else { Protocol::Tcp };
+    let listener = find_listener(table, protocol, port).ok_or(ConnectionFailure::NoListener)?;
+
+    let proxy_protocol = proxy_protocol(&listener);
     if request.proxy_header && proxy_protocol.is_none() {
         return Err(ConnectionFailure::UnexpectedProxyHeader);
     }
     if is_udp {
-        let clusters = listener_filters(&listener).filter_map(udp_clusters).collect();
-        let handler = Handler::Forward {
-            chain: String::new(),
-            clusters,
-            terminates_tls: false,
-        };
-        return Ok(MatchedListener {
-            listener: listener.name,
-            requires: Vec::new(),
-            handler,
-        });
+        return Ok(match_udp_listener(listener));
     }
-    let inspects_tls = listener_filters(&listener).any(|config| config.type_url.ends_with(".TlsInspector"));
-    let Some(chain) = chain(&listener, request.sni()) else {
+
+    let Some(chain) = select_chain(&listener, request.sni()) else {
+        if request.secure {
+            return Err(ConnectionFailure::NoFilterChain);
+        }
         let is_http = listener.filter_chains.iter().all(|chain| manager(chain).is_some());
-        return Err(if request.secure {
-            ConnectionFailure::NoFilterChain
-        } else {
-            ConnectionFailure::TlsMismatch { is_http }
-        });
+        return Err(ConnectionFailure::TlsMismatch { is_http });
     };
-    let terminates_tls = chain.transport_socket.is_some();
-    let handler = match manager(chain) {
-        Some(_) if !request.protocol.is_http() => return Err(ConnectionFailure::OnlyHttp),
-        Some(_) if terminates_tls != request.secure => return Err(ConnectionFailure::TlsMismatch { is_http: true }),
-        Some(manager) => Handler::Http(manager),
-        // A TCP route forwards TLS like any other bytes.
-        None if (terminates_tls || inspects_tls) && !request.secure => {
-            return Err(ConnectionFailure::TlsMismatch { is_http: false });
-        }
-        None => {
-            let clusters = chain.filters.iter().flat_map(tcp_clusters).collect();
-            Handler::Forward {
-                chain: chain.name.clone(),
-                clusters,
-                terminates_tls,
-            }
-        }
-    };
+    let handler = chain_handler(&listener, chain, request)?;
     let needs_proxy_header = proxy_protocol.is_some_and(|config| !config.allow_requests_without_proxy_protocol);
-    let requires = requirements(chain, needs_proxy_header, request);
     Ok(MatchedListener {
         listener: listener.name.clone(),
-        requires,
+        requires: requirements(chain, needs_proxy_header, request),
         handler,
     })
 }
 
+fn find_listener(table: &XdsResources, protocol: Protocol, port: u32) -> Option<Listener> {
+    table
+        .of(ResourceType::Listener)
+        .iter()
+        .filter_map(|resource| Listener::decode(resource.body.as_ref()).ok())
+        .find(|listener| socket(listener) == Some((protocol, port)))
+}
+
+/// The listener's settings for the PROXY protocol, if it accepts that.
+fn proxy_protocol(listener: &Listener) -> Option<ProxyProtocol> {
+    let config = listener_filters(listener).find(|config| config.type_url.ends_with(".ProxyProtocol"))?;
+    ProxyProtocol::decode(config.value.as_slice()).ok()
+}
+
+/// A UDP listener has no filter chains: a listener filter forwards the datagrams.
+fn match_udp_listener(listener: Listener) -> MatchedListener {
+    let handler = Handler::Forward(ForwardingChain {
+        name: String::new(),
+        clusters: listener_filters(&listener).filter_map(udp_clusters).collect(),
+        terminates_tls: false,
+    });
+    MatchedListener {
+        listener: listener.name,
+        requires: Vec::new(),
+        handler,
+    }
+}
+
+/// What `chain` does with the connection of `request`, if both use the same protocol.
+fn chain_handler(listener: &Listener, chain: &FilterChain, request: &Request) -> Result<Handler, ConnectionFailure> {
+    let terminates_tls = chain.transport_socket.is_some();
+    if let Some(manager) = manager(chain) {
+        if !request.protocol.is_http() {
+            return Err(ConnectionFailure::OnlyHttp);
+        }
+        if terminates_tls != request.secure {
+            return Err(ConnectionFailure::TlsMismatch { is_http: true });
+        }
+        return Ok(Handler::Http(manager));
+    }
+
+    // Only a client without TLS can be wrong here: a TCP route forwards TLS like any other bytes.
+    let inspects_tls = listener_filters(listener).any(|config| config.type_url.ends_with(".TlsInspector"));
+    if (terminates_tls || inspects_tls) && !request.secure {
+        return Err(ConnectionFailure::TlsMismatch { is_http: false });
+    }
+    Ok(Handler::Forward(ForwardingChain {
+        name: chain.name.clone(),
+        clusters: chain.filters.iter().flat_map(tcp_clusters).collect(),
+        terminates_tls,
+    }))
+}
+
 /// What a connection needs to get through `chain`, in the order in which Envoy checks it.
 fn requirements(chain: &FilterChain, needs_proxy_header: bool, request: &Request) -> Vec<Requirement> {
-    let has_names = chain
-        .filter_chain_match
-        .as_ref()
-        .is_some_and(|it| !it.server_names.is_empty());
-    let tls = chain
-        .transport_socket
-        .as_ref()
-        .and_then(|socket| match socket.config_type.as_ref()? {
-            transport_socket::ConfigType::TypedConfig(config) => DownstreamTlsContext::decode(&*config.value).ok(),
-        });
-    let needs_certificate = tls
-        .and_then(|tls| tls.require_client_certificate)
-        .is_some_and(|it| it.value);
-    let proxy_header = needs_proxy_header.then(|| Requirement {
-        kind: RequirementKind::ProxyHeader,
-        text: "a PROXY protocol header, which a load balancer sends (`proxyProtocol` of a ClientTrafficPolicy)"
-            .to_owned(),
-        met: request.proxy_header,
-    });
-    let server_name = has_names.then(|| Requirement {
-        kind: RequirementKind::ServerName,
-        text: format!("a matching server name (SNI), here {}", request.sni()),
-        met: true,
-    });
-    let certificate = needs_certificate.then(|| Requirement {
-        kind: RequirementKind::ClientCertificate,
-        text:
-            "a client certificate (`tls.clientValidation` of a ClientTrafficPolicy, or `tls.frontend` of the Gateway)"
+    let mut requirements = Vec::new();
+    if needs_proxy_header {
+        requirements.push(Requirement {
+            kind: RequirementKind::ProxyHeader,
+            text: "a PROXY protocol header, which a load balancer sends (`proxyProtocol` of a ClientTrafficPolicy)"
                 .to_owned(),
-        met: request.client_certificate,
-    });
-    [proxy_header, server_name, certificate].into_iter().flatten().collect()
+            met: request.proxy_header,
+        });
+    }
+    if !server_names(chain).is_empty() {
+        requirements.push(Requirement {
+            kind: RequirementKind::ServerName,
+            text: format!("a matching server name (SNI), here {}", request.sni()),
+            met: true,
+        });
+    }
+    if requires_client_certificate(chain) {
+        let text =
+            "a client certificate (`tls.clientValidation` of a ClientTrafficPolicy, or `tls.frontend` of the Gateway)";
+        requirements.push(Requirement {
+            kind: RequirementKind::ClientCertificate,
+            text: text.to_owned(),
+            met: request.client_certificate,
+        });
+    }
+    requirements
+}
+
+fn requires_client_certificate(chain: &FilterChain) -> bool {
+    if let Some(socket) = &chain.transport_socket
+        && let Some(transport_socket::ConfigType::TypedConfig(config)) = &socket.config_type
+        && let Ok(tls) = DownstreamTlsContext::decode(&*config.value)
+    {
+        return tls.require_client_certificate.is_some_and(|required| required.value);
+    }
+    false
 }
 
 impl ConnectionFailure {
     /// `trace`, ending before any request is read.
-    pub(super) fn end_trace(self, trace: Trace) -> Trace {
-        let Request {
-            port, secure, protocol, ..
-        } = trace.request;
-        let name = trace.request.sni();
-        let closed = "the connection is closed";
-        let speaks = |what: &str| format!("the listener on port {port} speaks {what}");
-        let (answer, cause, fixes): (_, _, &[&str]) = match self {
-            Self::NoListener => (
-                "no connection",
-                format!("no proxy listens on port {port}: run `kubectl gateway explain` on the Gateway to see why"),
-                &[],
-            ),
-            Self::NoFilterChain if name.is_empty() => (
-                closed,
-                format!("port {port} requires a server name (SNI), and clients send none to an IP address"),
-                &[
-                    "connect by name, or pass --tls-sni NAME",
-                    "remove the listener's `hostname` if a load balancer connects without a server name",
-                ],
-            ),
-            Self::NoFilterChain => (
-                closed,
-                format!("no listener on port {port} matches the server name {name}"),
-                &[],
-            ),
-            Self::TlsMismatch { .. } if secure => ("TLS fails", speaks("plain HTTP; use http://"), &[]),
-            Self::TlsMismatch { is_http } if is_http || protocol.is_http() => {
-                (closed, speaks("TLS; use https://"), &[])
+    pub(super) fn end_trace(self, mut trace: Trace) -> Trace {
+        let answer = self.answer(&trace.request);
+        let cause = self.cause(&trace.request);
+        trace.fix = self.fixes(&trace.request).iter().map(|&fix| fix.into()).collect();
+        trace.without_answer(answer, cause)
+    }
+
+    /// What the client sees.
+    const fn answer(self, request: &Request) -> &'static str {
+        match self {
+            Self::NoListener => "no connection",
+            Self::TlsMismatch { .. } if request.secure => "TLS fails",
+            Self::NoFilterChain | Self::TlsMismatch { .. } => "the connection is closed",
+            Self::OnlyHttp => "no Route is selected",
+            Self::UnexpectedProxyHeader => "the PROXY header is taken for the client's data",
+        }
+    }
+
+    fn cause(self, request: &Request) -> String {
+        let port = request.port;
+        let speaks = |protocol: &str| format!("the listener on port {port} speaks {protocol}");
+        match self {
+            Self::NoListener => {
+                format!("no proxy listens on port {port}: run `kubectl gateway explain` on the Gateway to see why")
             }
-            Self::TlsMismatch { .. } => (closed, speaks("TLS; use tls://"), &[]),
-            Self::OnlyHttp => ("no Route is selected", speaks("HTTP; use http:// or https://"), &[]),
-            Self::UnexpectedProxyHeader => (
-                "the PROXY header is taken for the client's data",
-                format!("the listener on port {port} doesn't accept the PROXY protocol"),
-                &["disable the PROXY protocol on the load balancer, or set `proxyProtocol` in a ClientTrafficPolicy"],
-            ),
-        };
-        Trace {
-            fix: fixes.iter().map(|&fix| fix.into()).collect(),
-            ..trace.without_answer(answer, cause)
+            Self::NoFilterChain => match request.sni() {
+                "" => format!("port {port} requires a server name (SNI), and clients send none to an IP address"),
+                name => format!("no listener on port {port} matches the server name {name}"),
+            },
+            Self::TlsMismatch { .. } if request.secure => speaks("plain HTTP; use http://"),
+            Self::TlsMismatch { is_http } if is_http || request.protocol.is_http() => speaks("TLS; use https://"),
+            Self::TlsMismatch { .. } => speaks("TLS; use tls://"),
+            Self::OnlyHttp => speaks("HTTP; use http:// or https://"),
+            Self::UnexpectedProxyHeader => format!("the listener on port {port} doesn't accept the PROXY protocol"),
+        }
+    }
+
+    fn fixes(self, request: &Request) -> &'static [&'static str] {
+        match self {
+            Self::NoFilterChain if request.sni().is_empty() => &[
+                "connect by name, or pass --tls-sni NAME",
+                "remove the listener's `hostname` if a load balancer connects without a server name",
+            ],
+            Self::UnexpectedProxyHeader => {
+                &["disable the PROXY protocol on the load balancer, or set `proxyProtocol` in a ClientTrafficPolicy"]
+            }
+            Self::NoListener | Self::NoFilterChain | Self::TlsMismatch { .. } | Self::OnlyHttp => &[],
         }
     }
 }
 
+/// The configurations of the listener's own filters.
 fn listener_filters(listener: &Listener) -> impl Iterator<Item = &Any> {
     listener
         .listener_filters
@@ -230,28 +265,40 @@ fn socket(listener: &Listener) -> Option<(Protocol, u32)> {
 
 /// The filter chain for a server name: the one that names it, the one with the closest wildcard, one for every name, or the
 /// default one (Envoy, `FilterChainMatch`).
-fn chain<'l>(listener: &'l Listener, server_name: &str) -> Option<&'l FilterChain> {
-    let names = |chain: &'l FilterChain| {
-        chain
-            .filter_chain_match
-            .as_ref()
-            .map(|it| it.server_names.as_slice())
-            .unwrap_or_default()
-    };
-    let named = |wanted: &str| {
-        listener
-            .filter_chains
-            .iter()
-            .find(|chain| names(chain).iter().any(|name| name.eq_ignore_ascii_case(wanted)))
-    };
-    let wildcards = server_name
-        .match_indices('.')
-        .map(|(at, _)| format!("*{}", server_name.get(at..).unwrap_or_default()));
-    named(server_name)
-        .filter(|_| !server_name.is_empty())
-        .or_else(|| wildcards.filter_map(|wildcard| named(&wildcard)).next())
-        .or_else(|| listener.filter_chains.iter().find(|chain| names(chain).is_empty()))
-        .or(listener.default_filter_chain.as_ref())
+fn select_chain<'l>(listener: &'l Listener, server_name: &str) -> Option<&'l FilterChain> {
+    if !server_name.is_empty()
+        && let Some(chain) = chain_with_name(listener, server_name)
+    {
+        return Some(chain);
+    }
+
+    let mut rest = server_name;
+    while let Some((_, domain)) = rest.split_once('.') {
+        if let Some(chain) = chain_with_name(listener, &format!("*.{domain}")) {
+            return Some(chain);
+        }
+        rest = domain;
+    }
+
+    let for_every_name = listener
+        .filter_chains
+        .iter()
+        .find(|chain| server_names(chain).is_empty());
+    for_every_name.or(listener.default_filter_chain.as_ref())
+}
+
+fn chain_with_name<'l>(listener: &'l Listener, wanted: &str) -> Option<&'l FilterChain> {
+    listener
+        .filter_chains
+        .iter()
+        .find(|chain| server_names(chain).iter().any(|name| name.eq_ignore_ascii_case(wanted)))
+}
+
+fn server_names(chain: &FilterChain) -> &[String] {
+    match &chain.filter_chain_match {
+        Some(wanted) => &wanted.server_names,
+        None => &[],
+    }
 }
 
 /// The connection manager of a filter chain, if it has one.
@@ -290,7 +337,7 @@ mod tests {
             ],
             ..Listener::default()
         };
-        let found = |listener: &Listener, name: &str| chain(listener, name).map(|chain| chain.name.clone());
+        let found = |listener: &Listener, name: &str| select_chain(listener, name).map(|chain| chain.name.clone());
         for (name, want) in [
             ("a.b.com", "a.b.com,c.com"),
             ("x.b.com", "*.b.com"),

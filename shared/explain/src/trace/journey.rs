@@ -77,6 +77,29 @@ impl Step {
     pub const SEEN: &'static str = "seen";
     /// The name of the step in which the agent published the snapshot.
     pub const SNAPSHOT: &'static str = "snapshot";
+
+    /// A step that is done if it has a time.
+    fn new(name: &str, at: Option<u64>, note: String) -> Self {
+        Self {
+            name: name.to_owned(),
+            done: at.is_some(),
+            at,
+            took: None,
+            note,
+            slowest: false,
+        }
+    }
+
+    /// A step whose time isn't known, even if it is done.
+    fn from_progress(name: &str, progress: Progress) -> Self {
+        match progress {
+            Progress::Done(note) => Self {
+                done: true,
+                ..Self::new(name, None, note)
+            },
+            Progress::NotYet(note) | Progress::Unknown(note) => Self::new(name, None, note),
+        }
+    }
 }
 
 /// When a change reached one proxy.
@@ -118,180 +141,231 @@ impl Journey {
         live: &LiveEvidence,
         scope: &EvidenceScope,
     ) -> Self {
-        // The proxies' current state only applies to the latest change.
-        let now = |index: usize| (index == 0).then_some(scope);
         let is_served = !scope.is_empty();
-        let changes = changes.iter().enumerate();
-        let changes = changes
-            .map(|(index, change)| propagation_of(change, live, now(index), is_served))
-            .collect();
+        let mut propagations = Vec::new();
+        for (index, change) in changes.iter().enumerate() {
+            // The proxies' current state only applies to the latest change.
+            let current_scope = if index == 0 { Some(scope) } else { None };
+            propagations.push(propagation_of(change, live, current_scope, is_served));
+        }
         Self {
             api_version: API_VERSION.to_owned(),
             kind: "Journey".to_owned(),
             object,
             since,
-            changes,
+            changes: propagations,
         }
     }
 }
 
-/// How `change` propagated; `is_served` is whether any fleet uses its object.
+/// How `change` propagated; `is_served` is whether any fleet uses its object. With a `current_scope`, the proxies'
+/// current state shows whether the change has warmed and serves requests.
 fn propagation_of(
     change: &RecordedChange,
     live: &LiveEvidence,
-    now: Option<&EvidenceScope>,
+    current_scope: Option<&EvidenceScope>,
     is_served: bool,
 ) -> Propagation {
+    let mut propagation = Propagation {
+        generation: change.generation,
+        removal: change.removal,
+        steps: steps_in_agent(change, is_served),
+        proxies: Vec::new(),
+        arrived: true,
+        rejected: false,
+    };
+
+    if !change.publications.is_empty() {
+        let acknowledged = propagation.add_delivery_steps(&change.publications, live);
+        if let Some(acknowledged) = acknowledged
+            && let Some(scope) = current_scope
+            && !change.removal
+        {
+            let observations = ProxyObservations::new(&change.publications, acknowledged, live, scope);
+            propagation.add_serving_steps(&observations);
+        }
+    }
+
+    set_durations(&mut propagation.steps);
+    propagation
+}
+
+/// The steps from the write to the snapshot.
+fn steps_in_agent(change: &RecordedChange, is_served: bool) -> Vec<Step> {
     let RecordedChange {
-        generation,
-        removal,
+        generation: _,
+        removal: _,
         written,
         seen,
         translated,
         publications,
     } = change;
-    let step = |name: &str, at: Option<u64>, note: String| Step {
-        name: name.to_owned(),
-        done: at.is_some(),
-        at,
-        took: None,
-        note,
-        slowest: false,
-    };
-    // Object timestamps have only whole seconds, so the write may appear later than the agent saw it.
-    let written = written.map(|at| step("written", Some(at.min(*seen)), String::new()));
-    let mut steps: Vec<Step> = written.into_iter().collect();
-    steps.push(step(Step::SEEN, Some(*seen), "by the agent".to_owned()));
-    steps.push(step("translated", Some(*translated), String::new()));
-    let mut arrived = true;
-    let mut rejected = false;
-    let mut reached = Vec::new();
-    if publications.is_empty() {
-        let why = if is_served {
-            "nothing changed for any proxy"
-        } else {
-            "no proxy has configuration from it"
-        };
-        steps.push(step(Step::SNAPSHOT, None, why.to_owned()));
-    } else {
-        let versions: Vec<&str> = publications.values().map(|it| it.version.as_str()).collect();
-        steps.push(step(
-            Step::SNAPSHOT,
-            publications.values().map(|it| it.at).max(),
-            versions.join(", "),
-        ));
-        reached = publications
-            .iter()
-            .flat_map(|(ir_key, publication)| deliveries(ir_key, publication, live))
+
+    let mut steps = Vec::new();
+    if let Some(written) = *written {
+        // Object timestamps have only whole seconds, so the write may appear later than the agent saw it.
+        steps.push(Step::new("written", Some(written.min(*seen)), String::new()));
+    }
+    steps.push(Step::new(Step::SEEN, Some(*seen), "by the agent".to_owned()));
+    steps.push(Step::new("translated", Some(*translated), String::new()));
+
+    let published = publications.values().map(|publication| publication.at).max();
+    let note = if !publications.is_empty() {
+        let versions: Vec<&str> = publications
+            .values()
+            .map(|publication| publication.version.as_str())
             .collect();
-        let (sent, note) = slowest_proxy(&reached, |proxy| proxy.sent);
-        steps.push(step("sent", sent, note));
-        let (acknowledged, note) = slowest_proxy(&reached, |proxy| proxy.acknowledged);
-        let any_connected = publications.keys().any(|ir_key| is_connected(ir_key, live));
-        arrived = acknowledged.is_some() || (reached.is_empty() && any_connected);
-        let refusal = publications
+        versions.join(", ")
+    } else if is_served {
+        "nothing changed for any proxy".to_owned()
+    } else {
+        "no proxy has configuration from it".to_owned()
+    };
+    steps.push(Step::new(Step::SNAPSHOT, published, note));
+    steps
+}
+
+impl Propagation {
+    /// Adds the steps `sent` and `acknowledged`. Returns when the last proxy acknowledged the change, if all have.
+    fn add_delivery_steps(
+        &mut self,
+        publications: &BTreeMap<Arc<str>, Publication>,
+        live: &LiveEvidence,
+    ) -> Option<u64> {
+        for (ir_key, publication) in publications {
+            self.proxies.extend(deliveries(ir_key, publication, live));
+        }
+        let (sent, note) = slowest_proxy(&self.proxies, |proxy| proxy.sent);
+        self.steps.push(Step::new("sent", sent, note));
+
+        // Proxies that connected later got the change with their initial configuration.
+        let all_connected_later =
+            self.proxies.is_empty() && publications.keys().any(|ir_key| is_connected(ir_key, live));
+        let (acknowledged, mut note) = slowest_proxy(&self.proxies, |proxy| proxy.acknowledged);
+        self.arrived = acknowledged.is_some() || all_connected_later;
+
+        let nack = publications
             .iter()
             .find_map(|(ir_key, publication)| nack_message(ir_key, publication, live));
-        rejected = !arrived && refusal.is_some();
-        steps.push(step(
-            "acknowledged",
-            acknowledged,
-            refusal.filter(|_| rejected).unwrap_or(note),
-        ));
-        if let Some((acknowledged, scope)) = acknowledged.zip(now).filter(|_| !removal) {
-            let observations = ProxyObservations::new(publications, acknowledged, live, scope);
-            let warmed = observations.warmed();
-            arrived = !matches!(warmed, Progress::NotYet(_));
-            for (name, progress) in [("warmed", warmed), ("served", observations.served())] {
-                let (done, note) = match progress {
-                    Progress::Done(note) => (true, note),
-                    Progress::NotYet(note) | Progress::Unknown(note) => (false, note),
-                };
-                steps.push(Step {
-                    done,
-                    ..step(name, None, note)
-                });
-            }
+        if !self.arrived
+            && let Some(nack) = nack
+        {
+            self.rejected = true;
+            note = nack;
         }
+        self.steps.push(Step::new("acknowledged", acknowledged, note));
+        acknowledged
     }
-    let mut before: Option<u64> = None;
-    for step in &mut steps {
-        step.took = step.at.zip(before).map(|(at, before)| at.saturating_sub(before));
-        before = step.at.or(before);
-    }
-    let slowest = steps
-        .iter_mut()
-        .filter(|step| step.took > Some(0))
-        .max_by_key(|step| step.took);
-    if let Some(slowest) = slowest {
-        slowest.slowest = true;
-    }
-    Propagation {
-        generation: *generation,
-        removal: *removal,
-        steps,
-        proxies: reached,
-        arrived,
-        rejected,
+
+    /// Adds the steps `warmed` and `served`.
+    fn add_serving_steps(&mut self, observations: &ProxyObservations<'_>) {
+        let warmed = observations.warmed();
+        self.arrived = !matches!(warmed, Progress::NotYet(_));
+        self.steps.push(Step::from_progress("warmed", warmed));
+        self.steps.push(Step::from_progress("served", observations.served()));
     }
 }
 
-/// When `publication` reached each connected proxy of its fleet: the time of the last resource type it changed.
+/// Sets how long each step took, and marks the slowest.
+fn set_durations(steps: &mut [Step]) {
+    let mut previous: Option<u64> = None;
+    for step in steps.iter_mut() {
+        let Some(at) = step.at else { continue };
+        step.took = previous.map(|previous| at.saturating_sub(previous));
+        previous = Some(at);
+    }
+
+    let took_time = steps.iter_mut().filter(|step| step.took > Some(0));
+    if let Some(slowest) = took_time.max_by_key(|step| step.took) {
+        slowest.slowest = true;
+    }
+}
+
+/// When `publication` reached each connected proxy of its fleet.
 fn deliveries(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> Vec<ProxyArrival> {
-    let Some(FleetEvidence {
-        snapshot,
-        proxies: MaybeKnown::Is(proxies),
-        infra: _,
-    }) = live.fleets.get(ir_key)
-    else {
+    let Some(fleet) = live.fleets.get(ir_key) else {
         return Vec::new();
     };
-    let now = |kind: ResourceType| match snapshot {
-        MaybeKnown::Is(snapshot) => snapshot.table.of(kind).version_info(),
-        MaybeKnown::Unknown(_) => String::new(),
+    let MaybeKnown::Is(proxies) = &fleet.proxies else {
+        return Vec::new();
     };
     // A proxy that connected later got it with its initial configuration, so its times don't describe the change.
-    let was_there = |proxy: &&ProxyFacts| proxy.connected && proxy.connected_at <= publication.at;
-    let of_proxy = |proxy: &ProxyFacts| {
-        // Types that a proxy never subscribed to are ignored.
-        let touched = proxy
-            .deliveries
-            .iter()
-            .filter_map(|row| Some((row, publication.types.get(&row.kind)?)));
-        let passages =
-            touched.map(|(row, wanted)| delivering_response(&row.passages, publication.at, wanted, &now(row.kind)));
-        let passages: Option<Vec<&ResponseTiming>> = passages.collect();
-        // A delivery from before this agent published the change counts as happening at publication.
-        let latest = |times: Vec<u64>| Some(times.into_iter().max()?.max(publication.at));
-        let sent = passages
-            .as_ref()
-            .and_then(|passages| latest(passages.iter().map(|it| it.sent).collect()));
-        let acknowledged: Option<Vec<u64>> = passages.and_then(|passages| passages.iter().map(|it| it.acked).collect());
-        ProxyArrival {
-            name: proxy.node.clone(),
-            sent,
-            acknowledged: acknowledged.and_then(latest),
-        }
+    proxies
+        .iter()
+        .filter(|proxy| proxy.connected && proxy.connected_at <= publication.at)
+        .map(|proxy| arrival(fleet, proxy, publication))
+        .collect()
+}
+
+/// When `publication` reached `proxy`: the time of the last resource type that it changed.
+fn arrival(fleet: &FleetEvidence, proxy: &ProxyFacts, publication: &Publication) -> ProxyArrival {
+    let responses = delivering_responses(fleet, proxy, publication).unwrap_or_default();
+    let sent = responses.iter().map(|response| response.sent).max();
+    let acknowledged = if responses.iter().all(|response| response.acked.is_some()) {
+        responses.iter().filter_map(|response| response.acked).max()
+    } else {
+        None
     };
-    proxies.iter().filter(was_there).map(of_proxy).collect()
+
+    // A delivery from before this agent published the change counts as happening at publication.
+    ProxyArrival {
+        name: proxy.node.clone(),
+        sent: sent.map(|at| at.max(publication.at)),
+        acknowledged: acknowledged.map(|at| at.max(publication.at)),
+    }
+}
+
+/// The responses that brought `publication` to `proxy`, one for each changed type that the proxy subscribed to; `None`
+/// if one of them hasn't been sent yet.
+fn delivering_responses<'p>(
+    fleet: &FleetEvidence,
+    proxy: &'p ProxyFacts,
+    publication: &Publication,
+) -> Option<Vec<&'p ResponseTiming>> {
+    let mut responses = Vec::new();
+    for delivery in &proxy.deliveries {
+        let Some(wanted) = publication.types.get(&delivery.kind) else {
+            continue;
+        };
+        let served = served_version(fleet, delivery.kind);
+        responses.push(delivering_response(
+            &delivery.passages,
+            publication.at,
+            wanted,
+            &served,
+        )?);
+    }
+    Some(responses)
+}
+
+/// The version of `kind` in the fleet's current snapshot; empty if that is unknown.
+fn served_version(fleet: &FleetEvidence, kind: ResourceType) -> String {
+    match &fleet.snapshot {
+        MaybeKnown::Is(snapshot) => snapshot.table.of(kind).version_info(),
+        MaybeKnown::Unknown(_) => String::new(),
+    }
 }
 
 /// The response of one type that delivered the version `wanted`, which was published at `since`.
 ///
 /// Each agent watches for changes independently. The proxy's agent may have been faster than this one, or may have
-/// batched several changes, so the last response before `since` counts if it has that version or the one served `now`.
+/// batched several changes, so the last response before `since` counts if it has that version or the `served` one.
 fn delivering_response<'p>(
-    passages: &'p [ResponseTiming],
+    responses: &'p [ResponseTiming],
     since: u64,
     wanted: &str,
-    now: &str,
+    served: &str,
 ) -> Option<&'p ResponseTiming> {
-    let (before, after) = passages.split_at(passages.partition_point(|passage| passage.sent < since));
-    let had = before
-        .last()
-        .filter(|passage| passage.version == wanted || passage.version == now);
-    had.or_else(|| after.iter().find(|passage| passage.version == wanted))
-        .or_else(|| after.first())
+    let (before, after) = responses.split_at(responses.partition_point(|response| response.sent < since));
+    if let Some(last) = before.last()
+        && (last.version == wanted || last.version == served)
+    {
+        return Some(last);
+    }
+    after
+        .iter()
+        .find(|response| response.version == wanted)
+        .or(after.first())
 }
 
 fn is_connected(ir_key: &str, live: &LiveEvidence) -> bool {
@@ -304,29 +378,29 @@ fn nack_message(ir_key: &str, publication: &Publication, live: &LiveEvidence) ->
     let MaybeKnown::Is(proxies) = &live.fleets.get(ir_key)?.proxies else {
         return None;
     };
-    proxies.iter().find_map(|proxy| {
-        let touched = proxy
-            .deliveries
-            .iter()
-            .filter(|row| publication.types.contains_key(&row.kind));
-        let rejection = touched.filter_map(|row| row.rejected.as_ref()).next()?;
-        Some(format!("rejected by {}: {}", proxy.node, rejection.error.trim()))
-    })
+    for proxy in proxies {
+        for delivery in &proxy.deliveries {
+            if publication.types.contains_key(&delivery.kind)
+                && let Some(rejection) = &delivery.rejected
+            {
+                return Some(format!("rejected by {}: {}", proxy.node, rejection.error.trim()));
+            }
+        }
+    }
+    None
 }
 
 /// When the last proxy reached this step, and a note on how many have. There is no time until all have.
-fn slowest_proxy(reached: &[ProxyArrival], when: impl Fn(&ProxyArrival) -> Option<u64>) -> (Option<u64>, String) {
-    let done: Vec<(&str, u64)> = reached
-        .iter()
-        .filter_map(|proxy| Some((proxy.name.as_str(), when(proxy)?)))
-        .collect();
-    let all = proxies(reached.len());
-    let latest = done.iter().max_by_key(|(_, at)| *at);
-    match latest {
-        _ if reached.is_empty() => (None, "no current proxy was connected then".to_owned()),
-        Some((_, at)) if done.len() == 1 && reached.len() == 1 => (Some(*at), all),
-        Some((node, at)) if done.len() == reached.len() => (Some(*at), format!("{all}, {node} last")),
-        _ => (None, format!("{} of {all} so far", done.len())),
+fn slowest_proxy(arrivals: &[ProxyArrival], when: impl Fn(&ProxyArrival) -> Option<u64>) -> (Option<u64>, String) {
+    let total = proxies(arrivals.len());
+    let done = arrivals.iter().filter(|proxy| when(proxy).is_some()).count();
+    if done < arrivals.len() {
+        return (None, format!("{done} of {total} so far"));
+    }
+    match arrivals.iter().max_by_key(|proxy| when(proxy)) {
+        None => (None, "no current proxy was connected then".to_owned()),
+        Some(only) if arrivals.len() == 1 => (when(only), total),
+        Some(last) => (when(last), format!("{total}, {} last", last.name)),
     }
 }
 

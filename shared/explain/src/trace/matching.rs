@@ -70,37 +70,64 @@ pub(super) fn virtual_host<'c>(
         authority
     };
     let host = host.to_ascii_lowercase();
-    let rank = |domain: &str| {
-        let domain = domain.to_ascii_lowercase();
-        let longer = host.len() >= domain.len();
-        match (domain.strip_prefix('*'), domain.strip_suffix('*')) {
-            _ if domain == host => Some((3, domain.len())),
-            (Some(""), _) => Some((0, 0)),
-            (Some(end), _) => (longer && host.ends_with(end)).then_some((2, end.len())),
-            (None, Some(start)) => (longer && host.starts_with(start)).then_some((1, start.len())),
-            (None, None) => None,
+
+    let mut best = None;
+    let mut best_match = None;
+    for virtual_host in &configuration.virtual_hosts {
+        for domain in &virtual_host.domains {
+            let domain_match = DomainMatch::find(domain, &host);
+            if domain_match.is_some() && domain_match >= best_match {
+                best = Some((virtual_host, domain.as_str()));
+                best_match = domain_match;
+            }
         }
-    };
-    let domains = configuration
-        .virtual_hosts
-        .iter()
-        .flat_map(|it| it.domains.iter().map(move |domain| (it, domain)));
-    let ranked = domains.filter_map(|(it, domain)| Some((rank(domain)?, (it, domain.as_str()))));
-    ranked.max_by_key(|(rank, _)| *rank).map(|(_, found)| found)
+    }
+    best
+}
+
+/// How the domain of a virtual host matches a host. A later variant takes precedence, then the greater length.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum DomainMatch {
+    /// `*`.
+    Any,
+    /// `shop.*`, with the length of the prefix.
+    Prefix(usize),
+    /// `*.example.com`, with the length of the suffix.
+    Suffix(usize),
+    Exact,
+}
+
+impl DomainMatch {
+    /// How `domain` matches `host`, which is in lower case.
+    fn find(domain: &str, host: &str) -> Option<Self> {
+        let domain = domain.to_ascii_lowercase();
+        if domain == host {
+            return Some(Self::Exact);
+        }
+        if domain == "*" {
+            return Some(Self::Any);
+        }
+        // A wildcard stands for at least one character.
+        if host.len() < domain.len() {
+            return None;
+        }
+        match (domain.strip_prefix('*'), domain.strip_suffix('*')) {
+            (Some(suffix), _) if host.ends_with(suffix) => Some(Self::Suffix(suffix.len())),
+            (None, Some(prefix)) if host.starts_with(prefix) => Some(Self::Prefix(prefix.len())),
+            _ => None,
+        }
+    }
 }
 
 /// Why a route doesn't match `request`; `None` if it matches.
 pub(super) fn route_mismatch(route: &RouteMatch, request: &Request) -> Option<Mismatch> {
-    let path = match path_matches(route.path_specifier.as_ref(), request) {
-        Some(true) => None,
-        Some(false) => Some(Mismatch::Path),
-        None => Some(Mismatch::Unknown),
-    };
-    let is_more = route.runtime_fraction.is_some()
-        || route.grpc.is_some()
-        || route.tls_context.is_some()
-        || !route.dynamic_metadata.is_empty()
-        || !route.filter_state.is_empty();
+    let mut doubt = None;
+    match path_matches(route.path_specifier.as_ref(), request) {
+        Some(false) => return Some(Mismatch::Path),
+        Some(true) if !has_runtime_conditions(route) => {}
+        Some(true) | None => doubt = Some(Mismatch::Unknown),
+    }
+
     let headers = route
         .headers
         .iter()
@@ -113,18 +140,26 @@ pub(super) fn route_mismatch(route: &RouteMatch, request: &Request) -> Option<Mi
         .cookies
         .iter()
         .filter_map(|cookie| cookie_mismatch(cookie, request));
-    let misses = path.into_iter().chain(headers).chain(parameters).chain(cookies);
-    // One certain mismatch is enough.
-    let mut unsure = is_more.then_some(Mismatch::Unknown);
-    for miss in misses {
-        if !miss.is_unsure() {
-            return Some(miss);
+    for mismatch in headers.chain(parameters).chain(cookies) {
+        // One certain mismatch is enough.
+        if !mismatch.is_unsure() {
+            return Some(mismatch);
         }
-        unsure = unsure
-            .filter(|known| matches!(known, Mismatch::Redacted(_)))
-            .or(Some(miss));
+        // The first redacted value is reported in preference to any other doubt.
+        if !matches!(doubt, Some(Mismatch::Redacted(_))) {
+            doubt = Some(mismatch);
+        }
     }
-    unsure
+    doubt
+}
+
+/// Whether `route` has conditions that only Envoy can evaluate.
+fn has_runtime_conditions(route: &RouteMatch) -> bool {
+    route.runtime_fraction.is_some()
+        || route.grpc.is_some()
+        || route.tls_context.is_some()
+        || !route.dynamic_metadata.is_empty()
+        || !route.filter_state.is_empty()
 }
 
 fn path_matches(specifier: Option<&PathSpecifier>, request: &Request) -> Option<bool> {
@@ -143,48 +178,64 @@ fn path_matches(specifier: Option<&PathSpecifier>, request: &Request) -> Option<
 
 /// Why a header matcher of a route or filter doesn't match `request`; `None` if it matches.
 pub(super) fn header_mismatch(matcher: &HeaderMatcher, request: &Request) -> Option<Mismatch> {
-    let missed = || {
-        if matcher.name == ":method" {
-            Mismatch::Method
-        } else {
-            Mismatch::Header(matcher.name.clone())
-        }
-    };
     let name = matcher.name.to_ascii_lowercase();
     if request.hidden.contains(&name) {
-        return match matcher.header_match_specifier {
-            Some(HeaderMatchSpecifier::PresentMatch(wanted)) => (wanted == matcher.invert_match).then(missed),
-            _ => Some(if request.from.is_none() && depends_on_client_address(&name) {
-                Mismatch::Client
-            } else {
-                Mismatch::Unknown
-            }),
-        };
+        return hidden_header_mismatch(matcher, &name, request);
     }
+
     let values = request.values(&name);
-    let fits = match matcher.header_match_specifier.as_ref() {
-        Some(HeaderMatchSpecifier::StringMatch(_)) if values.is_empty() => return Some(missed()),
-        Some(HeaderMatchSpecifier::StringMatch(wanted)) if values.iter().any(|value| is_redacted(wanted, value)) => {
-            return Some(Mismatch::Redacted(format!("header {}", matcher.name)));
-        }
-        // An inverted match on several values is undocumented.
-        Some(HeaderMatchSpecifier::StringMatch(_)) if values.len() > 1 && matcher.invert_match => None,
+    let fits = match &matcher.header_match_specifier {
         Some(HeaderMatchSpecifier::StringMatch(wanted)) => {
-            let each: Vec<Option<bool>> = values.iter().map(|value| string_matches(wanted, value)).collect();
-            if each.contains(&Some(true)) {
-                Some(true)
-            } else {
-                each.iter().all(Option::is_some).then_some(false)
+            // A missing header doesn't match, even if the match is inverted.
+            if values.is_empty() {
+                return Some(differing_header(matcher));
             }
+            if values.iter().any(|value| is_redacted(wanted, value)) {
+                return Some(Mismatch::Redacted(format!("header {}", matcher.name)));
+            }
+            // An inverted match on several values is undocumented.
+            if values.len() > 1 && matcher.invert_match {
+                return Some(Mismatch::Unknown);
+            }
+            any_value_matches(wanted, &values)
         }
         Some(HeaderMatchSpecifier::PresentMatch(wanted)) => Some(values.is_empty() != *wanted),
         None => Some(!values.is_empty()),
         Some(_) => None,
     };
-    match fits {
-        Some(fits) => (fits == matcher.invert_match).then(missed),
-        None => Some(Mismatch::Unknown),
+    let fits = fits.map(|fits| fits != matcher.invert_match);
+    to_mismatch(fits, || differing_header(matcher))
+}
+
+/// Like [`header_mismatch`], for the header `name`, which is present but has an unknown value.
+fn hidden_header_mismatch(matcher: &HeaderMatcher, name: &str, request: &Request) -> Option<Mismatch> {
+    match matcher.header_match_specifier {
+        Some(HeaderMatchSpecifier::PresentMatch(wanted)) if wanted != matcher.invert_match => None,
+        Some(HeaderMatchSpecifier::PresentMatch(_)) => Some(differing_header(matcher)),
+        _ if request.from.is_none() && depends_on_client_address(name) => Some(Mismatch::Client),
+        _ => Some(Mismatch::Unknown),
     }
+}
+
+fn differing_header(matcher: &HeaderMatcher) -> Mismatch {
+    if matcher.name == ":method" {
+        Mismatch::Method
+    } else {
+        Mismatch::Header(matcher.name.clone())
+    }
+}
+
+/// Whether one of `values` matches; `None` if none is known to, and only Envoy can evaluate some.
+fn any_value_matches(wanted: &StringMatcher, values: &[&str]) -> Option<bool> {
+    let mut result = Some(false);
+    for value in values {
+        match string_matches(wanted, value) {
+            Some(true) => return Some(true),
+            Some(false) => {}
+            None => result = None,
+        }
+    }
+    result
 }
 
 fn query_mismatch(matcher: &QueryParameterMatcher, request: &Request) -> Option<Mismatch> {
@@ -238,7 +289,30 @@ fn to_mismatch(fits: Option<bool>, miss: impl FnOnce() -> Mismatch) -> Option<Mi
 
 /// What a route matches, in the words of the Gateway API: `PathPrefix /cart, method GET, header x-a: 1`.
 pub(crate) fn describe_match(route: &RouteMatch) -> String {
-    let mut words = vec![match route.path_specifier.as_ref() {
+    let mut conditions = vec![describe_path(route.path_specifier.as_ref())];
+    for header in &route.headers {
+        conditions.push(describe_header(header));
+    }
+    for parameter in &route.query_parameters {
+        let value = match &parameter.query_parameter_match_specifier {
+            Some(QueryParameterMatchSpecifier::StringMatch(value)) => describe_string_match(value),
+            _ => String::new(),
+        };
+        conditions.push(format!("query {}{value}", parameter.name));
+    }
+    for cookie in &route.cookies {
+        let value = cookie
+            .string_match
+            .as_ref()
+            .map(describe_string_match)
+            .unwrap_or_default();
+        conditions.push(format!("cookie {}{value}", cookie.name));
+    }
+    conditions.join(", ")
+}
+
+fn describe_path(specifier: Option<&PathSpecifier>) -> String {
+    match specifier {
         Some(PathSpecifier::Prefix(prefix) | PathSpecifier::PathSeparatedPrefix(prefix)) => {
             format!("PathPrefix {prefix}")
         }
@@ -246,46 +320,23 @@ pub(crate) fn describe_match(route: &RouteMatch) -> String {
         Some(PathSpecifier::SafeRegex(expression)) => format!("RegularExpression {}", expression.regex),
         Some(PathSpecifier::ConnectMatcher(_)) => "method CONNECT".to_owned(),
         Some(PathSpecifier::PathMatchPolicy(_)) | None => "a path".to_owned(),
-    }];
-    words.extend(
-        route
-            .headers
-            .iter()
-            .map(|header| match (&*header.name, &header.header_match_specifier) {
-                (":method", Some(HeaderMatchSpecifier::StringMatch(value))) => {
-                    format!("method{}", describe_string_match(value))
-                }
-                (name, Some(HeaderMatchSpecifier::StringMatch(value))) => {
-                    format!("header {name}{}", describe_string_match(value))
-                }
-                (name, _) => format!("header {name}"),
-            }),
-    );
-    words.extend(
-        route
-            .query_parameters
-            .iter()
-            .map(|parameter| match &parameter.query_parameter_match_specifier {
-                Some(QueryParameterMatchSpecifier::StringMatch(value)) => {
-                    format!("query {}{}", parameter.name, describe_string_match(value))
-                }
-                _ => format!("query {}", parameter.name),
-            }),
-    );
-    words.extend(route.cookies.iter().map(|cookie| {
-        format!(
-            "cookie {}{}",
-            cookie.name,
-            cookie
-                .string_match
-                .as_ref()
-                .map(describe_string_match)
-                .unwrap_or_default()
-        )
-    }));
-    words.join(", ")
+    }
 }
 
+fn describe_header(header: &HeaderMatcher) -> String {
+    let name = &header.name;
+    let Some(HeaderMatchSpecifier::StringMatch(value)) = &header.header_match_specifier else {
+        return format!("header {name}");
+    };
+    let value = describe_string_match(value);
+    if name == ":method" {
+        format!("method{value}")
+    } else {
+        format!("header {name}{value}")
+    }
+}
+
+/// The value that `matcher` wants, after a space.
 fn describe_string_match(matcher: &StringMatcher) -> String {
     match &matcher.match_pattern {
         Some(MatchPattern::Exact(text)) => format!(" {text}"),

@@ -25,14 +25,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use action::{ActionOutcome, Forward};
-use client::{LocalRejection, PreparedRequest};
+use client::LocalRejection;
 use connection::{ConnectionFailure, Handler};
 pub use entry_point::{AmbiguousGateway, gateways_to_tell_by_address};
 use entry_point::{EntryPoint, ListenerLookup};
 use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, VirtualHost};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::RouteSpecifier;
-use filters::{ChainInput, ChainResult};
+use filters::{ChainInput, FilterReply};
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_xds::is_misdirected_host;
 use gateway_xds::table::route_configuration::with_hosts;
@@ -87,51 +87,48 @@ pub fn predict(
 
 /// Follows the redirects that stay on the request's host, and adds a cause if they don't end.
 fn with_redirects(context: &ExplainContext<'_>, trace: Trace) -> Trace {
-    let gateway = trace.gateway.as_ref().map(|it| ObjectKey::new(&it.namespace, &it.name));
-    let first = &trace.request;
-    let next = |from: &Trace| {
-        let location = from
-            .answer
-            .location
-            .as_deref()
-            .filter(|_| from.filters.iter().all(|it| !it.unsure))?;
-        let to = Request::parse("GET", location, &[], None)
-            .ok()
-            .filter(|to| to.host() == first.host())?;
-        let keeps_method = matches!(from.answer.status, Some(307 | 308));
-        let method = if keeps_method {
-            from.request.method.clone()
-        } else {
-            to.method.clone()
-        };
-        Some(Request {
-            method,
-            headers: first.headers.clone(),
-            from: first.from,
-            ..to
-        })
-    };
-    let mut seen = vec![first.to_string()];
-    let mut hop = next(&trace);
-    while let Some(request) = hop {
+    let gateway = trace
+        .gateway
+        .as_ref()
+        .map(|gateway| ObjectKey::new(&gateway.namespace, &gateway.name));
+    let mut visited = vec![trace.request.to_string()];
+    let mut next = redirected_request(&trace.request, &trace);
+    while let Some(request) = next {
         let url = request.to_string();
-        if seen.contains(&url) {
-            return cause::of_redirect_loop(context, &format!("it leads back to {url}"), trace);
+        if visited.contains(&url) {
+            return cause::with_redirect_loop_cause(context, &format!("it leads back to {url}"), trace);
         }
-        if seen.len() > MAX_REDIRECTS {
-            return cause::of_redirect_loop(
-                context,
-                &format!("it hasn't ended after {MAX_REDIRECTS} redirects"),
-                trace,
-            );
+        if visited.len() > MAX_REDIRECTS {
+            let why = format!("it hasn't ended after {MAX_REDIRECTS} redirects");
+            return cause::with_redirect_loop_cause(context, &why, trace);
         }
-        seen.push(url);
-        hop = trace_one_hop(context, &request, gateway.as_ref(), RecentTraffic::Ignored)
-            .ok()
-            .as_ref()
-            .and_then(next);
+        visited.push(url);
+
+        let Ok(hop) = trace_one_hop(context, &request, gateway.as_ref(), RecentTraffic::Ignored) else {
+            break;
+        };
+        next = redirected_request(&trace.request, &hop);
     }
     trace
+}
+
+/// The request that the client of `first` sends after `hop`; `None` unless that is a certain redirect to the same host.
+fn redirected_request(first: &Request, hop: &Trace) -> Option<Request> {
+    if hop.filters.iter().any(|filter| filter.unsure) {
+        return None;
+    }
+    let location = hop.answer.location.as_deref()?;
+    let mut request = Request::parse("GET", location, &[], None).ok()?;
+    if request.host() != first.host() {
+        return None;
+    }
+
+    if matches!(hop.answer.status, Some(307 | 308)) {
+        request.method.clone_from(&hop.request.method);
+    }
+    request.headers.clone_from(&first.headers);
+    request.from = first.from;
+    Some(request)
 }
 
 /// Whether the outcome of earlier requests is part of a prediction.
@@ -141,6 +138,7 @@ enum RecentTraffic {
     Ignored,
 }
 
+/// Traces `request` without following redirects.
 fn trace_one_hop(
     context: &ExplainContext<'_>,
     request: &Request,
@@ -153,51 +151,49 @@ fn trace_one_hop(
         ListenerLookup::Invalid(invalid) => {
             return Ok(ConnectionFailure::NoListener.end_trace(with_entry_point(context, &invalid, trace)));
         }
-        ListenerLookup::Unserved(idle) => {
-            let cause = format!(
-                "Gateway {idle} has port {} but can't be served as written; its existing proxies keep their previous \
-                 configuration",
-                request.port
-            );
-            let answer = if context.live.is_some() {
-                "unknown"
-            } else {
-                "no connection"
-            };
-            let mut trace = trace.without_answer(answer, cause);
-            trace.fix.push(
-                ShellCommand::explain("Gateway", &idle.namespace, &idle.name)
-                    .to_string()
-                    .into(),
-            );
-            return Ok(trace);
-        }
-        ListenerLookup::NoListener(others) => {
-            let port = if request.protocol == request::Protocol::Udp {
-                "UDP port"
-            } else {
-                "port"
-            };
-            let others = if others.is_empty() {
-                format!("no Gateway listens on any {port}")
-            } else {
-                list(others, "and")
-            };
-            let cause = format!("no Gateway listens on {port} {}: {others}", request.port);
-            return Ok(trace.without_answer("no connection", cause));
-        }
+        ListenerLookup::Unserved(gateway) => return Ok(trace_to_unserved_gateway(context, &gateway, trace)),
+        ListenerLookup::NoListener(listening) => return Ok(trace_without_listener(listening, trace)),
     };
-    let trace = trace_from_listener(
-        context,
-        request,
-        &entry,
-        traffic,
-        with_entry_point(context, &entry, trace),
+
+    let trace = with_entry_point(context, &entry, trace);
+    let trace = trace_from_listener(context, request, &entry, traffic, trace);
+    match context.infra(&entry.ir_key) {
+        Some(infra) => Ok(with_proxy_readiness(infra, trace)),
+        None => Ok(trace),
+    }
+}
+
+/// The trace of a request to a Gateway that can't be served.
+fn trace_to_unserved_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey, mut trace: Trace) -> Trace {
+    let cause = format!(
+        "Gateway {gateway} has port {} but can't be served as written; its existing proxies keep their previous \
+         configuration",
+        trace.request.port
     );
-    Ok(match context.infra(&entry.ir_key) {
-        Some(infra) => with_proxy_readiness(infra, trace),
-        None => trace,
-    })
+    let answer = if context.live.is_some() {
+        "unknown"
+    } else {
+        "no connection"
+    };
+    let command = ShellCommand::explain("Gateway", &gateway.namespace, &gateway.name);
+    trace.fix.push(command.to_string().into());
+    trace.without_answer(answer, cause)
+}
+
+/// The trace of a request to a port that no Gateway has. `listening` lists the Gateways with their ports.
+fn trace_without_listener(listening: Vec<String>, trace: Trace) -> Trace {
+    let port = if trace.request.protocol == request::Protocol::Udp {
+        "UDP port"
+    } else {
+        "port"
+    };
+    let others = if listening.is_empty() {
+        format!("no Gateway listens on any {port}")
+    } else {
+        list(listening, "and")
+    };
+    let cause = format!("no Gateway listens on {port} {}: {others}", trace.request.port);
+    trace.without_answer("no connection", cause)
 }
 
 /// `trace`, arriving at `entry`.
@@ -220,7 +216,7 @@ fn trace_from_listener(
     request: &Request,
     entry: &EntryPoint,
     traffic: RecentTraffic,
-    trace: Trace,
+    mut trace: Trace,
 ) -> Trace {
     let table = match context.table(&entry.ir_key) {
         Ok(table) => table,
@@ -228,33 +224,49 @@ fn trace_from_listener(
     };
     let matched = match connection::match_listener(table, entry.port, request) {
         Ok(matched) => matched,
-        Err(ConnectionFailure::NoFilterChain)
-            if let Some(invalid) = entry_point::invalid_listener(context, request, Some(&entry.gateway)) =>
-        {
-            return ConnectionFailure::NoFilterChain.end_trace(with_entry_point(context, &invalid, trace));
-        }
-        Err(closed) => return closed.end_trace(trace),
-    };
-    let trace = Trace {
-        requires: matched.requires,
-        ..trace
-    };
-    let manager = match matched.handler {
-        Handler::Http(manager) => manager,
-        Handler::Forward {
-            chain,
-            clusters,
-            terminates_tls,
-        } => {
-            return layer4::forwarded(context, table, entry, (&chain, &clusters), terminates_tls, trace);
+        Err(failure) => {
+            // The filter chain may be missing because its listener is invalid.
+            if failure == ConnectionFailure::NoFilterChain
+                && let Some(invalid) = entry_point::invalid_listener(context, request, Some(&entry.gateway))
+            {
+                trace = with_entry_point(context, &invalid, trace);
+            }
+            return failure.end_trace(trace);
         }
     };
-    let mut request = request.clone();
-    let sized = client::within_header_limit(&manager, &request);
-    if let Err(refused) = sized.and_then(|()| client::without_underscores(&manager, &mut request)) {
-        return trace.with_rejection(refused);
+
+    trace.requires = matched.requires;
+    match matched.handler {
+        Handler::Forward(chain) => layer4::forwarded(context, table, entry, &chain, trace),
+        Handler::Http(manager) => {
+            let fleet = TracedFleet {
+                context,
+                ir_key: &entry.ir_key,
+                table,
+                traffic,
+            };
+            trace_http_request(&fleet, entry, &matched.listener, &manager, request.clone(), trace)
+        }
     }
-    match path::normalize(&manager, &request.path) {
+}
+
+/// Traces `request` through `manager`, the HTTP connection manager of the Envoy listener `listener`.
+fn trace_http_request(
+    fleet: &TracedFleet<'_>,
+    entry: &EntryPoint,
+    listener: &str,
+    manager: &HttpConnectionManager,
+    mut request: Request,
+    mut trace: Trace,
+) -> Trace {
+    if let Err(rejection) = client::within_header_limit(manager, &request) {
+        return trace.with_rejection(rejection);
+    }
+    if let Err(rejection) = client::without_underscores(manager, &mut request) {
+        return trace.with_rejection(rejection);
+    }
+
+    match path::normalize(manager, &request.path) {
         NormalizedPath::Is(path) => request.path = path,
         NormalizedPath::Refused => {
             return trace.with_rejection(LocalRejection {
@@ -264,63 +276,43 @@ fn trace_from_listener(
             });
         }
         NormalizedPath::Redirect(path) => {
-            let mut trace = trace.with_local_reply(
-                307,
-                "the path has escaped slashes, and is redirected to the unescaped path",
-            );
-            trace.answer.location = Some(path);
-            return trace;
+            let text = "the path has escaped slashes, and is redirected to the unescaped path";
+            return trace.with_redirect(307, text, path);
         }
     }
-    let PreparedRequest {
-        mut request,
-        client,
-        address,
-        changes,
-    } = match client::prepare_request(&manager, &request) {
-        Ok(arrived) => arrived,
-        Err(refused) => return trace.with_rejection(refused),
+
+    let prepared = match client::prepare_request(manager, &request) {
+        Ok(prepared) => prepared,
+        Err(rejection) => return trace.with_rejection(rejection),
     };
-    let trace = Trace {
-        client,
-        changes,
-        ..trace
-    };
+    trace.client = prepared.client;
+    trace.changes = prepared.changes;
+    let mut request = prepared.request;
     if manager.strip_trailing_host_dot {
         request.authority = request::without_trailing_dot(&request.authority);
     }
-    let configuration = match &manager.route_specifier {
-        Some(RouteSpecifier::Rds(rds)) => route_configuration(table, &rds.route_config_name, &request.authority),
-        _ => None,
-    };
-    let Some(configuration) = configuration else {
-        let cause = format!("the listener {} is waiting for its routes", matched.listener);
+
+    let Some(configuration) = route_configuration(fleet.table, manager, &request.authority) else {
+        let cause = format!("the listener {listener} is waiting for its routes");
         return trace.without_answer("no response yet", cause);
     };
-    let fleet = TracedFleet {
-        context,
-        ir_key: &entry.ir_key,
-        table,
-        traffic,
-    };
-    let mut trace = trace_from_virtual_host(&fleet, &manager, &configuration, &request, address, trace);
-    if trace.host.is_some() || trace.answer.status != Some(404) {
-        return trace;
+    let mut trace = trace_from_virtual_host(fleet, manager, &configuration, &request, prepared.address, trace);
+    if trace.host.is_none() && trace.answer.status == Some(404) {
+        explain_unknown_host(entry, &request, &mut trace);
     }
-    if request.address.parse::<IpAddr>().is_ok() && request.host() == request.address {
+    trace
+}
+
+/// Improves the cause and the fix for a request whose host has no virtual host, if the URL or the listener explains it.
+fn explain_unknown_host(entry: &EntryPoint, request: &Request, trace: &mut Trace) {
+    let host = request.host();
+    if request.address.parse::<IpAddr>().is_ok() && host == request.address {
         trace.fix = vec!["specify the host: -H 'Host: NAME'".into()];
     } else if !entry.unmatched_hostnames.is_empty() {
         let names = list(&entry.unmatched_hostnames, "and");
         trace.cause = Some(format!("the listener {} serves only {names}", entry.listener));
-        trace.fix = vec![
-            format!(
-                "correct the URL, or add a listener for {} to the Gateway",
-                request.host()
-            )
-            .into(),
-        ];
+        trace.fix = vec![format!("correct the URL, or add a listener for {host} to the Gateway").into()];
     }
-    trace
 }
 
 /// Replaces the answer with "no connection" if no proxy is ready. The message doesn't name any Gateway.
@@ -334,30 +326,29 @@ fn with_proxy_readiness(infra: &InfraFacts, mut trace: Trace) -> Trace {
         remedy,
         rollout,
     } = infra;
-    if *ready > 0 || !(*behind_service || trouble.is_some()) {
+    let needs_ready_proxy = *behind_service || trouble.is_some();
+    if *ready > 0 || !needs_ready_proxy {
         return trace;
     }
-    // A pod's name has that of its Gateway, so only the kind of cause is given.
-    let failing = rollout
-        .as_ref()
-        .map(|it| format!("its pods don't start ({})", it.reason.label().replace('_', " ")));
-    let why = trouble
-        .clone()
-        .filter(|_| remedy.is_some())
-        .or(failing)
-        .map(|trouble| format!(": {trouble}"))
-        .unwrap_or_default();
-    trace.answer = ExpectedResponse {
-        status: None,
-        text: "no connection".to_owned(),
-        location: None,
+
+    let mut cause = "no proxy of the Gateway is ready".to_owned();
+    if let Some(trouble) = trouble
+        && remedy.is_some()
+    {
+        cause.push_str(&format!(": {trouble}"));
+    } else if let Some(failure) = rollout {
+        // A pod's name has that of its Gateway, so only the kind of cause is given.
+        let reason = failure.reason.label().replace('_', " ");
+        cause.push_str(&format!(": its pods don't start ({reason})"));
+    }
+    let fix = match remedy {
+        Some(command) => Fix::command(command),
+        None => "kubectl gateway proxies".into(),
     };
-    trace.cause = Some(format!("no proxy of the Gateway is ready{why}"));
-    trace.fix = vec![
-        remedy
-            .as_ref()
-            .map_or_else(|| "kubectl gateway proxies".into(), Fix::command),
-    ];
+
+    trace.answer = ExpectedResponse::without_status("no connection");
+    trace.cause = Some(cause);
+    trace.fix = vec![fix];
     trace
 }
 
@@ -378,72 +369,120 @@ fn trace_from_virtual_host(
     client: Option<IpAddr>,
     mut trace: Trace,
 ) -> Trace {
-    let host = matching::virtual_host(configuration, &request.authority);
-    let misdirected = host.map(|(host, _)| host).filter(|host| is_misdirected_host(host));
-    let route = match misdirected {
-        Some(host) => host.routes.first(),
-        None => host.and_then(|host| select_route(fleet.context, host, request, &mut trace)),
-    };
-    if let Some(protocol) = route.and_then(|route| action::refused_upgrade(manager, route, request)) {
-        let (why, fix) = match route.map(|route| action::evaluate(route, request)) {
-            Some(ActionOutcome::DirectResponse(status) | ActionOutcome::Redirect(status, _)) if status != 503 => (
-                format!(
-                    "Envoy rejects an upgrade to {protocol} on a route where it responds directly, here with {status}"
-                ),
-                "trace the request without the Upgrade header to see why the route has no backend",
-            ),
-            _ => (
-                format!("the route doesn't allow an upgrade to {protocol}"),
-                "list the protocol in `spec.httpUpgrade` of a BackendTrafficPolicy; WebSocket is the default, except with `requestBuffer`",
-            ),
-        };
-        return trace.with_rejection(LocalRejection { status: 403, why, fix });
-    }
     let context = fleet.context;
-    let rule = route.and_then(|route| ServedRule::named(context, fleet.ir_key, &route.name, Some(&trace.listener)));
-    let now = context
-        .live
-        .and_then(|live| live.now)
-        .or_else(|| Some(context.outcome.resources.now()?.unix_seconds()));
-    let shares = host
-        .zip(route)
-        .map(|((host, _), route)| action::backend_routes(host, route))
-        .unwrap_or_default();
-    let joined = route.map(|route| action::with_all_clusters(route, &shares));
-    let ChainResult {
-        effects,
-        answer,
-        refusal,
-        hint,
-    } = filters::run_chain(
-        manager,
-        ChainInput {
-            request,
-            route: joined.as_ref(),
-            rule: rule.as_ref(),
-            client,
-            now,
-        },
-    );
-    trace.filters = effects;
-    if let Some((status, why)) = answer {
-        let (cause, fix) = refusal.unzip();
-        let trace = Trace {
-            cause,
-            fix: fix.or(hint).into_iter().map(Fix::from).collect(),
-            ..trace.with_local_reply(status, &why)
-        };
-        return match rule.filter(|_| status >= 500 && fleet.traffic == RecentTraffic::Considered) {
-            Some(rule) => cause::of_traffic(fleet.ir_key, &rule, trace),
-            None => trace,
-        };
+    let mut route = None;
+    let mut backend_routes = Vec::new();
+    let mut is_misdirected = false;
+    if let Some((host, domain)) = matching::virtual_host(configuration, &request.authority) {
+        is_misdirected = is_misdirected_host(host);
+        if is_misdirected {
+            route = host.routes.first();
+        } else {
+            trace.host = Some(domain.to_owned());
+            route = select_route(context, host, request, &mut trace);
+        }
+        if let Some(route) = route {
+            backend_routes = action::backend_routes(host, route);
+        }
     }
-    if let (Some(_), Some(route)) = (misdirected, route) {
-        return trace.with_rejection(misdirected_rejection(fleet, route, request));
+
+    if let Some(route) = route
+        && let Some(protocol) = action::refused_upgrade(manager, route, request)
+    {
+        return trace.with_rejection(upgrade_rejection(route, request, &protocol));
     }
-    let Some(route) = route else {
-        return trace_without_route(fleet.context, configuration, request, trace);
+
+    // Filters run even if no route matches.
+    let rule =
+        route.and_then(|route| ServedRule::from_envoy_name(context, fleet.ir_key, &route.name, Some(&trace.listener)));
+    let joined_route = route.map(|route| action::with_all_clusters(route, &backend_routes));
+    let input = ChainInput {
+        request,
+        route: joined_route.as_ref(),
+        rule: rule.as_ref(),
+        client,
+        now: current_time(context),
     };
+    let filtered = filters::run_chain(manager, input);
+    trace.filters = filtered.effects;
+    if let Some(reply) = filtered.reply {
+        return with_filter_reply(fleet, rule.as_ref(), reply, trace);
+    }
+
+    match route {
+        None => trace_without_route(context, configuration, request, trace),
+        Some(route) if is_misdirected => trace.with_rejection(misdirected_rejection(fleet, route, request)),
+        Some(route) => trace_action(fleet, rule.as_ref(), route, &backend_routes, request, trace),
+    }
+}
+
+/// The time of the live evidence, or else of the objects, in seconds since 1970.
+fn current_time(context: &ExplainContext<'_>) -> Option<i64> {
+    if let Some(now) = context.live.and_then(|live| live.now) {
+        return Some(now);
+    }
+    Some(context.outcome.resources.now()?.unix_seconds())
+}
+
+/// Why `route` refuses the upgrade to `protocol` that `request` asks for.
+fn upgrade_rejection(route: &Route, request: &Request, protocol: &str) -> LocalRejection {
+    match action::evaluate(route, request) {
+        ActionOutcome::DirectResponse(status) | ActionOutcome::Redirect(status, _) if status != 503 => LocalRejection {
+            status: 403,
+            why: format!(
+                "Envoy rejects an upgrade to {protocol} on a route where it responds directly, here with {status}"
+            ),
+            fix: "trace the request without the Upgrade header to see why the route has no backend",
+        },
+        _ => LocalRejection {
+            status: 403,
+            why: format!("the route doesn't allow an upgrade to {protocol}"),
+            fix: "list the protocol in `spec.httpUpgrade` of a BackendTrafficPolicy; WebSocket is the default, except with `requestBuffer`",
+        },
+    }
+}
+
+/// The trace of a request that a filter stops with `reply`.
+fn with_filter_reply(
+    fleet: &TracedFleet<'_>,
+    rule: Option<&ServedRule<'_>>,
+    reply: FilterReply,
+    trace: Trace,
+) -> Trace {
+    let mut trace = trace.with_local_reply(reply.status, &reply.why);
+    if let Some(refusal) = reply.refusal {
+        trace.cause = Some(refusal.cause);
+        trace.fix = vec![refusal.fix.into()];
+    } else if let Some(hint) = reply.hint {
+        trace.fix = vec![hint.into()];
+    }
+
+    if reply.status >= 500 {
+        with_recent_traffic(fleet, rule, trace)
+    } else {
+        trace
+    }
+}
+
+/// Adds what recent requests show about `rule`, unless the prediction ignores them.
+fn with_recent_traffic(fleet: &TracedFleet<'_>, rule: Option<&ServedRule<'_>>, trace: Trace) -> Trace {
+    match rule {
+        Some(rule) if fleet.traffic == RecentTraffic::Considered => {
+            cause::with_traffic_findings(fleet.ir_key, rule, trace)
+        }
+        _ => trace,
+    }
+}
+
+/// The trace of a request that has passed the filters, and gets the action of `route`.
+fn trace_action(
+    fleet: &TracedFleet<'_>,
+    rule: Option<&ServedRule<'_>>,
+    route: &Route,
+    backend_routes: &[&Route],
+    request: &Request,
+    mut trace: Trace,
+) -> Trace {
     trace.changes.extend(action::changes(route));
     let unless = unless_filtered(&trace);
     match action::evaluate(route, request) {
@@ -451,21 +490,20 @@ fn trace_from_virtual_host(
             trace.without_answer("unknown", "only Envoy can evaluate the route's action".to_owned())
         }
         ActionOutcome::Redirect(status, location) => {
-            trace = trace.with_local_reply(status, &format!("redirect to {location}{unless}"));
-            trace.answer.location = Some(location);
-            trace
+            let text = format!("redirect to {location}{unless}");
+            trace.with_redirect(status, &text, location)
         }
         ActionOutcome::DirectResponse(status) => {
-            trace = trace.with_local_reply(status, &format!("the route responds directly{unless}"));
+            let trace = trace.with_local_reply(status, &format!("the route responds directly{unless}"));
             if status >= 500 {
-                cause::of_configuration(context, trace)
+                cause::with_configuration_cause(fleet.context, trace)
             } else {
                 trace
             }
         }
         ActionOutcome::Forward(forward) => {
-            let forward = action::with_backend_routes(forward, &shares, request);
-            trace_to_backends(fleet, rule.as_ref(), &forward, request, trace)
+            let forward = action::with_backend_routes(forward, backend_routes, request);
+            trace_to_backends(fleet, rule, &forward, request, trace)
         }
     }
 }
@@ -485,12 +523,7 @@ fn misdirected_rejection(fleet: &TracedFleet<'_>, route: &Route, request: &Reque
         let fix = "remove the dot, or set `host.stripTrailingHostDot` in a ClientTrafficPolicy";
         return LocalRejection { status, why, fix };
     }
-    let xds = fleet.context.outcome.translation.xds.get(fleet.ir_key);
-    let is_unready = xds
-        .iter()
-        .flat_map(|xds| &xds.unready_listeners)
-        .any(|listener| listener.matches(host) && listener.is_protected && listener.external_port == request.port);
-    if is_unready {
+    if belongs_to_unready_protected_listener(fleet, request) {
         let why = format!("{host} belongs to a protected listener that isn't ready");
         return LocalRejection {
             status,
@@ -505,9 +538,18 @@ fn misdirected_rejection(fleet: &TracedFleet<'_>, route: &Route, request: &Reque
     }
 }
 
+fn belongs_to_unready_protected_listener(fleet: &TracedFleet<'_>, request: &Request) -> bool {
+    let Some(ir) = fleet.context.outcome.translation.xds.get(fleet.ir_key) else {
+        return false;
+    };
+    ir.unready_listeners.iter().any(|listener| {
+        listener.matches(request.host()) && listener.is_protected && listener.external_port == request.port
+    })
+}
+
 /// The caveat on a route's response, if the outcome of a filter in front of it can't be predicted.
 fn unless_filtered(trace: &Trace) -> &'static str {
-    if trace.filters.iter().any(|it| it.unsure) {
+    if trace.filters.iter().any(|filter| filter.unsure) {
         ", unless a filter responds first"
     } else {
         ""
@@ -517,58 +559,69 @@ fn unless_filtered(trace: &Trace) -> &'static str {
 /// Finds the route that matches `request`, and records the routes considered in `trace`.
 fn select_route<'c>(
     context: &ExplainContext<'_>,
-    (host, domain): (&'c VirtualHost, &str),
+    host: &'c VirtualHost,
     request: &Request,
     trace: &mut Trace,
 ) -> Option<&'c Route> {
-    trace.host = Some(domain.to_owned());
-    let earlier = host.routes.iter().zip(host.routes.iter().skip(1));
-    let routes = earlier
-        .filter(|(route, next)| !action::is_backend_route(route, next))
-        .map(|(route, _)| route);
-    let routes = routes.chain(host.routes.last());
-    trace.routes = routes.clone().count();
-    let mut winner: Option<&Route> = None;
-    for route in routes {
-        let is_full = trace.considered.len() >= MAX_LISTED_ROUTES;
-        if is_full && winner.is_some() {
+    trace.routes = action::without_backend_routes(host).count();
+    let mut winner = None;
+    for route in action::without_backend_routes(host) {
+        let is_list_full = trace.considered.len() >= MAX_LISTED_ROUTES;
+        if is_list_full && winner.is_some() {
             break;
         }
-        let matches = route.r#match.as_ref();
-        let miss = matches.map_or(Some(Mismatch::Unknown), |wanted| {
-            matching::route_mismatch(wanted, request)
-        });
-        let fits = miss.is_none();
-        let unsure = winner.is_none() && miss.as_ref().is_some_and(Mismatch::is_unsure);
-        let taken = fits && winner.is_none();
-        let why = match &miss {
-            Some(miss) => miss.to_string(),
-            None if taken => String::new(),
-            None => "also matches, but an earlier route takes precedence".to_owned(),
+
+        let mismatch = match &route.r#match {
+            Some(wanted) => matching::route_mismatch(wanted, request),
+            None => Some(Mismatch::Unknown),
         };
-        if unsure && matches!(miss, Some(Mismatch::Redacted(_))) {
-            let note = format!("another route may match: {why}");
-            trace.redacted.extend((!trace.redacted.contains(&note)).then_some(note));
-        }
+        let taken = winner.is_none() && mismatch.is_none();
+        let unsure = winner.is_none() && mismatch.as_ref().is_some_and(Mismatch::is_unsure);
         if taken {
             winner = Some(route);
         }
-        if is_full && !taken && !unsure {
-            continue;
+
+        if unsure && let Some(redacted @ Mismatch::Redacted(_)) = &mismatch {
+            let note = format!("another route may match: {redacted}");
+            if !trace.redacted.contains(&note) {
+                trace.redacted.push(note);
+            }
         }
-        let (object, rule) = source_object(context, &route.name).unzip();
-        let matches = matches.map(matching::describe_match).unwrap_or_default();
-        trace.considered.push(RouteCandidate {
-            object,
-            rule: rule.flatten(),
-            matches,
-            taken,
-            fits,
-            unsure,
-            why,
-        });
+        if taken || unsure || !is_list_full {
+            trace
+                .considered
+                .push(route_candidate(context, route, mismatch.as_ref(), taken, unsure));
+        }
     }
     winner
+}
+
+/// The entry for `route` in the list of routes that were considered.
+fn route_candidate(
+    context: &ExplainContext<'_>,
+    route: &Route,
+    mismatch: Option<&Mismatch>,
+    taken: bool,
+    unsure: bool,
+) -> RouteCandidate {
+    let (object, rule) = match source_object(context, &route.name) {
+        Some((object, rule)) => (Some(object), rule),
+        None => (None, None),
+    };
+    let why = match mismatch {
+        Some(mismatch) => mismatch.to_string(),
+        None if taken => String::new(),
+        None => "also matches, but an earlier route takes precedence".to_owned(),
+    };
+    RouteCandidate {
+        object,
+        rule,
+        matches: route.r#match.as_ref().map(matching::describe_match).unwrap_or_default(),
+        taken,
+        fits: mismatch.is_none(),
+        unsure,
+        why,
+    }
 }
 
 /// The trace of a request that matches no route.
@@ -578,45 +631,46 @@ fn trace_without_route(
     request: &Request,
     mut trace: Trace,
 ) -> Trace {
-    if let Some(domain) = trace.host.clone() {
-        trace = trace.with_local_reply(404, "no route matches");
-        trace.cause = Some(format!(
-            "host {domain} has {}, and none matches",
-            count(trace.routes, "route")
-        ));
+    if let Some(domain) = &trace.host {
+        let routes = count(trace.routes, "route");
+        trace.cause = Some(format!("host {domain} has {routes}, and none matches"));
         trace
             .fix
             .push("add a rule that matches the request, or correct the URL".into());
-        return trace;
+        return trace.with_local_reply(404, "no route matches");
     }
-    let own = configuration
+
+    trace.cause = Some(describe_served_hosts(configuration, request.host()));
+    trace.fix.push(fix_for_unknown_host(context, request.host()).into());
+    trace.with_local_reply(404, "no route for this host")
+}
+
+/// Says which hosts have routes, while `requested` has none.
+fn describe_served_hosts(configuration: &RouteConfiguration, requested: &str) -> String {
+    let domains: Vec<&str> = configuration
         .virtual_hosts
         .iter()
-        .filter(|host| !is_misdirected_host(host));
-    let domains = own.flat_map(|host| &host.domains);
-    let domains: Vec<&str> = domains.map(String::as_str).take(MAX_LISTED_HOSTS).collect();
-    trace = trace.with_local_reply(404, "no route for this host");
-    trace.cause = Some(match domains.as_slice() {
-        [] => "the listener has no route at all".to_owned(),
-        some => format!(
-            "there are routes for {}, and none for {}",
-            some.join(", "),
-            request.host()
-        ),
-    });
+        .filter(|host| !is_misdirected_host(host))
+        .flat_map(|host| &host.domains)
+        .map(String::as_str)
+        .take(MAX_LISTED_HOSTS)
+        .collect();
+    if domains.is_empty() {
+        return "the listener has no route at all".to_owned();
+    }
+    format!("there are routes for {}, and none for {requested}", domains.join(", "))
+}
+
+/// Suggests explaining an HTTPRoute that names `host`, or else adding the host to one.
+fn fix_for_unknown_host(context: &ExplainContext<'_>, host: &str) -> String {
     let routes = context.outcome.resources.http_routes().iter();
-    let meant = routes
-        .filter(|it| it.spec.hostnames.iter().any(|name| name == request.host()))
-        .map(|it| it.key());
-    let next = match context.visible("httproutes", meant).first() {
+    let naming_host = routes
+        .filter(|route| route.spec.hostnames.iter().any(|name| name == host))
+        .map(|route| route.key());
+    match context.visible("httproutes", naming_host).first() {
         Some(ObjectKey { namespace, name }) => ShellCommand::explain("HTTPRoute", namespace, name).to_string(),
-        None => format!(
-            "add {} to `spec.hostnames` of a Route, or correct the URL",
-            request.host()
-        ),
-    };
-    trace.fix.push(next.into());
-    trace
+        None => format!("add {host} to `spec.hostnames` of a Route, or correct the URL"),
+    }
 }
 
 /// The trace of a request that is forwarded to a backend.
@@ -627,83 +681,107 @@ fn trace_to_backends(
     request: &Request,
     mut trace: Trace,
 ) -> Trace {
-    let TracedFleet {
-        context,
-        ir_key,
-        table,
-        traffic,
-    } = fleet;
-    let use_counters = *traffic == RecentTraffic::Considered && !context.has_request_log(ir_key);
-    let Forward {
-        clusters,
-        not_found,
-        host,
-        path,
-        paths_differ,
-    } = forward;
-    if *path != request.path && !paths_differ {
-        trace.changes.push(format!("rewrites the path to {path}"));
+    add_upstream_request(forward, request, &mut trace);
+    add_backends(fleet, forward, &mut trace);
+
+    if let Some(trouble) = trace.backends.iter().find_map(|backend| backend.trouble.clone()) {
+        return with_failing_backends(fleet, forward, &trouble, trace);
     }
-    match host {
-        Some(host) if *host != request.authority => trace.changes.push(format!("rewrites the host to {host}")),
+    let names: Vec<&str> = trace.backends.iter().map(|backend| backend.name.as_str()).collect();
+    trace.answer.text = format!("the response of {}{}", names.join(" or "), unless_filtered(&trace));
+    with_recent_traffic(fleet, rule, trace)
+}
+
+/// Records the request that the backends see, and the rewrites that they all share.
+fn add_upstream_request(forward: &Forward, request: &Request, trace: &mut Trace) {
+    if forward.path != request.path && !forward.paths_differ {
+        trace.changes.push(format!("rewrites the path to {}", forward.path));
+    }
+    match &forward.host {
+        Some(host) if *host == request.authority => {}
+        Some(host) => trace.changes.push(format!("rewrites the host to {host}")),
         None => trace
             .changes
             .push("rewrites the host to the endpoint's hostname".to_owned()),
-        Some(_) => {}
     }
     trace.sent = Some(UpstreamRequest {
-        host: host.clone(),
-        path: path.clone(),
+        host: forward.host.clone(),
+        path: forward.path.clone(),
     });
-    let total: u32 = clusters.iter().map(|share| share.weight).sum();
-    for share in clusters {
-        let percent = share.weight.saturating_mul(100).checked_div(total).unwrap_or_default();
-        let backends = backend::backends(context, ir_key, table, &share.name, percent, use_counters);
-        let only = backends
-            .first()
-            .filter(|_| clusters.len() > 1)
-            .map(|backend| format!(" for {}", backend.name));
-        let only = only.unwrap_or_default();
-        trace
-            .changes
-            .extend(share.changes.iter().map(|change| format!("{change}{only}")));
-        trace.backends.extend(backends);
-    }
-    let failing = trace.backends.iter().filter(|backend| backend.trouble.is_some());
-    let lost: u32 = failing.clone().map(|backend| backend.percent).sum();
-    let Some(trouble) = failing.clone().find_map(|backend| backend.trouble.clone()) else {
-        let names: Vec<&str> = trace.backends.iter().map(|backend| backend.name.as_str()).collect();
-        trace.answer.text = format!("the response of {}{}", names.join(" or "), unless_filtered(&trace));
-        return match rule.filter(|_| *traffic == RecentTraffic::Considered) {
-            Some(rule) => cause::of_traffic(ir_key, rule, trace),
-            None => trace,
-        };
-    };
-    let is_missing = trace
-        .backends
-        .iter()
-        .any(|backend| table.of(ResourceType::Cluster).get(&backend.cluster).is_none());
-    let status = if is_missing { *not_found } else { 503 };
-    if failing.count() == trace.backends.len() {
-        trace = trace.with_local_reply(status, &trouble);
-    } else {
-        trace.answer.text = format!("{status} from Envoy for {lost} % of such requests: {trouble}");
-    }
-    cause::of_configuration(context, trace)
 }
 
-/// The route configuration `name`, with only the virtual hosts that may match `authority` and the first few others.
-fn route_configuration(table: &XdsResources, name: &str, authority: &str) -> Option<RouteConfiguration> {
-    let may_fit = |domain: &str| {
-        domain.contains('*')
-            || authority
-                .get(..domain.len())
-                .is_some_and(|host| host.eq_ignore_ascii_case(domain))
+/// Records the backends of each cluster, and the changes that apply only to that cluster.
+fn add_backends(fleet: &TracedFleet<'_>, forward: &Forward, trace: &mut Trace) {
+    let use_counters = fleet.traffic == RecentTraffic::Considered && !fleet.context.has_request_log(fleet.ir_key);
+    let total_weight: u32 = forward.clusters.iter().map(|share| share.weight).sum();
+    for share in &forward.clusters {
+        let percent = share
+            .weight
+            .saturating_mul(100)
+            .checked_div(total_weight)
+            .unwrap_or_default();
+        let backends = backend::backends(
+            fleet.context,
+            fleet.ir_key,
+            fleet.table,
+            &share.name,
+            percent,
+            use_counters,
+        );
+
+        let for_backend = match backends.first() {
+            Some(backend) if forward.clusters.len() > 1 => format!(" for {}", backend.name),
+            _ => String::new(),
+        };
+        for change in &share.changes {
+            trace.changes.push(format!("{change}{for_backend}"));
+        }
+        trace.backends.extend(backends);
+    }
+}
+
+/// Sets the answer and the cause if some or all backends fail. `trouble` is the reason of the first.
+fn with_failing_backends(fleet: &TracedFleet<'_>, forward: &Forward, trouble: &str, mut trace: Trace) -> Trace {
+    let clusters = fleet.table.of(ResourceType::Cluster);
+    let lacks_cluster = trace
+        .backends
+        .iter()
+        .any(|backend| clusters.get(&backend.cluster).is_none());
+    let status = if lacks_cluster { forward.not_found } else { 503 };
+
+    if trace.backends.iter().all(|backend| backend.trouble.is_some()) {
+        trace = trace.with_local_reply(status, trouble);
+    } else {
+        let failing = trace.backends.iter().filter(|backend| backend.trouble.is_some());
+        let percent: u32 = failing.map(|backend| backend.percent).sum();
+        trace.answer.text = format!("{status} from Envoy for {percent} % of such requests: {trouble}");
+    }
+    cause::with_configuration_cause(fleet.context, trace)
+}
+
+/// The route configuration of `manager`, with only the virtual hosts that may match `authority` and the first few others.
+fn route_configuration(
+    table: &XdsResources,
+    manager: &HttpConnectionManager,
+    authority: &str,
+) -> Option<RouteConfiguration> {
+    let Some(RouteSpecifier::Rds(rds)) = &manager.route_specifier else {
+        return None;
     };
-    let mut seen = 0;
-    let some = with_hosts(&table.of(ResourceType::Route).get(name)?.body, |host| {
-        seen += 1;
-        seen <= MAX_LISTED_HOSTS || host.domains().any(may_fit)
+    let resource = table.of(ResourceType::Route).get(&rds.route_config_name)?;
+
+    let mut hosts_seen = 0;
+    let narrowed = with_hosts(&resource.body, |host| {
+        hosts_seen += 1;
+        hosts_seen <= MAX_LISTED_HOSTS || host.domains().any(|domain| may_match(domain, authority))
     });
-    RouteConfiguration::decode(some.as_slice()).ok()
+    RouteConfiguration::decode(narrowed.as_slice()).ok()
+}
+
+/// Whether `domain` is a wildcard or the start of `authority`, which may end with a port.
+fn may_match(domain: &str, authority: &str) -> bool {
+    domain.contains('*')
+        || authority
+            .get(..domain.len())
+            .is_some_and(|start| start.eq_ignore_ascii_case(domain))
 }

@@ -16,38 +16,43 @@ pub(super) enum NormalizedPath {
 
 /// Normalizes `path`, which includes the query, as `manager` does.
 pub(super) fn normalize(manager: &HttpConnectionManager, path: &str) -> NormalizedPath {
-    let (bare, query) = path.split_at(path.find('?').unwrap_or(path.len()));
+    let (original, query) = path.split_at(path.find('?').unwrap_or(path.len()));
+
     let action = manager.path_with_escaped_slashes_action();
-    let mut new = bare.to_owned();
-    let mut redirects = false;
-    if !matches!(action, Action::KeepUnchanged | Action::ImplementationSpecificDefault) {
-        for (escaped, plain) in [("%2F", "/"), ("%2f", "/"), ("%5C", "\\"), ("%5c", "\\")] {
-            new = new.replace(escaped, plain);
-        }
-        if new != bare {
-            match action {
-                Action::RejectRequest => return NormalizedPath::Refused,
-                other => redirects = other == Action::UnescapeAndRedirect,
-            }
-        }
+    let mut normalized = match action {
+        Action::KeepUnchanged | Action::ImplementationSpecificDefault => original.to_owned(),
+        Action::RejectRequest | Action::UnescapeAndRedirect | Action::UnescapeAndForward => unescape_slashes(original),
+    };
+    let had_escaped_slashes = normalized != original;
+    if had_escaped_slashes && action == Action::RejectRequest {
+        return NormalizedPath::Refused;
     }
-    if manager.normalize_path.is_some_and(|it| it.value) {
-        match canonical(&new) {
-            Some(canonical) => new = canonical,
+
+    if manager.normalize_path.is_some_and(|normalize| normalize.value) {
+        match canonical(&normalized) {
+            Some(canonical) => normalized = canonical,
             None => return NormalizedPath::Refused,
         }
     }
     if manager.merge_slashes {
-        while new.contains("//") {
-            new = new.replace("//", "/");
+        while normalized.contains("//") {
+            normalized = normalized.replace("//", "/");
         }
     }
-    let new = format!("{new}{query}");
-    if redirects {
-        NormalizedPath::Redirect(new)
+
+    normalized.push_str(query);
+    if had_escaped_slashes && action == Action::UnescapeAndRedirect {
+        NormalizedPath::Redirect(normalized)
     } else {
-        NormalizedPath::Is(new)
+        NormalizedPath::Is(normalized)
     }
+}
+
+fn unescape_slashes(path: &str) -> String {
+    path.replace("%2F", "/")
+        .replace("%2f", "/")
+        .replace("%5C", "\\")
+        .replace("%5c", "\\")
 }
 
 /// The canonical path of RFC 3986: without `.` and `..`, and with only the necessary escapes. `None` if the path is
@@ -55,46 +60,51 @@ pub(super) fn normalize(manager: &HttpConnectionManager, path: &str) -> Normaliz
 fn canonical(path: &str) -> Option<String> {
     let path = path.replace('\\', "/");
     let mut segments: Vec<String> = Vec::new();
-    let mut parts = path.split('/').skip(1).peekable();
-    while let Some(part) = parts.next() {
-        let is_last = parts.peek().is_none();
-        match part.replace("%2e", ".").replace("%2E", ".").as_str() {
-            "." => {}
-            ".." => drop(segments.pop()),
-            _ => {
-                segments.push(escaped(part)?);
-                continue;
-            }
+    let mut ends_with_dots = false;
+    for part in path.split('/').skip(1) {
+        let with_plain_dots = part.replace("%2e", ".").replace("%2E", ".");
+        ends_with_dots = with_plain_dots == "." || with_plain_dots == "..";
+        if with_plain_dots == ".." {
+            segments.pop();
+        } else if with_plain_dots != "." {
+            segments.push(escaped(part)?);
         }
-        if is_last {
-            segments.push(String::new());
-        }
+    }
+
+    // A final `.` or `..` leaves a trailing slash.
+    if ends_with_dots {
+        segments.push(String::new());
     }
     Some(format!("/{}", segments.join("/")))
 }
 
-/// One path segment, with only the necessary escapes.
-fn escaped(part: &str) -> Option<String> {
-    let mut new = String::with_capacity(part.len());
-    let mut rest = part.bytes().enumerate();
-    while let Some((at, byte)) = rest.next() {
-        let code = part
-            .get(at + 1..at + 3)
-            .and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        match (byte, code) {
-            (b'%', Some(0)) => return None,
-            (b'%', Some(code)) if code.is_ascii_alphanumeric() || b"-._~".contains(&code) => {
-                new.push(char::from(code));
-                rest.nth(1);
+/// One path segment, with only the necessary escapes; `None` if it has a NUL byte, plain or escaped.
+fn escaped(segment: &str) -> Option<String> {
+    let mut result = String::with_capacity(segment.len());
+    let mut bytes = segment.bytes().enumerate();
+    while let Some((at, byte)) = bytes.next() {
+        let next_two = segment.get(at + 1..at + 3);
+        let hex_value = next_two.and_then(|digits| u8::from_str_radix(digits, 16).ok());
+        match (byte, hex_value) {
+            (b'\0', _) | (b'%', Some(0)) => return None,
+            (b'%', Some(decoded)) if is_unreserved(decoded) => {
+                result.push(char::from(decoded));
+                // Skips the two digits.
+                bytes.nth(1);
             }
-            (b'\0', _) => return None,
-            (0..=0x20 | 0x7f..=0xff | b'"' | b'#' | b'<' | b'>' | b'^' | b'`' | b'{' | b'|' | b'}', _) => {
-                new.push_str(&format!("%{byte:02X}"));
-            }
-            _ => new.push(char::from(byte)),
+            _ if needs_escape(byte) => result.push_str(&format!("%{byte:02X}")),
+            _ => result.push(char::from(byte)),
         }
     }
-    Some(new)
+    Some(result)
+}
+
+fn is_unreserved(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || b"-._~".contains(&byte)
+}
+
+const fn needs_escape(byte: u8) -> bool {
+    matches!(byte, 0..=0x20 | 0x7f..=0xff | b'"' | b'#' | b'<' | b'>' | b'^' | b'`' | b'{' | b'|' | b'}')
 }
 
 #[cfg(test)]

@@ -186,6 +186,17 @@ pub struct ExpectedResponse {
     pub location: Option<String>,
 }
 
+impl ExpectedResponse {
+    /// An answer that is no HTTP response from Envoy.
+    pub(super) fn without_status(text: &str) -> Self {
+        Self {
+            status: None,
+            text: text.to_owned(),
+            location: None,
+        }
+    }
+}
+
 /// A summary of a real response. Its content is never reported.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -210,6 +221,13 @@ impl Response {
     /// The name of its gRPC status.
     pub fn grpc_name(&self) -> Option<&'static str> {
         Some(crate::grpc_status::name(self.grpc_status?).unwrap_or("UNKNOWN"))
+    }
+
+    /// Whether it refuses `request`: by its status, its gRPC status, or by not switching to WebSocket.
+    fn rejects(&self, request: &Request) -> bool {
+        self.status >= 400
+            || self.grpc_status.is_some_and(|status| status != 0)
+            || (request.is_websocket() && self.status != 101)
     }
 }
 
@@ -261,14 +279,14 @@ impl LiveResult {
 
     /// The mark for this result of `request`.
     pub fn rating(&self, request: &Request) -> Rating {
-        let is_rejection = |it: &Response| {
-            it.status >= 400 || it.grpc_status.is_some_and(|it| it != 0) || (request.is_websocket() && it.status != 101)
-        };
-        match &self.response {
-            _ if self.inconclusive.is_some() && self.problem.is_none() => Rating::Unknown,
-            _ if !self.is_as_predicted() => Rating::Failure,
-            Some(response) if is_rejection(response) => Rating::Neutral,
-            _ => Rating::Success,
+        if self.inconclusive.is_some() && self.problem.is_none() {
+            Rating::Unknown
+        } else if !self.is_as_predicted() {
+            Rating::Failure
+        } else if self.response.as_ref().is_some_and(|response| response.rejects(request)) {
+            Rating::Neutral
+        } else {
+            Rating::Success
         }
     }
 }
@@ -328,11 +346,7 @@ impl Trace {
             changes: Vec::new(),
             backends: Vec::new(),
             sent: None,
-            answer: ExpectedResponse {
-                status: None,
-                text: String::new(),
-                location: None,
-            },
+            answer: ExpectedResponse::without_status(""),
             cause: None,
             fix: Vec::new(),
             findings: Vec::new(),
@@ -353,6 +367,13 @@ impl Trace {
             location: None,
         };
         self
+    }
+
+    /// Sets a redirect from Envoy as the answer.
+    pub(super) fn with_redirect(self, status: u32, text: &str, location: String) -> Self {
+        let mut trace = self.with_local_reply(status, text);
+        trace.answer.location = Some(location);
+        trace
     }
 
     /// Sets a rejection of the request as the answer, with its cause and fix.
@@ -382,52 +403,64 @@ impl Trace {
 
     /// Whether the listener requires `kind`, and the request lacks it.
     pub(super) fn lacks(&self, kind: RequirementKind) -> bool {
-        self.requires.iter().any(|it| it.kind == kind && !it.met)
+        self.requires
+            .iter()
+            .any(|requirement| requirement.kind == kind && !requirement.met)
+    }
+
+    /// Whether the request has everything that the listener requires.
+    pub(super) fn meets_requirements(&self) -> bool {
+        self.requires.iter().all(|requirement| requirement.met)
     }
 
     /// The findings that neither the cause nor a backend's notes repeat.
     pub fn other_findings(&self) -> impl Iterator<Item = &Finding> {
-        let shown = || {
-            self.cause
-                .iter()
-                .chain(self.backends.iter().flat_map(|backend| &backend.notes))
-        };
-        let all = self.findings.iter().chain(&self.listener_findings);
-        let is_cause = |it: &Finding| {
-            self.cause
-                .as_ref()
-                .is_some_and(|cause| cause.ends_with(&format!("({})", it.code)))
-        };
-        all.filter(move |finding| !is_cause(finding) && !shown().any(|text| text.contains(&finding.cause)))
+        let findings = self.findings.iter().chain(&self.listener_findings);
+        findings.filter(move |finding| !self.already_shows(finding))
+    }
+
+    /// Whether the cause or a backend's notes repeat `finding`.
+    fn already_shows(&self, finding: &Finding) -> bool {
+        if let Some(cause) = &self.cause
+            && (cause.ends_with(&format!("({})", finding.code)) || cause.contains(&finding.cause))
+        {
+            return true;
+        }
+        let mut notes = self.backends.iter().flat_map(|backend| &backend.notes);
+        notes.any(|note| note.contains(&finding.cause))
     }
 
     /// The mark for the predicted answer.
     pub fn rating(&self) -> Rating {
-        let is_rejected = self.answer.status.is_some_and(|status| status >= 400);
-        let warns = self
-            .findings
-            .iter()
-            .chain(&self.listener_findings)
-            .any(|it| it.severity != Severity::Info);
-        match () {
-            () if !self.redacted.is_empty() => Rating::Unknown,
-            () if !self.succeeds() => Rating::Failure,
-            () if self.unknown.is_some() => Rating::Unknown,
-            () if is_rejected => Rating::Neutral,
-            () if warns => Rating::Warning,
-            () if self.requires.iter().any(|it| !it.met) => Rating::Neutral,
-            () => Rating::Success,
+        if !self.redacted.is_empty() {
+            return Rating::Unknown;
+        }
+        if !self.succeeds() {
+            return Rating::Failure;
+        }
+        if self.unknown.is_some() {
+            return Rating::Unknown;
+        }
+        if self.answer.status.is_some_and(|status| status >= 400) {
+            return Rating::Neutral;
+        }
+
+        let mut findings = self.findings.iter().chain(&self.listener_findings);
+        if findings.any(|finding| finding.severity != Severity::Info) {
+            Rating::Warning
+        } else if self.meets_requirements() {
+            Rating::Success
+        } else {
+            Rating::Neutral
         }
     }
 
     /// The answer, with the condition that the client meets the listener's requirements.
     pub fn conditional_answer(&self) -> String {
-        let is_open = self.succeeds() && self.requires.iter().any(|it| !it.met);
-        let condition = if is_open {
-            ", if the client sends what the listener requires"
+        if self.succeeds() && !self.meets_requirements() {
+            format!("{}, if the client sends what the listener requires", self.answer.text)
         } else {
-            ""
-        };
-        format!("{}{condition}", self.answer.text)
+            self.answer.text.clone()
+        }
     }
 }

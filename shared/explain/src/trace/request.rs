@@ -77,34 +77,14 @@ impl Request {
     /// # Errors
     /// A message on what is invalid.
     pub fn parse(method: &str, url: &str, headers: &[String], server_name: Option<&str>) -> Result<Self, String> {
-        let is_method = |word: &str| METHODS.split(' ').any(|known| known == word);
         let method = method.to_ascii_uppercase();
         if !is_method(&method) {
             return Err(format!("{method} is not an HTTP method that Envoy accepts"));
         }
-        if is_method(url) {
-            return Err(format!("a URL is required after {url}"));
-        }
-        let whole = if url.contains("://") {
-            url.to_owned()
-        } else {
-            format!("http://{url}")
-        };
-        let uri: Uri = whole
-            .parse()
-            .map_err(|error| format!("{url:?} is not a valid URL: {error}"))?;
+
+        let uri = parse_url(url)?;
         let scheme = uri.scheme_str().unwrap_or_default();
-        let (protocol, secure) = match scheme {
-            "http" | "grpc" | "ws" => (Protocol::Http, false),
-            "https" | "grpcs" | "wss" => (Protocol::Http, true),
-            "tcp" => (Protocol::Tcp, false),
-            "tls" => (Protocol::Tcp, true),
-            "udp" => (Protocol::Udp, false),
-            other => {
-                let known = "http, https, grpc, grpcs, ws, wss, tcp, tls or udp";
-                return Err(format!("{other} is not a supported scheme; use {known}"));
-            }
-        };
+        let (protocol, secure) = parse_scheme(scheme)?;
         if !protocol.is_http() {
             if method != "GET" || !headers.is_empty() || uri.path_and_query().is_some_and(|path| path != "/") {
                 return Err(format!("{scheme}:// takes no method, path or header"));
@@ -113,60 +93,73 @@ impl Request {
                 return Err(format!("{url:?} has no port; use {scheme}://HOST:PORT"));
             }
         }
-        let address = uri
-            .host()
-            .filter(|host| !host.is_empty())
-            .ok_or_else(|| format!("{url:?} has no host"))?;
-        let usual = if secure { 443 } else { 80 };
-        let port = uri.port_u16().unwrap_or(usual);
-        let mut authority = if port == usual && protocol.is_http() {
-            address.to_owned()
-        } else {
-            format!("{address}:{port}")
-        };
-        let mut others = Vec::new();
-        for header in headers {
-            let (name, value) = header
-                .split_once(':')
-                .ok_or_else(|| format!("{header:?} is not a valid header; use 'Name: value'"))?;
-            let name = name.trim().to_ascii_lowercase();
-            let value = value.trim().to_owned();
-            if name == "host" {
-                authority = value
-            } else {
-                others.push((name, value))
-            }
+
+        let host = uri.host().unwrap_or_default();
+        if host.is_empty() {
+            return Err(format!("{url:?} has no host"));
         }
-        let address = address.trim_matches(['[', ']']).to_owned();
-        // A server name is no IP address, and has no dot at its end (RFC 6066 section 3).
-        let is_address = |host: &str| host.parse::<IpAddr>().is_ok();
-        let host = if is_address(&address) {
-            ""
+        let default_port = if secure { 443 } else { 80 };
+        let port = uri.port_u16().unwrap_or(default_port);
+        let authority = if port == default_port && protocol.is_http() {
+            host.to_owned()
         } else {
-            without_port(&authority).trim_matches(['[', ']'])
+            format!("{host}:{port}")
         };
-        let named = server_name.unwrap_or(host).trim_end_matches('.');
+
         let mut request = Self {
             protocol,
             method,
             secure,
-            address,
+            address: host.trim_matches(['[', ']']).to_owned(),
             port: port.into(),
-            server_name: if secure && !is_address(named) {
-                named.to_ascii_lowercase()
-            } else {
-                String::new()
-            },
+            server_name: String::new(),
             path: uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string),
             authority,
-            headers: others,
+            headers: Vec::new(),
             from: None,
             client_certificate: false,
             proxy_header: false,
             hidden: Vec::new(),
         };
+        for header in headers {
+            request.add_header_line(header)?;
+        }
+        if secure {
+            request.server_name = request.choose_server_name(server_name);
+        }
         request.add_protocol_headers(scheme);
         Ok(request)
+    }
+
+    /// Adds a header that is given as `Name: value`. `Host` replaces the authority.
+    fn add_header_line(&mut self, line: &str) -> Result<(), String> {
+        let Some((name, value)) = line.split_once(':') else {
+            return Err(format!("{line:?} is not a valid header; use 'Name: value'"));
+        };
+        let name = name.trim().to_ascii_lowercase();
+        let value = value.trim().to_owned();
+        if name == "host" {
+            self.authority = value;
+        } else {
+            self.headers.push((name, value));
+        }
+        Ok(())
+    }
+
+    /// The TLS server name: the `given` one, or else the host, unless the URL has an IP address.
+    fn choose_server_name(&self, given: Option<&str>) -> String {
+        let name = match given {
+            Some(name) => name,
+            None if is_ip_address(&self.address) => "",
+            None => self.host().trim_matches(['[', ']']),
+        };
+        // A server name is no IP address, and has no dot at its end (RFC 6066 section 3).
+        let name = name.trim_end_matches('.');
+        if is_ip_address(name) {
+            String::new()
+        } else {
+            name.to_ascii_lowercase()
+        }
     }
 
     /// Adds what a gRPC call or a WebSocket handshake needs to be valid. Routes can match on these headers, so they are
@@ -181,7 +174,10 @@ impl Request {
                 self.add_if_absent("connection", "Upgrade");
                 self.add_if_absent("upgrade", "websocket");
             }
-            "tcp" | "tls" | "udp" => (self.method, self.path) = (String::new(), String::new()),
+            "tcp" | "tls" | "udp" => {
+                self.method.clear();
+                self.path.clear();
+            }
             _ => {}
         }
         if self.is_grpc() {
@@ -207,24 +203,25 @@ impl Request {
 
     /// Whether it is a WebSocket handshake.
     pub fn is_websocket(&self) -> bool {
-        let has = |name: &str, word: &str| {
-            self.header(name)
-                .is_some_and(|value| value.split(',').any(|it| it.trim().eq_ignore_ascii_case(word)))
-        };
-        has("connection", "upgrade") && has("upgrade", "websocket")
+        self.header_lists("connection", "upgrade") && self.header_lists("upgrade", "websocket")
+    }
+
+    /// Whether the comma-separated list in the header `name` has `word`, in any case.
+    pub(super) fn header_lists(&self, name: &str, word: &str) -> bool {
+        let Some(value) = self.header(name) else { return false };
+        value.split(',').any(|entry| entry.trim().eq_ignore_ascii_case(word))
     }
 
     /// Whether it is a CORS preflight request.
     pub(super) fn is_preflight(&self) -> bool {
         self.method == "OPTIONS"
-            && ["origin", "access-control-request-method"]
-                .iter()
-                .all(|it| self.header(it).is_some())
+            && self.header("origin").is_some()
+            && self.header("access-control-request-method").is_some()
     }
 
     /// The server name that is sent. Older plugins give an IP address, which TLS clients omit.
     pub fn sni(&self) -> &str {
-        if self.server_name.parse::<IpAddr>().is_ok() {
+        if is_ip_address(&self.server_name) {
             ""
         } else {
             &self.server_name
@@ -249,7 +246,11 @@ impl Request {
     /// The header `name`, with multiple values joined by commas.
     pub(super) fn header(&self, name: &str) -> Option<String> {
         let values = self.values(&name.to_ascii_lowercase());
-        (!values.is_empty()).then(|| values.join(","))
+        if values.is_empty() {
+            None
+        } else {
+            Some(values.join(","))
+        }
     }
 
     /// The values of the header `name`, given in lower case. Routes match each value separately.
@@ -271,18 +272,22 @@ impl Request {
     /// The value of the query parameter `name`.
     pub(super) fn query(&self, name: &str) -> Option<&str> {
         let (_, query) = self.path.split_once('?')?;
-        let mut pairs = query.split('#').next().unwrap_or_default().split('&');
-        pairs.find_map(|pair| {
-            let (other, value) = pair.split_once('=').unwrap_or((pair, ""));
-            (other == name).then_some(value)
-        })
+        let query = query.split('#').next().unwrap_or_default();
+        for pair in query.split('&') {
+            let (parameter, value) = pair.split_once('=').unwrap_or((pair, ""));
+            if parameter == name {
+                return Some(value);
+            }
+        }
+        None
     }
 
     /// The value of the cookie `name`.
     pub(super) fn cookie(&self, name: &str) -> Option<String> {
         let cookies = self.header("cookie")?;
         let mut pairs = cookies.split([';', ',']).filter_map(|pair| pair.trim().split_once('='));
-        pairs.find_map(|(other, value)| (other == name).then(|| value.trim_matches('"').to_owned()))
+        let (_, value) = pairs.find(|(cookie, _)| *cookie == name)?;
+        Some(value.trim_matches('"').to_owned())
     }
 
     /// The path without its query.
@@ -314,25 +319,64 @@ impl fmt::Display for Request {
     }
 }
 
+/// Whether Envoy accepts `word` as an HTTP method.
+fn is_method(word: &str) -> bool {
+    METHODS.split(' ').any(|known| known == word)
+}
+
+fn is_ip_address(host: &str) -> bool {
+    host.parse::<IpAddr>().is_ok()
+}
+
+/// Parses a URL, whose scheme is `http` if it has none.
+fn parse_url(url: &str) -> Result<Uri, String> {
+    if is_method(url) {
+        return Err(format!("a URL is required after {url}"));
+    }
+    let with_scheme = if url.contains("://") {
+        url.to_owned()
+    } else {
+        format!("http://{url}")
+    };
+    with_scheme
+        .parse()
+        .map_err(|error| format!("{url:?} is not a valid URL: {error}"))
+}
+
+/// The protocol of a URL scheme, and whether it uses TLS.
+fn parse_scheme(scheme: &str) -> Result<(Protocol, bool), String> {
+    match scheme {
+        "http" | "grpc" | "ws" => Ok((Protocol::Http, false)),
+        "https" | "grpcs" | "wss" => Ok((Protocol::Http, true)),
+        "tcp" => Ok((Protocol::Tcp, false)),
+        "tls" => Ok((Protocol::Tcp, true)),
+        "udp" => Ok((Protocol::Udp, false)),
+        other => {
+            let known = "http, https, grpc, grpcs, ws, wss, tcp, tls or udp";
+            Err(format!("{other} is not a supported scheme; use {known}"))
+        }
+    }
+}
+
 /// An authority without the dot at the end of its host, as Envoy's `strip_trailing_host_dot` makes it.
 pub(super) fn without_trailing_dot(authority: &str) -> String {
     let host = without_port(authority);
-    [
-        host.strip_suffix('.').unwrap_or(host),
-        authority.strip_prefix(host).unwrap_or_default(),
-    ]
-    .concat()
+    let port_suffix = authority.strip_prefix(host).unwrap_or_default();
+    let host = host.strip_suffix('.').unwrap_or(host);
+    format!("{host}{port_suffix}")
 }
 
 /// A host without its port.
 pub(super) fn without_port(host: &str) -> &str {
-    match host.rsplit_once(':') {
-        Some((name, port))
-            if port.bytes().all(|it| it.is_ascii_digit()) && (!name.contains(':') || name.ends_with(']')) =>
-        {
-            name
-        }
-        _ => host,
+    let Some((name, port)) = host.rsplit_once(':') else {
+        return host;
+    };
+    let is_number = port.bytes().all(|byte| byte.is_ascii_digit());
+    let is_inside_ipv6_address = name.contains(':') && !name.ends_with(']');
+    if is_number && !is_inside_ipv6_address {
+        name
+    } else {
+        host
     }
 }
 

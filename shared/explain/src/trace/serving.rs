@@ -60,10 +60,10 @@ impl<'l> ProxyObservations<'l> {
         let mut unknown = None;
         for (ir_key, publication) in publications {
             let Some(clusters) = scope.get(ir_key) else { continue };
-            let Some(MaybeKnown::Is(of_fleet)) = live.fleets.get(ir_key).map(|fleet| &fleet.proxies) else {
+            let Some(MaybeKnown::Is(fleet_proxies)) = live.fleets.get(ir_key).map(|fleet| &fleet.proxies) else {
                 continue;
             };
-            for proxy in of_fleet.iter().filter(|proxy| proxy.connected) {
+            for proxy in fleet_proxies.iter().filter(|proxy| proxy.connected) {
                 match &proxy.admin {
                     Some(MaybeKnown::Is(admin)) => observations.push(ProxyObservation {
                         node: &proxy.node,
@@ -88,36 +88,28 @@ impl<'l> ProxyObservations<'l> {
         if self.observations.is_empty() {
             return Progress::Unknown(format!("unknown: {}", self.unknown.unwrap_or("no proxy was queried")));
         }
-        if let Some(observation) = self
-            .observations
-            .iter()
-            .find(|observation| observation.admin.asked_at < self.acknowledged)
-        {
-            return Progress::NotYet(format!("{} hasn't been queried since", observation.node));
+        for observation in &self.observations {
+            if observation.admin.asked_at < self.acknowledged {
+                return Progress::NotYet(format!("{} hasn't been queried since", observation.node));
+            }
         }
-        let waits = self
-            .observations
-            .iter()
-            .find_map(|observation| Some((observation.node, observation.waits_for()?)));
-        match waits {
-            Some((node, what)) => Progress::NotYet(format!("{what} is warming on {node}")),
-            None => Progress::Done(proxies(self.observations.len())),
+        for observation in &self.observations {
+            if let Some(resource) = observation.warming_resource() {
+                return Progress::NotYet(format!("{resource} is warming on {}", observation.node));
+            }
         }
+        Progress::Done(proxies(self.observations.len()))
     }
 
     /// Whether a backend has received a request since the change. A cluster's counters start at its creation, so only
     /// clusters that the change created count.
     pub(super) fn served(&self) -> Progress {
-        let new = self
-            .observations
-            .iter()
-            .flat_map(ProxyObservation::requests)
-            .collect::<Vec<u64>>();
-        match new.iter().sum() {
-            _ if new.is_empty() => {
-                let why = "unknown: its backends are unchanged, and their counters include earlier requests";
-                Progress::Unknown(why.to_owned())
-            }
+        let counts: Vec<u64> = self.observations.iter().flat_map(ProxyObservation::requests).collect();
+        if counts.is_empty() {
+            let why = "unknown: its backends are unchanged, and their counters include earlier requests";
+            return Progress::Unknown(why.to_owned());
+        }
+        match counts.iter().sum::<u64>() {
             0 => Progress::NotYet("no request yet".to_owned()),
             requests => Progress::Done(count(usize::try_from(requests).unwrap_or(usize::MAX), "request")),
         }
@@ -125,25 +117,21 @@ impl<'l> ProxyObservations<'l> {
 }
 
 impl ProxyObservation<'_> {
-    fn waits_for(&self) -> Option<String> {
-        let Self {
-            admin,
-            publication,
-            clusters,
-            ..
-        } = self;
-        let is_meant = |name: &&String| match clusters {
-            ClusterSelection::Named(names) => names.contains(*name),
+    /// The first cluster or listener of the change that is still warming.
+    fn warming_resource(&self) -> Option<String> {
+        let is_affected = |cluster: &String| match self.clusters {
+            ClusterSelection::Named(names) => names.contains(cluster),
             ClusterSelection::All | ClusterSelection::Unasked => true,
         };
-        let cluster = admin
-            .warming_clusters
-            .iter()
-            .find(is_meant)
-            .map(|name| format!("cluster {name}"));
-        let brought_listeners = publication.types.contains_key(&ResourceType::Listener);
-        let listener = admin.warming_listeners.first().filter(|_| brought_listeners);
-        cluster.or_else(|| listener.map(|name| format!("listener {name}")))
+        if let Some(cluster) = self.admin.warming_clusters.iter().find(|cluster| is_affected(cluster)) {
+            return Some(format!("cluster {cluster}"));
+        }
+
+        if !self.publication.types.contains_key(&ResourceType::Listener) {
+            return None;
+        }
+        let listener = self.admin.warming_listeners.first()?;
+        Some(format!("listener {listener}"))
     }
 
     /// The request count of each cluster that the change created.
@@ -152,11 +140,11 @@ impl ProxyObservation<'_> {
             return Vec::new();
         };
         // The rate limit service is also called for requests that reach no backend.
-        let of_backends = names.iter().filter(|name| *name != CLUSTER);
-        let counted = of_backends.filter_map(|name| self.admin.requests.get(name));
-        counted
-            .filter(|counted| counted.since >= self.publication.at)
-            .map(|counted| counted.sent)
+        let backend_clusters = names.iter().filter(|name| *name != CLUSTER);
+        backend_clusters
+            .filter_map(|name| self.admin.requests.get(name))
+            .filter(|counter| counter.since >= self.publication.at)
+            .map(|counter| counter.sent)
             .collect()
     }
 }

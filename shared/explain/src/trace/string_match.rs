@@ -3,7 +3,7 @@
 use envoy_types::pb::envoy::r#type::matcher::v3::string_matcher::MatchPattern;
 use envoy_types::pb::envoy::r#type::matcher::v3::{RegexMatchAndSubstitute, StringMatcher};
 use gateway_ir::values::RegularExpression;
-use regex::bytes::Regex;
+use regex::bytes::{Captures, Regex};
 
 /// Whether `value` matches; `None` if that can't be evaluated outside Envoy.
 pub(super) fn string_matches(matcher: &StringMatcher, value: &str) -> Option<bool> {
@@ -39,27 +39,34 @@ pub(super) fn regex_matches(expression: &str, value: &str) -> Option<bool> {
 
 /// `text` with every match replaced as RE2 does it: `\1` stands for the first group.
 pub(super) fn regex_replace(substitution: &RegexMatchAndSubstitute, text: &str) -> Option<String> {
-    let expression: Regex = RegularExpression::new(substitution.pattern.as_ref()?.regex.clone())
-        .ok()?
-        .compiled()?;
-    let with = &substitution.substitution;
-    let new = expression.replace_all(text.as_bytes(), |found: &regex::bytes::Captures<'_>| {
-        let mut new = Vec::new();
-        let mut rest = with.chars();
-        while let Some(next) = rest.next() {
-            let after = if next == '\\' { rest.next() } else { None };
-            match after {
-                Some(digit) if digit.is_ascii_digit() => {
-                    let group = digit.to_digit(10).and_then(|digit| found.get(digit as usize));
-                    new.extend_from_slice(group.map(|group| group.as_bytes()).unwrap_or_default());
-                }
-                Some(other) => new.extend_from_slice(other.encode_utf8(&mut [0; 4]).as_bytes()),
-                None => new.extend_from_slice(next.encode_utf8(&mut [0; 4]).as_bytes()),
-            }
-        }
-        new
+    let pattern = substitution.pattern.as_ref()?.regex.clone();
+    let expression: Regex = RegularExpression::new(pattern).ok()?.compiled()?;
+    let replaced = expression.replace_all(text.as_bytes(), |groups: &Captures<'_>| {
+        expand_groups(&substitution.substitution, groups)
     });
-    String::from_utf8(new.into_owned()).ok()
+    String::from_utf8(replaced.into_owned()).ok()
+}
+
+/// `template` with a group in the place of each `\0` to `\9`. Any other character after a backslash stands for itself.
+fn expand_groups(template: &str, groups: &Captures<'_>) -> Vec<u8> {
+    let mut expanded = Vec::new();
+    let mut bytes = template.bytes();
+    while let Some(byte) = bytes.next() {
+        if byte != b'\\' {
+            expanded.push(byte);
+            continue;
+        }
+        match bytes.next() {
+            Some(digit @ b'0'..=b'9') => {
+                if let Some(group) = groups.get(usize::from(digit - b'0')) {
+                    expanded.extend_from_slice(group.as_bytes());
+                }
+            }
+            Some(escaped) => expanded.push(escaped),
+            None => expanded.push(b'\\'),
+        }
+    }
+    expanded
 }
 
 #[cfg(test)]

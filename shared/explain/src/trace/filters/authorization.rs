@@ -6,7 +6,9 @@ use std::net::IpAddr;
 use envoy_types::pb::envoy::config::core::v3::CidrRange;
 use envoy_types::pb::google::protobuf::UInt32Value;
 use gateway_api::gateway_api::http_route::PathMatchType;
-use gateway_api::security_policy::authorization::{AuthorizationAction, JwtClaim, JwtPrincipal, PathMatch};
+use gateway_api::security_policy::authorization::{
+    AuthorizationAction, AuthorizationHeaderMatch, JwtClaim, JwtPrincipal, Operation, PathMatch,
+};
 use gateway_ir::security::authorization::{Authorization, AuthorizationRule, Principal};
 use serde_json::Value;
 
@@ -37,151 +39,176 @@ pub(super) fn effect(
     input: &AuthorizationInput<'_>,
     rejects: &str,
 ) -> FilterEffect {
-    let by = |rule: Option<usize>| {
-        rule.map_or_else(
-            || "`authorization.defaultAction`".to_owned(),
-            |index| format!("`authorization.rules[{index}]`"),
-        )
+    let rules = match authorization {
+        Some(authorization) => authorization.rules.as_slice(),
+        None => &[],
     };
-    let rules = authorization.map(|it| it.rules.as_slice()).unwrap_or_default();
-    let has_addresses = rules.iter().any(|it| !it.principal.client_cidrs.is_empty());
-    match authorization.and_then(|it| decision(it, input)) {
+    let checks_addresses = rules.iter().any(|rule| !rule.principal.client_cidrs.is_empty());
+
+    match authorization.and_then(|authorization| decision(authorization, input)) {
         Some((AuthorizationAction::Allow, rule)) => {
-            FilterEffect::certain(format!("allows the request by {}", by(rule)))
+            FilterEffect::certain(format!("allows the request by {}", deciding_field(rule)))
         }
-        Some((AuthorizationAction::Deny, rule)) => {
-            let earlier = rules.iter().take(rule.unwrap_or(usize::MAX)).enumerate();
-            let allowing = earlier.filter(|(_, rule)| rule.action == AuthorizationAction::Allow);
-            let details = allowing.flat_map(|(index, rule)| {
-                differences(rule, input)
-                    .into_iter()
-                    .map(move |it| format!("{} needs {it}", by(Some(index))))
-            });
-            FilterEffect {
-                details: details.take(MAX_DIFFERENCES).collect(),
-                hint: forwarded_client(rules, input),
-                ..FilterEffect::local_reply(403, format!("denies the request by {}", by(rule)))
-            }
-        }
-        None if has_addresses && input.client.is_none() => FilterEffect::unsure(format!(
+        Some((AuthorizationAction::Deny, rule)) => FilterEffect {
+            details: unmet_conditions(rules, rule, input),
+            hint: forwarded_client_hint(rules, input),
+            ..FilterEffect::local_reply(403, format!("denies the request by {}", deciding_field(rule)))
+        },
+        None if checks_addresses && input.client.is_none() => FilterEffect::unsure(format!(
             "allows only some client addresses, and {rejects} others (set one with --client)"
         )),
         None => FilterEffect::unsure(format!("allows only some clients, and {rejects} others")),
     }
 }
 
+/// The policy field of the rule with this index, or else of the default action.
+fn deciding_field(rule: Option<usize>) -> String {
+    match rule {
+        Some(index) => format!("`authorization.rules[{index}]`"),
+        None => "`authorization.defaultAction`".to_owned(),
+    }
+}
+
+/// What the request lacks for the rules that would allow it, and that come before the rule `denying`.
+fn unmet_conditions(
+    rules: &[AuthorizationRule],
+    denying: Option<usize>,
+    input: &AuthorizationInput<'_>,
+) -> Vec<String> {
+    let mut unmet = Vec::new();
+    for (index, rule) in rules.iter().enumerate() {
+        if Some(index) == denying || unmet.len() >= MAX_DIFFERENCES {
+            break;
+        }
+        if rule.action == AuthorizationAction::Allow {
+            for difference in differences(rule, input) {
+                unmet.push(format!("{} needs {difference}", deciding_field(Some(index))));
+            }
+        }
+    }
+    unmet.truncate(MAX_DIFFERENCES);
+    unmet
+}
+
 /// What the rules of a TCP, TLS or UDP route do with the client of `request`, and whether they deny it.
-pub(in crate::trace) fn of_connection(authorization: &Authorization, request: &Request) -> (FilterStep, bool) {
+pub(in crate::trace) fn authorize_connection(authorization: &Authorization, request: &Request) -> (FilterStep, bool) {
     let input = AuthorizationInput {
         request,
         client: request.from,
         claims: &HashMap::new(),
         is_changed: false,
     };
-    let FilterEffect {
-        does,
-        unsure,
-        local_reply,
-        details,
-        ..
-    } = effect(Some(authorization), &input, "rejects");
-    (
-        FilterStep {
-            filter: "envoy.filters.network.rbac".to_owned(),
-            does,
-            unsure,
-            policy: None,
-            details,
-        },
-        local_reply.is_some(),
-    )
+    let effect = effect(Some(authorization), &input, "rejects");
+
+    let is_denied = effect.local_reply.is_some();
+    let step = FilterStep {
+        filter: "envoy.filters.network.rbac".to_owned(),
+        does: effect.does,
+        unsure: effect.unsure,
+        policy: None,
+        details: effect.details,
+    };
+    (step, is_denied)
 }
 
-/// The fix if rules check the client's address, and that isn't taken from the request's `X-Forwarded-For`.
-fn forwarded_client(rules: &[AuthorizationRule], input: &AuthorizationInput<'_>) -> Option<String> {
-    let header = input.request.header("x-forwarded-for")?;
-    let forwarded = header
-        .split(',')
-        .filter_map(|address| address.trim().parse::<IpAddr>().ok());
-    let mut others = forwarded.filter(|address| Some(*address) != input.client);
-    let allowing = || rules.iter().filter(|rule| rule.action == AuthorizationAction::Allow);
-    others.any(|address| allowing().any(|rule| has_address(&rule.principal, address))).then(|| {
-        "allow the address of the connection in `clientCIDRs`, if it is the client's. Only if every client passes a load \
+/// The fix if a rule would allow an address in the request's `X-Forwarded-For`, but Envoy takes another for the client.
+fn forwarded_client_hint(rules: &[AuthorizationRule], input: &AuthorizationInput<'_>) -> Option<String> {
+    const HINT: &str = "allow the address of the connection in `clientCIDRs`, if it is the client's. Only if every client passes a load \
          balancer that sets X-Forwarded-For, set `clientIPDetection.xForwardedFor.numTrustedHops` in a \
-         ClientTrafficPolicy; a client that connects directly can forge the header"
-            .to_owned()
-    })
+         ClientTrafficPolicy; a client that connects directly can forge the header";
+
+    let header = input.request.header("x-forwarded-for")?;
+    for entry in header.split(',') {
+        let Ok(address) = entry.trim().parse::<IpAddr>() else {
+            continue;
+        };
+        let is_allowed = rules
+            .iter()
+            .any(|rule| rule.action == AuthorizationAction::Allow && has_address(&rule.principal, address));
+        if is_allowed && Some(address) != input.client {
+            return Some(HINT.to_owned());
+        }
+    }
+    None
 }
 
 /// What `rule` needs and the request lacks. The values of headers may be secrets, and are left out.
 fn differences(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Vec<String> {
-    let AuthorizationInput {
-        request,
-        client,
-        claims,
-        ..
-    } = input;
+    let request = input.request;
     let principal = &rule.principal;
-    let has = |found: &[&str]| {
-        if found.is_empty() {
-            "none".to_owned()
-        } else {
-            list(found, "and")
-        }
-    };
-    let mut found = Vec::new();
+    let mut needed = Vec::new();
+
     if let Some(operation) = &rule.operation {
-        let methods = || operation.methods.iter().map(|it| it.as_str());
-        if !operation.methods.is_empty() && !methods().any(|it| it.eq_ignore_ascii_case(&request.method)) {
-            found.push(format!("the method {}", list(methods(), "or")));
+        if !method_matches(operation, request) {
+            let methods = operation.methods.iter().map(|method| method.as_str());
+            needed.push(format!("the method {}", list(methods, "or")));
         }
-        if operation
-            .path
-            .as_ref()
-            .is_some_and(|path| path_matches(path, request) == Some(false))
+        if let Some(path) = &operation.path
+            && path_matches(path, request) == Some(false)
         {
-            found.push("another path".to_owned());
+            needed.push("another path".to_owned());
         }
     }
-    if let Some(client) = client.filter(|it| !principal.client_cidrs.is_empty() && !has_address(principal, *it)) {
-        let ranges = list(principal.client_cidrs.iter().map(|it| &it.cidr), "or");
-        found.push(format!("a client in {ranges}, and the client is {client}"));
-    }
-    if let Some((jwt, token)) = principal
-        .jwt
-        .as_ref()
-        .and_then(|jwt| Some((jwt, claims.get(&jwt.provider)?)))
+    if let Some(client) = input.client
+        && !principal.client_cidrs.is_empty()
+        && !has_address(principal, client)
     {
-        let granted = scopes(token);
-        let missing = jwt.scopes.iter().filter(|scope| !granted.contains(&scope.as_str()));
-        found.extend(missing.map(|scope| format!("the scope {scope}, and the token has {}", has(&granted))));
-        found.extend(jwt.claims.iter().filter(|claim| !has_claim(token, claim)).map(|claim| {
-            let name = &claim.name;
-            let values = list(&claim.values, "or");
-            format!(
-                "the claim {name} to be {values}, and the token has {}",
-                has(&values_of(token, name))
-            )
-        }));
+        let ranges = list(principal.client_cidrs.iter().map(|range| &range.cidr), "or");
+        needed.push(format!("a client in {ranges}, and the client is {client}"));
     }
-    let headers = principal.headers.iter();
-    let differing = headers.filter(|it| !request.header(&it.name).is_some_and(|value| it.values.contains(&value)));
-    found.extend(
-        differing
-            .filter(|_| !input.is_changed)
-            .map(|it| format!("the header {} with one of its values", it.name)),
-    );
-    found
+    if let Some(jwt) = &principal.jwt
+        && let Some(token) = input.claims.get(&jwt.provider)
+    {
+        needed.extend(token_differences(jwt, token));
+    }
+    if !input.is_changed {
+        for header in principal
+            .headers
+            .iter()
+            .filter(|header| !header_matches(header, request))
+        {
+            needed.push(format!("the header {} with one of its values", header.name));
+        }
+    }
+    needed
+}
+
+/// The scopes and claims that `jwt` needs and `token` lacks.
+fn token_differences(jwt: &JwtPrincipal, token: &Value) -> Vec<String> {
+    let mut needed = Vec::new();
+    let granted = scopes(token);
+    for scope in jwt.scopes.iter().filter(|scope| !granted.contains(&scope.as_str())) {
+        needed.push(format!(
+            "the scope {scope}, and the token has {}",
+            list_or_none(&granted)
+        ));
+    }
+    for claim in jwt.claims.iter().filter(|claim| !has_claim(token, claim)) {
+        let name = &claim.name;
+        let wanted = list(&claim.values, "or");
+        let actual = list_or_none(&claim_values(token, name));
+        needed.push(format!("the claim {name} to be {wanted}, and the token has {actual}"));
+    }
+    needed
+}
+
+fn list_or_none(values: &[&str]) -> String {
+    if values.is_empty() {
+        "none".to_owned()
+    } else {
+        list(values, "and")
+    }
 }
 
 fn has_address(principal: &Principal, address: IpAddr) -> bool {
-    let mut ranges = principal.client_cidrs.iter().filter_map(|it| {
-        Some(CidrRange {
-            address_prefix: it.network()?.to_string(),
-            prefix_len: Some(UInt32Value { value: it.mask_len }),
-        })
-    });
-    ranges.any(|range| cidr_contains(&range, address))
+    principal.client_cidrs.iter().any(|cidr| {
+        let Some(network) = cidr.network() else { return false };
+        let range = CidrRange {
+            address_prefix: network.to_string(),
+            prefix_len: Some(UInt32Value { value: cidr.mask_len }),
+        };
+        cidr_contains(&range, address)
+    })
 }
 
 /// The action for a request, and the index of the rule that decides; `None` if the action can't be known.
@@ -189,22 +216,30 @@ pub(super) fn decision(
     authorization: &Authorization,
     input: &AuthorizationInput<'_>,
 ) -> Option<(AuthorizationAction, Option<usize>)> {
-    let mut possible = Vec::new();
-    let mut decides = (authorization.default_action, None);
+    let mut action = authorization.default_action;
+    let mut deciding_rule = None;
+    let mut possible_actions = Vec::new();
     for (index, rule) in authorization.rules.iter().enumerate() {
-        match matches(rule, input) {
+        match rule_matches(rule, input) {
             Some(false) => {}
-            None => possible.push(rule.action),
+            None => possible_actions.push(rule.action),
             Some(true) => {
-                decides = (rule.action, Some(index));
+                action = rule.action;
+                deciding_rule = Some(index);
                 break;
             }
         }
     }
-    possible.iter().all(|action| *action == decides.0).then_some(decides)
+
+    // An earlier rule that may match makes a difference only if it has another action.
+    if possible_actions.iter().any(|possible| *possible != action) {
+        return None;
+    }
+    Some((action, deciding_rule))
 }
 
-fn matches(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Option<bool> {
+/// Whether the request meets all conditions of `rule`; `None` if that can't be known.
+fn rule_matches(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Option<bool> {
     let AuthorizationRule {
         name: _,
         action: _,
@@ -212,45 +247,69 @@ fn matches(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Option<b
         principal,
         cel,
     } = rule;
+
+    let mut conditions = principal_conditions(principal, input);
+    if let Some(operation) = operation {
+        conditions.push(Some(method_matches(operation, input.request)));
+        if let Some(path) = &operation.path {
+            conditions.push(path_matches(path, input.request));
+        }
+    }
+    if cel.is_some() {
+        conditions.push(None);
+    }
+
+    if conditions.contains(&Some(false)) {
+        Some(false)
+    } else if conditions.contains(&None) {
+        None
+    } else {
+        Some(true)
+    }
+}
+
+/// The result of each condition of `principal`.
+fn principal_conditions(principal: &Principal, input: &AuthorizationInput<'_>) -> Vec<Option<bool>> {
     let Principal {
         client_cidrs,
         jwt,
         headers,
         client_ip_geo_locations,
     } = principal;
-    let request = input.request;
-    let mut all = Vec::new();
-    if let Some(operation) = operation {
-        let methods = &operation.methods;
-        all.push(Some(
-            methods.is_empty()
-                || methods
-                    .iter()
-                    .any(|it| it.as_str().eq_ignore_ascii_case(&request.method)),
-        ));
-        all.extend(operation.path.as_ref().map(|path| path_matches(path, request)));
-    }
+
+    let mut conditions = Vec::new();
     if !client_cidrs.is_empty() {
-        all.push(input.client.map(|client| has_address(principal, client)));
+        conditions.push(input.client.map(|client| has_address(principal, client)));
     }
-    all.extend(
-        jwt.as_ref()
-            .map(|jwt| input.claims.get(&jwt.provider).map(|claims| token_matches(jwt, claims))),
-    );
-    all.extend(headers.iter().map(|header| {
-        let is_known = !input.is_changed && !request.hidden.contains(&header.name.to_ascii_lowercase());
-        is_known.then(|| {
-            request
-                .header(&header.name)
-                .is_some_and(|value| header.values.contains(&value))
-        })
-    }));
-    all.extend((cel.is_some() || !client_ip_geo_locations.is_empty()).then_some(None));
-    if all.contains(&Some(false)) {
-        Some(false)
-    } else {
-        all.into_iter().collect::<Option<Vec<_>>>().map(|_| true)
+    if let Some(jwt) = jwt {
+        let token = input.claims.get(&jwt.provider);
+        conditions.push(token.map(|token| token_matches(jwt, token)));
     }
+    for header in headers {
+        if input.is_changed || input.request.hidden.contains(&header.name.to_ascii_lowercase()) {
+            conditions.push(None);
+        } else {
+            conditions.push(Some(header_matches(header, input.request)));
+        }
+    }
+    if !client_ip_geo_locations.is_empty() {
+        conditions.push(None);
+    }
+    conditions
+}
+
+fn method_matches(operation: &Operation, request: &Request) -> bool {
+    let methods = &operation.methods;
+    methods.is_empty()
+        || methods
+            .iter()
+            .any(|method| method.as_str().eq_ignore_ascii_case(&request.method))
+}
+
+fn header_matches(header: &AuthorizationHeaderMatch, request: &Request) -> bool {
+    request
+        .header(&header.name)
+        .is_some_and(|value| header.values.contains(&value))
 }
 
 fn path_matches(PathMatch { r#type, value, invert }: &PathMatch, request: &Request) -> Option<bool> {
@@ -268,28 +327,25 @@ fn path_matches(PathMatch { r#type, value, invert }: &PathMatch, request: &Reque
 
 fn token_matches(jwt: &JwtPrincipal, token: &Value) -> bool {
     let granted = scopes(token);
-    jwt.scopes.iter().all(|scope| granted.contains(&scope.as_str())) && jwt.claims.iter().all(|it| has_claim(token, it))
+    jwt.scopes.iter().all(|scope| granted.contains(&scope.as_str()))
+        && jwt.claims.iter().all(|claim| has_claim(token, claim))
 }
 
 fn scopes(token: &Value) -> Vec<&str> {
     ["scope", "scp"]
         .iter()
         .flat_map(|name| strings(token.get(name)))
-        .flat_map(|it| it.split(' '))
+        .flat_map(|scopes| scopes.split(' '))
         .collect()
 }
 
 fn has_claim(token: &Value, claim: &JwtClaim) -> bool {
-    values_of(token, &claim.name)
-        .iter()
-        .any(|value| claim.values.iter().any(|it| it == value))
+    let actual = claim_values(token, &claim.name);
+    claim.values.iter().any(|wanted| actual.contains(&wanted.as_str()))
 }
 
 /// The values of the claim `name`, which may be a path.
-fn values_of<'t>(token: &'t Value, name: &str) -> Vec<&'t str> {
-    strings(
-        name.split('.')
-            .try_fold(token, |value, step| value.get(step))
-            .or_else(|| token.get(name)),
-    )
+fn claim_values<'t>(token: &'t Value, name: &str) -> Vec<&'t str> {
+    let nested = name.split('.').try_fold(token, |value, step| value.get(step));
+    strings(nested.or_else(|| token.get(name)))
 }

@@ -2,6 +2,7 @@
 
 use envoy_types::pb::envoy::extensions::filters::http::cors::v3::CorsPolicy;
 
+use super::effect::Refusal;
 use crate::reports::findings::PREFLIGHT_REFUSED;
 use crate::reports::words::list;
 use crate::trace::request::Request;
@@ -33,70 +34,102 @@ pub(super) struct CorsResult {
     /// Whether Envoy responds itself.
     pub(super) responds_directly: bool,
     /// Why the browser doesn't send the request that a preflight announces, and the fix.
-    pub(super) refusal: Option<(String, String)>,
+    pub(super) refusal: Option<Refusal>,
 }
 
+/// Something that a preflight request asks for, and the policy doesn't allow.
+struct NotAllowed {
+    /// `the method PUT`.
+    what: String,
+    /// The policy field that would allow it.
+    field: &'static str,
+}
+
+/// What the filter does with `request`; `None` if it has no `Origin`.
 pub(super) fn evaluate(policy: &CorsPolicy, request: &Request) -> Option<CorsResult> {
     let origin = request.header("origin")?;
-    let is_allowed = policy
+    let allows_origin = policy
         .allow_origin_string_match
         .iter()
         .any(|matcher| string_matches(matcher, &origin) == Some(true));
-    let allows = if is_allowed { "allows" } else { "doesn't allow" };
-    let method = request
-        .header("access-control-request-method")
-        .filter(|_| request.method == "OPTIONS");
-    let passes_on = !is_allowed && policy.forward_not_matching_preflights.is_none_or(|it| it.value);
-    let Some(method) = method.filter(|_| !passes_on) else {
+
+    let forwards_preflight = !allows_origin
+        && policy
+            .forward_not_matching_preflights
+            .is_none_or(|forward| forward.value);
+    if !request.is_preflight() || forwards_preflight {
+        let allows = if allows_origin { "allows" } else { "doesn't allow" };
         return Some(CorsResult {
             description: format!("{allows} the origin {origin} to read the response"),
             responds_directly: false,
             refusal: None,
         });
-    };
-    // Envoy replaces `*` with what the request asks for.
-    let has = |allowed: &str, name: &str| {
-        allowed
-            .split(',')
-            .map(str::trim)
-            .any(|it| it == "*" || it.eq_ignore_ascii_case(name))
-    };
-    let mut missing = Vec::new();
-    if !is_allowed {
-        missing.push((format!("the origin {origin}"), "`allowOrigins`"));
     }
-    if !SAFE_METHODS.contains(&method.as_str()) && !has(&policy.allow_methods, &method) {
-        missing.push((format!("the method {method}"), "`allowMethods`"));
+
+    let mut not_allowed = Vec::new();
+    if !allows_origin {
+        not_allowed.push(NotAllowed {
+            what: format!("the origin {origin}"),
+            field: "`allowOrigins`",
+        });
     }
-    let headers = request
-        .header("access-control-request-headers")
-        .unwrap_or_default()
-        .to_ascii_lowercase();
-    let headers = headers
+    not_allowed.extend(refused_method_and_headers(policy, request));
+    Some(preflight_result(&origin, &not_allowed))
+}
+
+/// The method and the headers that a preflight request announces, and `policy` doesn't allow.
+fn refused_method_and_headers(policy: &CorsPolicy, request: &Request) -> Vec<NotAllowed> {
+    let mut not_allowed = Vec::new();
+    if let Some(method) = request.header("access-control-request-method")
+        && !SAFE_METHODS.contains(&method.as_str())
+        && !list_allows(&policy.allow_methods, &method)
+    {
+        not_allowed.push(NotAllowed {
+            what: format!("the method {method}"),
+            field: "`allowMethods`",
+        });
+    }
+
+    let headers = request.header("access-control-request-headers").unwrap_or_default();
+    for name in headers.to_ascii_lowercase().split(',').map(str::trim) {
+        if !name.is_empty() && !SAFE_HEADERS.contains(&name) && !list_allows(&policy.allow_headers, name) {
+            not_allowed.push(NotAllowed {
+                what: format!("the header {name}"),
+                field: "`allowHeaders`",
+            });
+        }
+    }
+    not_allowed
+}
+
+/// Whether the comma-separated list `allowed` has `name`. Envoy replaces `*` with what the request asks for.
+fn list_allows(allowed: &str, name: &str) -> bool {
+    allowed
         .split(',')
         .map(str::trim)
-        .filter(|name| !name.is_empty() && !SAFE_HEADERS.contains(name));
-    missing.extend(
-        headers
-            .filter(|name| !has(&policy.allow_headers, name))
-            .map(|name| (format!("the header {name}"), "`allowHeaders`")),
-    );
-    let refused = list(missing.iter().map(|(what, _)| what), "and");
-    let refusal = (!missing.is_empty()).then(|| {
-        let fix = list(missing.iter().map(|(what, field)| format!("{what} to {field}")), "and");
-        (
-            format!("the browser will refuse the request: CORS doesn't allow {refused}"),
-            format!("add {fix}"),
-        )
-    });
-    let result = if refusal.is_some() {
-        format!("doesn't allow {refused}")
-    } else {
-        format!("allows {origin}")
-    };
-    Some(CorsResult {
-        description: format!("responds to the preflight request directly: it {result}"),
+        .any(|entry| entry == "*" || entry.eq_ignore_ascii_case(name))
+}
+
+/// The result for a preflight request to which Envoy responds itself.
+fn preflight_result(origin: &str, not_allowed: &[NotAllowed]) -> CorsResult {
+    if not_allowed.is_empty() {
+        return CorsResult {
+            description: format!("responds to the preflight request directly: it allows {origin}"),
+            responds_directly: true,
+            refusal: None,
+        };
+    }
+
+    let refused = list(not_allowed.iter().map(|item| &item.what), "and");
+    let additions = not_allowed
+        .iter()
+        .map(|item| format!("{} to {}", item.what, item.field));
+    CorsResult {
+        description: format!("responds to the preflight request directly: it doesn't allow {refused}"),
         responds_directly: true,
-        refusal,
-    })
+        refusal: Some(Refusal {
+            cause: format!("the browser will refuse the request: CORS doesn't allow {refused}"),
+            fix: format!("add {}", list(additions, "and")),
+        }),
+    }
 }

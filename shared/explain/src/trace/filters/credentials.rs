@@ -30,45 +30,42 @@ pub(super) fn meets_jwt_requirement(
     providers: &HashMap<String, JwtProvider>,
     request: &Request,
 ) -> Option<bool> {
-    let of_provider = |name: &str| match providers.get(name) {
-        Some(provider) if !may_have_token(provider, request) => Some(false),
-        _ => None,
+    let Some(requires_type) = &required.requires_type else {
+        return Some(true);
     };
-    match required.requires_type.as_ref() {
-        Some(RequiresType::ProviderName(name)) => of_provider(name),
-        Some(RequiresType::ProviderAndAudiences(both)) => of_provider(&both.provider_name),
-        Some(RequiresType::RequiresAny(any)) => {
-            let each = || {
-                any.requirements
-                    .iter()
-                    .map(|it| meets_jwt_requirement(it, providers, request))
-            };
-            if each().any(|it| it == Some(true)) {
-                Some(true)
-            } else {
-                each().collect::<Option<Vec<_>>>().map(|_| false)
-            }
-        }
-        Some(RequiresType::RequiresAll(all)) => {
-            let each = || {
-                all.requirements
-                    .iter()
-                    .map(|it| meets_jwt_requirement(it, providers, request))
-            };
-            if each().any(|it| it == Some(false)) {
-                Some(false)
-            } else {
-                each().collect::<Option<Vec<_>>>().map(|_| true)
-            }
-        }
-        Some(RequiresType::AllowMissing(_)) if providers.values().any(|it| may_have_token(it, request)) => None,
-        Some(
-            RequiresType::AllowMissing(_)
-            | RequiresType::AllowMissingOrFailed(_)
-            | RequiresType::ExtractOnlyWithoutValidation(_),
-        )
-        | None => Some(true),
+    let meets = |requirement: &JwtRequirement| meets_jwt_requirement(requirement, providers, request);
+    match requires_type {
+        RequiresType::ProviderName(name) => satisfies_provider(providers.get(name)?, request),
+        RequiresType::ProviderAndAudiences(both) => satisfies_provider(providers.get(&both.provider_name)?, request),
+        RequiresType::RequiresAny(any) => combine(any.requirements.iter().map(meets), true),
+        RequiresType::RequiresAll(all) => combine(all.requirements.iter().map(meets), false),
+        RequiresType::AllowMissing(_) if providers.values().any(|provider| may_have_token(provider, request)) => None,
+        RequiresType::AllowMissing(_)
+        | RequiresType::AllowMissingOrFailed(_)
+        | RequiresType::ExtractOnlyWithoutValidation(_) => Some(true),
     }
+}
+
+/// A request without a token can't satisfy `provider`. With a token, the result is unknown.
+fn satisfies_provider(provider: &JwtProvider, request: &Request) -> Option<bool> {
+    if may_have_token(provider, request) {
+        None
+    } else {
+        Some(false)
+    }
+}
+
+/// Combines results that may be unknown. One that equals `decisive` decides: `true` for "any", `false` for "all".
+fn combine(results: impl Iterator<Item = Option<bool>>, decisive: bool) -> Option<bool> {
+    let mut combined = Some(!decisive);
+    for result in results {
+        match result {
+            Some(result) if result == decisive => return Some(decisive),
+            Some(_) => {}
+            None => combined = None,
+        }
+    }
+    combined
 }
 
 /// Whether the request has a value in a location that `provider` reads tokens from.
@@ -82,7 +79,7 @@ fn may_have_token(provider: &JwtProvider, request: &Request) -> bool {
     if from_headers.is_empty() && from_params.is_empty() && from_cookies.is_empty() {
         return has_header(request, "authorization") || request.query("access_token").is_some();
     }
-    from_headers.iter().any(|it| has_header(request, &it.name))
+    from_headers.iter().any(|header| has_header(request, &header.name))
         || from_params.iter().any(|name| request.query(name).is_some())
         || from_cookies.iter().any(|name| request.cookie(name).is_some())
 }

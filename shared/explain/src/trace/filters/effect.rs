@@ -7,12 +7,19 @@ pub(super) struct FilterEffect {
     pub(super) unsure: bool,
     /// The status of the filter's local reply.
     pub(super) local_reply: Option<u32>,
-    /// The cause and the fix, if that reply isn't what the client can have meant.
-    pub(super) refusal: Option<(String, String)>,
+    /// Set if that reply isn't what the client can have meant.
+    pub(super) refusal: Option<Refusal>,
     /// What the policy expects and the request lacks.
     pub(super) details: Vec<String>,
     /// A fix for a reply that may be intended.
     pub(super) hint: Option<String>,
+}
+
+/// Why a filter's reply isn't what the client can have meant, and how to fix that.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::trace) struct Refusal {
+    pub(in crate::trace) cause: String,
+    pub(in crate::trace) fix: String,
 }
 
 impl FilterEffect {

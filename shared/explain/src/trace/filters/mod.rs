@@ -14,15 +14,16 @@ use std::net::IpAddr;
 use envoy_types::pb::envoy::config::common::mutation_rules::v3::header_mutation::Action as Mutation;
 use envoy_types::pb::envoy::config::core::v3::header_value_option::HeaderAppendAction;
 use envoy_types::pb::envoy::config::route::v3::route::Action;
-use envoy_types::pb::envoy::config::route::v3::{FilterConfig, RetryPolicy, Route, RouteAction};
+use envoy_types::pb::envoy::config::route::v3::{FilterConfig, RetryPolicy, Route};
+use envoy_types::pb::envoy::extensions::filters::common::fault::v3::FaultDelay;
 use envoy_types::pb::envoy::extensions::filters::common::fault::v3::fault_delay::FaultDelaySecifier;
 use envoy_types::pb::envoy::extensions::filters::http::api_key_auth::v3::ApiKeyAuthPerRoute;
 use envoy_types::pb::envoy::extensions::filters::http::bandwidth_limit::v3::BandwidthLimit;
 use envoy_types::pb::envoy::extensions::filters::http::buffer::v3::BufferPerRoute;
 use envoy_types::pb::envoy::extensions::filters::http::buffer::v3::buffer_per_route::Override;
 use envoy_types::pb::envoy::extensions::filters::http::cors::v3::CorsPolicy;
-use envoy_types::pb::envoy::extensions::filters::http::fault::v3::HttpFault;
 use envoy_types::pb::envoy::extensions::filters::http::fault::v3::fault_abort::ErrorType;
+use envoy_types::pb::envoy::extensions::filters::http::fault::v3::{FaultAbort, HttpFault};
 use envoy_types::pb::envoy::extensions::filters::http::header_mutation::v3::HeaderMutation;
 use envoy_types::pb::envoy::extensions::filters::http::health_check::v3::HealthCheck;
 use envoy_types::pb::envoy::extensions::filters::http::jwt_authn::v3::per_route_config::RequirementSpecifier;
@@ -42,10 +43,11 @@ use gateway_xds::http_filter_effects;
 use prost::Message;
 use serde_json::Value;
 
-pub(super) use self::authorization::of_connection;
+use self::authorization::AuthorizationInput;
+pub(super) use self::authorization::authorize_connection;
 pub(super) use self::cors::{PREFLIGHT_FIX, rejected_preflight};
 use self::credentials::{has_basic_credentials, has_key};
-use self::effect::FilterEffect;
+use self::effect::{FilterEffect, Refusal};
 use super::action::weighted_clusters;
 use super::client::{with_external_address, writes_external_address};
 use super::matching::header_mismatch;
@@ -58,10 +60,17 @@ use crate::reports::traffic::rule::ServedRule;
 pub(super) struct ChainResult {
     /// The effects of the filters that have any.
     pub(super) effects: Vec<FilterStep>,
-    /// The status and reason of a filter's local reply, if one stops the request.
-    pub(super) answer: Option<(u32, String)>,
-    /// The cause and the fix, if that reply isn't what the client can have meant.
-    pub(super) refusal: Option<(String, String)>,
+    /// The local reply of a filter, if one stops the request.
+    pub(super) reply: Option<FilterReply>,
+}
+
+/// The local reply with which a filter stops a request.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct FilterReply {
+    pub(super) status: u32,
+    pub(super) why: String,
+    /// Set if the reply isn't what the client can have meant.
+    pub(super) refusal: Option<Refusal>,
     /// A fix for a reply that may be intended.
     pub(super) hint: Option<String>,
 }
@@ -84,7 +93,7 @@ pub(super) struct ChainInput<'a> {
 struct FilterContext<'a> {
     filter: &'a HttpFilter,
     /// The route's per-filter config.
-    of_route: Option<&'a Any>,
+    per_route: Option<&'a Any>,
     input: ChainInput<'a>,
     /// The effects of the filters before it.
     before: &'a [FilterStep],
@@ -103,7 +112,7 @@ impl FilterContext<'_> {
 
     /// The route's per-filter config.
     fn route_config<M: Message + Default>(&self) -> Option<M> {
-        M::decode(&*self.of_route?.value).ok()
+        M::decode(&*self.per_route?.value).ok()
     }
 }
 
@@ -165,128 +174,172 @@ const EVALUATORS: &[(&str, Evaluator)] = &[
 pub(super) fn run_chain(manager: &HttpConnectionManager, input: ChainInput<'_>) -> ChainResult {
     let request = &with_external_address(input.request, input.client);
     let input = ChainInput { request, ..input };
-    let ChainInput { route, rule, now, .. } = input;
     let mut result = ChainResult::default();
     let mut claims = HashMap::new();
+
     for filter in &manager.http_filters {
-        let of_route = route.and_then(|route| route.typed_per_filter_config.get(&filter.name));
-        let clusters = route.map(weighted_clusters).unwrap_or_default();
-        let of_backends: Vec<&Any> = clusters
-            .iter()
-            .filter_map(|it| it.typed_per_filter_config.get(&filter.name))
-            .collect();
-        let is_partial = of_route.is_none() && (1..clusters.len()).contains(&of_backends.len());
-        let of_route = of_route.or(of_backends.first().copied());
-        let is_off = of_route.is_some_and(|config| {
-            let wrapped = config
-                .type_url
-                .ends_with(".FilterConfig")
-                .then(|| FilterConfig::decode(&*config.value));
-            wrapped.is_some_and(|wrapped| wrapped.is_ok_and(|wrapped| wrapped.disabled))
-        });
-        if is_off || (filter.disabled && of_route.is_none()) {
+        let per_route = PerRouteSetting::find(input.route, &filter.name);
+        if !is_enabled(filter, per_route.config) {
             continue;
         }
         let context = FilterContext {
             filter,
-            of_route,
+            per_route: per_route.config,
             input,
             before: &result.effects,
             claims: &claims,
         };
         let effects = effects(&context);
         if owner::kind_of(&filter.name) == "jwt_authn"
-            && let Some((required, providers)) = requirement(&context)
+            && let Some((required, providers)) = jwt_requirement(&context)
         {
-            claims = token::accepted_claims(&required, &providers, request, now);
+            claims = token::accepted_claims(&required, &providers, request, input.now);
         }
-        for FilterEffect {
-            does,
-            unsure,
-            local_reply,
-            refusal,
-            details,
-            hint,
-        } in effects
-        {
-            let policy = rule.and_then(|rule| owner::policy(rule, &filter.name));
-            let does = if is_partial {
-                format!("{does} (only for the backendRefs that have the filter)")
-            } else {
-                does
-            };
-            let status = local_reply.map(|status| (status, format!("a filter {does}")));
-            result.effects.push(FilterStep {
-                filter: filter.name.clone(),
-                does,
-                unsure,
-                policy,
-                details,
-            });
-            if status.is_some() {
-                let denied = local_reply.filter(|status| matches!(status, 401 | 403) && request.is_preflight());
-                let refusal = refusal.or(denied.map(|it| (rejected_preflight(it), PREFLIGHT_FIX.to_owned())));
-                return ChainResult {
-                    answer: status,
-                    refusal,
-                    hint,
-                    ..result
-                };
+
+        for mut effect in effects {
+            if per_route.is_partial {
+                effect.does.push_str(" (only for the backendRefs that have the filter)");
+            }
+            result.record(filter, effect, input);
+            if result.reply.is_some() {
+                return result;
             }
         }
     }
     result
 }
 
+impl ChainResult {
+    /// Adds one effect of `filter`, and its local reply if it has one.
+    fn record(&mut self, filter: &HttpFilter, effect: FilterEffect, input: ChainInput<'_>) {
+        let FilterEffect {
+            does,
+            unsure,
+            local_reply,
+            refusal,
+            details,
+            hint,
+        } = effect;
+        if let Some(status) = local_reply {
+            self.reply = Some(FilterReply {
+                status,
+                why: format!("a filter {does}"),
+                refusal: refusal.or_else(|| preflight_refusal(input.request, status)),
+                hint,
+            });
+        }
+        self.effects.push(FilterStep {
+            filter: filter.name.clone(),
+            does,
+            unsure,
+            policy: input.rule.and_then(|rule| owner::policy(rule, &filter.name)),
+            details,
+        });
+    }
+}
+
+/// The refusal if `request` is a CORS preflight request, and `status` denies it.
+fn preflight_refusal(request: &Request, status: u32) -> Option<Refusal> {
+    if !matches!(status, 401 | 403) || !request.is_preflight() {
+        return None;
+    }
+    Some(Refusal {
+        cause: rejected_preflight(status),
+        fix: PREFLIGHT_FIX.to_owned(),
+    })
+}
+
+/// What a route sets for one filter.
+#[derive(Default)]
+struct PerRouteSetting<'a> {
+    /// The per-filter config of the route, or else of its first weighted cluster that has one.
+    config: Option<&'a Any>,
+    /// Whether only some of the weighted clusters have one.
+    is_partial: bool,
+}
+
+impl<'a> PerRouteSetting<'a> {
+    fn find(route: Option<&'a Route>, filter: &str) -> Self {
+        let Some(route) = route else {
+            return Self::default();
+        };
+        if let Some(config) = route.typed_per_filter_config.get(filter) {
+            return Self {
+                config: Some(config),
+                is_partial: false,
+            };
+        }
+
+        let clusters = weighted_clusters(route);
+        let configs: Vec<&Any> = clusters
+            .iter()
+            .filter_map(|cluster| cluster.typed_per_filter_config.get(filter))
+            .collect();
+        Self {
+            config: configs.first().copied(),
+            is_partial: !configs.is_empty() && configs.len() < clusters.len(),
+        }
+    }
+}
+
+/// Whether `filter` runs. A per-route config turns it on, unless that is a `FilterConfig` that disables it.
+fn is_enabled(filter: &HttpFilter, per_route: Option<&Any>) -> bool {
+    let Some(config) = per_route else {
+        return !filter.disabled;
+    };
+    let is_disabled_by_route = config.type_url.ends_with(".FilterConfig")
+        && FilterConfig::decode(&*config.value).is_ok_and(|wrapper| wrapper.disabled);
+    !is_disabled_by_route
+}
+
+/// What one filter does with the request.
 fn effects(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    // Filters that assist another have its kind in their name.
+    let has_route_config = context.per_route.is_some();
+
+    // A filter that assists another one is named after that one, so only its config shows what it is.
     if let Some(ConfigType::TypedConfig(config)) = &context.filter.config_type {
-        if config.type_url.ends_with(".header_mutation.v3.HeaderMutation") && context.of_route.is_some() {
+        if config.type_url.ends_with(".header_mutation.v3.HeaderMutation") && has_route_config {
             return header_mutation(context);
         }
         if config.type_url.ends_with(".set_filter_state.v3.Config") && context.filter.disabled {
             return Vec::new();
         }
     }
+
     let kind = owner::kind_of(&context.filter.name);
-    match EVALUATORS
-        .iter()
-        .find(|(known, _)| *known == kind)
-        .map(|(_, kind)| kind)
-    {
-        Some(Evaluator::Always(read)) => read(context),
-        Some(Evaluator::PerRoute(read)) if context.of_route.is_some() => read(context),
-        Some(Evaluator::PerRoute(_) | Evaluator::Unreported) => Vec::new(),
-        None => match http_filter_effects().find(|(known, _)| *known == kind) {
-            Some((_, does)) => context
-                .of_route
-                .map(|_| FilterEffect::unsure(does))
-                .into_iter()
-                .collect(),
-            // A custom filter, added by a patch.
-            None => vec![FilterEffect::unsure("is unknown to this agent")],
-        },
+    if let Some((_, evaluator)) = EVALUATORS.iter().find(|(known, _)| *known == kind) {
+        return match evaluator {
+            Evaluator::Always(evaluate) => evaluate(context),
+            Evaluator::PerRoute(evaluate) if has_route_config => evaluate(context),
+            Evaluator::PerRoute(_) | Evaluator::Unreported => Vec::new(),
+        };
+    }
+    match http_filter_effects().find(|(known, _)| *known == kind) {
+        Some((_, does)) if has_route_config => vec![FilterEffect::unsure(does)],
+        Some(_) => Vec::new(),
+        // A custom filter, added by a patch.
+        None => vec![FilterEffect::unsure("is unknown to this agent")],
     }
 }
 
 fn health_check(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let Some(HealthCheck {
-        pass_through_mode,
-        headers,
-        ..
-    }) = context.filter_config()
-    else {
+    let Some(config) = context.filter_config::<HealthCheck>() else {
         return Vec::new();
     };
-    let is_meant = !headers.is_empty()
-        && headers
+    let request = context.input.request;
+    let is_health_check = !config.headers.is_empty()
+        && config
+            .headers
             .iter()
-            .all(|header| header_mismatch(header, context.input.request).is_none());
-    let answers = is_meant && !pass_through_mode.is_some_and(|it| it.value);
-    answers
-        .then(|| FilterEffect::local_reply(200, "responds directly to health checks on this path"))
-        .into_iter()
-        .collect()
+            .all(|header| header_mismatch(header, request).is_none());
+    let passes_through = config.pass_through_mode.is_some_and(|mode| mode.value);
+    if !is_health_check || passes_through {
+        return Vec::new();
+    }
+    vec![FilterEffect::local_reply(
+        200,
+        "responds directly to health checks on this path",
+    )]
 }
 
 fn fault(context: &FilterContext<'_>) -> Vec<FilterEffect> {
@@ -294,31 +347,40 @@ fn fault(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         return Vec::new();
     };
     let mut effects = Vec::new();
-    if let Some(delay) = delay
-        && let Some(FaultDelaySecifier::FixedDelay(time)) = delay.fault_delay_secifier
-    {
-        let share = percentage_of(delay.percentage.as_ref());
-        let does = format!("{} by {} (`faultInjection`)", share.describe("delays"), seconds(&time));
-        effects.push(if share.is_whole() {
-            FilterEffect::certain(does)
-        } else {
-            FilterEffect::unsure(does)
-        });
+    if let Some(effect) = delay.as_ref().and_then(injected_delay) {
+        effects.push(effect);
     }
-    if let Some(abort) = abort {
-        let share = percentage_of(abort.percentage.as_ref());
-        let (status, with) = match abort.error_type {
-            Some(ErrorType::HttpStatus(status)) => (Some(status), status.to_string()),
-            Some(ErrorType::GrpcStatus(status)) => (None, format!("the gRPC status {status}")),
-            Some(ErrorType::HeaderAbort(_)) | None => (None, "an error".to_owned()),
-        };
-        let does = format!("{} with {with} (`faultInjection`)", share.describe("aborts"));
-        match status {
-            Some(status) if share.is_whole() => effects.push(FilterEffect::local_reply(status, does)),
-            _ => effects.push(FilterEffect::unsure(does)),
-        }
+    if let Some(abort) = &abort {
+        effects.push(injected_abort(abort));
     }
     effects
+}
+
+fn injected_delay(delay: &FaultDelay) -> Option<FilterEffect> {
+    let Some(FaultDelaySecifier::FixedDelay(time)) = &delay.fault_delay_secifier else {
+        return None;
+    };
+    let share = percentage_of(delay.percentage.as_ref());
+    let does = format!("{} by {} (`faultInjection`)", share.describe("delays"), seconds(time));
+    if share.is_whole() {
+        Some(FilterEffect::certain(does))
+    } else {
+        Some(FilterEffect::unsure(does))
+    }
+}
+
+fn injected_abort(abort: &FaultAbort) -> FilterEffect {
+    let share = percentage_of(abort.percentage.as_ref());
+    let error = match abort.error_type {
+        Some(ErrorType::HttpStatus(status)) => status.to_string(),
+        Some(ErrorType::GrpcStatus(status)) => format!("the gRPC status {status}"),
+        Some(ErrorType::HeaderAbort(_)) | None => "an error".to_owned(),
+    };
+    let does = format!("{} with {error} (`faultInjection`)", share.describe("aborts"));
+    match abort.error_type {
+        Some(ErrorType::HttpStatus(status)) if share.is_whole() => FilterEffect::local_reply(status, does),
+        _ => FilterEffect::unsure(does),
+    }
 }
 
 /// A share of all requests, in percent.
@@ -329,7 +391,7 @@ impl Percentage {
         self.0 >= 100.0
     }
 
-    /// `holds it`, or `holds 5 % of such requests`.
+    /// `delays the request`, or `delays 5 % of such requests`.
     fn describe(&self, verb: &str) -> String {
         if self.is_whole() {
             format!("{verb} the request")
@@ -350,71 +412,64 @@ fn percentage_of(percent: Option<&FractionalPercent>) -> Percentage {
 }
 
 fn cors(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let verdict = context
-        .route_config::<CorsPolicy>()
-        .and_then(|policy| cors::evaluate(&policy, context.input.request));
+    let Some(policy) = context.route_config::<CorsPolicy>() else {
+        return Vec::new();
+    };
+    let Some(result) = cors::evaluate(&policy, context.input.request) else {
+        return Vec::new();
+    };
+
     let is_forwarded = context
         .input
         .route
         .is_some_and(|route| matches!(route.action, Some(Action::Route(_))));
-    if verdict.is_some() && !is_forwarded {
+    if !is_forwarded {
         return vec![FilterEffect::certain(
             "adds no CORS headers, because the route redirects or responds directly",
         )];
     }
-    let effect = |cors::CorsResult {
-                      description,
-                      responds_directly,
-                      refusal,
-                  }| FilterEffect {
-        local_reply: responds_directly.then_some(200),
-        refusal,
-        ..FilterEffect::certain(description)
-    };
-    verdict.map(effect).into_iter().collect()
+    vec![FilterEffect {
+        local_reply: result.responds_directly.then_some(200),
+        refusal: result.refusal,
+        ..FilterEffect::certain(result.description)
+    }]
 }
 
 fn rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let ChainInput {
-        request,
-        route: _,
-        rule,
-        client,
-        now: _,
-    } = context.input;
-    let keeps_headers =
-        |it: &FilterStep| matches!(owner::kind_of(&it.filter), "cors" | "fault" | "buffer" | "misdirected");
-    let subject = authorization::AuthorizationInput {
-        request,
-        client,
+    let keeps_headers = |step: &FilterStep| {
+        matches!(
+            owner::kind_of(&step.filter),
+            "cors" | "fault" | "buffer" | "misdirected"
+        )
+    };
+    let input = AuthorizationInput {
+        request: context.input.request,
+        client: context.input.client,
         claims: context.claims,
         is_changed: !context.before.iter().all(keeps_headers),
     };
-    let rules = rule.and_then(|rule| rule.ir.security.as_ref()?.authorization.as_deref());
-    vec![authorization::effect(rules, &subject, "returns 403 to")]
+    let rules = context
+        .input
+        .rule
+        .and_then(|rule| rule.ir.security.as_ref()?.authorization.as_deref());
+    vec![authorization::effect(rules, &input, "returns 403 to")]
 }
 
 fn pre_auth_rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let ChainInput {
-        request,
-        route: _,
-        rule,
-        client,
-        now: _,
-    } = context.input;
-    let subject = authorization::AuthorizationInput {
-        request,
-        client,
+    let input = AuthorizationInput {
+        request: context.input.request,
+        client: context.input.client,
         claims: context.claims,
         is_changed: false,
     };
-    let rules = rule.and_then(|rule| rule.ir.security.as_ref()?.authorization_before_login());
-    match rules.and_then(|rules| authorization::decision(&rules, &subject)) {
+    let rules = context
+        .input
+        .rule
+        .and_then(|rule| rule.ir.security.as_ref()?.authorization_before_login());
+    match rules.and_then(|rules| authorization::decision(&rules, &input)) {
         Some((AuthorizationAction::Deny, _)) => {
-            vec![FilterEffect::local_reply(
-                403,
-                "denies the client's address by `authorization`, before any login",
-            )]
+            let does = "denies the client's address by `authorization`, before any login";
+            vec![FilterEffect::local_reply(403, does)]
         }
         Some((AuthorizationAction::Allow, _)) | None => Vec::new(),
     }
@@ -430,61 +485,64 @@ fn malformed_host(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     )]
 }
 
-/// A trace is of an HTTP/1.1 request.
+/// This filter never stops a traced request, because that uses HTTP/1.1.
 fn misdirected(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     let request = context.input.request;
-    let differs = !request.sni().eq_ignore_ascii_case(request.host());
+    if request.sni().eq_ignore_ascii_case(request.host()) {
+        return Vec::new();
+    }
     let does = "returns 421 over HTTP/2 and HTTP/3 if the host and the server name (SNI) belong to different listeners";
-    differs.then(|| FilterEffect::certain(does)).into_iter().collect()
+    vec![FilterEffect::certain(does)]
 }
 
 fn header_mutation(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let mutations = context
+    let Some(mutations) = context
         .filter_config::<HeaderMutation>()
-        .and_then(|it| it.mutations)
-        .unwrap_or_default();
-    let describe = |(action, where_to): (Mutation, &str)| {
-        FilterEffect::certain(match action {
-            Mutation::Append(option) => {
-                let action = option.append_action();
-                let header = option.header.unwrap_or_default();
-                let name = header.key;
-                let value = header.value;
-                match action {
-                    HeaderAppendAction::AppendIfExistsOrAdd => format!("adds {name} {value} to the {where_to}"),
-                    HeaderAppendAction::AddIfAbsent => format!("adds {name} {value} to the {where_to} if it is absent"),
-                    HeaderAppendAction::OverwriteIfExistsOrAdd => format!("sets {name} {value} in the {where_to}"),
-                    HeaderAppendAction::OverwriteIfExists => {
-                        format!("sets {name} {value} in the {where_to} if it is present")
-                    }
-                }
-            }
-            Mutation::Remove(name) => format!("removes {name} from the {where_to}"),
-            Mutation::RemoveOnMatch(_) => format!("removes matching headers from the {where_to}"),
-        })
+        .and_then(|config| config.mutations)
+    else {
+        return Vec::new();
     };
-    let requests = mutations.request_mutations.into_iter();
-    let requests = requests
-        .filter(|it| !it.action.as_ref().is_some_and(writes_external_address))
-        .map(|it| (it, "request"));
-    let responses = mutations.response_mutations.into_iter().map(|it| (it, "response"));
-    requests
-        .chain(responses)
-        .filter_map(|(it, where_to)| Some((it.action?, where_to)))
-        .map(describe)
-        .collect()
+    let mut effects = Vec::new();
+    for mutation in mutations.request_mutations {
+        if let Some(action) = mutation.action
+            && !writes_external_address(&action)
+        {
+            effects.push(FilterEffect::certain(describe_mutation(action, "request")));
+        }
+    }
+    for mutation in mutations.response_mutations {
+        if let Some(action) = mutation.action {
+            effects.push(FilterEffect::certain(describe_mutation(action, "response")));
+        }
+    }
+    effects
+}
+
+/// Describes a change to the headers of `message`, which is `request` or `response`.
+fn describe_mutation(mutation: Mutation, message: &str) -> String {
+    let option = match mutation {
+        Mutation::Append(option) => option,
+        Mutation::Remove(name) => return format!("removes {name} from the {message}"),
+        Mutation::RemoveOnMatch(_) => return format!("removes matching headers from the {message}"),
+    };
+    let action = option.append_action();
+    let header = option.header.unwrap_or_default();
+    let header = format!("{} {}", header.key, header.value);
+    match action {
+        HeaderAppendAction::AppendIfExistsOrAdd => format!("adds {header} to the {message}"),
+        HeaderAppendAction::AddIfAbsent => format!("adds {header} to the {message} if it is absent"),
+        HeaderAppendAction::OverwriteIfExistsOrAdd => format!("sets {header} in the {message}"),
+        HeaderAppendAction::OverwriteIfExists => format!("sets {header} in the {message} if it is present"),
+    }
 }
 
 fn grpc_web(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let is_web = context
-        .input
-        .request
-        .header("content-type")
-        .is_some_and(|it| it.starts_with("application/grpc-web"));
-    is_web
-        .then(|| FilterEffect::certain("converts gRPC-Web to gRPC"))
-        .into_iter()
-        .collect()
+    match context.input.request.header("content-type") {
+        Some(content_type) if content_type.starts_with("application/grpc-web") => {
+            vec![FilterEffect::certain("converts gRPC-Web to gRPC")]
+        }
+        _ => Vec::new(),
+    }
 }
 
 fn api_key(context: &FilterContext<'_>) -> Vec<FilterEffect> {
@@ -507,7 +565,7 @@ fn basic_auth(context: &FilterContext<'_>) -> Vec<FilterEffect> {
 }
 
 /// What the JWT filter requires for the route, and its providers.
-fn requirement(context: &FilterContext<'_>) -> Option<(JwtRequirement, HashMap<String, JwtProvider>)> {
+fn jwt_requirement(context: &FilterContext<'_>) -> Option<(JwtRequirement, HashMap<String, JwtProvider>)> {
     let JwtAuthentication {
         providers,
         mut requirement_map,
@@ -521,12 +579,13 @@ fn requirement(context: &FilterContext<'_>) -> Option<(JwtRequirement, HashMap<S
 }
 
 fn token(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let ChainInput { request, now, .. } = context.input;
-    let effect = match requirement(context) {
-        Some((required, providers)) => token::effect(&required, &providers, request, now),
-        None => Some(FilterEffect::unsure(token::REQUIRED)),
+    let Some((required, providers)) = jwt_requirement(context) else {
+        return vec![FilterEffect::unsure(token::REQUIRED)];
     };
-    effect.into_iter().collect()
+    match token::effect(&required, &providers, context.input.request, context.input.now) {
+        Some(effect) => vec![effect],
+        None => Vec::new(),
+    }
 }
 
 fn buffer(context: &FilterContext<'_>) -> Vec<FilterEffect> {
@@ -536,45 +595,50 @@ fn buffer(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     else {
         return Vec::new();
     };
-    let most = buffer.max_request_bytes.map_or(0, |it| it.value);
+    let limit = buffer.max_request_bytes.map_or(0, |bytes| bytes.value);
     vec![FilterEffect::certain(format!(
-        "buffers the whole body, and returns 413 if it exceeds {most} bytes"
+        "buffers the whole body, and returns 413 if it exceeds {limit} bytes"
     ))]
 }
 
 fn local_limit(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     let Some(LocalRateLimit {
-        token_bucket: Some(bucket),
+        token_bucket: Some(default_bucket),
         descriptors,
         ..
     }) = context.route_config()
     else {
         return Vec::new();
     };
-    let rate = |bucket: &TokenBucket| {
-        let time = bucket.fill_interval.as_ref().map(seconds).unwrap_or_default();
-        format!("{} requests per {time}", bucket.max_tokens)
-    };
-    let mut of_rules: Vec<String> = descriptors
+    let mut rule_rates: Vec<String> = descriptors
         .iter()
-        .filter_map(|it| it.token_bucket.as_ref())
-        .map(rate)
+        .filter_map(|descriptor| descriptor.token_bucket.as_ref())
+        .map(describe_rate)
         .collect();
-    of_rules.dedup();
-    let selected = (!of_rules.is_empty()).then(|| format!("{} if a rule selects them", of_rules.join(" or ")));
+    rule_rates.dedup();
+
+    let mut limits = Vec::new();
+    if !rule_rates.is_empty() {
+        limits.push(format!("{} if a rule selects them", rule_rates.join(" or ")));
+    }
     // The largest number stands for no limit.
-    let others = (bucket.max_tokens < u32::MAX).then(|| rate(&bucket));
-    let limits = selected
-        .into_iter()
-        .chain(others)
-        .collect::<Vec<_>>()
-        .join(", otherwise ");
+    if default_bucket.max_tokens < u32::MAX {
+        limits.push(describe_rate(&default_bucket));
+    }
     if limits.is_empty() {
         return Vec::new();
     }
+
+    let limits = limits.join(", otherwise ");
     vec![FilterEffect::unsure(format!(
         "allows {limits}, and returns 429 above that"
     ))]
+}
+
+/// `10 requests per 60 s`.
+fn describe_rate(bucket: &TokenBucket) -> String {
+    let interval = bucket.fill_interval.as_ref().map(seconds).unwrap_or_default();
+    format!("{} requests per {interval}", bucket.max_tokens)
 }
 
 fn bandwidth(context: &FilterContext<'_>) -> Vec<FilterEffect> {
@@ -585,70 +649,67 @@ fn bandwidth(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     else {
         return Vec::new();
     };
-    let what = context.filter.name.rsplit('/').next().unwrap_or_default();
+    // The filter's name ends with `/request` or `/response`.
+    let direction = context.filter.name.rsplit('/').next().unwrap_or_default();
     vec![FilterEffect::certain(format!(
-        "limits the {what} to {} KiB/s",
+        "limits the {direction} to {} KiB/s",
         limit.value
     ))]
 }
 
 /// The router's mirroring, timeout and retries for a forwarded request.
 fn router(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let Some(Action::Route(RouteAction {
-        timeout,
-        retry_policy,
-        request_mirror_policies,
-        ..
-    })) = context.input.route.and_then(|route| route.action.as_ref())
-    else {
+    let Some(route) = context.input.route else {
         return Vec::new();
     };
-    let mirrors = request_mirror_policies
+    let Some(Action::Route(action)) = &route.action else {
+        return Vec::new();
+    };
+
+    let mut descriptions = Vec::new();
+    // If the route buffers all requests, the buffer filter reports the limit.
+    let is_buffered = context
+        .before
         .iter()
-        .map(|mirror| FilterEffect::certain(format!("mirrors the request to {}", mirror.cluster)));
-    let limit = timeout
-        .as_ref()
-        .filter(|timeout| timeout.seconds > 0 || timeout.nanos > 0);
-    let limit = limit.map(|timeout| {
-        FilterEffect::certain(format!(
+        .any(|step| owner::kind_of(&step.filter) == "buffer");
+    if !is_buffered && let Some(limit) = route.request_body_buffer_limit {
+        let bytes = limit.value;
+        descriptions.push(format!(
+            "streams the body, of which filters and retries may buffer {bytes} bytes"
+        ));
+    }
+    for mirror in &action.request_mirror_policies {
+        descriptions.push(format!("mirrors the request to {}", mirror.cluster));
+    }
+    if let Some(timeout) = &action.timeout
+        && (timeout.seconds > 0 || timeout.nanos > 0)
+    {
+        descriptions.push(format!(
             "returns 504 if the backend takes more than {}",
             seconds(timeout)
-        ))
-    });
-    let again = retry_policy.as_ref().map(
-        |RetryPolicy {
-             num_retries,
-             retry_on,
-             retriable_status_codes,
-             ..
-         }| {
-            let statuses: Vec<String> = retriable_status_codes.iter().map(u32::to_string).collect();
-            let reasons: Vec<&str> = retry_on
-                .split(',')
-                .filter(|reason| *reason != "retriable-status-codes")
-                .collect();
-            let on = [reasons.join(", "), statuses.join(", ")]
-                .into_iter()
-                .filter(|it| !it.is_empty());
-            let on = on.collect::<Vec<_>>().join(", ");
-            FilterEffect::certain(match num_retries.map_or(1, |it| it.value) {
-                0 => "doesn't retry".to_owned(),
-                times => format!("retries up to {times} times on {on}"),
-            })
-        },
-    );
-    // If the route buffers all requests, the buffer filter reports the limit.
-    let streaming = context
-        .input
-        .route
-        .filter(|_| context.before.iter().all(|it| owner::kind_of(&it.filter) != "buffer"));
-    let body = streaming.and_then(|route| route.request_body_buffer_limit).map(|most| {
-        FilterEffect::certain(format!(
-            "streams the body, of which filters and retries may buffer {} bytes",
-            most.value
-        ))
-    });
-    body.into_iter().chain(mirrors).chain(limit).chain(again).collect()
+        ));
+    }
+    if let Some(policy) = &action.retry_policy {
+        descriptions.push(describe_retries(policy));
+    }
+    descriptions.into_iter().map(FilterEffect::certain).collect()
+}
+
+fn describe_retries(policy: &RetryPolicy) -> String {
+    let times = policy.num_retries.map_or(1, |retries| retries.value);
+    if times == 0 {
+        return "doesn't retry".to_owned();
+    }
+
+    let reasons: Vec<&str> = policy
+        .retry_on
+        .split(',')
+        .filter(|reason| *reason != "retriable-status-codes")
+        .collect();
+    let statuses: Vec<String> = policy.retriable_status_codes.iter().map(u32::to_string).collect();
+    let mut triggers = vec![reasons.join(", "), statuses.join(", ")];
+    triggers.retain(|trigger| !trigger.is_empty());
+    format!("retries up to {times} times on {}", triggers.join(", "))
 }
 
 /// `2.5 s`.

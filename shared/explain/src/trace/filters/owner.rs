@@ -43,10 +43,17 @@ pub(crate) fn kind_of(name: &str) -> &str {
 
 /// The policy that adds the filter `name` to `rule`.
 pub(super) fn policy(rule: &ServedRule<'_>, name: &str) -> Option<ReportedObject> {
-    // The Route's own CORS filter wins over a policy.
-    let kind = Some(kind_of(name)).filter(|kind| *kind != "cors" || rule.ir.cors.is_none())?;
-    let mut fields = FIELDS.iter().filter(|(known, ..)| *known == kind);
-    fields
-        .find_map(|(_, policy, field)| rule.setting(*policy, &format!("spec.{field}")))
-        .map(|it| it.object)
+    let kind = kind_of(name);
+    // The Route's own CORS filter takes precedence over a policy.
+    if kind == "cors" && rule.ir.cors.is_some() {
+        return None;
+    }
+    for (filter_kind, policy_kind, field) in FIELDS {
+        if *filter_kind == kind
+            && let Some(setting) = rule.setting(*policy_kind, &format!("spec.{field}"))
+        {
+            return Some(setting.object);
+        }
+    }
+    None
 }

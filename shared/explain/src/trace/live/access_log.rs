@@ -6,6 +6,7 @@ use envoy_types::pb::envoy::config::core::v3::substitution_format_string::Format
 use envoy_types::pb::envoy::extensions::access_loggers::file::v3::FileAccessLog;
 use envoy_types::pb::envoy::extensions::access_loggers::file::v3::file_access_log::AccessLogFormat;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
+use envoy_types::pb::google::protobuf::Struct;
 use envoy_types::pb::google::protobuf::value::Kind;
 use prost::Message as _;
 use regex::Regex;
@@ -37,12 +38,17 @@ pub struct AccessLogEntry(Vec<(String, String)>);
 impl AccessLogEntry {
     /// The value of `command`; `None` if it is empty or not in the format.
     pub(super) fn get(&self, command: &str) -> Option<&str> {
-        let value = self
-            .0
-            .iter()
-            .find(|(name, _)| name == command)
-            .map(|(_, value)| value.as_str());
-        value.filter(|value| !matches!(*value, "" | "-"))
+        let (_, value) = self.0.iter().find(|(name, _)| name == command)?;
+        match value.as_str() {
+            "" | "-" => None,
+            value => Some(value),
+        }
+    }
+
+    /// Whether its user agent, request ID or client address is one of `marks`.
+    fn has_any_mark(&self, marks: &[String]) -> bool {
+        let mut values = IDENTIFYING_OPERATORS.iter().filter_map(|command| self.get(command));
+        values.any(|value| marks.iter().any(|mark| mark == value))
     }
 }
 
@@ -51,78 +57,71 @@ impl AccessLog {
     ///
     /// # Errors
     /// A message on why there is none.
-    pub(super) fn of(manager: &HttpConnectionManager) -> Result<Self, String> {
-        let mut why = "the Gateway has no access log".to_owned();
+    pub(super) fn from_manager(manager: &HttpConnectionManager) -> Result<Self, String> {
+        let mut why = "the Gateway has no access log";
         for log in &manager.access_log {
             let Some(ConfigType::TypedConfig(config)) = &log.config_type else {
                 continue;
             };
             if !config.type_url.ends_with(".FileAccessLog") {
-                "the access log is sent to a service".clone_into(&mut why);
+                why = "the access log is sent to a service";
                 continue;
             }
             let Some(log) = FileAccessLog::decode(config.value.as_slice()).ok().and_then(read) else {
                 continue;
             };
-            if log.commands().any(|command| IDENTIFYING_OPERATORS.contains(&command)) {
+            if log.identifies_requests() {
                 return Ok(log);
             }
-            "the access log format has no field that identifies the request: add %REQ(USER-AGENT)%"
-                .clone_into(&mut why);
+            why = "the access log format has no field that identifies the request: add %REQ(USER-AGENT)%";
         }
-        Err(why)
+        Err(why.to_owned())
     }
 
-    fn commands(&self) -> impl Iterator<Item = &str> {
-        let (members, groups) = match &self.format {
-            Format::Json(members) => (members.as_slice(), [].as_slice()),
-            Format::Text(_, commands) => ([].as_slice(), commands.as_slice()),
-        };
-        members
-            .iter()
-            .map(|(_, command)| command.as_str())
-            .chain(groups.iter().map(String::as_str))
+    fn identifies_requests(&self) -> bool {
+        let identifies = |command: &str| IDENTIFYING_OPERATORS.contains(&command);
+        match &self.format {
+            Format::Json(members) => members.iter().any(|(_, command)| identifies(command)),
+            Format::Text(_, commands) => commands.iter().any(|command| identifies(command)),
+        }
     }
 
     /// Finds the line whose user agent, request ID or client address is one of `marks`.
     pub fn find(&self, lines: &str, marks: &[String]) -> Option<AccessLogEntry> {
-        let candidates = lines
+        lines
             .lines()
-            .filter(|line| marks.iter().any(|mark| line.contains(mark.as_str())));
-        let is_meant = |entry: &AccessLogEntry| {
-            let found = IDENTIFYING_OPERATORS.iter().filter_map(|command| entry.get(command));
-            found.into_iter().any(|value| marks.iter().any(|mark| mark == value))
-        };
-        candidates.filter_map(|line| self.entry(line)).find(is_meant)
+            .filter(|line| marks.iter().any(|mark| line.contains(mark.as_str())))
+            .filter_map(|line| self.parse_line(line))
+            .find(|entry| entry.has_any_mark(marks))
     }
 
-    fn entry(&self, line: &str) -> Option<AccessLogEntry> {
-        let values: Vec<(String, String)> = match &self.format {
+    fn parse_line(&self, line: &str) -> Option<AccessLogEntry> {
+        let mut values = Vec::new();
+        match &self.format {
             Format::Json(members) => {
                 let object: Value = serde_json::from_str(line).ok()?;
-                let value = |member: &str| match object.get(member)? {
-                    Value::Null => None,
-                    Value::String(text) => Some(text.clone()),
-                    other => Some(other.to_string()),
-                };
-                members
-                    .iter()
-                    .filter_map(|(member, command)| Some((command.clone(), value(member)?)))
-                    .collect()
+                for (member, command) in members {
+                    match object.get(member) {
+                        None | Some(Value::Null) => {}
+                        Some(Value::String(text)) => values.push((command.clone(), text.clone())),
+                        Some(other) => values.push((command.clone(), other.to_string())),
+                    }
+                }
             }
             Format::Text(expression, commands) => {
+                // The first group is the whole line.
                 let groups = expression.captures(line.trim_end())?;
-                let values = groups
-                    .iter()
-                    .skip(1)
-                    .map(|group| group.map_or("", |it| it.as_str()).to_owned());
-                commands.iter().cloned().zip(values).collect()
+                for (command, group) in commands.iter().zip(groups.iter().skip(1)) {
+                    let value = group.map_or("", |group| group.as_str());
+                    values.push((command.clone(), value.to_owned()));
+                }
             }
-        };
+        }
         Some(AccessLogEntry(values))
     }
 }
 
+/// The path and the format of `log`; `None` if its lines can't be parsed.
 fn read(log: FileAccessLog) -> Option<AccessLog> {
     let FileAccessLog {
         path,
@@ -132,31 +131,37 @@ fn read(log: FileAccessLog) -> Option<AccessLog> {
         return None;
     };
     let format = match format.format? {
-        Given::JsonFormat(object) => {
-            let members = object
-                .fields
-                .into_iter()
-                .filter_map(|(member, value)| match value.kind? {
-                    Kind::StringValue(text) => {
-                        let (mut commands, literals) = parts(&text)?;
-                        let is_one = literals.iter().all(String::is_empty) && commands.len() == 1;
-                        is_one.then(|| Some((member, commands.pop()?))).flatten()
-                    }
-                    _ => None,
-                });
-            Format::Json(members.collect())
-        }
-        Given::TextFormatSource(source) => {
-            let Some(Specifier::InlineString(text)) = source.specifier else {
-                return None;
-            };
-            let (commands, literals) = parts(text.trim_end())?;
-            let literals: Vec<String> = literals.iter().map(|text| regex::escape(text)).collect();
-            Format::Text(Regex::new(&format!("^{}$", literals.join("(.*?)"))).ok()?, commands)
-        }
+        Given::JsonFormat(object) => json_format(object),
+        Given::TextFormatSource(source) => match source.specifier {
+            Some(Specifier::InlineString(text)) => text_format(&text)?,
+            _ => return None,
+        },
         _ => return None,
     };
     Some(AccessLog { path, format })
+}
+
+/// The members of a JSON format whose value is one command and nothing else.
+fn json_format(object: Struct) -> Format {
+    let mut members = Vec::new();
+    for (member, value) in object.fields {
+        if let Some(Kind::StringValue(text)) = value.kind
+            && let Some((commands, literals)) = parts(&text)
+            && let [command] = commands.as_slice()
+            && literals.iter().all(String::is_empty)
+        {
+            members.push((member, command.clone()));
+        }
+    }
+    Format::Json(members)
+}
+
+/// A text format as a regular expression, with a group in the place of each command.
+fn text_format(text: &str) -> Option<Format> {
+    let (commands, literals) = parts(text.trim_end())?;
+    let literals: Vec<String> = literals.iter().map(|literal| regex::escape(literal)).collect();
+    let expression = Regex::new(&format!("^{}$", literals.join("(.*?)"))).ok()?;
+    Some(Format::Text(expression, commands))
 }
 
 /// The commands of a format, in upper case and without length limits, and the literal text around them.
@@ -179,7 +184,7 @@ fn parts(format: &str) -> Option<(Vec<String>, Vec<String>)> {
 #[cfg(test)]
 mod tests {
     use envoy_types::pb::envoy::config::core::v3::{DataSource, SubstitutionFormatString};
-    use envoy_types::pb::google::protobuf::{Struct, Value as Wanted};
+    use envoy_types::pb::google::protobuf::Value as Wanted;
 
     use super::*;
 

@@ -6,12 +6,13 @@ use gateway_xds::request_log::RequestLogLine;
 
 pub use self::result::{ProbeResult, ProxyResult, Reply};
 pub use self::target::{LiveProbe, LiveTarget, target};
-use super::report::{Flag, LiveResult, LoggedRequest, Rating, Response, RouteCandidate, Trace};
+use super::report::{Flag, LiveResult, LoggedRequest, Rating, Response, Trace};
+use super::request::Request;
 use super::{RecentTraffic, cause, trace_one_hop, with_redirects};
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::provenance::source_object;
 use crate::reports::report::{Finding, ReportedObject, Severity};
-use crate::reports::traffic::findings::of_request;
+use crate::reports::traffic::findings::finding_for_request;
 use crate::reports::traffic::rule::ServedRule;
 use crate::trace::live::access_log::AccessLogEntry;
 use crate::trace::live::flags::{ResponseFlagOrigin, meaning};
@@ -28,12 +29,8 @@ pub fn with_results(
     recent: Trace,
     results: &[ProxyResult],
 ) -> Trace {
-    with_probe_results(
-        context,
-        gateway,
-        recent,
-        &results.iter().cloned().map(ProbeResult::from).collect::<Vec<_>>(),
-    )
+    let results: Vec<ProbeResult> = results.iter().cloned().map(ProbeResult::from).collect();
+    with_probe_results(context, gateway, recent, &results)
 }
 
 /// Adds the `results` of sending a request to its trace. If the configuration alone predicts them, earlier failures
@@ -44,92 +41,116 @@ pub fn with_probe_results(
     recent: Trace,
     results: &[ProbeResult],
 ) -> Trace {
-    let compared = |trace: Trace| Trace {
-        live: results
+    if let Some(confirmed) = confirmed_prediction(context, gateway, &recent, results) {
+        let rule_works = confirmed
+            .live
             .iter()
-            .map(|it| compare_with_prediction(context, &trace, it.clone()))
-            .collect(),
-        ..trace
-    };
-    let plain = trace_one_hop(context, &recent.request, gateway, RecentTraffic::Ignored).ok();
-    let plain = plain.map(|plain| compared(with_redirects(context, plain)));
-    // A backend that gets the wrong protocol may respond with 400, which is no recovery.
-    let is_same = recent.answer.status == Some(400)
-        && results
-            .iter()
-            .any(|it| it.answer.response().is_some_and(|it| it.status == 400));
-    if let Some(plain) = plain.filter(|plain| !is_same && plain.live.iter().all(LiveResult::is_as_predicted)) {
-        // A rejection only shows that the rule works if it comes from the backend.
-        let is_of_backend = |it: &LiveResult| {
-            it.log
-                .as_ref()
-                .is_some_and(|log| log.details.as_deref() == Some("via_upstream"))
-        };
-        let works = |it: &LiveResult| it.rating(&plain.request) == Rating::Success || is_of_backend(it);
-        if plain.succeeds() && plain.live.iter().all(works) {
-            return cause::after_success(context, plain);
+            .all(|result| shows_that_rule_works(result, &confirmed.request));
+        if confirmed.succeeds() && rule_works {
+            return cause::after_success(context, confirmed);
         }
-        if recent
-            .findings
-            .iter()
-            .chain(&recent.listener_findings)
-            .all(|it| it.severity != Severity::Error)
-        {
-            let Trace {
-                findings,
-                listener_findings,
-                unknown,
-                ..
-            } = recent;
+
+        let mut findings = recent.findings.iter().chain(&recent.listener_findings);
+        let has_error = findings.any(|finding| finding.severity == Severity::Error);
+        if !has_error {
             return Trace {
-                findings,
-                listener_findings,
-                unknown,
-                ..plain
+                findings: recent.findings,
+                listener_findings: recent.listener_findings,
+                unknown: recent.unknown,
+                ..confirmed
             };
         }
     }
-    let finding = results.iter().find_map(|result| {
-        let entry = result.log.as_ref()?.as_ref().ok()?;
-        let field = |command: &str| entry.get(command).unwrap_or_default();
-        let line = RequestLogLine {
-            status: u16::try_from(result.answer.response()?.status).ok()?,
-            flags: field("RESPONSE_FLAGS"),
-            milliseconds: 0,
-            route: field("ROUTE_NAME"),
-            cluster: field("UPSTREAM_CLUSTER"),
-            endpoint: field("UPSTREAM_HOST"),
-            details: field("RESPONSE_CODE_DETAILS"),
-            reason: field("UPSTREAM_TRANSPORT_FAILURE_REASON"),
-            ..RequestLogLine::default()
-        };
-        let rule = ServedRule::named(context, &recent.fleet, line.route, Some(&recent.listener))?;
-        // The caller may not be allowed to read another Route.
-        recent.winner().filter(|it| it.object == Some(rule.subject()))?;
-        let mut finding = of_request(&rule, &line)?;
-        if rule.route.kind == RouteKind::Grpc && !recent.request.is_grpc() {
-            finding.fix.insert(
-                0,
-                "trace a grpc:// or grpcs:// URL: this request isn't a valid gRPC call".into(),
-            );
-        }
-        Some(finding)
-    });
-    let trace = compared(recent);
-    let is_known = |finding: &Finding| trace.cause.as_ref().is_some_and(|cause| cause.contains(&finding.cause));
-    match (
-        finding,
-        results.iter().find_map(|result| result::problem(&trace, result)),
-    ) {
-        (Some(finding), _) if is_known(&finding) => trace,
-        (Some(finding), _) => cause::with_cause(&finding, trace),
-        (None, Some((cause, fix))) if trace.cause.is_none() => Trace {
-            cause: Some(cause),
-            fix: vec![fix.into()],
-            ..trace
-        },
-        (None, _) => trace,
+    with_cause_of_failure(context, with_live_results(context, recent, results), results)
+}
+
+/// The prediction from the configuration alone, without recent traffic, if all `results` agree with it.
+fn confirmed_prediction(
+    context: &ExplainContext<'_>,
+    gateway: Option<&ObjectKey>,
+    recent: &Trace,
+    results: &[ProbeResult],
+) -> Option<Trace> {
+    // A backend that gets the wrong protocol may respond with 400, which is no recovery.
+    let mut responses = results.iter().filter_map(|result| result.answer.response());
+    if recent.answer.status == Some(400) && responses.any(|response| response.status == 400) {
+        return None;
     }
+
+    let predicted = trace_one_hop(context, &recent.request, gateway, RecentTraffic::Ignored).ok()?;
+    let trace = with_live_results(context, with_redirects(context, predicted), results);
+    let is_confirmed = trace.live.iter().all(LiveResult::is_as_predicted);
+    is_confirmed.then_some(trace)
+}
+
+/// `trace` with each of the `results`, compared with its prediction.
+fn with_live_results(context: &ExplainContext<'_>, mut trace: Trace, results: &[ProbeResult]) -> Trace {
+    trace.live = results
+        .iter()
+        .map(|result| compare_with_prediction(context, &trace, result.clone()))
+        .collect();
+    trace
+}
+
+/// A rejection only shows that the rule works if it comes from the backend.
+fn shows_that_rule_works(result: &LiveResult, request: &Request) -> bool {
+    let details = result.log.as_ref().and_then(|log| log.details.as_deref());
+    result.rating(request) == Rating::Success || details == Some("via_upstream")
+}
+
+/// Adds the cause of the first failure that the access log explains, or else of one that the reply itself shows.
+fn with_cause_of_failure(context: &ExplainContext<'_>, mut trace: Trace, results: &[ProbeResult]) -> Trace {
+    if let Some(finding) = results
+        .iter()
+        .find_map(|result| finding_from_log(context, &trace, result))
+    {
+        let is_known = trace.cause.as_ref().is_some_and(|cause| cause.contains(&finding.cause));
+        return if is_known {
+            trace
+        } else {
+            cause::with_cause(&finding, trace)
+        };
+    }
+
+    if trace.cause.is_none()
+        && let Some((cause, fix)) = results.iter().find_map(|result| result::problem(&trace, result))
+    {
+        trace.cause = Some(cause);
+        trace.fix = vec![fix.into()];
+    }
+    trace
+}
+
+/// The finding that explains the access log entry of `result`, if the request failed at the predicted Route.
+fn finding_from_log(context: &ExplainContext<'_>, trace: &Trace, result: &ProbeResult) -> Option<Finding> {
+    let Some(Ok(entry)) = &result.log else {
+        return None;
+    };
+    let field = |command: &str| entry.get(command).unwrap_or_default();
+    let line = RequestLogLine {
+        status: u16::try_from(result.answer.response()?.status).ok()?,
+        flags: field("RESPONSE_FLAGS"),
+        milliseconds: 0,
+        route: field("ROUTE_NAME"),
+        cluster: field("UPSTREAM_CLUSTER"),
+        endpoint: field("UPSTREAM_HOST"),
+        details: field("RESPONSE_CODE_DETAILS"),
+        reason: field("UPSTREAM_TRANSPORT_FAILURE_REASON"),
+        ..RequestLogLine::default()
+    };
+
+    let rule = ServedRule::from_envoy_name(context, &trace.fleet, line.route, Some(&trace.listener))?;
+    // The caller may not be allowed to read another Route.
+    if trace.winner()?.object != Some(rule.subject()) {
+        return None;
+    }
+
+    let mut finding = finding_for_request(&rule, &line)?;
+    if rule.route.kind == RouteKind::Grpc && !trace.request.is_grpc() {
+        let fix = "trace a grpc:// or grpcs:// URL: this request isn't a valid gRPC call";
+        finding.fix.insert(0, fix.into());
+    }
+    Some(finding)
 }
 
 /// The result of a request in terms of our objects, compared with the prediction `predicted`.
@@ -160,153 +181,187 @@ fn compare_with_prediction(context: &ExplainContext<'_>, predicted: &Trace, prob
         Reply::Alert(why) | Reply::Closed(why) | Reply::Failed(why) => observed.failure = Some(why),
     }
     // The prediction is for a client that meets the requirements.
-    if observed.response.is_some() || predicted.requires.iter().all(|it| it.met) {
+    if observed.response.is_some() || predicted.meets_requirements() {
         observed.differences = differences(predicted, observed.response.as_ref(), observed.log.as_ref());
     }
     observed
 }
 
+/// An access log entry in terms of our objects.
 fn summarize_log_entry(
     context: &ExplainContext<'_>,
     predicted: &Trace,
     entry: &AccessLogEntry,
     response: Option<&Response>,
 ) -> LoggedRequest {
-    let (object, rule) = entry
-        .get("ROUTE_NAME")
-        .and_then(|name| source_object(context, name))
-        .unzip();
-    let number = |command: &str| entry.get(command)?.parse().ok();
-    let cluster = entry.get("UPSTREAM_CLUSTER").map(str::to_owned);
-    let endpoint = entry.get("UPSTREAM_HOST").map(str::to_owned);
-    let backend = || {
-        let named = predicted
-            .backends
-            .iter()
-            .find(|backend| Some(&backend.cluster) == cluster.as_ref());
-        let name = named.map(|backend| backend.name.clone()).or_else(|| cluster.clone())?;
-        let at = endpoint
-            .as_ref()
-            .map(|endpoint| format!(" at {endpoint}"))
-            .unwrap_or_default();
-        let reason = entry
-            .get("UPSTREAM_TRANSPORT_FAILURE_REASON")
-            .map(|reason| format!(": {reason}"));
-        Some(format!("{name}{at}{}", reason.unwrap_or_default()))
+    let source = entry.get("ROUTE_NAME").and_then(|name| source_object(context, name));
+    let (route, rule) = match source {
+        Some((route, rule)) => (Some(route), rule),
+        None => (None, None),
     };
-    let flag = |flag: &str| {
-        let Some((flag_origin, meaning)) = meaning(flag) else {
-            let meaning = "unknown response flag".to_owned();
-            return Flag {
-                flag: flag.to_owned(),
-                meaning,
-                object: None,
-            };
-        };
-        let gateway = || predicted.gateway.as_ref().map(ToString::to_string);
-        let object = match flag_origin {
-            ResponseFlagOrigin::Backend => backend(),
-            ResponseFlagOrigin::Route => object.as_ref().map(ToString::to_string).or_else(gateway),
-            ResponseFlagOrigin::Gateway => gateway(),
-            ResponseFlagOrigin::Client => None,
-        };
-        let is_down = flag == "UAEX" && entry.get("RESPONSE_CODE_DETAILS") == Some("ext_authz_error");
-        let meaning = if is_down {
-            "the external authorization service couldn't be reached"
-        } else {
-            meaning
-        };
-        Flag {
-            flag: flag.to_owned(),
-            meaning: meaning.to_owned(),
-            object,
+
+    let mut flags = Vec::new();
+    let mut ended_normally = false;
+    for flag in entry.get("RESPONSE_FLAGS").unwrap_or_default().split(',') {
+        if is_normal_end_of_stream(flag, response) {
+            ended_normally = true;
+        } else if !flag.is_empty() {
+            flags.push(explain_flag(flag, predicted, entry, route.as_ref()));
         }
-    };
-    let flags = entry
-        .get("RESPONSE_FLAGS")
-        .unwrap_or_default()
-        .split(',')
-        .filter(|flag| !flag.is_empty());
-    // We disconnect from a stream, and either side may close a WebSocket.
-    let is_websocket = response.is_some_and(|it| it.status == 101);
-    let is_cut = is_websocket || response.is_some_and(|it| it.unfinished);
-    let is_normal = |flag: &str| (is_cut && matches!(flag, "DC" | "DR")) || (is_websocket && flag == "UC");
-    let is_ended_by_us = flags.clone().any(is_normal);
-    let flags = flags.filter(|flag| !is_normal(flag)).map(flag).collect();
+    }
+
     let details = match entry.get("RESPONSE_CODE_DETAILS") {
-        _ if is_ended_by_us => None,
+        _ if ended_normally => None,
         // The backend has responded with another status than 101.
         Some("websocket_handshake_unsuccessful") => Some("via_upstream"),
         details => details,
     };
+    let number = |command: &str| entry.get(command)?.parse().ok();
     LoggedRequest {
-        object,
-        rule: rule.flatten(),
+        object: route,
+        rule,
         milliseconds: number("DURATION"),
         backend_milliseconds: number("RESP(X-ENVOY-UPSTREAM-SERVICE-TIME)"),
         details: details.map(str::to_owned),
         flags,
-        cluster,
-        endpoint,
+        cluster: entry.get("UPSTREAM_CLUSTER").map(str::to_owned),
+        endpoint: entry.get("UPSTREAM_HOST").map(str::to_owned),
     }
+}
+
+/// Whether `flag` shows no failure: the probe disconnects from a stream, and either side may close a WebSocket.
+fn is_normal_end_of_stream(flag: &str, response: Option<&Response>) -> bool {
+    let Some(response) = response else { return false };
+    let is_websocket = response.status == 101;
+    match flag {
+        "DC" | "DR" => is_websocket || response.unfinished,
+        "UC" => is_websocket,
+        _ => false,
+    }
+}
+
+/// What a response flag of `entry` means, and which object to look at. `route` is the Route that matched.
+fn explain_flag(flag: &str, predicted: &Trace, entry: &AccessLogEntry, route: Option<&ReportedObject>) -> Flag {
+    let Some((origin, mut meaning)) = meaning(flag) else {
+        return Flag {
+            flag: flag.to_owned(),
+            meaning: "unknown response flag".to_owned(),
+            object: None,
+        };
+    };
+    if flag == "UAEX" && entry.get("RESPONSE_CODE_DETAILS") == Some("ext_authz_error") {
+        meaning = "the external authorization service couldn't be reached";
+    }
+
+    let gateway = predicted.gateway.as_ref();
+    let object = match origin {
+        ResponseFlagOrigin::Backend => describe_backend(predicted, entry),
+        ResponseFlagOrigin::Route => route.or(gateway).map(ToString::to_string),
+        ResponseFlagOrigin::Gateway => gateway.map(ToString::to_string),
+        ResponseFlagOrigin::Client => None,
+    };
+    Flag {
+        flag: flag.to_owned(),
+        meaning: meaning.to_owned(),
+        object,
+    }
+}
+
+/// The backend that the request of `entry` went to, with the endpoint and the reason of a failed connection.
+fn describe_backend(predicted: &Trace, entry: &AccessLogEntry) -> Option<String> {
+    let cluster = entry.get("UPSTREAM_CLUSTER")?;
+    let mut description = match predicted.backends.iter().find(|backend| backend.cluster == cluster) {
+        Some(backend) => backend.name.clone(),
+        None => cluster.to_owned(),
+    };
+    if let Some(endpoint) = entry.get("UPSTREAM_HOST") {
+        description.push_str(&format!(" at {endpoint}"));
+    }
+    if let Some(reason) = entry.get("UPSTREAM_TRANSPORT_FAILURE_REASON") {
+        description.push_str(&format!(": {reason}"));
+    }
+    Some(description)
 }
 
 /// The differences between result and prediction, one sentence each.
 fn differences(predicted: &Trace, response: Option<&Response>, log: Option<&LoggedRequest>) -> Vec<String> {
-    let mut found = Vec::new();
-    let winner = predicted.winner();
-    let name = |object: Option<&ReportedObject>, rule: Option<usize>| {
-        let rule = rule.map(|rule| format!(", rule {rule}")).unwrap_or_default();
-        object.map_or_else(
-            || "no Route".to_owned(),
-            |object| format!("{} {}{rule}", object.kind, object.key()),
-        )
+    let mut differences = Vec::new();
+    if let Some(log) = log
+        && let Some(difference) = route_difference(predicted, log)
+    {
+        differences.push(difference);
+    }
+    if let Some(difference) = response_difference(predicted, response, log) {
+        differences.push(difference);
+    }
+    differences
+}
+
+/// A sentence if the access log shows another rule than the predicted one.
+fn route_difference(predicted: &Trace, log: &LoggedRequest) -> Option<String> {
+    // The flag NR says that no route matched. Without it, the log format may just lack the route's name.
+    let has_no_route_flag = log.flags.iter().any(|flag| flag.flag == "NR");
+    if log.object.is_none() && !has_no_route_flag {
+        return None;
+    }
+
+    let expected = match predicted.winner() {
+        Some(winner) => describe_rule(winner.object.as_ref(), winner.rule),
+        None => describe_rule(None, None),
     };
-    if let Some(log) = log.filter(|log| log.object.is_some() || log.flags.iter().any(|flag| flag.flag == "NR")) {
-        let meant = winner.map_or((None, None), |RouteCandidate { object, rule, .. }| {
-            (object.as_ref(), *rule)
-        });
-        let want = name(meant.0, meant.1);
-        let got = name(log.object.as_ref(), log.rule);
-        if want != got {
-            found.push(format!(
-                "expected {want} to match, but {got} did: the proxy may have a different configuration"
-            ));
-        }
+    let actual = describe_rule(log.object.as_ref(), log.rule);
+    if expected == actual {
+        return None;
+    }
+    Some(format!(
+        "expected {expected} to match, but {actual} did: the proxy may have a different configuration"
+    ))
+}
+
+/// `HTTPRoute shop/cart, rule 0`.
+fn describe_rule(route: Option<&ReportedObject>, rule: Option<usize>) -> String {
+    match (route, rule) {
+        (Some(route), Some(rule)) => format!("{} {}, rule {rule}", route.kind, route.key()),
+        (Some(route), None) => format!("{} {}", route.kind, route.key()),
+        (None, _) => "no Route".to_owned(),
+    }
+}
+
+/// A sentence if `response` isn't the predicted one.
+fn response_difference(predicted: &Trace, response: Option<&Response>, log: Option<&LoggedRequest>) -> Option<String> {
+    let expected = &predicted.answer;
+    if expected.status.is_none() && predicted.sent.is_none() {
+        return None;
     }
     let Some(response) = response else {
-        if predicted.answer.status.is_some() || predicted.sent.is_some() {
-            found.push("expected a response, but got none".to_owned());
-        }
-        return found;
+        return Some("expected a response, but got none".to_owned());
     };
-    // Any details but `via_upstream` mean that Envoy responded, not a backend.
-    let by_envoy = log
-        .and_then(|log| log.details.as_deref())
-        .filter(|details| *details != "via_upstream");
-    match predicted.answer.status {
-        Some(status) if response.grpc_status == Some(result::grpc_status_for(status)) => {}
-        Some(status) if status != response.status => {
-            found.push(format!("expected {status}, but got {}", response.status));
-        }
-        Some(_) if predicted.answer.location.is_some() && predicted.answer.location != response.location => {
-            let leads = response.location.as_deref().unwrap_or("missing");
-            found.push(format!("the redirect location is {leads}"));
-        }
-        None if predicted.sent.is_some() => {
-            found.extend(
-                by_envoy.map(|why| format!("expected a response from a backend, but Envoy responded directly: {why}")),
-            );
-        }
-        _ => {}
+
+    let Some(status) = expected.status else {
+        // Any details but `via_upstream` mean that Envoy responded, not a backend.
+        return match log?.details.as_deref()? {
+            "via_upstream" => None,
+            why => Some(format!(
+                "expected a response from a backend, but Envoy responded directly: {why}"
+            )),
+        };
+    };
+    if response.grpc_status == Some(result::grpc_status_for(status)) {
+        return None;
     }
-    found
+    if response.status != status {
+        return Some(format!("expected {status}, but got {}", response.status));
+    }
+    if expected.location.is_some() && expected.location != response.location {
+        let location = response.location.as_deref().unwrap_or("missing");
+        return Some(format!("the redirect location is {location}"));
+    }
+    None
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::report::UpstreamRequest;
-    use super::super::request::Request;
+    use super::super::report::{RouteCandidate, UpstreamRequest};
     use super::*;
 
     fn route(name: &str) -> ReportedObject {

@@ -86,50 +86,42 @@ pub(super) const fn grpc_status_for(status: u32) -> u32 {
 
 /// The cause and the fix of a failure that neither the prediction nor the HTTP status of `result` shows.
 pub(super) fn problem(trace: &Trace, result: &ProbeResult) -> Option<(String, &'static str)> {
-    let rejected = result
-        .chain
-        .as_ref()
-        .filter(|chain| chain.verdict == Verdict::No)
-        .map(|chain| {
-            let fix = "put a valid certificate for this name in `tls.crt`, followed by its intermediate certificates";
-            (
-                format!(
-                    "clients reject the certificate: {} ({})",
-                    chain.reason,
-                    CHAIN_INCOMPLETE.code()
-                ),
-                fix,
-            )
-        });
+    let certificate = result.chain.as_ref().and_then(certificate_problem);
     match &result.answer {
-        Reply::Response(response) => rejected.or_else(|| of_response(trace, response)),
-        Reply::Reached(_) | Reply::Inconclusive(_) | Reply::Failed(_) => rejected,
-        reply @ (Reply::NotTls | Reply::Alert(_) | Reply::Closed(_)) => of_connection(trace, reply).or(rejected),
+        Reply::Response(response) => certificate.or_else(|| response_problem(trace, response)),
+        Reply::Reached(_) | Reply::Inconclusive(_) | Reply::Failed(_) => certificate,
+        reply @ (Reply::NotTls | Reply::Alert(_) | Reply::Closed(_)) => {
+            connection_problem(trace, reply).or(certificate)
+        }
     }
 }
 
-fn of_connection(trace: &Trace, reply: &Reply) -> Option<(String, &'static str)> {
-    let handshake = |why: &str| format!("the TLS handshake fails: {why} ({})", CONNECTIONS_FAIL.code());
-    if trace.lacks(RequirementKind::ClientCertificate) {
-        let cause = handshake("the listener requires a client certificate, and none was sent");
-        return Some((cause, "pass --cert and --key, or make `clientValidation` optional"));
+fn certificate_problem(chain: &ServedChain) -> Option<(String, &'static str)> {
+    if chain.verdict != Verdict::No {
+        return None;
     }
-    if trace
-        .requires
-        .iter()
-        .any(|it| it.kind == RequirementKind::ClientCertificate)
-        && matches!(reply, Reply::Alert(_))
-    {
-        let cause = handshake("the listener rejects the client certificate");
-        return Some((
-            cause,
-            "use a certificate from a CA that `clientValidation` names, or add its CA there",
-        ));
+    let cause = format!(
+        "clients reject the certificate: {} ({})",
+        chain.reason,
+        CHAIN_INCOMPLETE.code()
+    );
+    let fix = "put a valid certificate for this name in `tls.crt`, followed by its intermediate certificates";
+    Some((cause, fix))
+}
+
+/// Why the connection ended with `reply`.
+fn connection_problem(trace: &Trace, reply: &Reply) -> Option<(String, &'static str)> {
+    if let Some(problem) = client_certificate_problem(trace, reply) {
+        return Some(problem);
     }
-    // Only TCP, TLS and UDP routes have no virtual host. An authorization rule may have closed the connection.
-    trace
-        .winner()
-        .filter(|_| trace.host.is_none() && trace.succeeds() && trace.filters.is_empty())?;
+
+    // Only TCP, TLS and UDP routes have no virtual host.
+    let is_layer4_route = trace.winner().is_some() && trace.host.is_none();
+    // If there is an authorization rule, it may have closed the connection.
+    if !is_layer4_route || !trace.succeeds() || !trace.filters.is_empty() {
+        return None;
+    }
+
     let what = match reply {
         Reply::NotTls => "the backend doesn't speak TLS, and the listener passes TLS through",
         Reply::Closed(_) if trace.request.protocol == Protocol::Udp => "the backend's UDP port is closed",
@@ -141,13 +133,31 @@ fn of_connection(trace: &Trace, reply: &Reply) -> Option<(String, &'static str)>
     } else {
         NO_REPLY
     };
-    Some((
-        format!("{what} ({})", finding.code()),
-        "correct the port of the backend, or start the application there",
-    ))
+    let cause = format!("{what} ({})", finding.code());
+    Some((cause, "correct the port of the backend, or start the application there"))
 }
 
-fn of_response(trace: &Trace, response: &Response) -> Option<(String, &'static str)> {
+fn client_certificate_problem(trace: &Trace, reply: &Reply) -> Option<(String, &'static str)> {
+    let handshake_fails = |why: &str| format!("the TLS handshake fails: {why} ({})", CONNECTIONS_FAIL.code());
+    if trace.lacks(RequirementKind::ClientCertificate) {
+        let cause = handshake_fails("the listener requires a client certificate, and none was sent");
+        return Some((cause, "pass --cert and --key, or make `clientValidation` optional"));
+    }
+
+    let is_required = trace
+        .requires
+        .iter()
+        .any(|requirement| requirement.kind == RequirementKind::ClientCertificate);
+    if is_required && matches!(reply, Reply::Alert(_)) {
+        let cause = handshake_fails("the listener rejects the client certificate");
+        let fix = "use a certificate from a CA that `clientValidation` names, or add its CA there";
+        return Some((cause, fix));
+    }
+    None
+}
+
+/// Why `response` is a failure although its status is none.
+fn response_problem(trace: &Trace, response: &Response) -> Option<(String, &'static str)> {
     let request = &trace.request;
     if trace.answer.status.is_some_and(|status| status < 500) {
         return None;
@@ -156,21 +166,30 @@ fn of_response(trace: &Trace, response: &Response) -> Option<(String, &'static s
         return Some((rejected_preflight(response.status), PREFLIGHT_FIX));
     }
     if request.is_grpc() && response.status == 200 && !response.unfinished {
-        let ending = match response.grpc_status {
-            Some(status) if !crate::grpc_status::is_server_error(status) => return None,
-            Some(_) => format!("with {}", response.grpc_name()?),
-            None => "without a grpc-status".to_owned(),
-        };
-        return Some((
-            format!("the gRPC call ends {ending} ({})", GRPC_ERROR.code()),
-            GRPC_ERROR.fix,
-        ));
+        return grpc_problem(response);
     }
+    if (300..400).contains(&response.status) {
+        return redirect_loop(request, response.location.as_deref()?);
+    }
+    None
+}
+
+fn grpc_problem(response: &Response) -> Option<(String, &'static str)> {
+    let ending = match response.grpc_status {
+        Some(status) if !crate::grpc_status::is_server_error(status) => return None,
+        Some(_) => format!("with {}", response.grpc_name()?),
+        None => "without a grpc-status".to_owned(),
+    };
+    let cause = format!("the gRPC call ends {ending} ({})", GRPC_ERROR.code());
+    Some((cause, GRPC_ERROR.fix))
+}
+
+/// The problem if a backend redirects `request` to its own URL.
+fn redirect_loop(request: &Request, location: &str) -> Option<(String, &'static str)> {
     let forwarded = request.header("x-forwarded-proto");
-    let location = response
-        .location
-        .as_deref()
-        .filter(|_| (300..400).contains(&response.status))?;
+    if !is_requested_url(request, forwarded.as_deref(), location) {
+        return None;
+    }
     let cause = format!("the redirect loops: the backend redirects to {location}, which the client has just requested");
     let fix = match forwarded.as_deref() {
         Some("https") if !request.secure => {
@@ -179,7 +198,7 @@ fn of_response(trace: &Trace, response: &Response) -> Option<(String, &'static s
         }
         _ => "make the application trust x-forwarded-proto, and check the rule's rewrites",
     };
-    is_requested_url(request, forwarded.as_deref(), location).then_some((cause, fix))
+    Some((cause, fix))
 }
 
 /// Whether `location` is the URL that the client requested, from a load balancer if that has set `x-forwarded-proto`.
@@ -191,13 +210,15 @@ fn is_requested_url(request: &Request, forwarded: Option<&str>, location: &str) 
     if location.starts_with('/') {
         return location == request.path;
     }
-    Request::parse("GET", location, &[], None).is_ok_and(|to| {
-        let is_same_port = match forwarded {
-            Some(scheme) => to.secure == scheme.eq_ignore_ascii_case("https"),
-            None => to.secure == request.secure && (to.port == request.port || to.authority == to.host()),
-        };
-        is_same_port && to.host().eq_ignore_ascii_case(request.host()) && to.path == request.path
-    })
+    let Ok(target) = Request::parse("GET", location, &[], None) else {
+        return false;
+    };
+    let has_default_port = target.authority == target.host();
+    let is_same_port = match forwarded {
+        Some(scheme) => target.secure == scheme.eq_ignore_ascii_case("https"),
+        None => target.secure == request.secure && (target.port == request.port || has_default_port),
+    };
+    is_same_port && target.host().eq_ignore_ascii_case(request.host()) && target.path == request.path
 }
 
 #[cfg(test)]

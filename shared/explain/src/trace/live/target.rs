@@ -4,14 +4,15 @@ use std::sync::Arc;
 
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::CodecType;
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_xds::table::XdsResources;
 use http::uri::{Authority, PathAndQuery};
 use http::{HeaderName, HeaderValue};
 
 use super::access_log::AccessLog;
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::counters::stat_name;
-use crate::trace::connection::{self, ConnectionFailure, Handler};
-use crate::trace::entry_point::{self, ListenerLookup};
+use crate::trace::connection::{self, ConnectionFailure, ForwardingChain, Handler, MatchedListener};
+use crate::trace::entry_point::{self, EntryPoint, ListenerLookup};
 use crate::trace::report::RequirementKind;
 use crate::trace::request::{Protocol, Request};
 
@@ -60,21 +61,60 @@ pub fn target(
     gateway: Option<&ObjectKey>,
 ) -> Result<LiveTarget, String> {
     check_sendable(request)?;
-    let entry = match entry_point::find_entry_point(context, request, gateway) {
-        Ok(ListenerLookup::Found(entry)) => entry,
-        Ok(ListenerLookup::Invalid(entry)) => return Err(format!("the listener {} is invalid", entry.listener)),
-        Ok(ListenerLookup::Unserved(_)) => return Err("the Gateway can't be served as written".to_owned()),
-        Ok(ListenerLookup::NoListener(_)) => return Err(format!("no Gateway listens on port {}", request.port)),
-        Err(_) => return Err("several Gateways match the request".to_owned()),
-    };
+    let entry = served_entry_point(context, request, gateway)?;
     let port = u16::try_from(entry.port).map_err(|_| format!("{} is not a valid port", entry.port))?;
     let table = context.table(&entry.ir_key)?;
-    let unlogged = || Err("the connection closes before a request is sent".to_owned());
-    let listener = connection::match_listener(table, entry.port, request);
-    let is_http2_only = listener.as_ref().is_ok_and(
-        |matched| matches!(&matched.handler, Handler::Http(manager) if manager.codec_type() == CodecType::Http2),
-    );
-    if is_http2_only
+
+    let mut target = LiveTarget {
+        ir_key: entry.ir_key,
+        port,
+        probe: LiveProbe::Request,
+        uses_http2: request.is_grpc(),
+        log: Err("the connection closes before a request is sent".to_owned()),
+    };
+    let matched = match connection::match_listener(table, entry.port, request) {
+        Ok(matched) => matched,
+        Err(failure) => {
+            target.probe = probe_despite_failure(failure, request)?;
+            return Ok(target);
+        }
+    };
+
+    check_listener_accepts(&matched, request)?;
+    target.uses_http2 |= is_http2_only(&matched);
+    match &matched.handler {
+        Handler::Http(manager) => {
+            if matched.requires.iter().all(|requirement| requirement.met) {
+                target.log = AccessLog::from_manager(manager);
+            }
+        }
+        Handler::Forward(chain) => target.probe = layer4_probe(table, chain, request),
+    }
+    Ok(target)
+}
+
+/// Where `request` arrives, or a message if the proxies have no listener for it.
+fn served_entry_point(
+    context: &ExplainContext<'_>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+) -> Result<EntryPoint, String> {
+    match entry_point::find_entry_point(context, request, gateway) {
+        Ok(ListenerLookup::Found(entry)) => Ok(entry),
+        Ok(ListenerLookup::Invalid(entry)) => Err(format!("the listener {} is invalid", entry.listener)),
+        Ok(ListenerLookup::Unserved(_)) => Err("the Gateway can't be served as written".to_owned()),
+        Ok(ListenerLookup::NoListener(_)) => Err(format!("no Gateway listens on port {}", request.port)),
+        Err(_) => Err("several Gateways match the request".to_owned()),
+    }
+}
+
+fn is_http2_only(matched: &MatchedListener) -> bool {
+    matches!(&matched.handler, Handler::Http(manager) if manager.codec_type() == CodecType::Http2)
+}
+
+/// Checks that the listener can read what is sent for `request`.
+fn check_listener_accepts(matched: &MatchedListener, request: &Request) -> Result<(), String> {
+    if is_http2_only(matched)
         && let Some(name) = HTTP1_ONLY_HEADERS
             .into_iter()
             .find(|name| request.header(name).is_some())
@@ -83,89 +123,83 @@ pub fn target(
             "the listener serves only HTTP/2 (`tls.alpnProtocols`), which has no {name} header"
         ));
     }
-    let (probe, log) = match listener {
-        Ok(matched)
-            if matched
-                .requires
-                .iter()
-                .any(|it| it.kind == RequirementKind::ProxyHeader && !it.met) =>
-        {
-            return Err("the listener requires a PROXY protocol header; pass --haproxy-protocol".to_owned());
+
+    let mut unmet = matched.requires.iter().filter(|requirement| !requirement.met);
+    if unmet.any(|requirement| requirement.kind == RequirementKind::ProxyHeader) {
+        return Err("the listener requires a PROXY protocol header; pass --haproxy-protocol".to_owned());
+    }
+    Ok(())
+}
+
+/// What to send to a TCP, TLS or UDP route.
+fn layer4_probe(table: &XdsResources, chain: &ForwardingChain, request: &Request) -> LiveProbe {
+    if request.secure && !chain.terminates_tls {
+        return LiveProbe::Handshake;
+    }
+    let cluster = chain.clusters.first().map_or("", String::as_str);
+    let stat_prefix = format!("cluster.{}", stat_name(table, cluster));
+    if request.protocol == Protocol::Udp {
+        LiveProbe::Datagram(stat_prefix)
+    } else {
+        LiveProbe::Connection(stat_prefix)
+    }
+}
+
+/// What to send to confirm that the connection fails, or a message if nothing may be sent.
+fn probe_despite_failure(failure: ConnectionFailure, request: &Request) -> Result<LiveProbe, String> {
+    let is_http = request.protocol.is_http();
+    match failure {
+        ConnectionFailure::NoListener => Err(format!("no proxy listens on port {}", request.port)),
+        ConnectionFailure::NoFilterChain | ConnectionFailure::TlsMismatch { is_http: true } if is_http => {
+            Ok(LiveProbe::Request)
         }
-        Ok(matched) => match matched.handler {
-            Handler::Http(_) if matched.requires.iter().any(|it| !it.met) => (LiveProbe::Request, unlogged()),
-            Handler::Http(manager) => (LiveProbe::Request, AccessLog::of(&manager)),
-            Handler::Forward {
-                terminates_tls: false, ..
-            } if request.secure => (LiveProbe::Handshake, unlogged()),
-            Handler::Forward { clusters, .. } => {
-                let prefix = format!(
-                    "cluster.{}",
-                    stat_name(table, clusters.first().map_or("", String::as_str))
-                );
-                let is_udp = request.protocol == Protocol::Udp;
-                (
-                    if is_udp {
-                        LiveProbe::Datagram(prefix)
-                    } else {
-                        LiveProbe::Connection(prefix)
-                    },
-                    unlogged(),
-                )
-            }
-        },
-        Err(ConnectionFailure::NoListener) => return Err(format!("no proxy listens on port {}", request.port)),
-        Err(ConnectionFailure::NoFilterChain) if !request.protocol.is_http() => (LiveProbe::Handshake, unlogged()),
-        Err(ConnectionFailure::NoFilterChain | ConnectionFailure::TlsMismatch { is_http: true })
-            if request.protocol.is_http() =>
-        {
-            (LiveProbe::Request, unlogged())
-        }
+        ConnectionFailure::NoFilterChain => Ok(LiveProbe::Handshake),
         // The bytes could reach a Route other than the predicted one.
-        Err(
-            ConnectionFailure::NoFilterChain
-            | ConnectionFailure::TlsMismatch { .. }
-            | ConnectionFailure::OnlyHttp
-            | ConnectionFailure::UnexpectedProxyHeader,
-        ) => {
-            return Err(format!(
-                "the listener on port {} expects another protocol",
-                request.port
-            ));
-        }
-    };
-    Ok(LiveTarget {
-        ir_key: entry.ir_key,
-        port,
-        probe,
-        uses_http2: is_http2_only || request.is_grpc(),
-        log,
-    })
+        ConnectionFailure::TlsMismatch { .. }
+        | ConnectionFailure::OnlyHttp
+        | ConnectionFailure::UnexpectedProxyHeader => Err(format!(
+            "the listener on port {} expects another protocol",
+            request.port
+        )),
+    }
 }
 
 /// Checks that a request can be sent unchanged and that a proxy will parse it as we do, since authorization to send it
 /// is based on its predicted destination.
 fn check_sendable(request: &Request) -> Result<(), String> {
+    check_connection(request)?;
+    if !request.protocol.is_http() {
+        return Ok(());
+    }
+    check_method_and_url(request)?;
+    for (name, value) in &request.headers {
+        check_header(request, name, value)?;
+    }
+    Ok(())
+}
+
+fn check_connection(request: &Request) -> Result<(), String> {
     if request.from.is_some() && !request.proxy_header {
         return Err("a live request can't use another source address; omit --client".to_owned());
     }
-    if request.server_name.ends_with('.') || !request.secure && !request.server_name.is_empty() {
-        return Err(format!(
-            "{:?} can't be sent as the server name (SNI)",
-            request.server_name
-        ));
+    let server_name = &request.server_name;
+    if server_name.ends_with('.') || (!request.secure && !server_name.is_empty()) {
+        return Err(format!("{server_name:?} can't be sent as the server name (SNI)"));
     }
     if request.protocol == Protocol::Udp && request.secure {
         return Err("UDP traffic can't be sent with TLS".to_owned());
     }
-    if !request.protocol.is_http() {
-        return Ok(());
-    }
+    Ok(())
+}
+
+fn check_method_and_url(request: &Request) -> Result<(), String> {
     if request.method == "CONNECT" {
         return Err("CONNECT opens a tunnel, which a live trace doesn't support".to_owned());
     }
-    http::Method::from_bytes(request.method.as_bytes())
-        .map_err(|_| format!("{:?} is not a valid method", request.method))?;
+    if http::Method::from_bytes(request.method.as_bytes()).is_err() {
+        return Err(format!("{:?} is not a valid method", request.method));
+    }
+
     // A client cuts a path at `#`.
     let is_sent_whole = request
         .path
@@ -174,36 +208,47 @@ fn check_sendable(request: &Request) -> Result<(), String> {
     if !request.path.starts_with('/') || !is_sent_whole {
         return Err(format!("{:?} is not a valid path", request.path));
     }
-    request
-        .authority
-        .parse::<Authority>()
-        .map_err(|_| format!("{:?} is not a valid host", request.authority))?;
+    if request.authority.parse::<Authority>().is_err() {
+        return Err(format!("{:?} is not a valid host", request.authority));
+    }
+
     if request.is_grpc() && request.method != "POST" {
         return Err("a gRPC call needs the method POST".to_owned());
     }
-    for (name, value) in &request.headers {
-        if BODY_HEADERS.contains(&name.as_str()) {
-            return Err(format!("the header {name} isn't allowed, because no body is sent"));
-        }
-        if request.is_grpc() && (HTTP1_ONLY_HEADERS.contains(&name.as_str()) || (name == "te" && value != "trailers")) {
-            return Err(format!("a gRPC call can't have the header {name}: {value}"));
-        }
-        HeaderName::from_lowercase(name.as_bytes())
-            .ok()
-            .filter(|name| *name != http::header::HOST)
-            .ok_or_else(|| format!("{name:?} is not a valid name for an additional header"))?;
-        HeaderValue::from_str(value).map_err(|_| format!("the header {name} has a character that can't be sent"))?;
-        if value.trim() != value {
-            return Err(format!(
-                "the value of the header {name} has leading or trailing whitespace, which a proxy strips"
-            ));
-        }
-        let is_option = |word: &str| CONNECTION_OPTIONS.iter().any(|it| it.eq_ignore_ascii_case(word.trim()));
-        if name == "connection" && !value.split(',').all(is_option) {
-            return Err("a proxy removes the headers listed in the Connection header; omit them".to_owned());
-        }
+    Ok(())
+}
+
+fn check_header(request: &Request, name: &str, value: &str) -> Result<(), String> {
+    if BODY_HEADERS.contains(&name) {
+        return Err(format!("the header {name} isn't allowed, because no body is sent"));
+    }
+    let is_invalid_in_http2 = HTTP1_ONLY_HEADERS.contains(&name) || (name == "te" && value != "trailers");
+    if request.is_grpc() && is_invalid_in_http2 {
+        return Err(format!("a gRPC call can't have the header {name}: {value}"));
+    }
+    let is_valid_name = HeaderName::from_lowercase(name.as_bytes()).is_ok_and(|name| name != http::header::HOST);
+    if !is_valid_name {
+        return Err(format!("{name:?} is not a valid name for an additional header"));
+    }
+
+    if HeaderValue::from_str(value).is_err() {
+        return Err(format!("the header {name} has a character that can't be sent"));
+    }
+    if value.trim() != value {
+        return Err(format!(
+            "the value of the header {name} has leading or trailing whitespace, which a proxy strips"
+        ));
+    }
+    if name == "connection" && !value.split(',').all(is_connection_option) {
+        return Err("a proxy removes the headers listed in the Connection header; omit them".to_owned());
     }
     Ok(())
+}
+
+fn is_connection_option(word: &str) -> bool {
+    CONNECTION_OPTIONS
+        .iter()
+        .any(|option| option.eq_ignore_ascii_case(word.trim()))
 }
 
 #[cfg(test)]
