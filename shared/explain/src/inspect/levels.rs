@@ -68,42 +68,55 @@ pub fn requests(levels: &BTreeMap<String, String>) -> Result<Vec<String>, String
             ));
         }
     }
-    let all = levels.get("").map(|level| format!("/logging?level={level}"));
-    let some: Vec<String> = levels
+
+    let mut paths = Vec::new();
+    if let Some(level) = levels.get("") {
+        paths.push(format!("/logging?level={level}"));
+    }
+    let single_loggers: Vec<String> = levels
         .iter()
         .filter(|(name, _)| !name.is_empty())
         .map(|(name, level)| format!("{name}:{level}"))
         .collect();
-    let some = (!some.is_empty()).then(|| format!("/logging?paths={}", some.join(",")));
-    Ok(all.into_iter().chain(some).collect())
+    if !single_loggers.is_empty() {
+        paths.push(format!("/logging?paths={}", single_loggers.join(",")));
+    }
+    Ok(paths)
 }
 
 /// The levels that are configured, as [`requests`] takes them.
 pub fn configured(levels: &LogLevels) -> BTreeMap<String, String> {
     let LogLevels { default, components } = levels;
-    let components = components.split(',').filter_map(|pair| pair.split_once(':'));
-    let all = std::iter::once(("", default.as_str()));
-    let word = |level: &str| if level == "warn" { "warning" } else { level }.to_owned();
-    all.chain(components)
-        .map(|(name, level)| (name.to_owned(), word(level)))
-        .collect()
+    let mut by_logger = BTreeMap::from([(String::new(), admin_spelling(default))]);
+    for (name, level) in components.split(',').filter_map(|pair| pair.split_once(':')) {
+        by_logger.insert(name.to_owned(), admin_spelling(level));
+    }
+    by_logger
+}
+
+/// `level` as Envoy's admin interface spells it.
+fn admin_spelling(level: &str) -> String {
+    match level {
+        "warn" => "warning".to_owned(),
+        other => other.to_owned(),
+    }
 }
 
 /// The loggers whose level differs from `configured`, parsed from Envoy's response to `/logging`.
 pub fn overridden_loggers(answer: &str, configured: &BTreeMap<String, String>) -> BTreeMap<String, String> {
-    let lines = answer
-        .lines()
-        .filter_map(|line| line.strip_prefix("  ")?.split_once(": "));
-    let differs = |(name, level): &(&str, &str)| {
-        configured
-            .get(*name)
-            .or_else(|| configured.get(""))
-            .is_none_or(|wanted| wanted != level.trim())
-    };
-    lines
-        .filter(differs)
-        .map(|(name, level)| (name.to_owned(), level.trim().to_owned()))
-        .collect()
+    let mut overridden = BTreeMap::new();
+    for line in answer.lines() {
+        // Each logger has an indented line: `  http: debug`.
+        let Some((name, level)) = line.strip_prefix("  ").and_then(|line| line.split_once(": ")) else {
+            continue;
+        };
+        let level = level.trim();
+        let wanted = configured.get(name).or_else(|| configured.get(""));
+        if wanted.is_none_or(|wanted| wanted != level) {
+            overridden.insert(name.to_owned(), level.to_owned());
+        }
+    }
+    overridden
 }
 
 #[cfg(test)]

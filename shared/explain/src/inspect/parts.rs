@@ -4,8 +4,8 @@ use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::cluster::v3::cluster::{ClusterDiscoveryType, DiscoveryType};
 use envoy_types::pb::envoy::config::core::v3::data_source::Specifier;
 use envoy_types::pb::envoy::config::core::v3::{DataSource, HealthStatus};
-use envoy_types::pb::envoy::config::endpoint::v3::ClusterLoadAssignment;
-use envoy_types::pb::envoy::config::listener::v3::{FilterChain, Listener};
+use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LbEndpoint};
+use envoy_types::pb::envoy::config::listener::v3::{FilterChain, Listener, listener_filter};
 use envoy_types::pb::envoy::config::route::v3::route::Action;
 use envoy_types::pb::envoy::config::route::v3::route_action::ClusterSpecifier;
 use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration};
@@ -18,10 +18,9 @@ use prost::Message as _;
 use crate::reports::certificate::{Certificate, in_pem};
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::index::{route_configurations, tcp_clusters, udp_clusters};
-use crate::reports::facts::localities::object_in_metadata;
 use crate::reports::facts::provenance::source_object;
 use crate::reports::report::ReportedObject;
-use crate::trace::backend::{address, format_address};
+use crate::trace::backend::{address, backend_name, format_address};
 use crate::trace::matching::describe_match;
 
 /// One element of a resource: a filter chain, a route, an endpoint or a certificate.
@@ -63,94 +62,91 @@ impl ResourcePart {
 /// The parts of `resource`; empty if it can't be decoded.
 pub fn parts(context: &ExplainContext<'_>, kind: ResourceType, resource: &Resource) -> Vec<ResourcePart> {
     let body = resource.body.as_ref();
-    let mut parts = match kind {
-        ResourceType::Listener => Listener::decode(body).map(|it| of_listener(&it)).unwrap_or_default(),
-        ResourceType::Route => RouteConfiguration::decode(body)
-            .map(|it| of_routes(&it))
-            .unwrap_or_default(),
-        ResourceType::Cluster => Cluster::decode(body)
-            .map(|it| vec![of_cluster(&it)])
-            .unwrap_or_default(),
-        ResourceType::Endpoints => ClusterLoadAssignment::decode(body)
-            .map(|it| of_endpoints(&it))
-            .unwrap_or_default(),
-        ResourceType::Secret => Secret::decode(body).map(|it| of_secret(&it)).unwrap_or_default(),
-        ResourceType::Runtime => Vec::new(),
+    let decoded = match kind {
+        ResourceType::Listener => Listener::decode(body).map(|listener| listener_parts(&listener)),
+        ResourceType::Route => RouteConfiguration::decode(body).map(|routes| route_parts(&routes)),
+        ResourceType::Cluster => Cluster::decode(body).map(|cluster| vec![cluster_part(&cluster)]),
+        ResourceType::Endpoints => ClusterLoadAssignment::decode(body).map(|endpoints| endpoint_parts(&endpoints)),
+        ResourceType::Secret => Secret::decode(body).map(|secret| secret_parts(&secret)),
+        ResourceType::Runtime => Ok(Vec::new()),
     };
+
+    let mut parts = decoded.unwrap_or_default();
     for part in parts.iter_mut().filter(|part| !part.name.is_empty()) {
         part.object = source_object(context, &part.name).map(|(object, _)| object);
     }
     parts
 }
 
-fn of_listener(listener: &Listener) -> Vec<ResourcePart> {
+/// One part for each filter chain. A UDP listener has none, and is one part itself.
+fn listener_parts(listener: &Listener) -> Vec<ResourcePart> {
     let address = listener.address.as_ref().and_then(format_address).unwrap_or_default();
-    let chain = |chain: &FilterChain| {
-        let routes: Vec<String> = route_configurations(chain)
-            .map(|name| plain_name(&name).to_owned())
-            .collect();
-        let protocol = match (routes.is_empty(), chain.transport_socket.is_some()) {
-            (false, true) => "HTTPS",
-            (false, false) => "HTTP",
-            (true, true) => "TLS",
-            (true, false) => "TCP",
-        };
-        let names = chain
-            .filter_chain_match
-            .as_ref()
-            .map(|it| it.server_names.join(","))
-            .unwrap_or_default();
-        let leads_to = if routes.is_empty() {
-            chain.filters.iter().flat_map(tcp_clusters).collect()
-        } else {
-            routes
-        };
-        let what = format!("{address} {protocol} {names}").trim_end().to_owned();
-        ResourcePart {
-            name: chain.name.clone(),
-            what,
-            leads_to,
-            ..ResourcePart::default()
-        }
-    };
-    let chains: Vec<ResourcePart> = listener
-        .filter_chains
-        .iter()
-        .chain(&listener.default_filter_chain)
-        .map(chain)
-        .collect();
-    if !chains.is_empty() {
-        return chains;
+    let chains = listener.filter_chains.iter().chain(&listener.default_filter_chain);
+    let parts: Vec<ResourcePart> = chains.map(|chain| filter_chain_part(&address, chain)).collect();
+    if !parts.is_empty() {
+        return parts;
     }
-    let filters = listener
-        .listener_filters
-        .iter()
-        .filter_map(|filter| match &filter.config_type {
-            Some(envoy_types::pb::envoy::config::listener::v3::listener_filter::ConfigType::TypedConfig(it)) => {
-                Some(it)
-            }
-            _ => None,
-        });
+
+    let mut clusters = Vec::new();
+    for filter in &listener.listener_filters {
+        if let Some(listener_filter::ConfigType::TypedConfig(config)) = &filter.config_type
+            && let Some(cluster) = udp_clusters(config)
+        {
+            clusters.push(cluster);
+        }
+    }
     vec![ResourcePart {
         what: format!("{address} UDP"),
-        leads_to: filters.filter_map(udp_clusters).collect(),
+        leads_to: clusters,
         ..ResourcePart::default()
     }]
 }
 
-fn of_routes(configuration: &RouteConfiguration) -> Vec<ResourcePart> {
-    let hosts = configuration.virtual_hosts.iter();
-    let routes = hosts.flat_map(|host| host.routes.iter().map(move |route| (host.domains.join(","), route)));
-    let part = |(domains, route): (String, &Route)| ResourcePart {
-        name: route.name.clone(),
-        what: format!(
-            "{domains} {}",
-            route.r#match.as_ref().map(describe_match).unwrap_or_default()
-        ),
-        leads_to: destinations(route),
-        ..ResourcePart::default()
+fn filter_chain_part(address: &str, chain: &FilterChain) -> ResourcePart {
+    let routes: Vec<String> = route_configurations(chain)
+        .map(|name| plain_name(&name).to_owned())
+        .collect();
+    let is_http = !routes.is_empty();
+    let terminates_tls = chain.transport_socket.is_some();
+    let protocol = match (is_http, terminates_tls) {
+        (true, true) => "HTTPS",
+        (true, false) => "HTTP",
+        (false, true) => "TLS",
+        (false, false) => "TCP",
     };
-    routes.map(part).collect()
+    let server_names = match &chain.filter_chain_match {
+        Some(wanted) => wanted.server_names.join(","),
+        None => String::new(),
+    };
+
+    let leads_to = if is_http {
+        routes
+    } else {
+        chain.filters.iter().flat_map(tcp_clusters).collect()
+    };
+    ResourcePart {
+        name: chain.name.clone(),
+        what: format!("{address} {protocol} {server_names}").trim_end().to_owned(),
+        leads_to,
+        ..ResourcePart::default()
+    }
+}
+
+fn route_parts(configuration: &RouteConfiguration) -> Vec<ResourcePart> {
+    let mut parts = Vec::new();
+    for host in &configuration.virtual_hosts {
+        let domains = host.domains.join(",");
+        for route in &host.routes {
+            let matches = route.r#match.as_ref().map(describe_match).unwrap_or_default();
+            parts.push(ResourcePart {
+                name: route.name.clone(),
+                what: format!("{domains} {matches}"),
+                leads_to: destinations(route),
+                ..ResourcePart::default()
+            });
+        }
+    }
+    parts
 }
 
 fn destinations(route: &Route) -> Vec<String> {
@@ -168,8 +164,20 @@ fn destinations(route: &Route) -> Vec<String> {
     }
 }
 
-fn of_cluster(cluster: &Cluster) -> ResourcePart {
-    let found = match &cluster.cluster_discovery_type {
+fn cluster_part(cluster: &Cluster) -> ResourcePart {
+    let endpoints = cluster.load_assignment.as_ref().map(endpoint_parts).unwrap_or_default();
+    let mut leads_to: Vec<String> = endpoints.into_iter().flat_map(|part| part.leads_to).collect();
+    leads_to.dedup();
+    ResourcePart {
+        what: format!("{}, {}", describe_discovery(cluster), describe_load_balancer(cluster)),
+        leads_to,
+        ..ResourcePart::default()
+    }
+}
+
+/// How Envoy finds the endpoints of `cluster`.
+fn describe_discovery(cluster: &Cluster) -> &'static str {
+    match &cluster.cluster_discovery_type {
         Some(ClusterDiscoveryType::Type(number)) => match DiscoveryType::try_from(*number) {
             Ok(DiscoveryType::Eds) => "endpoints by EDS",
             Ok(DiscoveryType::StrictDns | DiscoveryType::LogicalDns) => "endpoints by DNS",
@@ -177,85 +185,86 @@ fn of_cluster(cluster: &Cluster) -> ResourcePart {
         },
         _ if cluster.load_assignment.is_some() => "endpoints by DNS",
         _ => "endpoints chosen per request",
-    };
-    // Envoy ignores `lb_policy` when `load_balancing_policy` is set.
-    let policy = cluster
-        .load_balancing_policy
-        .as_ref()
-        .and_then(|it| it.policies.first()?.typed_extension_config.as_ref());
-    let balanced = policy
-        .and_then(|policy| policy.name.rsplit('.').next())
-        .unwrap_or(cluster.lb_policy().as_str_name());
-    let balanced = balanced.to_lowercase().replace('_', " ");
-    let known = cluster.load_assignment.as_ref().map(of_endpoints).unwrap_or_default();
-    let mut leads_to: Vec<String> = known.into_iter().flat_map(|part| part.leads_to).collect();
-    leads_to.dedup();
-    ResourcePart {
-        what: format!("{found}, {balanced}"),
-        leads_to,
-        ..ResourcePart::default()
     }
 }
 
-fn of_endpoints(assignment: &ClusterLoadAssignment) -> Vec<ResourcePart> {
-    let localities = assignment.endpoints.iter().flat_map(|locality| {
-        let named = locality.metadata.as_ref().and_then(object_in_metadata);
-        let named = named.map(|(object, port)| match port {
-            Some(port) => format!("{object}:{port}"),
-            None => object.to_string(),
-        });
-        locality
-            .lb_endpoints
-            .iter()
-            .map(move |endpoint| (named.clone(), endpoint))
-    });
-    let part = |(named, endpoint): (Option<String>, &_)| {
-        let endpoint: &envoy_types::pb::envoy::config::endpoint::v3::LbEndpoint = endpoint;
-        let health = match endpoint.health_status() {
-            HealthStatus::Unknown | HealthStatus::Healthy => "",
-            HealthStatus::Draining => " draining",
-            _ => " not ready",
-        };
-        let what = format!("{}{health}", address(endpoint).unwrap_or_default());
-        ResourcePart {
-            what,
-            leads_to: named.into_iter().collect(),
-            ..ResourcePart::default()
-        }
+/// `least request`.
+fn describe_load_balancer(cluster: &Cluster) -> String {
+    // Envoy ignores `lb_policy` when `load_balancing_policy` is set.
+    let name = if let Some(balancing) = &cluster.load_balancing_policy
+        && let Some(policy) = balancing.policies.first()
+        && let Some(extension) = &policy.typed_extension_config
+    {
+        extension.name.rsplit('.').next().unwrap_or_default()
+    } else {
+        cluster.lb_policy().as_str_name()
     };
-    localities.map(part).collect()
+    name.to_lowercase().replace('_', " ")
 }
 
-fn of_secret(secret: &Secret) -> Vec<ResourcePart> {
-    let (what, source) = match &secret.r#type {
+fn endpoint_parts(assignment: &ClusterLoadAssignment) -> Vec<ResourcePart> {
+    let mut parts = Vec::new();
+    for locality in &assignment.endpoints {
+        let backend = locality.metadata.as_ref().and_then(backend_name);
+        for endpoint in &locality.lb_endpoints {
+            parts.push(ResourcePart {
+                what: describe_endpoint(endpoint),
+                leads_to: backend.as_slice().to_vec(),
+                ..ResourcePart::default()
+            });
+        }
+    }
+    parts
+}
+
+/// The address, and the health if the endpoint isn't ready.
+fn describe_endpoint(endpoint: &LbEndpoint) -> String {
+    let health = match endpoint.health_status() {
+        HealthStatus::Unknown | HealthStatus::Healthy => "",
+        HealthStatus::Draining => " draining",
+        _ => " not ready",
+    };
+    format!("{}{health}", address(endpoint).unwrap_or_default())
+}
+
+/// One part for each certificate, or one for the whole secret if it has none.
+fn secret_parts(secret: &Secret) -> Vec<ResourcePart> {
+    let (label, source) = match &secret.r#type {
         Some(Type::TlsCertificate(certificate)) => (LEAF_CERTIFICATE, certificate.certificate_chain.as_ref()),
         Some(Type::ValidationContext(validation)) => ("authority", validation.trusted_ca.as_ref()),
         Some(Type::SessionTicketKeys(_)) => ("session ticket keys", None),
         Some(Type::GenericSecret(_)) | None => ("a secret", None),
     };
-    // List only the leaf of a certificate chain, but every CA certificate.
-    let shown = if what == LEAF_CERTIFICATE { 1 } else { usize::MAX };
-    let certificates: Vec<Certificate> = source.into_iter().flat_map(certificates).take(shown).collect();
+    let mut certificates = source.map(certificates).unwrap_or_default();
     if certificates.is_empty() {
         return vec![ResourcePart {
-            what: what.to_owned(),
+            what: label.to_owned(),
             ..ResourcePart::default()
         }];
     }
-    let part = |certificate: Certificate| {
-        let names = certificate.names.join(",");
-        let what = if names.is_empty() {
-            what.to_owned()
-        } else {
-            format!("{what}{BEFORE_NAMES}{names}")
-        };
-        ResourcePart {
-            what,
-            certificate: Some(certificate),
-            ..ResourcePart::default()
-        }
+
+    // List only the leaf of a certificate chain, but every CA certificate.
+    if label == LEAF_CERTIFICATE {
+        certificates.truncate(1);
+    }
+    certificates
+        .into_iter()
+        .map(|certificate| certificate_part(label, certificate))
+        .collect()
+}
+
+fn certificate_part(label: &str, certificate: Certificate) -> ResourcePart {
+    let names = certificate.names.join(",");
+    let what = if names.is_empty() {
+        label.to_owned()
+    } else {
+        format!("{label}{BEFORE_NAMES}{names}")
     };
-    certificates.into_iter().map(part).collect()
+    ResourcePart {
+        what,
+        certificate: Some(certificate),
+        ..ResourcePart::default()
+    }
 }
 
 fn certificates(source: &DataSource) -> Vec<Certificate> {

@@ -16,7 +16,7 @@ use crate::reports::facts::ExplainContext;
 use crate::reports::facts::localities::localities;
 use crate::reports::facts::provenance::source_object;
 use crate::reports::report::{API_VERSION, ReportedObject};
-use crate::reports::traffic::services::of_policies;
+use crate::reports::traffic::services::clusters_by_policy;
 
 /// The maximum number of differences reported per resource.
 const MAX_DIFFERENCES: usize = 20;
@@ -127,11 +127,9 @@ impl ResourceList {
         // A proxy that doesn't respond is reported once for each type.
         unknown.sort();
         unknown.dedup();
-        let api_version = API_VERSION.to_owned();
-        let kind = "ResourceList".to_owned();
         Self {
-            api_version,
-            kind,
+            api_version: API_VERSION.to_owned(),
+            kind: "ResourceList".to_owned(),
             items,
             unknown,
             hidden: Vec::new(),
@@ -146,16 +144,30 @@ pub fn served(
     table: &XdsResources,
     kind: ResourceType,
 ) -> Vec<ResourceItem> {
-    let all = table.of(kind).iter();
-    all.map(|resource| ResourceItem {
+    table
+        .of(kind)
+        .iter()
+        .map(|resource| served_item(context, ir_key, kind, resource))
+        .collect()
+}
+
+fn served_item(context: &ExplainContext<'_>, ir_key: &str, kind: ResourceType, resource: &Resource) -> ResourceItem {
+    ResourceItem {
         parts: parts(context, kind, resource),
         version: resource.version_info(),
         ..item_without_contents(context, ir_key, kind, &resource.name)
-    })
-    .collect()
+    }
 }
 
-/// Compares the resources of `kind` that each proxy `by_proxy` with those served to the fleet. Proxies with the same version
+/// What the proxies that share one item have in common. Items are listed in this order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ItemKey {
+    name: String,
+    state: ResourceState,
+    version: String,
+}
+
+/// Compares the resources of `kind` that each proxy has with those served to the fleet. Proxies with the same version
 /// share one item.
 pub fn compare_with_proxies(
     context: &ExplainContext<'_>,
@@ -164,37 +176,53 @@ pub fn compare_with_proxies(
     kind: ResourceType,
     by_proxy: &[(String, Vec<ProxyResource>)],
 ) -> Vec<ResourceItem> {
-    let mut found: BTreeMap<(String, ResourceState, String), ResourceItem> = BTreeMap::new();
+    let mut items: BTreeMap<ItemKey, ResourceItem> = BTreeMap::new();
     for (proxy, resources) in by_proxy {
-        let mut seen: BTreeSet<&str> = BTreeSet::new();
-        for proxy_resource in resources {
-            seen.insert(&proxy_resource.name);
-            let compared_item = compare_resource(context, ir_key, table, kind, proxy_resource);
-            let Some(state) = compared_item.state else { continue };
-            let item = found
-                .entry((proxy_resource.name.clone(), state, compared_item.version.clone()))
-                .or_insert(compared_item);
-            item.proxies.push(proxy.clone());
-            item.updated = item.updated.into_iter().chain(proxy_resource.updated).min();
-        }
-        for resource in table.of(kind).iter().filter(|resource| !seen.contains(&*resource.name)) {
-            let key = (
-                resource.name.to_string(),
-                ResourceState::Missing,
-                resource.version_info(),
-            );
-            let missing = || ResourceItem {
-                state: Some(ResourceState::Missing),
-                parts: parts(context, kind, resource),
-                version: resource.version_info(),
-                ..item_without_contents(context, ir_key, kind, &resource.name)
+        // What the proxy has.
+        for resource in resources {
+            let compared = compare_resource(context, ir_key, table, kind, resource);
+            let Some(state) = compared.state else { continue };
+            let key = ItemKey {
+                name: resource.name.clone(),
+                state,
+                version: resource.version.clone(),
             };
-            found.entry(key).or_insert_with(missing).proxies.push(proxy.clone());
+            let item = items.entry(key).or_insert(compared);
+            item.proxies.push(proxy.clone());
+            item.updated = earliest(item.updated, resource.updated);
+        }
+
+        // What it lacks.
+        let present: BTreeSet<&str> = resources.iter().map(|resource| resource.name.as_str()).collect();
+        for resource in table
+            .of(kind)
+            .iter()
+            .filter(|resource| !present.contains(&*resource.name))
+        {
+            let key = ItemKey {
+                name: resource.name.to_string(),
+                state: ResourceState::Missing,
+                version: resource.version_info(),
+            };
+            let item = items
+                .entry(key)
+                .or_insert_with(|| served_item(context, ir_key, kind, resource));
+            item.state = Some(ResourceState::Missing);
+            item.proxies.push(proxy.clone());
         }
     }
-    found.into_values().collect()
+    items.into_values().collect()
 }
 
+/// The earlier of the times that are known.
+fn earliest(first: Option<u64>, second: Option<u64>) -> Option<u64> {
+    match (first, second) {
+        (Some(first), Some(second)) => Some(first.min(second)),
+        _ => first.or(second),
+    }
+}
+
+/// The item for one resource of one proxy.
 fn compare_resource(
     context: &ExplainContext<'_>,
     ir_key: &str,
@@ -208,62 +236,65 @@ fn compare_resource(
         updated,
         warming,
         error,
-        as_served,
+        as_served: _,
         content,
         parts: reported_parts,
     } = proxy_resource;
-    let wanted = table.of(kind).get(name);
-    let mut differences = Vec::new();
-    let state = match (wanted, content) {
+    let served = table.of(kind).get(name);
+
+    let (state, differences) = match served {
         // Envoy resolves the endpoints of some clusters itself.
-        (None, _) if kind == ResourceType::Endpoints && table.of(ResourceType::Cluster).get(name).is_some() => {
-            ResourceState::Current
+        None if kind == ResourceType::Endpoints && table.of(ResourceType::Cluster).get(name).is_some() => {
+            (ResourceState::Current, Vec::new())
         }
-        (None, _) => ResourceState::Left,
-        (Some(_), _) if *warming => ResourceState::Warming,
-        // Private keys are never returned, so only the version shows that they differ.
-        (Some(wanted), Some(actual)) if kind == ResourceType::Secret => {
-            differences = differing_certificates(&parts(context, kind, wanted), &parts(context, kind, actual));
-            ResourceState::Differs
-        }
-        (Some(wanted), Some(actual)) => {
-            differences = differing_fields(kind, wanted, actual);
-            if differences.is_empty() {
-                ResourceState::Current
-            } else {
-                ResourceState::Differs
-            }
-        }
-        (Some(wanted), None) if kind == ResourceType::Endpoints => {
-            differences = differing_parts(&parts(context, kind, wanted), reported_parts);
-            if differences.is_empty() {
-                ResourceState::Current
-            } else {
-                ResourceState::Differs
-            }
-        }
-        (Some(_), None) => {
-            if *as_served {
-                ResourceState::Current
-            } else {
-                ResourceState::Differs
-            }
-        }
+        None => (ResourceState::Left, Vec::new()),
+        Some(_) if *warming => (ResourceState::Warming, Vec::new()),
+        Some(served) => compare_contents(context, kind, served, proxy_resource),
+    };
+
+    let parts = match (content, served) {
+        _ if !reported_parts.is_empty() => reported_parts.clone(),
+        (Some(content), _) => parts(context, kind, content),
+        (None, Some(served)) => parts(context, kind, served),
+        (None, None) => Vec::new(),
     };
     ResourceItem {
         version: version.clone(),
         state: Some(state),
         why: error.clone(),
         updated: *updated,
-        parts: match (content, wanted) {
-            _ if !reported_parts.is_empty() => reported_parts.clone(),
-            (Some(content), _) => parts(context, kind, content),
-            (None, Some(wanted)) => parts(context, kind, wanted),
-            (None, None) => Vec::new(),
-        },
+        parts,
         differences,
         ..item_without_contents(context, ir_key, kind, name)
     }
+}
+
+/// Whether the proxy's resource is the `served` one, and the differences that are known.
+fn compare_contents(
+    context: &ExplainContext<'_>,
+    kind: ResourceType,
+    served: &Resource,
+    proxy_resource: &ProxyResource,
+) -> (ResourceState, Vec<Difference>) {
+    let differences = match &proxy_resource.content {
+        // Private keys are never returned, so a secret with another version differs even if its certificates don't.
+        Some(actual) if kind == ResourceType::Secret => {
+            let differences = differing_certificates(&parts(context, kind, served), &parts(context, kind, actual));
+            return (ResourceState::Differs, differences);
+        }
+        Some(actual) => differing_fields(kind, served, actual),
+        None if kind == ResourceType::Endpoints => {
+            differing_addresses(&parts(context, kind, served), &proxy_resource.parts)
+        }
+        None if proxy_resource.as_served => return (ResourceState::Current, Vec::new()),
+        None => return (ResourceState::Differs, Vec::new()),
+    };
+    let state = if differences.is_empty() {
+        ResourceState::Current
+    } else {
+        ResourceState::Differs
+    };
+    (state, differences)
 }
 
 /// An item without the resource's contents.
@@ -272,14 +303,7 @@ fn item_without_contents(context: &ExplainContext<'_>, ir_key: &str, kind: Resou
         fleet: ir_key.to_owned(),
         resource_type: kind.label().to_owned(),
         name: plain_name(name).to_owned(),
-        object: source_object(context, name)
-            .map(|(object, _)| object)
-            .or_else(|| gateway_of_listener(context, name))
-            .or_else(|| {
-                matches!(kind, ResourceType::Cluster | ResourceType::Endpoints)
-                    .then(|| cluster_owner(context, ir_key, name))
-                    .flatten()
-            }),
+        object: resource_owner(context, ir_key, kind, name),
         version: String::new(),
         state: None,
         why: String::new(),
@@ -290,35 +314,52 @@ fn item_without_contents(context: &ExplainContext<'_>, ir_key: &str, kind: Resou
     }
 }
 
+/// The object that the resource `name` is named after, or that needs it.
+fn resource_owner(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    kind: ResourceType,
+    name: &str,
+) -> Option<ReportedObject> {
+    if let Some((object, _)) = source_object(context, name) {
+        return Some(object);
+    }
+    if let Some(gateway) = gateway_of_listener(context, name) {
+        return Some(gateway);
+    }
+    match kind {
+        ResourceType::Cluster | ResourceType::Endpoints => cluster_owner(context, ir_key, name),
+        _ => None,
+    }
+}
+
 /// The object that needs a cluster that isn't named after one: a policy, a shared backend, or else the fleet's Gateway.
 fn cluster_owner(context: &ExplainContext<'_>, ir_key: &str, cluster: &str) -> Option<ReportedObject> {
-    let uses = |(key, name): &(std::sync::Arc<str>, String)| **key == *ir_key && name == cluster;
-    let policy = of_policies(context)
-        .iter()
-        .find(|(_, clusters)| clusters.iter().any(uses))
-        .map(|(policy, _)| policy.clone());
-    policy
-        .or_else(|| {
-            localities(context.table(ir_key).ok()?, cluster)
-                .into_iter()
-                .next()
-                .map(|it| it.object)
-        })
-        .or_else(|| gateway_of_listener(context, &format!("{ir_key}/")))
+    for (policy, clusters) in clusters_by_policy(context) {
+        if clusters
+            .iter()
+            .any(|(fleet, name)| **fleet == *ir_key && name == cluster)
+        {
+            return Some(policy.clone());
+        }
+    }
+    if let Ok(table) = context.table(ir_key)
+        && let Some(locality) = localities(table, cluster).into_iter().next()
+    {
+        return Some(locality.object);
+    }
+    gateway_of_listener(context, &format!("{ir_key}/"))
 }
 
 /// The Gateway that a listener or its route configuration is named after.
 fn gateway_of_listener(context: &ExplainContext<'_>, name: &str) -> Option<ReportedObject> {
     let mut steps = plain_name(name).split('/');
     let key = ObjectKey::new(steps.next()?, steps.next()?);
-    // A listener name must follow.
-    steps.next()?;
-    context
-        .outcome
-        .resources
-        .gateways()
-        .get(&key)
-        .map(|_| context.subject("Gateway", &key))
+    let has_listener_name = steps.next().is_some();
+    if !has_listener_name || context.outcome.resources.gateways().get(&key).is_none() {
+        return None;
+    }
+    Some(context.subject("Gateway", &key))
 }
 
 /// The fields in which two resources differ, ignoring differences in encoding.
@@ -332,80 +373,86 @@ fn differing_fields(kind: ResourceType, wanted: &Resource, actual: &Resource) ->
     let actual = fields(actual);
     // Fields that Envoy redacts can't be compared, and our value isn't shown either.
     for (path, value) in &mut wanted {
-        if let Some(kept) = actual
-            .get(path)
-            .filter(|actual| ENVOY_REDACTION_MARKERS.contains(&actual.as_str()))
+        if let Some(actual_value) = actual.get(path)
+            && ENVOY_REDACTION_MARKERS.contains(&actual_value.as_str())
         {
-            value.clone_from(kept);
+            value.clone_from(actual_value);
         }
     }
     diff_leaves(&wanted, &actual)
 }
 
-fn differing_parts(wanted: &[ResourcePart], actual: &[ResourcePart]) -> Vec<Difference> {
-    let addresses = |parts: &[ResourcePart]| {
-        let words = parts
-            .iter()
-            .map(|part| part.what.split_once(' ').unwrap_or((&part.what, "")));
-        // Health check results aren't part of the served configuration.
-        words
-            .map(|(address, _)| (address.to_owned(), "there".to_owned()))
-            .collect()
-    };
+fn differing_addresses(wanted: &[ResourcePart], actual: &[ResourcePart]) -> Vec<Difference> {
     diff_leaves(&addresses(wanted), &addresses(actual))
 }
 
+/// The addresses of endpoints, as leaves. Their health is left out, since health checks aren't served configuration.
+fn addresses(endpoints: &[ResourcePart]) -> BTreeMap<String, String> {
+    let mut leaves = BTreeMap::new();
+    for endpoint in endpoints {
+        let address = endpoint.what.split(' ').next().unwrap_or_default();
+        leaves.insert(address.to_owned(), "there".to_owned());
+    }
+    leaves
+}
+
 fn differing_certificates(wanted: &[ResourcePart], actual: &[ResourcePart]) -> Vec<Difference> {
-    let fingerprints = |parts: &[ResourcePart]| {
-        let certificates = parts.iter().filter_map(|part| part.certificate.as_ref()).enumerate();
-        certificates
-            .map(|(index, it)| (format!("certificates[{index}].fingerprint"), it.fingerprint.clone()))
-            .collect()
-    };
     diff_leaves(&fingerprints(wanted), &fingerprints(actual))
 }
 
+/// The fingerprints of certificates, as leaves.
+fn fingerprints(parts: &[ResourcePart]) -> BTreeMap<String, String> {
+    let mut leaves = BTreeMap::new();
+    for (index, certificate) in parts.iter().filter_map(|part| part.certificate.as_ref()).enumerate() {
+        leaves.insert(
+            format!("certificates[{index}].fingerprint"),
+            certificate.fingerprint.clone(),
+        );
+    }
+    leaves
+}
+
+/// The first paths whose values differ.
 fn diff_leaves(wanted: &BTreeMap<String, String>, actual: &BTreeMap<String, String>) -> Vec<Difference> {
-    let mut paths: Vec<&String> = wanted
-        .keys()
-        .chain(actual.keys().filter(|path| !wanted.contains_key(*path)))
-        .collect();
-    paths.sort();
-    let value = |leaves: &BTreeMap<String, String>, path| leaves.get(path).cloned().unwrap_or_default();
-    let differences = paths
+    let paths: BTreeSet<&String> = wanted.keys().chain(actual.keys()).collect();
+    paths
         .into_iter()
         .filter(|path| wanted.get(*path) != actual.get(*path))
+        .take(MAX_DIFFERENCES)
         .map(|path| Difference {
             path: path.clone(),
-            intended: value(wanted, path),
-            actual: value(actual, path),
-        });
-    differences.take(MAX_DIFFERENCES).collect()
+            intended: wanted.get(path).cloned().unwrap_or_default(),
+            actual: actual.get(path).cloned().unwrap_or_default(),
+        })
+        .collect()
 }
 
 /// Every value of a document, by its path.
 pub fn leaves(document: &Value) -> BTreeMap<String, String> {
-    let mut found = BTreeMap::new();
-    let mut open = vec![(String::new(), document)];
-    while let Some((path, value)) = open.pop() {
+    let mut leaves = BTreeMap::new();
+    let mut unvisited = vec![(String::new(), document)];
+    while let Some((path, value)) = unvisited.pop() {
         match value {
             Value::Object(fields) if !fields.is_empty() => {
                 let dot = if path.is_empty() { "" } else { "." };
-                open.extend(fields.iter().map(|(name, value)| (format!("{path}{dot}{name}"), value)));
+                for (name, field) in fields {
+                    unvisited.push((format!("{path}{dot}{name}"), field));
+                }
             }
             Value::Array(items) if !items.is_empty() => {
-                open.extend(
-                    items
-                        .iter()
-                        .enumerate()
-                        .map(|(index, item)| (format!("{path}[{index}]"), item)),
-                );
+                for (index, item) in items.iter().enumerate() {
+                    unvisited.push((format!("{path}[{index}]"), item));
+                }
             }
-            Value::String(text) => drop(found.insert(path, text.clone())),
-            other => drop(found.insert(path, other.to_string())),
+            Value::String(text) => {
+                leaves.insert(path, text.clone());
+            }
+            other => {
+                leaves.insert(path, other.to_string());
+            }
         }
     }
-    found
+    leaves
 }
 
 #[cfg(test)]
@@ -477,7 +524,7 @@ mod tests {
         );
         let lines: Vec<String> = list
             .iter()
-            .map(|it| format!("{} {:?} {}", it.name, it.state.unwrap(), it.proxies.join(",")))
+            .map(|item| format!("{} {:?} {}", item.name, item.state.unwrap(), item.proxies.join(",")))
             .collect();
         let want = [
             "a Current one,two",

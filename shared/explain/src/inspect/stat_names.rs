@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use gateway_api::kubernetes::metadata::Object as _;
+use gateway_ir::listener::http::HttpListener;
 use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
 use super::traffic::{Counts, Series, TrafficPoint, Unit};
 use crate::reports::facts::ExplainContext;
-use crate::reports::facts::localities::{Locality, localities};
+use crate::reports::facts::localities::localities;
 use crate::reports::facts::provenance::source_object;
 use crate::reports::report::ReportedObject;
 
@@ -42,37 +43,33 @@ impl ClusterStatNames {
     pub fn of(table: &XdsResources) -> Self {
         let mut names = Self::default();
         for resource in table.of(ResourceType::Cluster).iter() {
-            let other = Cluster::decode(resource.body.as_ref())
-                .map(|it| it.alt_stat_name)
-                .unwrap_or_default();
-            names.chosen |= !other.is_empty();
-            let name = if other.is_empty() {
-                resource.name.to_string()
-            } else {
-                other
+            let stat_name = match Cluster::decode(resource.body.as_ref()) {
+                Ok(cluster) if !cluster.alt_stat_name.is_empty() => {
+                    names.chosen = true;
+                    cluster.alt_stat_name
+                }
+                _ => resource.name.to_string(),
             };
             // Envoy replaces colons in stat names.
-            names
-                .clusters
-                .entry(name.replace(':', "_"))
-                .or_default()
-                .push(Arc::clone(&resource.name));
+            let clusters = names.clusters.entry(stat_name.replace(':', "_")).or_default();
+            clusters.push(Arc::clone(&resource.name));
         }
         names
     }
 
     /// The clusters whose statistics in `stats` are ambiguous, because several backends share them.
     pub fn shared(&self, table: &XdsResources, stats: &EnvoyStats) -> BTreeSet<String> {
-        let used = stats
-            .requests
-            .keys()
-            .chain(stats.connections.keys())
-            .filter_map(|name| self.clusters.get(name));
-        let several = used.filter(|clusters| {
-            let by_region = backends(table, clusters);
-            by_region.values().collect::<BTreeSet<_>>().len() > 1
-        });
-        several.flatten().map(ToString::to_string).collect()
+        let mut shared = BTreeSet::new();
+        for stat_name in stats.requests.keys().chain(stats.connections.keys()) {
+            let Some(clusters) = self.clusters.get(stat_name) else {
+                continue;
+            };
+            let places: BTreeSet<TrafficPoint> = backends(table, clusters).into_values().collect();
+            if places.len() > 1 {
+                shared.extend(clusters.iter().map(ToString::to_string));
+            }
+        }
+        shared
     }
 
     /// Converts `stats` to series for the fleet `ir_key`, whose resources are `table`.
@@ -90,125 +87,171 @@ impl ClusterStatNames {
             listeners,
             regions,
         } = stats;
-        let mut found: BTreeMap<(TrafficPoint, Option<ReportedObject>), Counts> = BTreeMap::new();
-        let mut add = |place: TrafficPoint, route: Option<ReportedObject>, counts: &Counts| {
-            found.entry((place, route)).or_default().add(counts);
-        };
-        for (name, counts) in listeners {
-            for place in gateway_ports(context, ir_key, name) {
-                add(place, None, counts);
+
+        let mut totals = Totals::default();
+        for (stat_prefix, counts) in listeners {
+            for place in gateway_ports(context, ir_key, stat_prefix) {
+                totals.add(place, None, counts);
             }
         }
-        let units = [
+
+        let cluster_stats = [
             (Unit::Requests, requests),
             (Unit::Connections, connections),
             (Unit::Datagrams, datagrams),
         ];
-        let all = units
-            .iter()
-            .flat_map(|(unit, stats)| stats.iter().map(move |(name, counts)| (unit, name, counts)));
-        for (unit, name, counts) in all {
-            let Some(clusters) = self.clusters.get(name) else {
+        for (unit, by_stat_name) in cluster_stats {
+            for (stat_name, counts) in by_stat_name {
+                let Some(clusters) = self.clusters.get(stat_name) else {
+                    continue;
+                };
+                let route = common_route(context, clusters);
+                // Use only the Route's own unit: the connections that carry requests are counted too.
+                if unit != route.as_ref().map_or(Unit::Requests, Unit::of) {
+                    continue;
+                }
+                if let Some(route) = &route {
+                    totals.add_route(route, counts);
+                }
+                totals.add_backends(table, clusters, route, counts, regions);
+            }
+        }
+        totals.into_series()
+    }
+}
+
+/// The sum of the counters of each place, by the Route through which it was reached.
+#[derive(Default)]
+struct Totals(BTreeMap<(TrafficPoint, Option<ReportedObject>), Counts>);
+
+impl Totals {
+    fn add(&mut self, place: TrafficPoint, route: Option<ReportedObject>, counts: &Counts) {
+        self.0.entry((place, route)).or_default().add(counts);
+    }
+
+    fn add_route(&mut self, route: &ReportedObject, counts: &Counts) {
+        let place = TrafficPoint {
+            object: route.clone(),
+            port: None,
+        };
+        self.add(place, None, counts);
+    }
+
+    /// Adds `counts` to the backend of `clusters`. If they have several, each gets the counters of its `regions`.
+    fn add_backends(
+        &mut self,
+        table: &XdsResources,
+        clusters: &[Arc<str>],
+        route: Option<ReportedObject>,
+        counts: &Counts,
+        regions: &BTreeMap<String, BTreeMap<String, Counts>>,
+    ) {
+        let backend_by_region = backends(table, clusters);
+        let mut places = backend_by_region.values();
+        if let Some(first) = places.next()
+            && places.all(|place| place == first)
+        {
+            self.add(first.clone(), route, counts);
+            return;
+        }
+
+        for cluster in clusters {
+            let Some(counts_by_region) = regions.get(&**cluster) else {
                 continue;
             };
-            let routes: BTreeSet<Option<ReportedObject>> =
-                clusters.iter().map(|name| route_of_cluster(context, name)).collect();
-            let route = if routes.len() == 1 {
-                routes.into_iter().next().flatten()
-            } else {
-                None
-            };
-            // Use only the Route's own unit: the connections that carry requests are counted too.
-            if *unit != route.as_ref().map_or(Unit::Requests, Unit::of) {
-                continue;
-            }
-            if let Some(route) = &route {
-                add(
-                    TrafficPoint {
-                        object: route.clone(),
-                        port: None,
-                    },
-                    None,
-                    counts,
-                );
-            }
-            let by_region = backends(table, clusters);
-            let places: BTreeSet<&TrafficPoint> = by_region.values().collect();
-            if let (Some(only), 1) = (places.first(), places.len()) {
-                add(TrafficPoint::clone(only), route, counts);
-                continue;
-            }
-            for cluster in clusters {
-                for (region, counts) in regions.get(&**cluster).into_iter().flatten() {
-                    if let Some(place) = by_region.get(&(Arc::clone(cluster), region.clone())) {
-                        add(place.clone(), route.clone(), counts);
-                    }
+            for (region, counts) in counts_by_region {
+                if let Some(place) = backend_by_region.get(&(Arc::clone(cluster), region.clone())) {
+                    self.add(place.clone(), route.clone(), counts);
                 }
             }
         }
-        found
+    }
+
+    fn into_series(self) -> Vec<Series> {
+        self.0
             .into_iter()
             .map(|((place, route), counts)| Series { place, route, counts })
             .collect()
     }
 }
 
-/// The Route that a cluster is named after, without its generation, since counters continue across edits.
+/// The Route that all `clusters` are named after.
+fn common_route(context: &ExplainContext<'_>, clusters: &[Arc<str>]) -> Option<ReportedObject> {
+    let (first, others) = clusters.split_first()?;
+    let route = route_of_cluster(context, first)?;
+    let is_common = others
+        .iter()
+        .all(|cluster| route_of_cluster(context, cluster).as_ref() == Some(&route));
+    is_common.then_some(route)
+}
+
+/// The Route that a cluster is named after.
 fn route_of_cluster(context: &ExplainContext<'_>, cluster: &str) -> Option<ReportedObject> {
     let (object, _) = source_object(context, cluster)?;
-    Some(ReportedObject {
+    if !object.kind.ends_with("Route") {
+        return None;
+    }
+    Some(without_version(object))
+}
+
+/// `object` without its generation and origin, since counters continue across edits.
+fn without_version(object: ReportedObject) -> ReportedObject {
+    ReportedObject {
         generation: None,
         origin: None,
         ..object
-    })
-    .filter(|object| object.kind.ends_with("Route"))
+    }
 }
 
 /// The backends of `clusters`, by cluster and region.
 pub fn backends(table: &XdsResources, clusters: &[Arc<str>]) -> BTreeMap<(Arc<str>, String), TrafficPoint> {
-    let of = |name: &Arc<str>| {
-        let name = Arc::clone(name);
-        localities(table, &name).into_iter().map(
-            move |Locality {
-                      region,
-                      object,
-                      port,
-                      endpoints: _,
-                  }| { ((Arc::clone(&name), region), TrafficPoint { object, port }) },
-        )
-    };
-    clusters.iter().flat_map(of).collect()
+    let mut backends = BTreeMap::new();
+    for cluster in clusters {
+        for locality in localities(table, cluster) {
+            let place = TrafficPoint {
+                object: locality.object,
+                port: locality.port,
+            };
+            backends.insert((Arc::clone(cluster), locality.region), place);
+        }
+    }
+    backends
 }
 
-/// The Gateways, with their client-facing port, whose stat prefix is `name`. Merged Gateways share their ports, and so
-/// their statistics.
-fn gateway_ports(context: &ExplainContext<'_>, ir_key: &str, name: &str) -> BTreeSet<TrafficPoint> {
+/// The Gateways, with their client-facing port, that have `stat_prefix`. Merged Gateways share their ports, and so their
+/// statistics.
+fn gateway_ports(context: &ExplainContext<'_>, ir_key: &str, stat_prefix: &str) -> BTreeSet<TrafficPoint> {
     let translation = &context.outcome.translation;
     let (Some(fleet), Some(ir)) = (translation.fleets.get(ir_key), translation.xds.get(ir_key)) else {
         return BTreeSet::new();
     };
-    let matching = ir.http.iter().filter(|listener| {
-        let scheme = if listener.tls.is_some() { "https" } else { "http" };
-        let port = listener.core.port;
-        let external = listener.core.external_port;
-        name == format!("{scheme}-{port}") || name == format!("{scheme}-{external}")
-    });
-    let matching: BTreeSet<&str> = matching.map(|listener| listener.core.name.as_str()).collect();
-    let listeners = fleet
-        .gateways
+    let ir_names: BTreeSet<&str> = ir
+        .http
         .iter()
-        .flat_map(|gateway| gateway.listeners.iter().map(move |it| (gateway, it)));
-    let places = listeners
-        .filter(|(_, listener)| matching.contains(&*listener.ir_name))
-        .map(|(gateway_context, listener)| TrafficPoint {
-            object: ReportedObject {
-                generation: None,
-                origin: None,
-                ..context.subject("Gateway", &gateway_context.gateway.key())
-            },
-            port: Some(listener.listener.port.to_string()),
-        });
-    places.collect()
+        .filter(|listener| has_stat_prefix(listener, stat_prefix))
+        .map(|listener| listener.core.name.as_str())
+        .collect();
+
+    let mut places = BTreeSet::new();
+    for gateway in &fleet.gateways {
+        for listener in gateway
+            .listeners
+            .iter()
+            .filter(|listener| ir_names.contains(&*listener.ir_name))
+        {
+            places.insert(TrafficPoint {
+                object: without_version(context.subject("Gateway", &gateway.gateway.key())),
+                port: Some(listener.listener.port.to_string()),
+            });
+        }
+    }
+    places
+}
+
+fn has_stat_prefix(listener: &HttpListener, stat_prefix: &str) -> bool {
+    let scheme = if listener.tls.is_some() { "https" } else { "http" };
+    let ports = [listener.core.port, listener.core.external_port];
+    ports.iter().any(|port| stat_prefix == format!("{scheme}-{port}"))
 }
 
 #[cfg(test)]
@@ -295,7 +338,7 @@ endpoints: [{{addresses: [{address}], conditions: {{ready: true}}}}]
         );
         let lines: Vec<String> = series
             .iter()
-            .map(|it| format!("{} {}", it.place, it.counts.total))
+            .map(|series| format!("{} {}", series.place, series.counts.total))
             .collect();
         let want = [
             "Gateway shop/edge:80 17",

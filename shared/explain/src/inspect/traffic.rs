@@ -36,6 +36,26 @@ pub struct ProxySample {
     pub series: Vec<Series>,
 }
 
+impl ProxySample {
+    /// Adds to `places` what this proxy has counted since `earlier`.
+    fn add_increase<'s>(&'s self, earlier: &Self, places: &mut BTreeMap<&'s TrafficPoint, (Unit, Counts)>) {
+        let mut earlier_counts = BTreeMap::new();
+        for series in &earlier.series {
+            earlier_counts.insert((&series.place, &series.route), &series.counts);
+        }
+
+        for Series { place, route, counts } in &self.series {
+            let unit = Unit::of(route.as_ref().unwrap_or(&place.object));
+            let (_, total) = places.entry(place).or_insert_with(|| (unit, Counts::default()));
+            match earlier_counts.get(&(place, route)) {
+                Some(earlier) => total.add(&counts.since(earlier)),
+                // A series missing from the earlier sample had no traffic yet.
+                None => total.add(counts),
+            }
+        }
+    }
+}
+
 /// The counters of one place. Each pair of place and Route occurs once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Series {
@@ -97,29 +117,33 @@ impl Counts {
         if self.total < earlier.total {
             return self.clone();
         }
-        let time = |(time, count): (&u64, &u64)| {
-            let before = earlier.times.get(time).copied().unwrap_or_default();
-            Some((*time, count.checked_sub(before).filter(|more| *more > 0)?))
-        };
+
+        let mut times = BTreeMap::new();
+        for (&time, &count) in &self.times {
+            let before = earlier.times.get(&time).copied().unwrap_or_default();
+            if count > before {
+                times.insert(time, count - before);
+            }
+        }
         Self {
             total: self.total.saturating_sub(earlier.total),
             refused: self.refused.saturating_sub(earlier.refused),
             failed: self.failed.saturating_sub(earlier.failed),
-            times: self.times.iter().filter_map(time).collect(),
+            times,
         }
     }
 
     /// The latency at the percentile `percent`.
     fn percentile(&self, percent: u64) -> Option<u64> {
-        let all: u64 = self.times.values().sum();
-        let mut left = all.saturating_mul(percent).div_ceil(100).max(1);
-        self.times.iter().find_map(|(time, count)| {
-            if *count >= left {
-                return Some(*time);
+        let measured: u64 = self.times.values().sum();
+        let mut remaining = measured.saturating_mul(percent).div_ceil(100).max(1);
+        for (&time, &count) in &self.times {
+            if count >= remaining {
+                return Some(time);
             }
-            left -= count;
-            None
-        })
+            remaining -= count;
+        }
+        None
     }
 }
 
@@ -225,117 +249,127 @@ pub struct UnresponsiveProxy {
 impl Traffic {
     /// The traffic between two samples, summed over all proxies. A proxy that is in only one sample isn't counted yet.
     pub fn between(earlier: &Sample, later: &Sample) -> Self {
-        let mut places: BTreeMap<&TrafficPoint, (Unit, Counts)> = BTreeMap::new();
-        let mut milliseconds = 0;
-        let mut unknown = Vec::new();
-        for proxy in &later.proxies {
-            let before = earlier
-                .proxies
-                .iter()
-                .find(|it| it.proxy == proxy.proxy && it.unknown.is_none());
-            let why = match (&proxy.unknown, before) {
-                (Some(why), _) => Some(why.clone()),
-                (None, None) => Some("no earlier sample yet".to_owned()),
-                (None, Some(_)) => None,
-            };
-            if let Some(why) = why {
-                unknown.push(UnresponsiveProxy {
-                    proxy: proxy.proxy.clone(),
-                    why,
-                });
-                continue;
-            }
-            let Some(before) = before else { continue };
-            milliseconds = milliseconds.max(proxy.at.saturating_sub(before.at));
-            let before: BTreeMap<_, _> = before
-                .series
-                .iter()
-                .map(|it| ((&it.place, &it.route), &it.counts))
-                .collect();
-            for Series { place, route, counts } in &proxy.series {
-                // A series missing from the earlier sample had no traffic yet.
-                let counts = before
-                    .get(&(place, route))
-                    .map_or_else(|| counts.clone(), |before| counts.since(before));
-                let unit = Unit::of(route.as_ref().unwrap_or(&place.object));
-                places
-                    .entry(place)
-                    .or_insert_with(|| (unit, Counts::default()))
-                    .1
-                    .add(&counts);
-            }
-        }
         let mut traffic = Self {
             api_version: API_VERSION.to_owned(),
             kind: "Traffic".to_owned(),
-            milliseconds,
-            unknown,
             hidden: later.hidden.clone(),
             ..Self::default()
         };
-        for (place, (unit, counts)) in places {
-            let flow = Flow::new(place.clone(), unit, &counts, milliseconds);
-            match place.object.kind.as_str() {
-                "Gateway" => traffic.gateways.push(flow),
-                kind if kind.ends_with("Route") => traffic.routes.push(flow),
-                _ => traffic.backends.push(flow),
+
+        let mut places = BTreeMap::new();
+        for sample in &later.proxies {
+            let before = earlier
+                .proxies
+                .iter()
+                .find(|before| before.proxy == sample.proxy && before.unknown.is_none());
+            match (&sample.unknown, before) {
+                (Some(why), _) => traffic.add_unknown(&sample.proxy, why),
+                (None, None) => traffic.add_unknown(&sample.proxy, "no earlier sample yet"),
+                (None, Some(before)) => {
+                    traffic.milliseconds = traffic.milliseconds.max(sample.at.saturating_sub(before.at));
+                    sample.add_increase(before, &mut places);
+                }
             }
         }
+
+        for (place, (unit, counts)) in places {
+            traffic.add_flow(place.clone(), unit, &counts);
+        }
         traffic
+    }
+
+    fn add_unknown(&mut self, proxy: &str, why: &str) {
+        self.unknown.push(UnresponsiveProxy {
+            proxy: proxy.to_owned(),
+            why: why.to_owned(),
+        });
+    }
+
+    /// Adds the flow at `place` to the list for its kind of object.
+    fn add_flow(&mut self, place: TrafficPoint, unit: Unit, counts: &Counts) {
+        let flows = match place.object.kind.as_str() {
+            "Gateway" => &mut self.gateways,
+            kind if kind.ends_with("Route") => &mut self.routes,
+            _ => &mut self.backends,
+        };
+        flows.push(Flow::new(place, unit, counts, self.milliseconds));
     }
 
     /// Gives each Gateway and Route the worst state of its `rows`. One whose traffic has a problem is listed even if
     /// nothing of it was counted, as when every handshake fails.
     pub fn add_states(&mut self, rows: &[StatusRow]) {
-        let identity = |it: &ReportedObject| (it.kind.clone(), it.namespace.clone(), it.name.clone());
-        let mut worst: BTreeMap<_, &StatusRow> = BTreeMap::new();
-        for row in rows
-            .iter()
-            .filter(|row| row.object.kind == "Gateway" || row.object.kind.ends_with("Route"))
-        {
-            let known = worst.entry(identity(&row.object)).or_insert(row);
-            *known = std::cmp::min_by_key(*known, row, |it| it.state);
-        }
-        let counted: BTreeSet<_> = self.flows().map(|flow| identity(&flow.place.object)).collect();
-        let has_problem = |row: &StatusRow| row.layer == Some(LayerName::Warming) && row.state <= ObjectState::Warning;
-        for (_, row) in worst
-            .iter()
-            .filter(|(object, row)| !counted.contains(*object) && has_problem(row))
-        {
-            let place = TrafficPoint {
-                object: ReportedObject {
+        let worst = worst_rows(rows);
+
+        let counted: BTreeSet<_> = self
+            .flows()
+            .map(|flow| ObjectIdentity::from(&flow.place.object))
+            .collect();
+        for (identity, row) in &worst {
+            let has_traffic_problem = row.layer == Some(LayerName::Warming) && row.state <= ObjectState::Warning;
+            if has_traffic_problem && !counted.contains(identity) {
+                let object = ReportedObject {
                     generation: None,
                     ..row.object.clone()
-                },
-                port: None,
-            };
-            let flows = if row.object.kind == "Gateway" {
-                &mut self.gateways
-            } else {
-                &mut self.routes
-            };
-            flows.push(Flow::new(
-                place,
-                Unit::of(&row.object),
-                &Counts::default(),
-                self.milliseconds,
-            ));
+                };
+                let place = TrafficPoint { object, port: None };
+                self.add_flow(place, Unit::of(&row.object), &Counts::default());
+            }
         }
+
         for flow in self.gateways.iter_mut().chain(&mut self.routes) {
-            let Some(row) = worst.get(&identity(&flow.place.object)) else {
-                continue;
-            };
-            let code = row.code.as_ref().map(|code| format!(" ({code})")).unwrap_or_default();
-            (flow.state, flow.why) = (
-                Some(row.state),
-                (row.state <= ObjectState::Unknown).then(|| format!("{}{code}", row.why)),
-            );
+            if let Some(row) = worst.get(&ObjectIdentity::from(&flow.place.object)) {
+                flow.state = Some(row.state);
+                flow.why = why_not_serving(row);
+            }
         }
     }
 
     /// Every flow: of Gateways, then of Routes, then of backends.
     pub fn flows(&self) -> impl Iterator<Item = &Flow> {
         self.gateways.iter().chain(&self.routes).chain(&self.backends)
+    }
+}
+
+/// An object, whatever its generation and origin.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ObjectIdentity {
+    kind: String,
+    namespace: String,
+    name: String,
+}
+
+impl From<&ReportedObject> for ObjectIdentity {
+    fn from(object: &ReportedObject) -> Self {
+        Self {
+            kind: object.kind.clone(),
+            namespace: object.namespace.clone(),
+            name: object.name.clone(),
+        }
+    }
+}
+
+/// The first row with the worst state, for each Gateway and Route. A worse state is a smaller one.
+fn worst_rows(rows: &[StatusRow]) -> BTreeMap<ObjectIdentity, &StatusRow> {
+    let mut worst_rows = BTreeMap::new();
+    for row in rows {
+        if row.object.kind == "Gateway" || row.object.kind.ends_with("Route") {
+            let worst = worst_rows.entry(ObjectIdentity::from(&row.object)).or_insert(row);
+            if row.state < worst.state {
+                *worst = row;
+            }
+        }
+    }
+    worst_rows
+}
+
+/// The reason of `row` with its finding's code, if its state is unknown or worse.
+fn why_not_serving(row: &StatusRow) -> Option<String> {
+    if row.state > ObjectState::Unknown {
+        return None;
+    }
+    match &row.code {
+        Some(code) => Some(format!("{} ({code})", row.why)),
+        None => Some(row.why.clone()),
     }
 }
 
@@ -454,7 +488,7 @@ mod tests {
         let later = sample(vec![proxy_sample("b", 6_000, vec![series(1_000, 0, &[])]), silent]);
         let traffic = Traffic::between(&sample(Vec::new()), &later);
         assert!(traffic.routes.is_empty());
-        let reasons: Vec<&str> = traffic.unknown.iter().map(|it| it.why.as_str()).collect();
+        let reasons: Vec<&str> = traffic.unknown.iter().map(|proxy| proxy.why.as_str()).collect();
         assert_eq!(reasons, ["no earlier sample yet", "it didn't answer"]);
     }
 

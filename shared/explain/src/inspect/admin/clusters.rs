@@ -24,26 +24,17 @@ pub struct EndpointCounters {
 impl EndpointCounters {
     /// What is wrong with the endpoint, as far as one sample shows.
     pub const fn failure(self) -> Option<EndpointFailure> {
-        match self {
-            Self {
-                refused: attempts @ 1..,
-                requests: 0,
-                ..
-            } => Some(EndpointFailure::Refuses {
-                attempts,
+        if self.refused > 0 && self.requests == 0 {
+            Some(EndpointFailure::Refuses {
+                attempts: self.refused,
                 seconds: None,
-            }),
-            Self {
-                refused: attempts @ 1..,
-                open: 0,
-                ..
-            } => Some(EndpointFailure::MayRefuse { attempts }),
-            Self {
-                bad: requests @ 1..,
-                good: 0,
-                ..
-            } => Some(EndpointFailure::Fails { requests }),
-            _ => None,
+            })
+        } else if self.refused > 0 && self.open == 0 {
+            Some(EndpointFailure::MayRefuse { attempts: self.refused })
+        } else if self.bad > 0 && self.good == 0 {
+            Some(EndpointFailure::Fails { requests: self.bad })
+        } else {
+            None
         }
     }
 }
@@ -91,28 +82,17 @@ impl ClusterStatuses {
 
     /// How many endpoints each cluster has.
     pub fn endpoint_counts(&self) -> BTreeMap<String, EndpointCount> {
-        let count = |hosts: &[HostStatus]| EndpointCount {
-            healthy: hosts.iter().filter(|it| it.is_healthy()).count(),
-            total: hosts.len(),
-        };
         self.clusters
             .iter()
-            .map(|cluster| (cluster.name.clone(), count(&cluster.hosts)))
+            .map(|cluster| (cluster.name.clone(), cluster.endpoint_count()))
             .collect()
     }
 
     /// The addresses of each cluster's healthy endpoints.
     pub(super) fn healthy_addresses(&self) -> BTreeMap<String, Vec<String>> {
-        let healthy = |hosts: &[HostStatus]| {
-            hosts
-                .iter()
-                .filter(|it| it.is_healthy())
-                .map(|it| it.address.clone())
-                .collect()
-        };
         self.clusters
             .iter()
-            .map(|cluster| (cluster.name.clone(), healthy(&cluster.hosts)))
+            .map(|cluster| (cluster.name.clone(), cluster.healthy_addresses()))
             .collect()
     }
 
@@ -126,61 +106,31 @@ impl ClusterStatuses {
     pub fn successes(&self) -> impl Iterator<Item = (&str, u64)> {
         self.clusters
             .iter()
-            .map(|it| (it.name.as_str(), it.hosts.iter().map(|host| host.counts.good).sum()))
+            .map(|cluster| (cluster.name.as_str(), cluster.successes()))
     }
 
     /// The endpoints of dynamic clusters as Envoy sees them, by cluster: region, address and, for those that get no
     /// requests, the reason.
     pub fn endpoints(self) -> BTreeMap<String, Vec<(String, String, String)>> {
-        let one = |HostStatus {
-                       address,
-                       region,
-                       counts: _,
-                       is_ready,
-                       failed,
-                   }| {
-            (
-                region,
-                address,
-                if failed.is_empty() && !is_ready {
-                    "not ready".to_owned()
-                } else {
-                    failed.join(", ")
-                },
-            )
-        };
-        let served = self.clusters.into_iter().filter(|cluster| cluster.added_via_api);
-        served
-            .map(|cluster| (cluster.name, cluster.hosts.into_iter().map(one).collect()))
-            .collect()
+        let mut by_cluster = BTreeMap::new();
+        for cluster in self.clusters.into_iter().filter(|cluster| cluster.added_via_api) {
+            let mut endpoints = Vec::with_capacity(cluster.hosts.len());
+            for host in cluster.hosts {
+                let reason = host.why_unhealthy();
+                endpoints.push((host.region, host.address, reason));
+            }
+            by_cluster.insert(cluster.name, endpoints);
+        }
+        by_cluster
     }
 
     /// Request counts for the endpoints of `clusters`, by their EDS locality region.
     pub fn regions(&self, clusters: &BTreeSet<String>) -> BTreeMap<String, BTreeMap<String, traffic::Counts>> {
-        let wanted = self.clusters.iter().filter(|cluster| clusters.contains(&cluster.name));
-        let regions = |cluster: &ClusterStatus| {
-            let mut regions: BTreeMap<String, traffic::Counts> = BTreeMap::new();
-            for host in &cluster.hosts {
-                // A request whose connection failed is only counted in `refused`.
-                let EndpointCounters {
-                    refused,
-                    open: _,
-                    requests,
-                    good: _,
-                    bad,
-                } = host.counts;
-                let total = requests.saturating_add(refused);
-                let failed = bad.saturating_add(refused);
-                let counts = traffic::Counts {
-                    total,
-                    failed,
-                    ..traffic::Counts::default()
-                };
-                regions.entry(host.region.clone()).or_default().add(&counts);
-            }
-            regions
-        };
-        wanted.map(|cluster| (cluster.name.clone(), regions(cluster))).collect()
+        self.clusters
+            .iter()
+            .filter(|cluster| clusters.contains(&cluster.name))
+            .map(|cluster| (cluster.name.clone(), cluster.counts_by_region()))
+            .collect()
     }
 
     /// The endpoints that are failing although EDS reports them as healthy, by cluster. `diagnose` diagnoses one from its
@@ -190,19 +140,12 @@ impl ClusterStatuses {
         mut diagnose: impl FnMut(&str, &str, EndpointCounters) -> Option<EndpointFailure>,
     ) -> Vec<FailingEndpoint> {
         let mut failing = Vec::new();
-        for ClusterStatus {
-            name,
-            added_via_api: _,
-            hosts,
-        } in &self.clusters
-        {
-            for host in hosts.iter().filter(|host| host.is_ready) {
-                if let Some(what) = diagnose(name, &host.address, host.counts) {
-                    let cluster = name.clone();
-                    let address = host.address.clone();
+        for cluster in &self.clusters {
+            for host in cluster.hosts.iter().filter(|host| host.is_ready) {
+                if let Some(what) = diagnose(&cluster.name, &host.address, host.counts) {
                     failing.push(FailingEndpoint {
-                        cluster,
-                        address,
+                        cluster: cluster.name.clone(),
+                        address: host.address.clone(),
                         used: host.is_healthy(),
                         what,
                     });
@@ -223,6 +166,47 @@ impl ClusterStatuses {
 }
 
 impl ClusterStatus {
+    fn endpoint_count(&self) -> EndpointCount {
+        EndpointCount {
+            healthy: self.hosts.iter().filter(|host| host.is_healthy()).count(),
+            total: self.hosts.len(),
+        }
+    }
+
+    fn healthy_addresses(&self) -> Vec<String> {
+        self.hosts
+            .iter()
+            .filter(|host| host.is_healthy())
+            .map(|host| host.address.clone())
+            .collect()
+    }
+
+    fn successes(&self) -> u64 {
+        self.hosts.iter().map(|host| host.counts.good).sum()
+    }
+
+    fn counts_by_region(&self) -> BTreeMap<String, traffic::Counts> {
+        let mut regions: BTreeMap<String, traffic::Counts> = BTreeMap::new();
+        for host in &self.hosts {
+            let EndpointCounters {
+                refused,
+                open: _,
+                requests,
+                good: _,
+                bad,
+            } = host.counts;
+            // A request whose connection failed is only counted in `refused`.
+            let counts = traffic::Counts {
+                total: requests.saturating_add(refused),
+                failed: bad.saturating_add(refused),
+                ..traffic::Counts::default()
+            };
+            regions.entry(host.region.clone()).or_default().add(&counts);
+        }
+        regions
+    }
+
+    /// Parses a line after `CLUSTER::`.
     fn read(&mut self, line: &str) {
         self.added_via_api |= line == "added_via_api::true";
         let Some((address, rest)) = split_field(line) else {
@@ -246,32 +230,39 @@ impl ClusterStatus {
 
 impl HostStatus {
     fn read(&mut self, field: &str, value: &str) {
-        let EndpointCounters {
-            refused,
-            open,
-            requests,
-            good,
-            bad,
-        } = &mut self.counts;
         let add = |count: &mut u64| *count = count.saturating_add(value.parse().unwrap_or_default());
         match field {
-            "cx_connect_fail" => add(refused),
-            "cx_active" => add(open),
-            "rq_total" => add(requests),
-            "rq_success" => add(good),
-            "rq_error" | "rq_timeout" => add(bad),
+            "cx_connect_fail" => add(&mut self.counts.refused),
+            "cx_active" => add(&mut self.counts.open),
+            "rq_total" => add(&mut self.counts.requests),
+            "rq_success" => add(&mut self.counts.good),
+            "rq_error" | "rq_timeout" => add(&mut self.counts.bad),
             "region" => value.clone_into(&mut self.region),
-            "health_flags" => {
-                self.is_ready = true;
-                for flag in value.split('/').skip(1) {
-                    match flag {
-                        "failed_eds_health" | "eds_status_draining" => self.is_ready = false,
-                        "degraded_eds_health" => {}
-                        own => self.failed.push(own.replace("_hc", " health check").replace('_', " ")),
-                    }
-                }
-            }
+            "health_flags" => self.read_health_flags(value),
             _ => {}
+        }
+    }
+
+    /// Parses `healthy`, or flags that each follow a slash: `/failed_active_hc/failed_outlier_check`.
+    fn read_health_flags(&mut self, flags: &str) {
+        self.is_ready = true;
+        for flag in flags.split('/').skip(1) {
+            match flag {
+                "failed_eds_health" | "eds_status_draining" => self.is_ready = false,
+                "degraded_eds_health" => {}
+                check => self
+                    .failed
+                    .push(check.replace("_hc", " health check").replace('_', " ")),
+            }
+        }
+    }
+
+    /// Why Envoy sends no requests to it; empty if it does.
+    fn why_unhealthy(&self) -> String {
+        if self.failed.is_empty() && !self.is_ready {
+            "not ready".to_owned()
+        } else {
+            self.failed.join(", ")
         }
     }
 
@@ -292,7 +283,7 @@ fn split_field(text: &str) -> Option<(&str, &str)> {
     while !matches!(bytes.get(at..)?, [b':', b':', ..]) {
         at += 1;
     }
-    text.get(..at).zip(text.get(at + 2..))
+    Some((text.get(..at)?, text.get(at + 2..)?))
 }
 
 #[cfg(test)]

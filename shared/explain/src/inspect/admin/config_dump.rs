@@ -92,13 +92,13 @@ impl ConfigDump {
 
 /// The request count of each cluster that has an update time in `update_times`.
 pub fn requests(statuses: &ClusterStatuses, update_times: ConfigDump) -> BTreeMap<String, ClusterRequestCount> {
-    let one = |config: DumpEntry| {
+    let request_count = |config: DumpEntry| {
         let name = config.cluster.name?;
         let since = u64::try_from(config.last_updated?.unix_milliseconds()).ok()?;
         let sent = statuses.requests(&name)?;
         Some((name, ClusterRequestCount { since, sent }))
     };
-    update_times.configs.into_iter().filter_map(one).collect()
+    update_times.configs.into_iter().filter_map(request_count).collect()
 }
 
 /// The evidence in the responses to [`LISTENERS`], [`WARMING_CLUSTERS`] and `/clusters`.
