@@ -1,5 +1,7 @@
 //! What a cluster has and manifests lack: the pods of Services, and the control plane's own Secret.
 
+use std::sync::Arc;
+
 use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
@@ -12,26 +14,38 @@ use serde_json::json;
 pub(crate) const ASSUMED_ADDRESS: &str = "192.0.2.1";
 
 /// Gives a ready endpoint to each Service whose pods `resources` don't show. Returns for how many it did so.
-///
-/// Files with an EndpointSlice of a Service that has a selector are from a cluster, and show all pods. The slice of a
-/// Service without a selector is written by its owner, and says nothing about the Services that have one,
-/// unless a cluster has given them an address.
 pub fn assume_ready_endpoints(resources: &mut Resources) -> usize {
-    let has_any = !resources.keys(ObjectKind::EndpointSlice.names().kind).is_empty();
-    let (with_slices, without): (Vec<_>, Vec<_>) = resources
-        .services()
-        .iter()
-        .filter(|it| !has_any || it.spec.selector.is_some())
-        .partition(|it| !resources.slices_of(ServiceOwner::Service, &it.key()).is_empty());
-    let assumed = without
+    let slices: Vec<AnyObject> = services_with_unknown_pods(resources)
         .into_iter()
-        .filter(|it| !has_any || (with_slices.is_empty() && it.cluster_ip().is_none()));
-    let slices: Vec<AnyObject> = assumed
-        .filter_map(|it| placeholder_endpoint_slice(it, &it.key()))
+        .filter_map(|service| placeholder_endpoint_slice(service, &service.key()))
         .collect();
+
     let count = slices.len();
-    slices.into_iter().for_each(|slice| resources.insert(slice));
+    for slice in slices {
+        resources.insert(slice);
+    }
     count
+}
+
+/// The Services whose pods `resources` don't show.
+fn services_with_unknown_pods(resources: &Resources) -> Vec<&Arc<Service>> {
+    let has_slices = |service: &Service| !resources.slices_of(ServiceOwner::Service, &service.key()).is_empty();
+    let services = resources.services().iter();
+    if resources.keys(ObjectKind::EndpointSlice.names().kind).is_empty() {
+        return services.collect();
+    }
+
+    // Kubernetes writes the slices of a Service that has a selector. Files with such a slice are from a cluster, and
+    // show all pods.
+    let mut with_selector: Vec<_> = services.filter(|service| service.spec.selector.is_some()).collect();
+    if with_selector.iter().any(|service| has_slices(service)) {
+        return Vec::new();
+    }
+
+    // The other slices are written by hand, and say nothing about Services with a selector. Only a cluster IP shows
+    // that such a Service is from a cluster, where it has no pods.
+    with_selector.retain(|service| service.cluster_ip().is_none());
+    with_selector
 }
 
 /// The assumption of [`assume_ready_endpoints`], in words.
@@ -40,10 +54,10 @@ pub const READY_PODS: &str = "every Service has ready pods, since the files have
 /// Adds objects that stand in for expected ones. A Service among them gets a ready endpoint.
 pub fn add_stand_ins(resources: &mut Resources, stand_ins: &[AnyObject]) {
     for object in stand_ins {
-        if let AnyObject::Service(service) = object {
-            placeholder_endpoint_slice(service, &service.key())
-                .into_iter()
-                .for_each(|slice| resources.insert(slice));
+        if let AnyObject::Service(service) = object
+            && let Some(slice) = placeholder_endpoint_slice(service, &service.key())
+        {
+            resources.insert(slice);
         }
         resources.insert(object.clone());
     }
@@ -56,16 +70,17 @@ pub fn assume_oidc_hmac_secret<'o>(
     namespace: &str,
 ) {
     let has_oidc = |object: &AnyObject| matches!(object, AnyObject::Raw(policy) if policy.spec.get("oidc").is_some());
-    if objects.any(has_oidc)
-        && resources
-            .secrets()
-            .get(&ObjectKey::new(namespace, OIDC_HMAC_SECRET))
-            .is_none()
-    {
-        let secret = json!({"metadata": {"name": OIDC_HMAC_SECRET, "namespace": namespace}, "stringData": {"hmac-secret": "assumed"}});
-        decode::object(ObjectKind::Secret, &secret)
-            .into_iter()
-            .for_each(|secret| resources.insert(secret));
+    let key = ObjectKey::new(namespace, OIDC_HMAC_SECRET);
+    if !objects.any(has_oidc) || resources.secrets().get(&key).is_some() {
+        return;
+    }
+
+    let manifest = json!({
+        "metadata": {"name": OIDC_HMAC_SECRET, "namespace": namespace},
+        "stringData": {"hmac-secret": "assumed"},
+    });
+    if let Ok(secret) = decode::object(ObjectKind::Secret, &manifest) {
+        resources.insert(secret);
     }
 }
 

@@ -11,8 +11,15 @@ use crate::reports::layers;
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{Finding, Severity};
 
-/// What makes two findings the same: code, object, field and cause.
-type FindingKey = (String, String, String, Option<String>, String);
+/// What makes two findings the same.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct FindingKey {
+    code: String,
+    object_kind: String,
+    object_key: String,
+    path: Option<String>,
+    cause: String,
+}
 
 /// The findings from before and after: new ones first, then by severity.
 pub(super) fn compare_findings(
@@ -22,58 +29,85 @@ pub(super) fn compare_findings(
 ) -> Vec<PreviewFinding> {
     let mut before = all_findings(current);
     let mut after = all_findings(proposed);
-    for route in requests
-        .iter()
-        .filter(|it| it.opens)
-        .filter_map(|it| it.after.route.clone())
-    {
-        let cause = "requests that require authentication or authorization will be allowed without it";
-        let finding = LOSES_AUTHENTICATION.found(route, cause).fix(LOSES_AUTHENTICATION.fix);
+    for finding in requests.iter().filter_map(lost_authentication) {
         after.insert(finding_key(&finding), finding);
     }
-    let of_after = after.into_iter().map(|(identity, finding)| {
-        let state = if before.remove(&identity).is_some() {
-            FindingState::Unchanged
-        } else {
-            FindingState::New
+
+    let mut compared = Vec::new();
+    for (key, finding) in after {
+        let state = match before.remove(&key) {
+            Some(_) => FindingState::Unchanged,
+            None => FindingState::New,
         };
-        PreviewFinding {
+        compared.push(PreviewFinding {
             state,
             suppressed: annotation_suppression(proposed, &finding),
             finding,
-        }
-    });
-    let mut judged: Vec<PreviewFinding> = of_after.collect();
-    judged.extend(before.into_values().map(|finding| PreviewFinding {
-        state: FindingState::Fixed,
-        suppressed: annotation_suppression(current, &finding),
-        finding,
-    }));
-    sort(&mut judged);
-    same_mistake::join(judged)
+        });
+    }
+    for finding in before.into_values() {
+        compared.push(PreviewFinding {
+            state: FindingState::Fixed,
+            suppressed: annotation_suppression(current, &finding),
+            finding,
+        });
+    }
+
+    sort(&mut compared);
+    same_mistake::join(compared)
+}
+
+/// The finding for a request that will reach a backend without its authentication or authorization.
+fn lost_authentication(request: &RequestChange) -> Option<Finding> {
+    if !request.opens {
+        return None;
+    }
+    let route = request.after.route.clone()?;
+    let cause = "requests that require authentication or authorization will be allowed without it";
+    Some(LOSES_AUTHENTICATION.found(route, cause).fix(LOSES_AUTHENTICATION.fix))
 }
 
 /// The findings of every object that can be explained.
 fn all_findings(context: &ExplainContext<'_>) -> BTreeMap<FindingKey, Finding> {
-    let objects = concern::objects(context, &Filter::default()).into_iter();
-    // Faults of a referenced object are found through the objects that use it.
-    let objects = objects.filter(|(kind, _)| !matches!(kind, ExplainKind::Used(_)));
-    let findings = objects
-        .flat_map(|(kind, key)| layers(context, kind, &key))
-        .flat_map(|layer| layer.findings);
-    let of_interest = findings.filter(|finding| finding.severity != Severity::Info);
-    // As in `status`, an object of another controller is no error.
-    let of_interest = of_interest.filter(|finding| finding.code != FOREIGN_CLASS.code());
-    let mut all: BTreeMap<FindingKey, Finding> = of_interest.map(|finding| (finding_key(&finding), finding)).collect();
-    // A Route reports the fault of its policy with a prefix.
-    let is_repeated = |(code, kind, key, path, cause): &&FindingKey| {
-        let mut endings = cause.match_indices(": ").filter_map(|(at, _)| cause.get(at + 2..));
-        endings
-            .any(|ending| all.contains_key(&(code.clone(), kind.clone(), key.clone(), path.clone(), ending.to_owned())))
-    };
-    let repeated: Vec<FindingKey> = all.keys().filter(is_repeated).cloned().collect();
-    repeated.iter().for_each(|identity| drop(all.remove(identity)));
-    all
+    let mut findings = BTreeMap::new();
+    for (kind, key) in concern::objects(context, &Filter::default()) {
+        // Faults of a referenced object are found through the objects that use it.
+        if matches!(kind, ExplainKind::Used(_)) {
+            continue;
+        }
+        for finding in layers(context, kind, &key).into_iter().flat_map(|layer| layer.findings) {
+            // As in `status`, an object of another controller is no error.
+            if finding.severity != Severity::Info && finding.code != FOREIGN_CLASS.code() {
+                findings.insert(finding_key(&finding), finding);
+            }
+        }
+    }
+
+    let repeated: Vec<FindingKey> = findings
+        .keys()
+        .filter(|key| repeats_another(key, &findings))
+        .cloned()
+        .collect();
+    for key in &repeated {
+        findings.remove(key);
+    }
+    findings
+}
+
+/// Whether `key` is another of `findings` with a prefix before its cause. A Route reports the fault of its policy so.
+fn repeats_another(key: &FindingKey, findings: &BTreeMap<FindingKey, Finding>) -> bool {
+    let mut cause = key.cause.as_str();
+    while let Some((_, rest)) = cause.split_once(": ") {
+        let without_prefix = FindingKey {
+            cause: rest.to_owned(),
+            ..key.clone()
+        };
+        if findings.contains_key(&without_prefix) {
+            return true;
+        }
+        cause = rest;
+    }
+    false
 }
 
 fn finding_key(finding: &Finding) -> FindingKey {
@@ -87,26 +121,22 @@ fn finding_key(finding: &Finding) -> FindingKey {
         fix: _,
         docs: _,
     } = finding;
-    (
-        code.clone(),
-        object.kind.clone(),
-        object.key(),
-        path.clone(),
-        cause.clone(),
-    )
+    FindingKey {
+        code: code.clone(),
+        object_kind: object.kind.clone(),
+        object_key: object.key(),
+        path: path.clone(),
+        cause: cause.clone(),
+    }
 }
 
 /// Whether the object's annotation suppresses the finding.
 fn annotation_suppression(context: &ExplainContext<'_>, finding: &Finding) -> Option<Suppression> {
     let key = finding.object.object_key();
-    let codes = context
-        .outcome
-        .resources
-        .metadata(&finding.object.kind, &key)?
-        .annotations
-        .get(SUPPRESS)?;
-    let mut codes = codes.split(',').map(str::trim);
-    codes
-        .any(|code| code.eq_ignore_ascii_case(&finding.code))
-        .then_some(Suppression::Annotation)
+    let metadata = context.outcome.resources.metadata(&finding.object.kind, &key)?;
+    let codes = metadata.annotations.get(SUPPRESS)?;
+    let is_listed = codes
+        .split(',')
+        .any(|code| code.trim().eq_ignore_ascii_case(&finding.code));
+    is_listed.then_some(Suppression::Annotation)
 }

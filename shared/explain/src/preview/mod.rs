@@ -66,8 +66,9 @@ pub(crate) fn preview_from(
     if has_servers {
         assumed.push(WITHOUT_EXTENSION_SERVERS.to_owned());
     }
-    // The cache reuses unchanged output, which shows what didn't change. It is reset with extension servers, since
-    // output that waits for a server would stay stale.
+
+    // Both translations share the cache, so what doesn't change is the same object in both. With extension servers,
+    // the cache is reset, since output that waits for a server would stay stale.
     let mut translate = |resources: &Resources| {
         if has_servers {
             cache = pipeline::Cache::default();
@@ -75,8 +76,10 @@ pub(crate) fn preview_from(
         pipeline::run(resources, config, &mut cache)
     };
     let current = translate(before);
-    let proposed = translate(&resources);
-    let proposed = with_assumed_fetches(&proposed, &mut assumed).map_or(proposed, |answered| translate(&answered));
+    let mut proposed = translate(&resources);
+    if let Some(with_responses) = with_assumed_fetches(&proposed, &mut assumed) {
+        proposed = translate(&with_responses);
+    }
 
     let current = ExplainContext::new(&current, sources, None).with_visibility(nameable.clone());
     let proposed = ExplainContext::new(&proposed, sources, None).with_visibility(nameable.clone());
@@ -103,11 +106,9 @@ pub fn with_assumed_fetches(outcome: &PipelineOutput, assumed: &mut Vec<String>)
     if unfetched.is_empty() {
         return None;
     }
-    assumed.extend(
-        unfetched
-            .iter()
-            .map(|url| format!("{url} responds when the agent fetches it")),
-    );
+    for url in &unfetched {
+        assumed.push(format!("{url} responds when the agent fetches it"));
+    }
     resources.set_externals(Arc::new(externals.clone().with_placeholders_for(wanted)));
     Some(resources)
 }

@@ -1,11 +1,12 @@
 //! Applies manifests on top of the existing objects, as an API server would.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_api::kubernetes::secret::Secret;
+use gateway_api::kubernetes::service::Service;
 use gateway_install::changes;
 use gateway_resources::{Resources, ServiceOwner, decode};
 use serde_json::{Map, Value};
@@ -23,9 +24,23 @@ pub(super) struct Overlay {
     pub(super) assumed: Vec<String>,
 }
 
+impl Overlay {
+    /// Gives a new Service a ready endpoint, unless it has an EndpointSlice.
+    fn assume_pods(&mut self, service: &Service, key: &ObjectKey) {
+        if !self.resources.slices_of(ServiceOwner::Service, key).is_empty() {
+            return;
+        }
+        if let Some(slice) = placeholder_endpoint_slice(service, key) {
+            self.resources.insert(slice);
+        }
+        self.assumed
+            .push(format!("the pods of the new Service {key} will be ready"));
+    }
+}
+
 /// Applies `objects` on top of `before`. With duplicates the last one wins.
 pub(super) fn apply_manifests(before: &Resources, objects: &[AnyObject]) -> Overlay {
-    let last: BTreeMap<(ObjectKind, ObjectKey), &AnyObject> = objects
+    let manifests: BTreeMap<(ObjectKind, ObjectKey), &AnyObject> = objects
         .iter()
         .map(|object| ((object.row(), object.key()), object))
         .collect();
@@ -34,7 +49,7 @@ pub(super) fn apply_manifests(before: &Resources, objects: &[AnyObject]) -> Over
         applied: Vec::new(),
         assumed: Vec::new(),
     };
-    for ((kind, key), object) in &last {
+    for ((kind, key), object) in &manifests {
         let existing = before.get(object.kind(), key);
         let updated = stored_object(existing.as_ref(), object, before.now());
         overlay
@@ -42,17 +57,16 @@ pub(super) fn apply_manifests(before: &Resources, objects: &[AnyObject]) -> Over
             .push(describe_change(existing.as_ref(), &updated, *kind, key));
         overlay.resources.insert(updated);
     }
-    let has_slices = last.keys().any(|(kind, _)| *kind == ObjectKind::EndpointSlice);
-    for ((_, key), object) in last.iter().filter(|_| !has_slices) {
-        let AnyObject::Service(service) = object else { continue };
-        let is_new = before.services().get(key).is_none();
-        if is_new && overlay.resources.slices_of(ServiceOwner::Service, key).is_empty() {
-            placeholder_endpoint_slice(service, key)
-                .into_iter()
-                .for_each(|slice| overlay.resources.insert(slice));
-            overlay
-                .assumed
-                .push(format!("the pods of the new Service {key} will be ready"));
+
+    // Manifests with EndpointSlices show the pods themselves.
+    let has_slices = manifests.keys().any(|(kind, _)| *kind == ObjectKind::EndpointSlice);
+    if !has_slices {
+        for ((_, key), object) in &manifests {
+            if let AnyObject::Service(service) = object
+                && before.services().get(key).is_none()
+            {
+                overlay.assume_pods(service, key);
+            }
         }
     }
     overlay
@@ -61,65 +75,84 @@ pub(super) fn apply_manifests(before: &Resources, objects: &[AnyObject]) -> Over
 /// The object that a cluster stores when `written` is applied over the existing object `existing`.
 fn stored_object(existing: Option<&AnyObject>, written: &AnyObject, now: Option<Timestamp>) -> AnyObject {
     // All of these objects can be serialized and parsed again.
-    let Ok(Value::Object(mut object)) = written.manifest() else {
+    let Ok(Value::Object(mut manifest)) = written.manifest() else {
         return written.clone();
     };
-    match existing.and_then(|existing| existing.manifest().ok()) {
-        Some(existing) => {
-            let kept = |field: &str| existing.get(field).unwrap_or(&Value::Null);
-            if written.row() == ObjectKind::Service {
-                let spec = object.get("spec").map(|spec| merge_keeping_omitted(kept("spec"), spec));
-                object.extend(spec.map(|spec| ("spec".to_owned(), spec)));
-            }
-            let mut metadata = merge_keeping_omitted(kept("metadata"), object.get("metadata").unwrap_or(&Value::Null));
-            let generation = existing.pointer("/metadata/generation").and_then(Value::as_i64);
-            if let (Some(generation), Some(metadata)) = (generation, metadata.as_object_mut()) {
-                let next = i64::from(object.get("spec") != existing.get("spec"));
-                metadata.insert("generation".to_owned(), generation.saturating_add(next).into());
-            }
-            object.insert("metadata".to_owned(), metadata);
-        }
-        None => {
-            let metadata = object.get_mut("metadata").and_then(Value::as_object_mut);
-            if let (Some(metadata), Some(now)) = (metadata, now) {
-                // The oldest object wins a conflict, and a new object is the youngest.
-                metadata
-                    .entry("creationTimestamp")
-                    .or_insert_with(|| now.to_string().into());
-            }
-        }
+    if let Some(existing) = existing
+        && let Ok(existing) = existing.manifest()
+    {
+        keep_stored_fields(written.row(), &existing, &mut manifest);
+    } else if let Some(now) = now
+        && let Some(Value::Object(metadata)) = manifest.get_mut("metadata")
+    {
+        // The oldest object wins a conflict, and a new object is the youngest.
+        metadata
+            .entry("creationTimestamp")
+            .or_insert_with(|| now.to_string().into());
     }
-    decode::object(written.row(), &Value::Object(object)).unwrap_or_else(|_| written.clone())
+    decode::object(written.row(), &Value::Object(manifest)).unwrap_or_else(|_| written.clone())
+}
+
+/// Adds to `manifest` what the API server keeps of the `existing` object, and sets the generation.
+fn keep_stored_fields(kind: ObjectKind, existing: &Value, manifest: &mut Map<String, Value>) {
+    let existing_field = |field: &str| existing.get(field).unwrap_or(&Value::Null);
+    if kind == ObjectKind::Service
+        && let Some(spec) = manifest.get_mut("spec")
+    {
+        *spec = merge_keeping_omitted(existing_field("spec"), spec);
+    }
+
+    let written_metadata = manifest.get("metadata").unwrap_or(&Value::Null);
+    let mut metadata = merge_keeping_omitted(existing_field("metadata"), written_metadata);
+    if let Some(generation) = existing.pointer("/metadata/generation").and_then(Value::as_i64)
+        && let Some(metadata) = metadata.as_object_mut()
+    {
+        let changes_spec = manifest.get("spec") != existing.get("spec");
+        let generation = if changes_spec {
+            generation.saturating_add(1)
+        } else {
+            generation
+        };
+        metadata.insert("generation".to_owned(), generation.into());
+    }
+    manifest.insert("metadata".to_owned(), metadata);
 }
 
 /// Merges `written` over `existing`, keeping the fields it omits: defaults, addresses, and fields set by others.
 fn merge_keeping_omitted(existing: &Value, written: &Value) -> Value {
     match (existing, written) {
         (Value::Object(existing), Value::Object(written)) => {
-            let mut all: Map<String, Value> = existing.clone();
+            let mut merged = existing.clone();
             for (name, value) in written {
-                let value = existing
-                    .get(name)
-                    .map_or_else(|| value.clone(), |existing| merge_keeping_omitted(existing, value));
-                all.insert(name.clone(), value);
+                let value = match existing.get(name) {
+                    Some(existing) => merge_keeping_omitted(existing, value),
+                    None => value.clone(),
+                };
+                merged.insert(name.clone(), value);
             }
-            Value::Object(all)
+            Value::Object(merged)
         }
-        // A port of a Service keeps what the port of the same number and protocol had.
         (Value::Array(existing), Value::Array(written)) => {
-            let id = |item: &Value| {
-                let protocol = item.get("protocol").and_then(Value::as_str).unwrap_or("TCP");
-                Some((item.get("port")?.as_u64()?, protocol.to_owned()))
-            };
-            let before = |item: &Value| existing.iter().find(|old| id(item).is_some() && id(old) == id(item));
-            written
-                .iter()
-                .map(|item| before(item).map_or_else(|| item.clone(), |old| merge_keeping_omitted(old, item)))
-                .collect()
+            written.iter().map(|item| merge_list_item(existing, item)).collect()
         }
         (existing, Value::Null) => existing.clone(),
         _ => written.clone(),
     }
+}
+
+/// A port of a Service keeps what the `existing` port of the same number and protocol had. Other items keep nothing.
+fn merge_list_item(existing: &[Value], written: &Value) -> Value {
+    if let Some(port) = port_and_protocol(written)
+        && let Some(same_port) = existing.iter().find(|item| port_and_protocol(item) == Some(port))
+    {
+        return merge_keeping_omitted(same_port, written);
+    }
+    written.clone()
+}
+
+fn port_and_protocol(item: &Value) -> Option<(u64, &str)> {
+    let protocol = item.get("protocol").and_then(Value::as_str).unwrap_or("TCP");
+    Some((item.get("port")?.as_u64()?, protocol))
 }
 
 /// Describes the change to one object.
@@ -129,12 +162,12 @@ pub(super) fn describe_change(
     kind: ObjectKind,
     key: &ObjectKey,
 ) -> AppliedObject {
-    let generation = Some(updated.metadata().generation).filter(|generation| *generation > 0);
+    let generation = updated.metadata().generation;
     let object = ReportedObject {
         kind: kind.names().kind.to_owned(),
         namespace: key.namespace.to_string(),
         name: key.name.to_string(),
-        generation,
+        generation: (generation > 0).then_some(generation),
         origin: None,
     };
     let Some(existing) = existing else {
@@ -171,37 +204,34 @@ fn changed_fields(existing: &AnyObject, updated: &AnyObject) -> Vec<FieldChange>
 
 /// The keys whose values differ; the values are never shown.
 fn changed_secret_keys(existing: &Secret, updated: &Secret) -> Vec<FieldChange> {
-    let keys = |secret: &Secret| {
-        secret
-            .data
-            .keys()
-            .chain(secret.string_data.keys())
-            .cloned()
-            .collect::<Vec<_>>()
-    };
-    let mut all = [keys(existing), keys(updated)].concat();
-    all.sort_unstable();
-    all.dedup();
-    let differing = all.into_iter().filter(|key| existing.value(key) != updated.value(key));
-    let shown = |value: Option<&[u8]>| value.map(|_| "a value".to_owned());
-    let field = |key: String| {
-        let after = updated.value(&key).map(|_| "another value".to_owned());
-        FieldChange {
-            path: format!("data.{key}"),
-            before: shown(existing.value(&key)),
-            after,
+    let mut keys = BTreeSet::new();
+    for secret in [existing, updated] {
+        keys.extend(secret.data.keys());
+        keys.extend(secret.string_data.keys());
+    }
+
+    let mut changes = Vec::new();
+    for key in keys {
+        let before = existing.value(key);
+        let after = updated.value(key);
+        if before != after {
+            changes.push(FieldChange {
+                path: format!("data.{key}"),
+                before: before.map(|_| "a value".to_owned()),
+                after: after.map(|_| "another value".to_owned()),
+            });
         }
-    };
-    differing.map(field).collect()
+    }
+    changes
 }
 
 impl From<changes::FieldChange> for FieldChange {
-    fn from(
-        changes::FieldChange {
-            path, before, after, ..
-        }: changes::FieldChange,
-    ) -> Self {
-        Self { path, before, after }
+    fn from(change: changes::FieldChange) -> Self {
+        Self {
+            path: change.path,
+            before: change.before,
+            after: change.after,
+        }
     }
 }
 

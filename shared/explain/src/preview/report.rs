@@ -245,9 +245,9 @@ pub struct PreviewOutcome {
 /// Sorts new findings first, then by severity.
 pub(super) fn sort(findings: &mut [PreviewFinding]) {
     findings.sort_by(|a, b| {
-        let rank = |it: &PreviewFinding| (it.state, it.finding.severity);
-        rank(a)
-            .cmp(&rank(b))
+        a.state
+            .cmp(&b.state)
+            .then(a.finding.severity.cmp(&b.finding.severity))
             .then_with(|| a.finding.object.cmp(&b.finding.object))
     });
 }
@@ -277,41 +277,28 @@ impl Preview {
 
     /// The previews of the clusters in one tree, each with its name, as one. What several have is listed once.
     pub fn of_clusters(previews: Vec<(&str, Self)>) -> Self {
-        fn add<T: PartialEq>(all: &mut Vec<T>, more: Vec<T>) {
-            let new: Vec<T> = more.into_iter().filter(|it| !all.contains(it)).collect();
-            all.extend(new);
-        }
-        let mut all = Self::new();
-        let is_several = previews.len() > 1;
-        let mut places = BTreeMap::new();
-        all.assumed = merged_lines(&previews, |it| &it.assumed);
-        all.not_checked = merged_lines(&previews, |it| &it.not_checked);
-        for (name, preview) in previews {
-            for found in preview.findings {
-                let Finding {
-                    code,
-                    object,
-                    path,
-                    cause,
-                    ..
-                } = &found.finding;
-                let key = (found.state, code.clone(), object.clone(), path.clone(), cause.clone());
-                let place = *places.entry(key).or_insert(all.findings.len());
-                all.findings.extend((place == all.findings.len()).then_some(found));
-                if let Some(PreviewFinding { finding, .. }) = all.findings.get_mut(place).filter(|_| is_several) {
-                    add(&mut finding.evidence, vec![Fact::new(IN_CLUSTER, name)]);
-                }
-            }
-            add(&mut all.objects, preview.objects);
-            add(&mut all.statuses, preview.statuses);
-            add(&mut all.resources, preview.resources);
+        let mut merged = Self::new();
+        merged.assumed = merged_lines(&previews, |preview| &preview.assumed);
+        merged.not_checked = merged_lines(&previews, |preview| &preview.not_checked);
 
-            all.requests.extend(preview.requests);
-            all.checked.extend(preview.checked);
-            all.untried += preview.untried;
+        let has_several_clusters = previews.len() > 1;
+        let mut findings = MergedFindings::default();
+        for (name, preview) in previews {
+            let cluster = has_several_clusters.then_some(name);
+            for finding in preview.findings {
+                findings.add(finding, cluster);
+            }
+            add_missing(&mut merged.objects, preview.objects);
+            add_missing(&mut merged.statuses, preview.statuses);
+            add_missing(&mut merged.resources, preview.resources);
+            merged.requests.extend(preview.requests);
+            merged.checked.extend(preview.checked);
+            merged.untried += preview.untried;
         }
-        sort(&mut all.findings);
-        all
+
+        merged.findings = findings.in_order;
+        sort(&mut merged.findings);
+        merged
     }
 
     /// Adds findings on the manifests themselves.
@@ -340,30 +327,82 @@ impl Preview {
                 && judged.suppressed.is_none()
                 && judged.finding.severity == Severity::Error
         };
-        self.findings.iter().any(is_new) || self.requests.iter().any(|it| it.before.good && !it.after.good)
+        self.findings.iter().any(is_new)
+            || self
+                .requests
+                .iter()
+                .any(|request| request.before.good && !request.after.good)
     }
+}
+
+/// The findings of several clusters, each once.
+#[derive(Default)]
+struct MergedFindings {
+    in_order: Vec<PreviewFinding>,
+    /// The position of each in `in_order`.
+    positions: BTreeMap<MergeKey, usize>,
+}
+
+/// What makes the findings of two clusters the same.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct MergeKey {
+    state: FindingState,
+    code: String,
+    object: ReportedObject,
+    path: Option<String>,
+    cause: String,
+}
+
+impl MergedFindings {
+    /// Adds `found` unless it is there already, and names `cluster` in its evidence.
+    fn add(&mut self, found: PreviewFinding, cluster: Option<&str>) {
+        let key = MergeKey {
+            state: found.state,
+            code: found.finding.code.clone(),
+            object: found.finding.object.clone(),
+            path: found.finding.path.clone(),
+            cause: found.finding.cause.clone(),
+        };
+        let end = self.in_order.len();
+        let position = *self.positions.entry(key).or_insert(end);
+        if position == end {
+            self.in_order.push(found);
+        }
+
+        if let Some(cluster) = cluster
+            && let Some(merged) = self.in_order.get_mut(position)
+        {
+            add_missing(&mut merged.finding.evidence, vec![Fact::new(IN_CLUSTER, cluster)]);
+        }
+    }
+}
+
+/// Appends those of `more` that `items` doesn't have yet.
+fn add_missing<T: PartialEq>(items: &mut Vec<T>, mut more: Vec<T>) {
+    more.retain(|item| !items.contains(item));
+    items.extend(more);
 }
 
 /// The `lines` of all `previews`, each once. One that holds in some clusters only begins with their names.
 fn merged_lines(previews: &[(&str, Preview)], lines: impl Fn(&Preview) -> &Vec<String>) -> Vec<String> {
     let mut seen = BTreeSet::new();
-    let each = previews
-        .iter()
-        .flat_map(|(_, it)| lines(it))
-        .filter(|line| seen.insert(*line))
-        .map(|line| {
-            let names: Vec<&str> = previews
-                .iter()
-                .filter(|(_, it)| lines(it).contains(line))
-                .map(|it| it.0)
-                .collect();
-            if names.len() == previews.len() {
-                line.clone()
-            } else {
-                format!("in {}, {line}", list(names, "and"))
-            }
-        });
-    each.collect()
+    let mut merged = Vec::new();
+    for line in previews.iter().flat_map(|(_, preview)| lines(preview)) {
+        if !seen.insert(line) {
+            continue;
+        }
+        let clusters: Vec<&str> = previews
+            .iter()
+            .filter(|(_, preview)| lines(preview).contains(line))
+            .map(|(name, _)| *name)
+            .collect();
+        if clusters.len() == previews.len() {
+            merged.push(line.clone());
+        } else {
+            merged.push(format!("in {}, {line}", list(clusters, "and")));
+        }
+    }
+    merged
 }
 
 impl Default for Preview {

@@ -33,103 +33,71 @@ const AUTHENTICATION_FILTERS: [&str; 6] = [
 
 /// The requests whose response differs, and how many were skipped.
 pub(super) fn changes(current: &ExplainContext<'_>, proposed: &ExplainContext<'_>) -> (Vec<RequestChange>, usize) {
-    let mut test_requests = TestRequests::default();
-    let before = &current.outcome.translation;
-    let after = &proposed.outcome.translation;
-    let is_same = |a: &Arc<RouteFragment>, b: &Arc<RouteFragment>| Arc::ptr_eq(a, b) || a == b;
-    // Changed Routes come first, then Routes that may be affected by listener changes.
-    for (id, route) in &after.routes {
-        let older = before.routes.get(id);
-        if older.is_none_or(|older| !is_same(older, route)) {
-            older
-                .into_iter()
-                .for_each(|older| test_requests.add_route(current, older));
-            test_requests.add_route(proposed, route);
-        }
-    }
-    let gone = before.routes.iter().filter(|(id, _)| !after.routes.contains_key(*id));
-    gone.for_each(|(_, gone)| test_requests.add_route(current, gone));
-    let changed: BTreeSet<&Arc<str>> = after
-        .fleets
-        .iter()
-        .filter(|(key, fleet)| before.fleets.get(*key).is_none_or(|older| older.frame != fleet.frame))
-        .map(|(key, _)| key)
-        .collect();
-    let is_on_changed = |route: &RouteFragment| {
-        let mut fleets = route.parents.iter().filter_map(|parent| match &parent.outcome {
-            ParentOutcome::Ours { ir_key, .. } => Some(ir_key),
-            _ => None,
-        });
-        fleets.any(|ir_key| changed.contains(ir_key))
-    };
-    after
-        .routes
-        .values()
-        .filter(|route| is_on_changed(route))
-        .for_each(|route| test_requests.add_route(proposed, route));
-    let TestRequests {
-        requests,
-        seen: _,
-        untried,
-    } = test_requests;
-    let tried = requests
+    // The number of requests is limited, so the Routes that change come first.
+    let mut tests = TestRequests::default();
+    tests.add_changed_routes(current, proposed);
+    tests.add_routes_of_changed_fleets(current, proposed);
+
+    let changes = tests
+        .requests
         .into_iter()
-        .filter_map(|(gateway, request, route)| trace_before_and_after(current, proposed, &gateway, request, route));
-    (tried.collect(), untried)
+        .filter_map(|test| trace_before_and_after(current, proposed, test))
+        .collect();
+    (changes, tests.untried)
 }
 
 /// Traces one request before and after; `None` if the outcome is the same.
 fn trace_before_and_after(
     current: &ExplainContext<'_>,
     proposed: &ExplainContext<'_>,
-    gateway: &ObjectKey,
-    request: Request,
-    route: ReportedObject,
+    test: TestRequest,
 ) -> Option<RequestChange> {
-    let follow = |context: &ExplainContext<'_>| predict(context, &request, Some(gateway)).ok();
-    let older = follow(current)?;
-    let newer = follow(proposed)?;
-    let before = PreviewOutcome::of(&older, &newer);
-    let after = PreviewOutcome::of(&newer, &older);
-    let gateway = proposed.subject("Gateway", gateway);
-    let loses = |kinds: &[&str]| {
-        let has = |trace: &Trace| trace.filters.iter().any(|it| kinds.contains(&kind_of(&it.filter)));
-        has(&older) && !has(&newer)
-    };
-    let opens = newer.sent.is_some() && (loses(&AUTHENTICATION_FILTERS) || loses(&["rbac"]));
-    let made_from = Some(route);
-    let cluster = String::new();
-    (before != after).then_some(RequestChange {
-        request,
-        made_from,
+    let TestRequest {
         gateway,
-        cluster,
+        request,
+        route,
+    } = test;
+    let older = predict(current, &request, Some(&gateway)).ok()?;
+    let newer = predict(proposed, &request, Some(&gateway)).ok()?;
+    let before = PreviewOutcome::from_trace(&older, &newer);
+    let after = PreviewOutcome::from_trace(&newer, &older);
+    if before == after {
+        return None;
+    }
+
+    let loses = |kinds: &[&str]| has_filter(&older, kinds) && !has_filter(&newer, kinds);
+    Some(RequestChange {
+        request,
+        made_from: Some(route),
+        gateway: proposed.subject("Gateway", &gateway),
+        cluster: String::new(),
         before,
         after,
-        opens,
+        opens: newer.sent.is_some() && (loses(&AUTHENTICATION_FILTERS) || loses(&["rbac"])),
     })
+}
+
+/// Whether the request passes a filter of one of these kinds.
+fn has_filter(trace: &Trace, kinds: &[&str]) -> bool {
+    trace.filters.iter().any(|step| kinds.contains(&kind_of(&step.filter)))
 }
 
 impl PreviewOutcome {
     /// The outcome of `trace`, with the steps in which it differs from `other`.
-    fn of(trace: &Trace, other: &Trace) -> Self {
+    fn from_trace(trace: &Trace, other: &Trace) -> Self {
         let winner = trace.winner();
-        let route = winner.and_then(|route| route.object.clone()).map(|route| {
+        let mut route = winner.and_then(|winner| winner.object.clone());
+        if let Some(route) = &mut route {
             // It is the same Route in every generation.
-            ReportedObject {
-                generation: None,
-                ..route
-            }
-        });
-        let known = processing_steps(other);
-        let differs = processing_steps(trace)
-            .into_iter()
-            .filter(|step| !known.contains(step) && !trace.answer.text.ends_with(step))
-            .collect();
-        let rule = winner.and_then(|route| route.rule);
+            route.generation = None;
+        }
+
+        let other_steps = processing_steps(other);
+        let mut differs = processing_steps(trace);
+        differs.retain(|step| !other_steps.contains(step) && !trace.answer.text.ends_with(step));
         Self {
             route,
-            rule,
+            rule: winner.and_then(|winner| winner.rule),
             answer: trace.answer.text.clone(),
             good: trace.succeeds(),
             differs,
@@ -139,21 +107,73 @@ impl PreviewOutcome {
 
 /// The processing steps of a request.
 fn processing_steps(trace: &Trace) -> Vec<String> {
-    let shared = trace.backends.iter().filter(|backend| backend.percent < 100);
-    let shares = shared.map(|backend| format!("{} % goes to {}", backend.percent, backend.name));
-    let filters = trace.filters.iter().map(|filter| filter.does.clone());
-    filters.chain(trace.changes.iter().cloned()).chain(shares).collect()
+    let mut steps: Vec<String> = trace.filters.iter().map(|filter| filter.does.clone()).collect();
+    steps.extend_from_slice(&trace.changes);
+    for backend in trace.backends.iter().filter(|backend| backend.percent < 100) {
+        steps.push(format!("{} % goes to {}", backend.percent, backend.name));
+    }
+    steps
+}
+
+/// A request to try.
+struct TestRequest {
+    gateway: ObjectKey,
+    request: Request,
+    /// The Route whose match it is derived from.
+    route: ReportedObject,
 }
 
 /// The requests to try.
 #[derive(Default)]
 struct TestRequests {
-    requests: Vec<(ObjectKey, Request, ReportedObject)>,
+    requests: Vec<TestRequest>,
     seen: BTreeSet<String>,
     untried: usize,
 }
 
 impl TestRequests {
+    /// Adds the requests of the Routes that are new, changed or removed. A changed one is tried in both versions.
+    fn add_changed_routes(&mut self, current: &ExplainContext<'_>, proposed: &ExplainContext<'_>) {
+        let before = &current.outcome.translation.routes;
+        let after = &proposed.outcome.translation.routes;
+        for (id, route) in after {
+            if let Some(older) = before.get(id) {
+                if Arc::ptr_eq(older, route) || older == route {
+                    continue;
+                }
+                self.add_route(current, older);
+            }
+            self.add_route(proposed, route);
+        }
+        for (id, route) in before {
+            if !after.contains_key(id) {
+                self.add_route(current, route);
+            }
+        }
+    }
+
+    /// Adds the requests of the Routes at fleets whose listeners change.
+    fn add_routes_of_changed_fleets(&mut self, current: &ExplainContext<'_>, proposed: &ExplainContext<'_>) {
+        let before = &current.outcome.translation;
+        let after = &proposed.outcome.translation;
+        let mut changed_fleets = BTreeSet::new();
+        for (ir_key, fleet) in &after.fleets {
+            if before.fleets.get(ir_key).is_none_or(|older| older.frame != fleet.frame) {
+                changed_fleets.insert(ir_key);
+            }
+        }
+
+        for route in after.routes.values() {
+            let is_affected = route.parents.iter().any(|parent| match &parent.outcome {
+                ParentOutcome::Ours { ir_key, .. } => changed_fleets.contains(ir_key),
+                _ => false,
+            });
+            if is_affected {
+                self.add_route(proposed, route);
+            }
+        }
+    }
+
     /// Adds one request for each match of `route`, as translated in `context`.
     fn add_route(&mut self, context: &ExplainContext<'_>, route: &RouteFragment) {
         let subject = context.subject(route.kind.kind(), &route.key);
@@ -165,13 +185,9 @@ impl TestRequests {
                 continue;
             };
             for (listener, _, routes) in parent.attachments() {
-                let protocol = gateway_context
-                    .listener(&listener.ir_name)
-                    .map(|gateway_context| &gateway_context.listener.protocol);
-                let scheme = if protocol == Some(&ProtocolType::Https) {
-                    "https"
-                } else {
-                    "http"
+                let scheme = match gateway_context.listener(&listener.ir_name) {
+                    Some(declared) if declared.listener.protocol == ProtocolType::Https => "https",
+                    _ => "http",
                 };
                 for route in routes {
                     match matching_request(route, scheme, listener.port) {
@@ -188,7 +204,11 @@ impl TestRequests {
             return;
         }
         if self.requests.len() < MAX_TEST_REQUESTS {
-            self.requests.push((gateway.clone(), request, route.clone()));
+            self.requests.push(TestRequest {
+                gateway: gateway.clone(),
+                request,
+                route: route.clone(),
+            });
         } else {
             self.untried = self.untried.saturating_add(1);
         }
@@ -197,12 +217,6 @@ impl TestRequests {
 
 /// A request that `route` matches; `None` if a match is a regular expression.
 fn matching_request(route: &HttpRoute, scheme: &str, port: i32) -> Option<Request> {
-    let host = match route.hostname.strip_prefix("*.") {
-        Some(domain) => format!("any.{domain}"),
-        None if &*route.hostname == "*" => "any.example.com".to_owned(),
-        None => route.hostname.to_string(),
-    };
-    let path = route.path_match.as_ref().map_or(Some("/"), matching_value)?;
     let mut method = if route.is_http2 { "POST" } else { "GET" };
     let mut headers = Vec::new();
     for header in route.header_matches.iter().filter(|header| header.invert != Some(true)) {
@@ -211,29 +225,43 @@ fn matching_request(route: &HttpRoute, scheme: &str, port: i32) -> Option<Reques
             name => headers.push(format!("{name}: {}", matching_value(header)?)),
         }
     }
-    let cookies = route
-        .cookie_matches
-        .iter()
-        .map(|cookie| Some(format!("{}={}", cookie.name, matching_value(cookie)?)));
-    let cookies: Vec<String> = cookies.collect::<Option<_>>()?;
-    headers.extend((!cookies.is_empty()).then(|| format!("cookie: {}", cookies.join("; "))));
-    let query = route
-        .query_param_matches
-        .iter()
-        .map(|query| Some(format!("{}={}", query.name, matching_value(query)?)));
-    let query: Vec<String> = query.collect::<Option<_>>()?;
-    let query = if query.is_empty() {
-        String::new()
-    } else {
-        format!("?{}", query.join("&"))
+    let cookies = matching_pairs(&route.cookie_matches)?;
+    if !cookies.is_empty() {
+        headers.push(format!("cookie: {}", cookies.join("; ")));
+    }
+
+    let url = matching_url(route, scheme, port)?;
+    Request::parse(method, &url, &headers, None).ok()
+}
+
+/// A URL that satisfies the hostname, the path and the query parameters of `route`.
+fn matching_url(route: &HttpRoute, scheme: &str, port: i32) -> Option<String> {
+    let host = match route.hostname.strip_prefix("*.") {
+        Some(domain) => format!("any.{domain}"),
+        None if &*route.hostname == "*" => "any.example.com".to_owned(),
+        None => route.hostname.to_string(),
     };
-    Request::parse(
-        method,
-        &format!("{scheme}://{host}:{port}{path}{query}"),
-        &headers,
-        None,
-    )
-    .ok()
+    let path = match &route.path_match {
+        Some(wanted) => matching_value(wanted)?,
+        None => "/",
+    };
+
+    let mut url = format!("{scheme}://{host}:{port}{path}");
+    let parameters = matching_pairs(&route.query_param_matches)?;
+    if !parameters.is_empty() {
+        url.push('?');
+        url.push_str(&parameters.join("&"));
+    }
+    Some(url)
+}
+
+/// `name=value` for each match; `None` if one is a regular expression.
+fn matching_pairs(matches: &[StringMatch]) -> Option<Vec<String>> {
+    let mut pairs = Vec::new();
+    for wanted in matches {
+        pairs.push(format!("{}={}", wanted.name, matching_value(wanted)?));
+    }
+    Some(pairs)
 }
 
 /// A string that satisfies the match; `None` for a regular expression.

@@ -8,6 +8,7 @@ use gateway_xds::message::json::to_json;
 use gateway_xds::table::route_configuration::{hosts, with_hosts};
 use gateway_xds::table::{Resource, ResourceType, XdsResourceChange as Difference, XdsResources};
 use rustc_hash::FxHashSet;
+use serde_json::Value;
 
 use super::report::{ChangeKind, FieldChange, ResourceChange};
 use crate::redaction;
@@ -16,37 +17,47 @@ use gateway_pipeline::PipelineOutput;
 /// The resources that differ, by fleet.
 pub(super) fn changes(current: &PipelineOutput, proposed: &PipelineOutput) -> Vec<ResourceChange> {
     let fleets: BTreeSet<&Arc<str>> = current.snapshots.keys().chain(proposed.snapshots.keys()).collect();
-    let mut found = Vec::new();
+    let mut changes = Vec::new();
     for fleet in fleets {
-        let table = |outcome: &PipelineOutput| {
-            outcome
-                .snapshots
-                .get(fleet)
-                .map(|snapshot| XdsResources::clone(&snapshot.table))
-        };
-        let before = table(current).unwrap_or_default();
-        let after = table(proposed).unwrap_or_default();
+        let before = served_resources(current, fleet);
+        let after = served_resources(proposed, fleet);
         for kind in ResourceType::ALL {
             for difference in before.of(kind).changes(after.of(kind)) {
-                let (name, change, fields) = match difference {
-                    Difference::Removed(name) => (name, ChangeKind::Removed, Vec::new()),
-                    Difference::Updated(newer) => match before.of(kind).get(&newer.name) {
-                        Some(older) => (&newer.name, ChangeKind::Changed, fields(kind, older, newer)),
-                        None => (&newer.name, ChangeKind::Created, Vec::new()),
-                    },
-                };
-                let (fleet, r#type, name) = (fleet.to_string(), kind.label().to_owned(), name.to_string());
-                found.push(ResourceChange {
-                    fleet,
-                    r#type,
-                    name,
-                    change,
-                    fields,
-                });
+                changes.push(describe_difference(fleet, kind, &before, &difference));
             }
         }
     }
-    found
+    changes
+}
+
+/// The resources of `fleet`; none if it doesn't exist in `output`.
+fn served_resources(output: &PipelineOutput, fleet: &str) -> XdsResources {
+    match output.snapshots.get(fleet) {
+        Some(snapshot) => XdsResources::clone(&snapshot.table),
+        None => XdsResources::default(),
+    }
+}
+
+fn describe_difference(
+    fleet: &str,
+    kind: ResourceType,
+    before: &XdsResources,
+    difference: &Difference<'_>,
+) -> ResourceChange {
+    let resource_change = |name: &str, change, fields| ResourceChange {
+        fleet: fleet.to_owned(),
+        r#type: kind.label().to_owned(),
+        name: name.to_owned(),
+        change,
+        fields,
+    };
+    match difference {
+        Difference::Removed(name) => resource_change(name, ChangeKind::Removed, Vec::new()),
+        Difference::Updated(newer) => match before.of(kind).get(&newer.name) {
+            Some(older) => resource_change(&newer.name, ChangeKind::Changed, fields(kind, older, newer)),
+            None => resource_change(&newer.name, ChangeKind::Created, Vec::new()),
+        },
+    }
 }
 
 /// Strips the virtual hosts that two versions of a route configuration share, since serializing thousands of them to
@@ -54,30 +65,32 @@ pub(super) fn changes(current: &PipelineOutput, proposed: &PipelineOutput) -> Ve
 fn without_equal_hosts(older: &Resource, newer: &Resource) -> [Resource; 2] {
     let known: FxHashSet<_> = hosts(&older.body).collect();
     let equal: FxHashSet<_> = hosts(&newer.body).filter(|host| known.contains(host)).skip(1).collect();
-    [older, newer].map(|it| {
-        Resource::new(
-            Arc::clone(&it.name),
-            with_hosts(&it.body, |host| !equal.contains(&host)),
-        )
+    [older, newer].map(|resource| {
+        let body = with_hosts(&resource.body, |host| !equal.contains(&host));
+        Resource::new(Arc::clone(&resource.name), body)
     })
 }
 
 /// The fields in which two versions of a resource differ.
 fn fields(kind: ResourceType, older: &Resource, newer: &Resource) -> Vec<FieldChange> {
-    if kind == ResourceType::Secret {
-        return Vec::new();
-    }
-    let narrowed = (kind == ResourceType::Route).then(|| without_equal_hosts(older, newer));
-    let [older, newer] = narrowed.as_ref().map_or([older, newer], |both| both.each_ref());
-    let shown = |resource| {
-        let mut document = to_json(kind, resource).unwrap_or_default();
-        redaction::redact_secret_data(&mut document);
-        document
+    let compare = |older: &Resource, newer: &Resource| {
+        let changes = changes::changes(&redacted_json(kind, older), &redacted_json(kind, newer));
+        changes.into_iter().map(FieldChange::from).collect()
     };
-    changes::changes(&shown(older), &shown(newer))
-        .into_iter()
-        .map(FieldChange::from)
-        .collect()
+    match kind {
+        ResourceType::Secret => Vec::new(),
+        ResourceType::Route => {
+            let [older, newer] = without_equal_hosts(older, newer);
+            compare(&older, &newer)
+        }
+        _ => compare(older, newer),
+    }
+}
+
+fn redacted_json(kind: ResourceType, resource: &Resource) -> Value {
+    let mut document = to_json(kind, resource).unwrap_or_default();
+    redaction::redact_secret_data(&mut document);
+    document
 }
 
 #[cfg(test)]
@@ -100,7 +113,7 @@ mod tests {
         let paths = |newer| {
             fields(ResourceType::Route, &older, &newer)
                 .into_iter()
-                .map(|it| it.path)
+                .map(|field| field.path)
                 .collect::<Vec<_>>()
         };
         assert_eq!(paths(of(&[("a", "a"), ("b", "x")])), ["virtualHosts[b].domains"]);

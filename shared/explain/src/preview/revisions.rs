@@ -35,24 +35,40 @@ impl Revision {
             unknowns: _,
             config,
         } = self;
-        let mut expected = Resources::default();
-        now.into_iter().for_each(|now| expected.set_now(now));
-        assumed::assume_oidc_hmac_secret(&mut expected, objects.iter(), &config.controller_namespace);
+
+        let mut empty_cluster = Resources::default();
+        if let Some(now) = now {
+            empty_cluster.set_now(now);
+        }
+        assumed::assume_oidc_hmac_secret(&mut empty_cluster, objects.iter(), &config.controller_namespace);
         let overlay::Overlay {
             mut resources,
             applied,
-            assumed: of_pods,
-        } = overlay::apply_manifests(&expected, objects);
-        let has_assumed_pods = assumed::assume_ready_endpoints(&mut resources) > 0 || !of_pods.is_empty();
-        assumptions.extend(has_assumed_pods.then(|| assumed::READY_PODS.to_owned()));
+            assumed: assumed_pods,
+        } = overlay::apply_manifests(&empty_cluster, objects);
+
+        let services_without_pods = assumed::assume_ready_endpoints(&mut resources);
+        if services_without_pods > 0 || !assumed_pods.is_empty() {
+            assumptions.push(assumed::READY_PODS.to_owned());
+        }
         assumed::add_stand_ins(&mut resources, stand_ins);
-        assumptions.extend((!config.extension_servers.is_empty()).then(|| super::WITHOUT_EXTENSION_SERVERS.to_owned()));
+        if !config.extension_servers.is_empty() {
+            assumptions.push(super::WITHOUT_EXTENSION_SERVERS.to_owned());
+        }
+
         let translate = |resources: &Resources| pipeline::run(resources, config, &mut pipeline::Cache::default());
-        let output = translate(&resources);
-        (
-            with_assumed_fetches(&output, assumptions).map_or(output, |answered| translate(&answered)),
-            applied,
-        )
+        let mut output = translate(&resources);
+        if let Some(with_responses) = with_assumed_fetches(&output, assumptions) {
+            output = translate(&with_responses);
+        }
+        (output, applied)
+    }
+
+    fn sources(&self) -> Sources {
+        Sources {
+            unknowns: self.unknowns.clone(),
+            ..Sources::default()
+        }
     }
 }
 
@@ -61,37 +77,17 @@ pub fn compare(name: &str, before: &Revision, after: &Revision, now: Option<Time
     let mut assumed = Vec::new();
     let (old, old_objects) = before.translate(now, &mut Vec::new());
     let (new, new_objects) = after.translate(now, &mut assumed);
-    let [old_sources, new_sources] = [before, after].map(|it| Sources {
-        unknowns: it.unknowns.clone(),
-        ..Sources::default()
-    });
+    let old_sources = before.sources();
+    let new_sources = after.sources();
     let current = ExplainContext::new(&old, &old_sources, None);
     let proposed = ExplainContext::new(&new, &new_sources, None);
-    let (mut requests, untried) = requests::changes(&current, &proposed);
-    requests
-        .iter_mut()
-        .for_each(|change| name.clone_into(&mut change.cluster));
 
-    let find = |output: &PipelineOutput, it: &AppliedObject| {
-        output
-            .resources
-            .get(&it.object.kind, &ObjectKey::new(&it.object.namespace, &it.object.name))
-    };
-    let removed = old_objects
-        .into_iter()
-        .filter(|it| find(&new, it).is_none())
-        .map(|it| AppliedObject {
-            change: ChangeKind::Removed,
-            ..it
-        });
-    let kept = new_objects
-        .iter()
-        .map(|applied| match (find(&old, applied), find(&new, applied)) {
-            (Some(old), Some(new)) => overlay::describe_change(Some(&old), &new, new.row(), &new.key()),
-            _ => applied.clone(),
-        });
+    let (mut requests, untried) = requests::changes(&current, &proposed);
+    for request in &mut requests {
+        name.clone_into(&mut request.cluster);
+    }
     Preview {
-        objects: kept.chain(removed).collect(),
+        objects: object_changes(&old.resources, old_objects, &new.resources, new_objects),
         findings: findings::compare_findings(&current, &proposed, &requests),
         statuses: statuses::changes(&current, &proposed, &after.config),
         resources: resource_changes::changes(&old, &new),
@@ -103,33 +99,63 @@ pub fn compare(name: &str, before: &Revision, after: &Revision, now: Option<Time
     }
 }
 
+/// How each object of the new revision changes, followed by the objects that only the old one has.
+fn object_changes(
+    old: &Resources,
+    old_objects: Vec<AppliedObject>,
+    new: &Resources,
+    new_objects: Vec<AppliedObject>,
+) -> Vec<AppliedObject> {
+    let mut changes = Vec::new();
+    for applied in new_objects {
+        match (find_object(old, &applied), find_object(new, &applied)) {
+            (Some(old), Some(new)) => changes.push(overlay::describe_change(Some(&old), &new, new.row(), &new.key())),
+            _ => changes.push(applied),
+        }
+    }
+    for mut applied in old_objects {
+        if find_object(new, &applied).is_none() {
+            applied.change = ChangeKind::Removed;
+            changes.push(applied);
+        }
+    }
+    changes
+}
+
+fn find_object(resources: &Resources, applied: &AppliedObject) -> Option<AnyObject> {
+    let object = &applied.object;
+    resources.get(&object.kind, &ObjectKey::new(&object.namespace, &object.name))
+}
+
+/// Counts what was checked of the cluster `name`.
 fn checked(name: &str, output: &PipelineOutput) -> CheckedCluster {
-    let PipelineOutput {
-        resources,
-        config,
-        translation,
-        snapshots: _,
-    } = output;
-    let is_foreign = |class: &str| {
-        resources
-            .gateway_classes()
-            .get(&ObjectKey::cluster(class))
-            .is_some_and(|it| *it.spec.controller_name != *config.controller_name)
-    };
-    let foreign_gateways = resources
-        .gateways()
+    let gateways = output.resources.gateways();
+    let foreign_gateways = gateways
         .iter()
-        .filter(|it| is_foreign(&it.spec.gateway_class_name))
+        .filter(|gateway| is_foreign_class(output, &gateway.spec.gateway_class_name))
         .count();
-    let is_ours = |route: &RouteFragment| {
-        let is_of_other =
-            |it: &ParentOutcome| matches!(it, ParentOutcome::ForeignClass { class, .. } if is_foreign(class));
-        route.parents.is_empty() || !route.parents.iter().all(|it| is_of_other(&it.outcome))
-    };
+    let routes = output.translation.routes.values();
     CheckedCluster {
         name: name.to_owned(),
-        gateways: resources.gateways().iter().count() - foreign_gateways,
-        routes: translation.routes.values().filter(|it| is_ours(it)).count(),
+        gateways: gateways.iter().count() - foreign_gateways,
+        routes: routes.filter(|route| !is_foreign_route(output, route)).count(),
         foreign_gateways,
     }
+}
+
+/// Whether the GatewayClass `name` exists, and belongs to another controller.
+fn is_foreign_class(output: &PipelineOutput, name: &str) -> bool {
+    let Some(class) = output.resources.gateway_classes().get(&ObjectKey::cluster(name)) else {
+        return false;
+    };
+    *class.spec.controller_name != *output.config.controller_name
+}
+
+/// Whether `route` has parents, and all of them belong to other controllers.
+fn is_foreign_route(output: &PipelineOutput, route: &RouteFragment) -> bool {
+    let all_are_foreign = route.parents.iter().all(|parent| match &parent.outcome {
+        ParentOutcome::ForeignClass { class, .. } => is_foreign_class(output, class),
+        _ => false,
+    });
+    !route.parents.is_empty() && all_are_foreign
 }

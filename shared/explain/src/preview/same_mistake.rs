@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::report::{PreviewFinding, sort};
+use super::report::{FindingState, PreviewFinding, sort};
 use crate::reports::findings::{self as catalogue, FindingType, has_code};
 use crate::reports::fix::{Action, Fix};
 use crate::reports::report::{Fact, Finding, REFERS_TO, Severity};
@@ -21,30 +21,50 @@ const OF_REFERENCES: [FindingType; 6] = [
     catalogue::REFERENCE_NOT_PERMITTED,
 ];
 
+/// The findings among which one mistake can repeat.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct JoinScope {
+    state: FindingState,
+    is_suppressed: bool,
+    object_kind: String,
+    object_key: String,
+}
+
+/// The findings of one mistake.
+struct Mistake {
+    /// The finding that is kept.
+    first: PreviewFinding,
+    others: Vec<Finding>,
+}
+
 /// `findings` in order, with one for each mistake. Only those of one object, state and suppression are joined.
 pub fn join(mut findings: Vec<PreviewFinding>) -> Vec<PreviewFinding> {
-    // The first of a group is kept: the most severe one, then that of the earliest layer.
-    findings.sort_by_key(|judged| (judged.finding.severity, judged.finding.code.clone()));
-    let mut by_object: BTreeMap<_, Vec<(PreviewFinding, Vec<Finding>)>> = BTreeMap::new();
-    for judged in findings {
-        let object = &judged.finding.object;
-        let key = (
-            judged.state,
-            judged.suppressed.is_some(),
-            object.kind.clone(),
-            object.key(),
-        );
-        let groups = by_object.entry(key).or_default();
-        match groups
+    // The first of a mistake's findings is kept: the most severe one, then that of the earliest layer.
+    findings.sort_by_key(|found| (found.finding.severity, found.finding.code.clone()));
+
+    let mut by_scope: BTreeMap<JoinScope, Vec<Mistake>> = BTreeMap::new();
+    for found in findings {
+        let scope = JoinScope {
+            state: found.state,
+            is_suppressed: found.suppressed.is_some(),
+            object_kind: found.finding.object.kind.clone(),
+            object_key: found.finding.object.key(),
+        };
+        let mistakes = by_scope.entry(scope).or_default();
+        match mistakes
             .iter_mut()
-            .find(|(first, _)| is_same_mistake(&first.finding, &judged.finding))
+            .find(|mistake| is_same_mistake(&mistake.first.finding, &found.finding))
         {
-            Some((_, others)) => others.push(judged.finding),
-            None => groups.push((judged, Vec::new())),
+            Some(mistake) => mistake.others.push(found.finding),
+            None => mistakes.push(Mistake {
+                first: found,
+                others: Vec::new(),
+            }),
         }
     }
+
     let mut joined = Vec::new();
-    for (mut first, others) in by_object.into_values().flatten() {
+    for Mistake { mut first, others } in by_scope.into_values().flatten() {
         absorb(&mut first.finding, others);
         joined.push(first);
     }
@@ -128,28 +148,13 @@ fn joined_fixes(first: &Finding, mut others: Vec<Finding>) -> Vec<Fix> {
     let mut for_all = Vec::new();
     let mut for_some = Vec::new();
     for fix in &first.fix {
-        let positions: Option<Vec<usize>> = others.iter().map(|other| counterpart(fix, first, other)).collect();
-        let Some(positions) = positions else {
-            for_some.push(fix.clone());
-            continue;
-        };
-        let mut joined = fix.clone();
-        let mut fields = Vec::new();
-        for (other, position) in others.iter_mut().zip(positions) {
-            let same = other.fix.remove(position);
-            if same == *fix {
-                continue;
-            }
-            fields.push(format!("`{}`", field_of(other)));
-            if let (Some(Action::Patch(patch)), Some(Action::Patch(more))) = (&mut joined.action, same.action) {
-                patch.operations.extend(more.operations);
-            }
+        match take_counterparts(fix, first, &mut others) {
+            Some(counterparts) => for_all.push(extended_fix(fix, &others, counterparts)),
+            None => for_some.push(fix.clone()),
         }
-        if !fields.is_empty() {
-            joined = joined.with(&format!("and likewise at {}", list(fields, "and")));
-        }
-        for_all.push(joined);
     }
+
+    // The fixes that `others` have left are counterparts of none.
     for fix in others.into_iter().flat_map(|other| other.fix) {
         if !for_some.contains(&fix) {
             for_some.push(fix);
@@ -157,6 +162,41 @@ fn joined_fixes(first: &Finding, mut others: Vec<Finding>) -> Vec<Fix> {
     }
     for_all.extend(for_some);
     for_all
+}
+
+/// Removes the counterpart of `fix` from each of `others`, if they all have one.
+fn take_counterparts(fix: &Fix, first: &Finding, others: &mut [Finding]) -> Option<Vec<Fix>> {
+    let mut positions = Vec::new();
+    for other in others.iter() {
+        positions.push(counterpart(fix, first, other)?);
+    }
+    let mut counterparts = Vec::new();
+    for (other, position) in others.iter_mut().zip(positions) {
+        counterparts.push(other.fix.remove(position));
+    }
+    Some(counterparts)
+}
+
+/// `fix`, extended to the fields of `others` with the `counterparts` that were taken from them.
+fn extended_fix(fix: &Fix, others: &[Finding], counterparts: Vec<Fix>) -> Fix {
+    let mut extended = fix.clone();
+    let mut fields = Vec::new();
+    for (other, counterpart) in others.iter().zip(counterparts) {
+        if counterpart == *fix {
+            continue;
+        }
+        fields.push(format!("`{}`", field_of(other)));
+        if let Some(Action::Patch(patch)) = &mut extended.action
+            && let Some(Action::Patch(more)) = counterpart.action
+        {
+            patch.operations.extend(more.operations);
+        }
+    }
+
+    if fields.is_empty() {
+        return extended;
+    }
+    extended.with(&format!("and likewise at {}", list(fields, "and")))
 }
 
 /// The position of the fix of `other` that is `fix`, or does at its reference what `fix` does at that of `first`.

@@ -1,11 +1,14 @@
 //! The status conditions that would change, on the applied objects and on those that depend on them.
 
 use gateway_api::config::Config;
+use gateway_ir::build_report::XdsBuildReport;
+use gateway_pipeline::PipelineOutput;
 use gateway_translate::status::differences::{FlatCondition, flat_conditions};
 use gateway_translate::status::object::{HeldFleets, Statuses};
 
 use super::report::StatusChange;
 use crate::reports::facts::ExplainContext;
+use crate::reports::report::ReportedObject;
 
 /// The conditions that differ, by object.
 pub(super) fn changes(
@@ -14,56 +17,86 @@ pub(super) fn changes(
     config: &Config,
 ) -> Vec<StatusChange> {
     let held = HeldFleets::new();
-    let served = [current, proposed].map(|context| context.outcome.xds_build_report());
-    let [served_before, served_after] = &served;
-    // Conditions that depend on live state are left out.
-    let [before, after] =
-        [(current.outcome, served_before), (proposed.outcome, served_after)].map(|(outcome, served)| Statuses {
-            resources: &outcome.resources,
-            config,
-            translation: &outcome.translation,
-            live: None,
-            held: &held,
-            served,
-        });
-    let mut found = Vec::new();
+    let served_before = current.outcome.xds_build_report();
+    let served_after = proposed.outcome.xds_build_report();
+    let before = statuses_without_live_state(current.outcome, config, &held, &served_before);
+    let after = statuses_without_live_state(proposed.outcome, config, &held, &served_after);
+
+    let mut changes = Vec::new();
     for subject in after.changed_since(&before) {
         // Skip statuses that are created or deleted together with their object.
-        let (Some(current), Some(will_be)) = (&before.of(&subject), &after.of(&subject)) else {
+        let (Some(old), Some(new)) = (&before.of(&subject), &after.of(&subject)) else {
             continue;
         };
-        if current == will_be {
+        if old == new {
             continue;
         }
-        let current = flat_conditions(current, &config.controller_name);
-        let will_be = flat_conditions(will_be, &config.controller_name);
+        let old = flat_conditions(old, &config.controller_name);
+        let new = flat_conditions(new, &config.controller_name);
         let object = proposed.subject(subject.kind.names().kind, &subject.key);
-        let same = |a: &FlatCondition<'_>, b: &FlatCondition<'_>| (&a.place, a.about) == (&b.place, b.about);
-        for now in &will_be {
-            let then = current.iter().find(|then| same(then, now));
-            if then.is_none_or(|then| (then.status, then.reason) != (now.status, now.reason)) {
-                found.push(StatusChange {
-                    object: object.clone(),
-                    place: now.place.clone(),
-                    condition: now.about.to_owned(),
-                    before: then.map(status_and_reason),
-                    after: Some(status_and_reason(now)),
-                    message: now.message.to_owned(),
-                });
-            }
-        }
-        for then in current.iter().filter(|then| !will_be.iter().any(|now| same(now, then))) {
-            found.push(StatusChange {
-                object: object.clone(),
-                place: then.place.clone(),
-                condition: then.about.to_owned(),
-                before: Some(status_and_reason(then)),
-                after: None,
-                message: String::new(),
-            });
-        }
+        changes.extend(condition_changes(&object, &old, &new));
     }
-    found
+    changes
+}
+
+/// The statuses of `output`, without the conditions that depend on live state.
+fn statuses_without_live_state<'a>(
+    output: &'a PipelineOutput,
+    config: &'a Config,
+    held: &'a HeldFleets,
+    served: &'a XdsBuildReport,
+) -> Statuses<'a> {
+    Statuses {
+        resources: &output.resources,
+        config,
+        translation: &output.translation,
+        live: None,
+        held,
+        served,
+    }
+}
+
+/// The conditions of `object` that are new or get another status or reason, followed by those that are removed.
+fn condition_changes(
+    object: &ReportedObject,
+    before: &[FlatCondition<'_>],
+    after: &[FlatCondition<'_>],
+) -> Vec<StatusChange> {
+    let mut changes = Vec::new();
+    for new in after {
+        let old = before.iter().find(|old| is_same_condition(old, new));
+        if old.is_some_and(|old| old.status == new.status && old.reason == new.reason) {
+            continue;
+        }
+        changes.push(StatusChange {
+            object: object.clone(),
+            place: new.place.clone(),
+            condition: new.about.to_owned(),
+            before: old.map(status_and_reason),
+            after: Some(status_and_reason(new)),
+            message: new.message.to_owned(),
+        });
+    }
+
+    for old in before {
+        if after.iter().any(|new| is_same_condition(old, new)) {
+            continue;
+        }
+        changes.push(StatusChange {
+            object: object.clone(),
+            place: old.place.clone(),
+            condition: old.about.to_owned(),
+            before: Some(status_and_reason(old)),
+            after: None,
+            message: String::new(),
+        });
+    }
+    changes
+}
+
+/// Whether both have the same type, and are for the same listener or parent.
+fn is_same_condition(a: &FlatCondition<'_>, b: &FlatCondition<'_>) -> bool {
+    a.place == b.place && a.about == b.about
 }
 
 fn status_and_reason(condition: &FlatCondition<'_>) -> String {

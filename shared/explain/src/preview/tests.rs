@@ -72,7 +72,12 @@ fn preview_of(manifests: &str) -> Preview {
 fn response_changes(preview: &Preview) -> Vec<String> {
     let changes = preview.requests.iter();
     changes
-        .map(|it| format!("{}: {} -> {}", it.request, it.before.answer, it.after.answer))
+        .map(|change| {
+            format!(
+                "{}: {} -> {}",
+                change.request, change.before.answer, change.after.answer
+            )
+        })
         .collect()
 }
 
@@ -135,7 +140,11 @@ fn missing_backend_shows_in_findings_statuses_requests_and_resources() {
         answer.starts_with("GET http://shop.example.com/: the response of Service shop/cart:80 -> 500"),
         "{answer}"
     );
-    let gone = preview.resources.iter().find(|it| it.r#type == "cluster").unwrap();
+    let gone = preview
+        .resources
+        .iter()
+        .find(|change| change.r#type == "cluster")
+        .unwrap();
     assert_eq!(
         (gone.change, gone.name.as_str()),
         (ChangeKind::Removed, "httproute/shop/cart/rule/0")
@@ -165,7 +174,7 @@ fn new_route_takes_requests_only_if_its_match_is_more_specific() {
 fn corrected_finding_is_fixed_and_suppressed_finding_stays_listed() {
     let mut preview = preview_of(&route("broken", "b.example.com", "", "cart"));
     assert!(
-        preview.findings.iter().all(|it| it.state == FindingState::Fixed),
+        preview.findings.iter().all(|found| found.state == FindingState::Fixed),
         "{:#?}",
         preview.findings
     );
@@ -177,8 +186,8 @@ fn corrected_finding_is_fixed_and_suppressed_finding_stays_listed() {
         preview
             .findings
             .iter()
-            .filter(|it| it.finding.code == "EGX-2201")
-            .all(|it| it.suppressed.is_some())
+            .filter(|found| found.finding.code == "EGX-2201")
+            .all(|found| found.suppressed.is_some())
     );
     let annotated = route("cart", "shop.example.com", "", "card").replace(
         "namespace: shop}",
@@ -187,7 +196,7 @@ fn corrected_finding_is_fixed_and_suppressed_finding_stays_listed() {
     let of_cart = preview_of(&annotated)
         .findings
         .into_iter()
-        .find(|it| it.finding.object.name == "cart")
+        .find(|found| found.finding.object.name == "cart")
         .unwrap();
     assert_eq!(of_cart.suppressed, Some(report::Suppression::Annotation));
 }
@@ -212,9 +221,9 @@ fn preview_of_a_changed_secret_contains_no_secret_value() {
     let mut before: Resources = objects(BEFORE).into_iter().collect();
     let [old, new] =
         ["0DPiKuNIrrVmD8IUCuw1hQxNqZc=", "ZlzQ8fbFZCyEXeL5BnVHh0ZHNKA="].map(|hash| format!("joe:{{SHA}}{hash}"));
-    objects(&(secret(&old) + policy))
-        .into_iter()
-        .for_each(|object| before.insert(object));
+    for object in objects(&(secret(&old) + policy)) {
+        before.insert(object);
+    }
     let preview = preview(
         &before,
         &objects(&secret(&new)),

@@ -15,6 +15,7 @@ use gateway_translate::decision::{ListenerOutcome, ParentOutcome};
 use gateway_translate::routes::reason::REF_NOT_PERMITTED;
 use serde::{Deserialize, Serialize};
 
+use self::overlap::matches_overlap;
 pub use self::protection::Protection;
 use self::served::{ServedMatch, ServedMatches};
 use crate::reports::report::ReportedObject;
@@ -54,39 +55,43 @@ pub enum AccessEffect {
 
 /// All changes from `before` to `after`, the worst first.
 pub fn changes(before: &PipelineOutput, after: &PipelineOutput) -> Vec<AccessChange> {
-    let old = ServedMatches::of(before);
-    let new = ServedMatches::of(after);
+    let old = ServedMatches::from_output(before);
+    let new = ServedMatches::from_output(after);
+
     let mut found = Vec::new();
-    for current in new.all() {
+    for current in new.iter() {
         match old.same_as(current) {
             Some(previous) => compare(before, previous, current, &mut found),
             None => check_added(before, &old, &new, current, &mut found),
         }
     }
-    for previous in old.all().filter(|previous| new.same_as(previous).is_none()) {
+    for previous in old.iter().filter(|previous| new.same_as(previous).is_none()) {
         check_removed(&old, &new, previous, &mut found);
     }
-    // A Route needs one entry to show that it changes.
+    sorted_without_repeats(found)
+}
+
+/// `changes`, the worst first, and each once.
+fn sorted_without_repeats(changes: Vec<AccessChange>) -> Vec<AccessChange> {
     let mut distinct = BTreeMap::new();
-    for change in found {
-        let requests = if change.effect == AccessEffect::Changed {
-            String::new()
-        } else {
-            change.requests.clone()
+    for change in changes {
+        // One entry is enough to show that a Route changes, whichever of its requests do.
+        let requests = match change.effect {
+            AccessEffect::Changed => String::new(),
+            _ => change.requests.clone(),
         };
-        distinct
-            .entry((change.effect, change.route.clone(), change.through.clone(), requests))
-            .or_insert(change);
+        let key = (change.effect, change.route.clone(), change.through.clone(), requests);
+        distinct.entry(key).or_insert(change);
     }
     distinct.into_values().collect()
 }
 
-fn change(effect: AccessEffect, of: &ServedMatch<'_>, protections: Vec<Protection>) -> AccessChange {
+fn change(effect: AccessEffect, served: &ServedMatch<'_>, protections: Vec<Protection>) -> AccessChange {
     AccessChange {
         effect,
-        route: Some(of.route_object()),
-        requests: of.describe(),
-        through: of.through(),
+        route: Some(served.route_object()),
+        requests: served.describe(),
+        through: served.through(),
         protections,
     }
 }
@@ -110,7 +115,8 @@ fn compare(
     if previous.is_handled_like(current) {
         return;
     }
-    let effect = if !previous.fails() || current.fails() {
+    let stops_failing = previous.fails() && !current.fails();
+    let effect = if !stops_failing {
         AccessEffect::Changed
     } else if lacked_a_grant(before, previous) {
         AccessEffect::Reachable
@@ -144,17 +150,10 @@ fn check_added(
     found.push(change(effect, added, protection::required(added)));
 
     for previous in old.covering(added) {
-        // The first match for a hostname hides all matches of the wider hostnames.
-        let is_taken = if previous.hostname != added.hostname {
-            !old.has_hostname_of(added) || overlap::of_matches(previous, added)
-        } else {
-            let comes_first = new.same_as(previous).is_none_or(|kept| added.rank < kept.rank);
-            comes_first && overlap::of_matches(previous, added)
-        };
-        if !is_taken {
+        if !takes_requests(old, new, added, previous) {
             continue;
         }
-        if overlap::of_matches(previous, added) {
+        if matches_overlap(previous, added) {
             check_protections(previous, added, found);
         }
         if !previous.is_of_same_route(added) {
@@ -163,13 +162,27 @@ fn check_added(
     }
 
     // A second way to the same rule must be protected like one that exists.
-    let ways: Vec<_> = old
-        .of_route(added)
-        .filter(|it| it.forwards() && overlap::of_matches(it, added))
-        .collect();
-    if let Some(way) = ways.iter().min_by_key(|way| protection::lost(way, added).len()) {
-        check_protections(way, added, found);
+    let existing_ways = old
+        .in_route_of(added)
+        .filter(|way| way.forwards() && matches_overlap(way, added));
+    if let Some(closest) = existing_ways.min_by_key(|way| protection::lost(way, added).len()) {
+        check_protections(closest, added, found);
     }
+}
+
+/// Whether `added` takes requests from `previous`, whose hostname is the same or wider.
+fn takes_requests(
+    old: &ServedMatches<'_>,
+    new: &ServedMatches<'_>,
+    added: &ServedMatch<'_>,
+    previous: &ServedMatch<'_>,
+) -> bool {
+    if previous.hostname == added.hostname {
+        let comes_first = new.same_as(previous).is_none_or(|kept| added.rank < kept.rank);
+        return comes_first && matches_overlap(previous, added);
+    }
+    // The first match for a hostname hides all matches of the wider hostnames.
+    !old.has_hostname_of(added) || matches_overlap(previous, added)
 }
 
 /// Checks a match that is no longer served. Its requests go to the matches that it has hidden.
@@ -180,13 +193,13 @@ fn check_removed(
     found: &mut Vec<AccessChange>,
 ) {
     found.push(change(AccessEffect::Changed, removed, Vec::new()));
-    for next in new
-        .covering(removed)
-        .into_iter()
-        .filter(|next| overlap::of_matches(removed, next))
-    {
+    for next in new.covering(removed) {
+        if !matches_overlap(removed, next) {
+            continue;
+        }
+        // A match that took precedence already had these requests.
         let came_first =
-            next.hostname == removed.hostname && old.same_as(next).is_some_and(|it| it.rank < removed.rank);
+            next.hostname == removed.hostname && old.same_as(next).is_some_and(|previous| previous.rank < removed.rank);
         if came_first {
             continue;
         }
@@ -206,23 +219,37 @@ fn lacked_a_grant(before: &PipelineOutput, served: &ServedMatch<'_>) -> bool {
     faults.any(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED)
 }
 
-/// Whether an error of the Gateway or the listener kept `added` from being served, and no rule that excludes its Route.
+/// Whether an error of the Gateway or the listener kept `added` from being served, rather than a rule that excludes its
+/// Route.
 fn had_invalid_parent(before: &PipelineOutput, old: &ServedMatches<'_>, added: &ServedMatch<'_>) -> bool {
-    let route = before.translation.routes.get(added.id);
-    let Some(parent) = route.and_then(|route| route.parents.iter().find(|it| it.parent == added.parent.parent)) else {
+    let Some(route) = before.translation.routes.get(added.id) else {
         return false;
     };
-    match &parent.outcome {
-        ParentOutcome::ForeignClass { .. } | ParentOutcome::FailedGateway { .. } => true,
-        ParentOutcome::ForeignKind | ParentOutcome::NoSuchGateway { .. } | ParentOutcome::UnattachedSet { .. } => false,
-        ParentOutcome::Ours { listeners, .. } => {
-            let listener = listeners.iter().find(|it| it.listener == added.decision.listener);
-            match listener.map(|it| &it.outcome) {
-                Some(ListenerOutcome::Attached { listener_ready, .. }) => !listener_ready,
-                // With the wrong protocol or kinds, the only listener of a Route serves nothing.
-                Some(ListenerOutcome::KindNotAllowed { .. }) => old.of_route(added).next().is_none(),
-                _ => false,
-            }
+    let Some(parent) = route
+        .parents
+        .iter()
+        .find(|decision| decision.parent == added.parent.parent)
+    else {
+        return false;
+    };
+    let listeners = match &parent.outcome {
+        ParentOutcome::Ours { listeners, .. } => listeners,
+        ParentOutcome::ForeignClass { .. } | ParentOutcome::FailedGateway { .. } => return true,
+        ParentOutcome::ForeignKind | ParentOutcome::NoSuchGateway { .. } | ParentOutcome::UnattachedSet { .. } => {
+            return false;
         }
+    };
+
+    let Some(listener) = listeners
+        .iter()
+        .find(|decision| decision.listener == added.decision.listener)
+    else {
+        return false;
+    };
+    match &listener.outcome {
+        ListenerOutcome::Attached { listener_ready, .. } => !listener_ready,
+        // With the wrong protocol or kinds, the only listener of a Route serves nothing.
+        ListenerOutcome::KindNotAllowed { .. } => old.in_route_of(added).next().is_none(),
+        _ => false,
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use gateway_ir::destination::DestinationSetting;
 use gateway_ir::protection::CertificateRequirement;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
@@ -43,22 +44,21 @@ impl fmt::Display for Protection {
 
 /// What a client needs for `served`.
 pub(super) fn required(served: &ServedMatch<'_>) -> Vec<Protection> {
-    let asks_a_service = served.security().is_some_and(|it| it.ext_auth.is_some()) || has_auth_filter(served);
-    present([
-        (Protection::Tls, served.has_tls()),
-        (
-            Protection::ClientCertificate,
-            certificate_requirement(served) == CertificateRequirement::Verified,
-        ),
-        (
-            Protection::Authentication,
-            served.security().is_some_and(SecurityFeatures::authenticates),
-        ),
-        (
-            Protection::Authorization,
-            served.authorization().is_some() || asks_a_service,
-        ),
-    ])
+    let mut required = Vec::new();
+    if served.has_tls() {
+        required.push(Protection::Tls);
+    }
+    if certificate_requirement(served) == CertificateRequirement::Verified {
+        required.push(Protection::ClientCertificate);
+    }
+    if served.security().is_some_and(SecurityFeatures::authenticates) {
+        required.push(Protection::Authentication);
+    }
+    let has_ext_auth = served.security().is_some_and(|security| security.ext_auth.is_some());
+    if served.authorization().is_some() || has_ext_auth || has_auth_filter(served) {
+        required.push(Protection::Authorization);
+    }
+    required
 }
 
 /// What a request has to pass at `old`, and not at `new`, on its way to a backend.
@@ -66,53 +66,82 @@ pub(super) fn lost(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> Vec<Protecti
     if !new.forwards() {
         return Vec::new();
     }
-    let none = SecurityFeatures::default();
-    let was = old.security().unwrap_or(&none);
-    let is = new.security().unwrap_or(&none);
-    // A policy may be corrected. Other settings from another policy may allow more.
-    let is_replaced = !old.security_policies().is_subset(&new.security_policies());
-    let loses_authentication = is_dropped(was.jwt.as_ref(), is.jwt.as_ref(), is_replaced)
-        || (was.requires_token() && !is.requires_token())
-        || is_dropped(was.oidc.as_ref(), is.oidc.as_ref(), is_replaced)
-        || is_dropped(was.basic_auth.as_ref(), is.basic_auth.as_ref(), is_replaced)
-        || is_dropped(was.api_key_auth.as_ref(), is.api_key_auth.as_ref(), is_replaced);
-    let loses_authorization = is_dropped(old.authorization(), new.authorization(), is_replaced)
-        || is_dropped(was.ext_auth.as_ref(), is.ext_auth.as_ref(), is_replaced)
+    let no_security = SecurityFeatures::default();
+    let security = SecurityChange {
+        old: old.security().unwrap_or(&no_security),
+        new: new.security().unwrap_or(&no_security),
+        replaces_policy: !old.security_policies().is_subset(&new.security_policies()),
+    };
+
+    let mut lost = Vec::new();
+    if (old.has_tls() || redirects_to_https(old)) && !new.has_tls() {
+        lost.push(Protection::Tls);
+    }
+    if certificate_requirement(new) < certificate_requirement(old) {
+        lost.push(Protection::ClientCertificate);
+    }
+    if security.loses_authentication() {
+        lost.push(Protection::Authentication);
+    }
+    if loses_authorization(old, new, &security) {
+        lost.push(Protection::Authorization);
+    }
+    if loses_backend_tls(old, new) {
+        lost.push(Protection::BackendTls);
+    }
+    let loses_csrf = security.old.csrf.is_some() && security.new.csrf.is_none();
+    if loses_csrf || (has_extensions(old) && !has_extensions(new)) {
+        lost.push(Protection::Other);
+    }
+    lost
+}
+
+/// The security settings of two matches.
+struct SecurityChange<'a> {
+    old: &'a SecurityFeatures,
+    new: &'a SecurityFeatures,
+    /// Whether a SecurityPolicy of the old match doesn't apply to the new one.
+    replaces_policy: bool,
+}
+
+impl SecurityChange<'_> {
+    /// Whether a setting is lost. An edit of the same policy is taken as a correction, but different settings from
+    /// another policy may allow more.
+    fn drops<T: PartialEq>(&self, old: Option<&T>, new: Option<&T>) -> bool {
+        old.is_some() && (new.is_none() || (self.replaces_policy && old != new))
+    }
+
+    fn loses_authentication(&self) -> bool {
+        let Self { old, new, .. } = self;
+        self.drops(old.jwt.as_ref(), new.jwt.as_ref())
+            || (old.requires_token() && !new.requires_token())
+            || self.drops(old.oidc.as_ref(), new.oidc.as_ref())
+            || self.drops(old.basic_auth.as_ref(), new.basic_auth.as_ref())
+            || self.drops(old.api_key_auth.as_ref(), new.api_key_auth.as_ref())
+    }
+}
+
+fn loses_authorization(old: &ServedMatch<'_>, new: &ServedMatch<'_>, security: &SecurityChange<'_>) -> bool {
+    // A match that fails closed has no settings that show what its policy requires.
+    let leaves_failing_policy = old.fails() && security.replaces_policy;
+    security.drops(old.authorization(), new.authorization())
+        || security.drops(security.old.ext_auth.as_ref(), security.new.ext_auth.as_ref())
         || (has_auth_filter(old) && !has_auth_filter(new))
-        || (old.fails() && is_replaced)
-        || trusts_other_addresses(old, new);
-    let redirect = old.http().and_then(|route| route.redirect.as_ref());
-    let had_tls = old.has_tls() || redirect.is_some_and(|it| it.scheme.as_deref() == Some("https"));
-    let has_extensions = |served: &ServedMatch<'_>| served.http().is_some_and(HttpRoute::has_extensions);
-    present([
-        (Protection::Tls, had_tls && !new.has_tls()),
-        (
-            Protection::ClientCertificate,
-            certificate_requirement(new) < certificate_requirement(old),
-        ),
-        (Protection::Authentication, loses_authentication),
-        (Protection::Authorization, loses_authorization),
-        (Protection::BackendTls, loses_backend_tls(old, new)),
-        (
-            Protection::Other,
-            (was.csrf.is_some() && is.csrf.is_none()) || (has_extensions(old) && !has_extensions(new)),
-        ),
-    ])
+        || leaves_failing_policy
+        || trusts_other_addresses(old, new)
 }
 
-fn present<const N: usize>(all: [(Protection, bool); N]) -> Vec<Protection> {
-    all.into_iter()
-        .filter(|(_, is_present)| *is_present)
-        .map(|(protection, _)| protection)
-        .collect()
+fn redirects_to_https(served: &ServedMatch<'_>) -> bool {
+    let redirect = served.http().and_then(|route| route.redirect.as_ref());
+    redirect.is_some_and(|redirect| redirect.scheme.as_deref() == Some("https"))
 }
 
-fn is_dropped<T: PartialEq>(old: Option<&T>, new: Option<&T>, is_replaced: bool) -> bool {
-    old.is_some() && (new.is_none() || (is_replaced && old != new))
+fn has_extensions(served: &ServedMatch<'_>) -> bool {
+    served.http().is_some_and(HttpRoute::has_extensions)
 }
 
 fn certificate_requirement(served: &ServedMatch<'_>) -> CertificateRequirement {
-    CertificateRequirement::of(served.terminated_tls())
+    CertificateRequirement::from_tls(served.terminated_tls())
 }
 
 fn has_auth_filter(served: &ServedMatch<'_>) -> bool {
@@ -121,7 +150,10 @@ fn has_auth_filter(served: &ServedMatch<'_>) -> bool {
 
 /// Whether rules check the client's address, and a header that wasn't trusted before now determines it.
 fn trusts_other_addresses(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> bool {
-    let (Some(was), Some(is), Some(authorization)) = (old.http_listener, new.http_listener, old.authorization()) else {
+    let (Some(old_listener), Some(new_listener)) = (old.http_listener, new.http_listener) else {
+        return false;
+    };
+    let Some(authorization) = old.authorization() else {
         return false;
     };
     let checks_addresses = authorization.uses_client_ip_geo_locations()
@@ -129,20 +161,25 @@ fn trusts_other_addresses(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> bool 
             .rules
             .iter()
             .any(|rule| !rule.principal.client_cidrs.is_empty());
-    checks_addresses && is.client_ip_detection.is_some() && is.client_ip_detection != was.client_ip_detection
+    let detection = &new_listener.client_ip_detection;
+    checks_addresses && detection.is_some() && *detection != old_listener.client_ip_detection
 }
 
+/// Whether a backend whose certificate is verified at `old` is reached without that at `new`.
 fn loses_backend_tls(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> bool {
-    let verified = old
+    let verified_before: Vec<_> = old
         .backends()
         .into_iter()
-        .filter(|it| it.tls.as_ref().is_some_and(|tls| !tls.insecure_skip_verify));
-    let verified: Vec<_> = verified.filter_map(|it| it.metadata.as_deref()).collect();
-    let open = new
-        .backends()
+        .filter(|backend| verifies_tls(backend))
+        .filter_map(|backend| backend.metadata.as_deref())
+        .collect();
+    new.backends()
         .into_iter()
-        .filter(|it| it.tls.as_ref().is_none_or(|tls| tls.insecure_skip_verify));
-    open.filter(|it| !it.invalid)
-        .filter_map(|it| it.metadata.as_deref())
-        .any(|it| verified.contains(&it))
+        .filter(|backend| !backend.invalid && !verifies_tls(backend))
+        .filter_map(|backend| backend.metadata.as_deref())
+        .any(|object| verified_before.contains(&object))
+}
+
+fn verifies_tls(backend: &DestinationSetting) -> bool {
+    backend.tls.as_ref().is_some_and(|tls| !tls.insecure_skip_verify)
 }

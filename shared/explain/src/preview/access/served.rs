@@ -45,8 +45,14 @@ enum Handler<'a> {
     Layer4(&'a Layer4Route),
 }
 
-/// Where requests arrive: the fleet, the port, whether that is a UDP port, and the hostname.
-type Address<'a> = (&'a str, i32, bool, String);
+/// Where requests arrive.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Address<'a> {
+    fleet: &'a str,
+    port: i32,
+    is_udp: bool,
+    hostname: String,
+}
 
 /// The matches of one translation.
 #[derive(Default)]
@@ -55,34 +61,50 @@ pub(super) struct ServedMatches<'a> {
     by_address: BTreeMap<Address<'a>, Vec<ServedMatch<'a>>>,
 }
 
-/// An HTTP listener, and the position of each of its routes by name and hostname.
-type RankedListener<'a> = (&'a HttpListener, BTreeMap<(&'a str, &'a str), usize>);
+/// An HTTP listener, with the order of its routes.
+struct RankedListener<'a> {
+    listener: &'a HttpListener,
+    /// The position of each route, by name and hostname.
+    ranks: BTreeMap<(&'a str, &'a str), usize>,
+}
+
+impl<'a> RankedListener<'a> {
+    fn new(listener: &'a HttpListener) -> Self {
+        let mut ranks = BTreeMap::new();
+        for (rank, route) in listener.routes.iter().enumerate() {
+            ranks.insert((&*route.name, &*route.hostname), rank);
+        }
+        Self { listener, ranks }
+    }
+
+    fn rank_of(&self, route: &'a HttpRoute) -> Option<usize> {
+        self.ranks.get(&(&*route.name, &*route.hostname)).copied()
+    }
+}
 
 impl<'a> ServedMatches<'a> {
-    pub(super) fn of(output: &'a PipelineOutput) -> Self {
+    pub(super) fn from_output(output: &'a PipelineOutput) -> Self {
         let mut listeners: BTreeMap<&str, RankedListener<'a>> = BTreeMap::new();
         for listener in output.translation.xds.values().flat_map(|xds| &xds.http) {
-            let ranks = listener
-                .routes
-                .iter()
-                .enumerate()
-                .map(|(rank, it)| ((&*it.name, &*it.hostname), rank));
-            listeners.insert(&listener.core.name, (listener, ranks.collect()));
+            listeners.insert(&listener.core.name, RankedListener::new(listener));
         }
+
         let mut matches = Self::default();
         for (id, route) in &output.translation.routes {
             for parent in &route.parents {
-                matches.add_parent(output, &listeners, (id, route.as_ref()), parent);
+                matches.add_parent(output, &listeners, id, route, parent);
             }
         }
         matches
     }
 
+    /// Adds the matches of `route` at each ready listener of `parent` that it is attached to.
     fn add_parent(
         &mut self,
         output: &'a PipelineOutput,
         http_listeners: &BTreeMap<&str, RankedListener<'a>>,
-        (id, route): (&'a RouteId, &'a RouteFragment),
+        id: &'a RouteId,
+        route: &'a RouteFragment,
         parent: &'a ParentDecision,
     ) {
         let ParentOutcome::Ours {
@@ -94,6 +116,10 @@ impl<'a> ServedMatches<'a> {
         else {
             return;
         };
+        let Some(gateway_context) = output.translation.gateway(gateway) else {
+            return;
+        };
+
         for decision in listeners {
             let ListenerOutcome::Attached {
                 hostnames,
@@ -104,13 +130,11 @@ impl<'a> ServedMatches<'a> {
             else {
                 continue;
             };
-            let listener = output
-                .translation
-                .gateway(gateway)
-                .and_then(|it| it.listener(&decision.ir_name));
-            let Some(listener) = listener else { continue };
+            let Some(listener) = gateway_context.listener(&decision.ir_name) else {
+                continue;
+            };
             let ranked = http_listeners.get(&*decision.ir_name);
-            let served = |hostname: &'a str, rank, handler| ServedMatch {
+            let served_match = |hostname: &'a str, rank, handler| ServedMatch {
                 id,
                 route,
                 parent,
@@ -118,22 +142,24 @@ impl<'a> ServedMatches<'a> {
                 gateway,
                 fleet: ir_key,
                 listener,
-                http_listener: ranked.map(|(listener, _)| *listener),
+                http_listener: ranked.map(|ranked| ranked.listener),
                 hostname,
                 rank,
                 handler,
             };
+
             for http in routes {
-                if let Some(rank) = ranked.and_then(|(_, ranks)| ranks.get(&(&*http.name, &*http.hostname))) {
-                    self.add(served(&http.hostname, *rank, Handler::Http(http)));
+                if let Some(rank) = ranked.and_then(|ranked| ranked.rank_of(http)) {
+                    self.add(served_match(&http.hostname, rank, Handler::Http(http)));
                 }
             }
-            let Some(layer4) = layer4 else { continue };
-            if hostnames.is_empty() {
-                self.add(served("*", 0, Handler::Layer4(layer4)));
-            }
-            for hostname in hostnames {
-                self.add(served(hostname, 0, Handler::Layer4(layer4)));
+            if let Some(layer4) = layer4 {
+                if hostnames.is_empty() {
+                    self.add(served_match("*", 0, Handler::Layer4(layer4)));
+                }
+                for hostname in hostnames {
+                    self.add(served_match(hostname, 0, Handler::Layer4(layer4)));
+                }
             }
         }
     }
@@ -149,18 +175,21 @@ impl<'a> ServedMatches<'a> {
         }
     }
 
-    pub(super) fn all(&self) -> impl Iterator<Item = &ServedMatch<'a>> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &ServedMatch<'a>> {
         self.by_route.values().flatten()
     }
 
     /// The matches of the Route of `other`.
-    pub(super) fn of_route(&self, other: &ServedMatch<'a>) -> impl Iterator<Item = &ServedMatch<'a>> {
+    pub(super) fn in_route_of(&self, other: &ServedMatch<'a>) -> impl Iterator<Item = &ServedMatch<'a>> {
         self.by_route.get(other.id).into_iter().flatten()
     }
 
     /// The match of the same Route for the same requests as `other`.
     pub(super) fn same_as(&self, other: &ServedMatch<'a>) -> Option<&ServedMatch<'a>> {
-        self.by_route.get(other.id)?.iter().find(|it| it.has_requests_of(other))
+        self.by_route
+            .get(other.id)?
+            .iter()
+            .find(|served| served.has_requests_of(other))
     }
 
     /// Whether there is a match for the port and the very hostname of `other`.
@@ -186,26 +215,29 @@ impl<'a> ServedMatches<'a> {
 
 impl<'a> ServedMatch<'a> {
     fn address(&self, hostname: &str) -> Address<'a> {
-        (
-            self.fleet,
-            self.decision.port,
-            self.listener.listener.protocol == ProtocolType::Udp,
-            hostname.to_owned(),
-        )
+        Address {
+            fleet: self.fleet,
+            port: self.decision.port,
+            is_udp: self.listener.listener.protocol == ProtocolType::Udp,
+            hostname: hostname.to_owned(),
+        }
     }
 
+    /// Whether both are for the same hostname, port and conditions.
     fn has_requests_of(&self, other: &Self) -> bool {
-        let conditions = |it: &Self| {
-            let route = it.http()?;
-            Some((
-                &route.path_match,
-                &route.header_matches,
-                &route.query_param_matches,
-                &route.cookie_matches,
-            ))
-        };
-        (self.hostname, self.decision.port, self.fleet) == (other.hostname, other.decision.port, other.fleet)
-            && conditions(self) == conditions(other)
+        if self.hostname != other.hostname || self.decision.port != other.decision.port || self.fleet != other.fleet {
+            return false;
+        }
+        match (self.http(), other.http()) {
+            (Some(a), Some(b)) => {
+                a.path_match == b.path_match
+                    && a.header_matches == b.header_matches
+                    && a.query_param_matches == b.query_param_matches
+                    && a.cookie_matches == b.cookie_matches
+            }
+            (None, None) => true,
+            (Some(_), None) | (None, Some(_)) => false,
+        }
     }
 
     pub(super) fn is_of_same_route(&self, other: &Self) -> bool {
@@ -230,18 +262,22 @@ impl<'a> ServedMatch<'a> {
         }
     }
 
+    /// The backends of its destination, including those in clusters that it shares with other routes.
     pub(super) fn backends(&self) -> Vec<&'a DestinationSetting> {
         let Some(destination) = self.destination() else {
             return Vec::new();
         };
-        let is_used = |name: &str| destination.backend_cluster_refs.iter().any(|it| *it.name == *name);
-        let shared = self
-            .decision
-            .clusters
-            .iter()
-            .filter(|it| is_used(&it.name))
-            .filter_map(|it| it.setting.as_ref());
-        destination.settings.iter().chain(shared).collect()
+        let mut backends: Vec<&DestinationSetting> = destination.settings.iter().collect();
+        for cluster in &self.decision.clusters {
+            let is_used = destination
+                .backend_cluster_refs
+                .iter()
+                .any(|reference| *reference.name == *cluster.name);
+            if is_used && let Some(setting) = &cluster.setting {
+                backends.push(setting);
+            }
+        }
+        backends
     }
 
     /// Whether its requests go to a backend.
@@ -290,18 +326,24 @@ impl<'a> ServedMatch<'a> {
 
     /// The policies that apply to a rule of its Route at its listener.
     fn policies(&self) -> impl Iterator<Item = &'a RawId> {
-        let applied = self.decision.policies.iter().flatten();
-        applied.flat_map(|it| std::iter::once(&it.policy).chain(&it.merged_with))
+        let of_all_rules = self.decision.policies.iter().flatten();
+        of_all_rules.flat_map(|applied| std::iter::once(&applied.policy).chain(&applied.merged_with))
     }
 
     /// The SecurityPolicies that take precedence for a rule of its Route, and those that they are merged with.
     pub(super) fn security_policies(&self) -> BTreeSet<&'a ObjectKey> {
         let mut keys = BTreeSet::new();
-        for of_rule in &self.decision.policies {
-            // A TCP or UDP route also lists the policy that its own one overrides.
-            if let Some(first) = of_rule.iter().find(|it| it.policy.kind == RawKind::SecurityPolicy) {
-                keys.insert(&first.policy.key);
-                keys.extend(first.merged_with.as_ref().map(|parent| &parent.key));
+        for rule_policies in &self.decision.policies {
+            // Only the first applies: a TCP or UDP route also lists the policy that its own one overrides.
+            let Some(first) = rule_policies
+                .iter()
+                .find(|applied| applied.policy.kind == RawKind::SecurityPolicy)
+            else {
+                continue;
+            };
+            keys.insert(&first.policy.key);
+            if let Some(parent) = &first.merged_with {
+                keys.insert(&parent.key);
             }
         }
         keys
@@ -313,14 +355,18 @@ impl<'a> ServedMatch<'a> {
 
     /// Its Gateway, followed by the other objects that handle its requests.
     pub(super) fn through(&self) -> Vec<ReportedObject> {
-        let mut others = BTreeSet::from([object(self.listener.parent.kind.kind(), &self.listener.parent.key)]);
-        others.extend(self.policies().map(|id| object(id.kind.names().kind, &id.key)));
-        for backend in self.backends().iter().filter_map(|it| it.metadata.as_deref()) {
-            others.insert(object(
-                &backend.kind,
-                &ObjectKey::new(&backend.namespace, &backend.name),
-            ));
+        let listener_parent = &self.listener.parent;
+        let mut others = BTreeSet::from([object(listener_parent.kind.kind(), &listener_parent.key)]);
+        for policy in self.policies() {
+            others.insert(object(policy.kind.names().kind, &policy.key));
         }
+        for backend in self.backends() {
+            if let Some(metadata) = &backend.metadata {
+                let key = ObjectKey::new(&metadata.namespace, &metadata.name);
+                others.insert(object(&metadata.kind, &key));
+            }
+        }
+
         let gateway = object("Gateway", self.gateway);
         others.remove(&gateway);
         std::iter::once(gateway).chain(others).collect()
@@ -337,13 +383,17 @@ impl<'a> ServedMatch<'a> {
         };
         let origin = format!("{scheme}://{}:{}", self.hostname, self.decision.port);
         let Some(route) = self.http() else { return origin };
-        let mut text = origin + &route.path_match.as_ref().map_or_else(|| "/".to_owned(), value_of);
-        for condition in route
+
+        let mut text = match &route.path_match {
+            Some(path) => format!("{origin}{}", value_of(path)),
+            None => format!("{origin}/"),
+        };
+        let conditions = route
             .header_matches
             .iter()
             .chain(&route.query_param_matches)
-            .chain(&route.cookie_matches)
-        {
+            .chain(&route.cookie_matches);
+        for condition in conditions {
             text = match condition.name.as_str() {
                 ":method" => format!("{} {text}", value_of(condition)),
                 name => format!("{text} with {name}: {}", value_of(condition)),
@@ -353,24 +403,22 @@ impl<'a> ServedMatch<'a> {
     }
 }
 
+/// The value that `condition` wants.
 fn value_of(condition: &StringMatch) -> String {
-    match (
-        condition.exact.as_ref().or(condition.prefix.as_ref()),
-        &condition.safe_regex,
-    ) {
-        (Some(value), _) => value.clone(),
-        (None, Some(expression)) => format!(" ~ {}", expression.as_str()),
-        (None, None) => condition.suffix.clone().unwrap_or_default(),
+    if let Some(value) = condition.exact.as_ref().or(condition.prefix.as_ref()) {
+        return value.clone();
     }
+    if let Some(expression) = &condition.safe_regex {
+        return format!(" ~ {}", expression.as_str());
+    }
+    condition.suffix.clone().unwrap_or_default()
 }
 
 fn object(kind: &str, key: &ObjectKey) -> ReportedObject {
-    let namespace = key.namespace.to_string();
-    let name = key.name.to_string();
     ReportedObject {
         kind: kind.to_owned(),
-        namespace,
-        name,
+        namespace: key.namespace.to_string(),
+        name: key.name.to_string(),
         generation: None,
         origin: None,
     }
