@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::ranges::ranges;
 use crate::summary::{Notes, Summary};
-use crate::syntax::{boolean, list};
+use crate::syntax::{boolean, list, look_up_by_beginning, starts_with_any};
 
 pub(crate) const BODY_SIZE: &str = "proxy-body-size";
 
@@ -107,6 +107,29 @@ impl Keys<'_> {
     fn flag(&mut self, key: &str, default: bool) -> bool {
         self.take(key, boolean).unwrap_or(default)
     }
+
+    fn string(&mut self, key: &str) -> Option<String> {
+        self.take(key, |text| Some(text.to_owned()))
+    }
+
+    /// Notes the keys that don't become a field of [`Controller`].
+    fn note_remaining(mut self) {
+        if !self.flag("use-http2", true) {
+            self.notes
+                .not_converted("use-http2", "set tls.alpnProtocols in the ClientTrafficPolicies");
+        }
+        let limit = self.unread.remove(BODY_SIZE);
+        note_body_limit(limit.as_deref().unwrap_or("1m"), self.notes);
+
+        for key in self.unread.keys() {
+            if starts_with_any(key, NOT_NEEDED) {
+                self.notes.not_needed(key, "it only concerns nginx itself");
+            } else {
+                let closest = look_up_by_beginning(CLOSEST, key).unwrap_or("no matching setting is known");
+                self.notes.not_converted(key, closest);
+            }
+        }
+    }
 }
 
 impl Controller {
@@ -117,12 +140,14 @@ impl Controller {
                 "none was found, so the defaults are assumed; add it to the input, or name it: --controller-config";
             notes.approximated("ConfigMap", text);
         }
-        let (for_ingresses, unread): (BTreeMap<_, _>, BTreeMap<_, _>) = (data.into_iter().flatten())
-            .filter(|(_, value)| !value.trim().is_empty())
-            .partition(|(key, _)| DEFAULTS.split(' ').chain(RESTRICTIONS.split(' ')).any(|it| it == key));
-        for_ingresses
-            .keys()
-            .for_each(|key| notes.not_needed(key, "it is applied to each Ingress, and noted there"));
+
+        let mut unread = data.unwrap_or_default();
+        unread.retain(|_, value| !value.trim().is_empty());
+        let for_ingresses: BTreeMap<_, _> = unread.extract_if(.., |key, _| is_for_ingresses(key)).collect();
+        for key in for_ingresses.keys() {
+            notes.not_needed(key, "it is applied to each Ingress, and noted there");
+        }
+
         let mut keys = Keys { unread, notes };
         let trusts_forwarded_headers = keys.flag("use-forwarded-headers", false);
         let redirect_status = |text: &str| text.parse().ok().filter(|status| [301, 302, 307, 308].contains(status));
@@ -138,23 +163,17 @@ impl Controller {
             send_seconds: keys.number("proxy-send-timeout", 60),
             keep_alive_seconds: keys.number("keep-alive", 75),
         };
-        if !keys.flag("use-http2", true) {
-            keys.notes
-                .not_converted("use-http2", "set tls.alpnProtocols in the ClientTrafficPolicies");
-        }
-        let Keys { mut unread, notes } = keys;
-        let limit = unread.remove(BODY_SIZE).unwrap_or_else(|| "1m".to_owned());
-        note_body_limit(&limit, notes);
-        for key in unread.keys() {
-            let begins_with = |beginnings: &str| beginnings.split(' ').any(|it| key.starts_with(it));
-            match CLOSEST.iter().find(|(beginnings, _)| begins_with(beginnings)) {
-                _ if begins_with(NOT_NEEDED) => notes.not_needed(key, "it only concerns nginx itself"),
-                Some((_, closest)) => notes.not_converted(key, closest),
-                None => notes.not_converted(key, "no matching setting is known"),
-            }
-        }
+        keys.note_remaining();
         controller
     }
+}
+
+/// Whether `key` is read for each Ingress.
+fn is_for_ingresses(key: &str) -> bool {
+    DEFAULTS
+        .split(' ')
+        .chain(RESTRICTIONS.split(' '))
+        .any(|name| name == key)
 }
 
 /// Envoy can enforce a limit on request bodies only by keeping each in memory, so none is set.
@@ -169,29 +188,23 @@ pub(crate) fn note_body_limit(limit: &str, notes: &mut Notes) {
     notes.approximated(BODY_SIZE, &difference);
 }
 
+/// The value of Strict-Transport-Security; `None` if the header is turned off.
 fn hsts(keys: &mut Keys<'_>) -> Option<String> {
-    let age = keys.number("hsts-max-age", 31_536_000);
-    let subdomains = if keys.flag("hsts-include-subdomains", true) {
-        "; includeSubDomains"
-    } else {
-        ""
-    };
-    let preload = if keys.flag("hsts-preload", false) {
-        "; preload"
-    } else {
-        ""
-    };
-    keys.flag("hsts", true)
-        .then(|| format!("max-age={age}{subdomains}{preload}"))
+    let mut value = format!("max-age={}", keys.number("hsts-max-age", 31_536_000));
+    if keys.flag("hsts-include-subdomains", true) {
+        value.push_str("; includeSubDomains");
+    }
+    if keys.flag("hsts-preload", false) {
+        value.push_str("; preload");
+    }
+    keys.flag("hsts", true).then_some(value)
 }
 
 fn client_address(keys: &mut Keys<'_>, trusts_forwarded_headers: bool) -> ClientAddress {
-    let text = |text: &str| Some(text.to_owned());
     let uses_header = keys.flag("enable-real-ip", false) || trusts_forwarded_headers;
-    let header = keys
-        .take("forwarded-for-header", text)
-        .filter(|it| !it.eq_ignore_ascii_case("x-forwarded-for"));
-    let trusted = keys.take("proxy-real-ip-cidr", text);
+    let header = keys.string("forwarded-for-header");
+    let trusted = keys.string("proxy-real-ip-cidr");
+
     if keys.flag("use-proxy-protocol", false) {
         let balancer = "the load balancer of the new Gateway has to send the PROXY protocol too";
         keys.notes.approximated("use-proxy-protocol", balancer);
@@ -203,31 +216,31 @@ fn client_address(keys: &mut Keys<'_>, trusts_forwarded_headers: bool) -> Client
         }
         return ClientAddress::ProxyProtocol;
     }
-    match (header, ranges(list(trusted.as_deref().unwrap_or("0.0.0.0/0")))) {
-        _ if !uses_header => ClientAddress::Connection,
-        (None, Some(trusted)) => {
-            let subject = if trusts_forwarded_headers {
-                "use-forwarded-headers"
-            } else {
-                "enable-real-ip"
-            };
-            keys.notes.approximated(
-                subject,
-                "X-Real-IP has the peer's address; the client's is in X-Forwarded-For",
-            );
-            ClientAddress::ForwardedFor(trusted.iter().map(ToString::to_string).collect())
-        }
-        (None, None) => {
-            keys.notes.not_converted(
-                "proxy-real-ip-cidr",
-                "it isn't a list of addresses and ranges; correct it",
-            );
-            ClientAddress::Unconverted
-        }
-        (Some(_), _) => {
-            let closest = "clientIPDetection.customHeader of a ClientTrafficPolicy trusts the header from every peer";
-            keys.notes.not_converted("forwarded-for-header", closest);
-            ClientAddress::Unconverted
-        }
+    if !uses_header {
+        return ClientAddress::Connection;
     }
+
+    if header.is_some_and(|name| !name.eq_ignore_ascii_case("x-forwarded-for")) {
+        let closest = "clientIPDetection.customHeader of a ClientTrafficPolicy trusts the header from every peer";
+        keys.notes.not_converted("forwarded-for-header", closest);
+        return ClientAddress::Unconverted;
+    }
+    let Some(trusted) = ranges(list(trusted.as_deref().unwrap_or("0.0.0.0/0"))) else {
+        keys.notes.not_converted(
+            "proxy-real-ip-cidr",
+            "it isn't a list of addresses and ranges; correct it",
+        );
+        return ClientAddress::Unconverted;
+    };
+
+    let subject = if trusts_forwarded_headers {
+        "use-forwarded-headers"
+    } else {
+        "enable-real-ip"
+    };
+    keys.notes.approximated(
+        subject,
+        "X-Real-IP has the peer's address; the client's is in X-Forwarded-For",
+    );
+    ClientAddress::ForwardedFor(trusted.iter().map(ToString::to_string).collect())
 }

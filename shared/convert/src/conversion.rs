@@ -32,21 +32,22 @@ pub fn convert(input: &Input, options: &Options) -> Result<Conversion, Selection
     let mut summary = Summary::default();
     let classes = input.select(options, &mut summary)?;
     let mut objects = Objects::default();
-    classes
-        .values()
-        .flatten()
-        .for_each(|ingress| objects.reserve_name(&ingress.key));
+    for ingress in classes.values().flatten() {
+        objects.reserve_name(&ingress.key);
+    }
+
     let mut gateways = Vec::new();
     let mut probes = Vec::new();
     for (class, ingresses) in &classes {
         let controller = Controller::read(input.controller_config(class, options)?, &mut summary);
-        let configure = |ingress| ConfiguredIngress::read(ingress, input, &controller, options);
-        let (configured, notes): (Vec<_>, Vec<_>) = ingresses.iter().copied().map(configure).unzip();
-        configured
-            .iter()
-            .zip(notes)
-            .for_each(|(it, notes)| summary.add_ingress(&it.ingress.key, class, notes));
-        let servers = nginx::servers::merge(&configured, input, &mut summary);
+        let mut configured = Vec::new();
+        for ingress in ingresses {
+            let (with_settings, notes) = ConfiguredIngress::read(ingress, input, &controller, options);
+            summary.add_ingress(&ingress.key, class, notes);
+            configured.push(with_settings);
+        }
+
+        let servers = nginx::merge::merge(&configured, input, &mut summary);
         let gateway = manifests::write(class, &servers, &controller, options, &mut objects, &mut summary);
         probes.extend(requests::derive(&gateway, &servers, &controller));
         gateways.push(gateway.key);

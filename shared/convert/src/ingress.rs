@@ -54,6 +54,63 @@ pub(crate) enum Backend {
     Unsupported,
 }
 
+impl Tls {
+    fn new(tls: networking::IngressTLS, namespace: &str) -> Self {
+        let secret_name = tls.secret_name.filter(|name| !name.is_empty());
+        Self {
+            hosts: tls
+                .hosts
+                .iter()
+                .flatten()
+                .map(|host| host.to_ascii_lowercase())
+                .collect(),
+            secret: secret_name.map(|name| ObjectKey::new(namespace, &name)),
+        }
+    }
+}
+
+impl Rule {
+    fn new(rule: networking::IngressRule, namespace: &str) -> Self {
+        let paths = rule.http.map(|http| http.paths).unwrap_or_default();
+        Self {
+            host: rule.host.unwrap_or_default().to_ascii_lowercase(),
+            paths: paths.into_iter().map(|path| Path::new(path, namespace)).collect(),
+        }
+    }
+}
+
+impl Path {
+    fn new(path: networking::HTTPIngressPath, namespace: &str) -> Self {
+        Self {
+            path: path
+                .path
+                .filter(|text| !text.is_empty())
+                .unwrap_or_else(|| "/".to_owned()),
+            is_exact: path.path_type == "Exact",
+            backend: Backend::new(path.backend, namespace),
+        }
+    }
+}
+
+impl Backend {
+    fn new(backend: networking::IngressBackend, namespace: &str) -> Self {
+        let Some(networking::IngressServiceBackend { name, port: Some(port) }) = backend.service else {
+            return Self::Unsupported;
+        };
+        if name.is_empty() {
+            return Self::Unsupported;
+        }
+
+        let service = ObjectKey::new(namespace, &name);
+        let number = port.number.and_then(|number| u16::try_from(number).ok());
+        match (number, port.name) {
+            (Some(number @ 1..), _) => Self::Numbered(service, number),
+            (_, Some(port_name)) => Self::Named(service, port_name),
+            (_, None) => Self::Unsupported,
+        }
+    }
+}
+
 impl Ingress {
     pub(crate) fn new(key: ObjectKey, ingress: networking::Ingress) -> Self {
         let networking::IngressSpec {
@@ -63,48 +120,22 @@ impl Ingress {
             tls,
         } = ingress.spec.unwrap_or_default();
         let annotations = ingress.metadata.annotations.unwrap_or_default();
-        let local = |name: String| ObjectKey::new(&key.namespace, &name);
-        let backend = |backend: networking::IngressBackend| {
-            let Some(networking::IngressServiceBackend { name, port: Some(port) }) = backend.service else {
-                return Backend::Unsupported;
-            };
-            match (
-                port.number
-                    .and_then(|number| u16::try_from(number).ok())
-                    .filter(|it| *it > 0),
-                port.name,
-            ) {
-                _ if name.is_empty() => Backend::Unsupported,
-                (Some(number), _) => Backend::Numbered(local(name), number),
-                (None, Some(port)) => Backend::Named(local(name), port),
-                (None, None) => Backend::Unsupported,
-            }
-        };
-        let path = |path: networking::HTTPIngressPath| Path {
-            path: path.path.filter(|it| !it.is_empty()).unwrap_or_else(|| "/".to_owned()),
-            is_exact: path.path_type == "Exact",
-            backend: backend(path.backend),
-        };
-        let rule = |rule: networking::IngressRule| Rule {
-            host: rule.host.unwrap_or_default().to_ascii_lowercase(),
-            paths: rule.http.into_iter().flat_map(|http| http.paths).map(path).collect(),
-        };
-        let entry = |tls: networking::IngressTLS| Tls {
-            hosts: tls
-                .hosts
-                .iter()
-                .flatten()
-                .map(|host| host.to_ascii_lowercase())
-                .collect(),
-            secret: tls.secret_name.filter(|name| !name.is_empty()).map(local),
-        };
+        let namespace = &*key.namespace;
         Self {
             created: ingress.metadata.creation_timestamp.map(|time| time.0.as_second()),
             class: ingress_class_name.or_else(|| annotations.get(CLASS_ANNOTATION).cloned()),
             annotations,
-            default_backend: default_backend.map(backend),
-            tls: tls.into_iter().flatten().map(entry).collect(),
-            rules: rules.into_iter().flatten().map(rule).collect(),
+            default_backend: default_backend.map(|backend| Backend::new(backend, namespace)),
+            tls: tls
+                .into_iter()
+                .flatten()
+                .map(|entry| Tls::new(entry, namespace))
+                .collect(),
+            rules: rules
+                .into_iter()
+                .flatten()
+                .map(|rule| Rule::new(rule, namespace))
+                .collect(),
             key,
         }
     }

@@ -9,6 +9,7 @@ use gateway_documents::yaml::Budget;
 use gateway_resources::decode;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret, Service};
 use k8s_openapi::api::networking::v1::IngressClass;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -74,42 +75,20 @@ impl Input {
     /// # Errors
     /// The object and the field that is invalid.
     pub fn add(&mut self, mut object: Value, namespace: &str) -> Result<(), String> {
-        let text = |pointer| text_at(&object, pointer).to_owned();
-        let version = text("/apiVersion");
-        let kind = text("/kind");
-        let own_namespace = text("/metadata/namespace");
-        let key = ObjectKey::new(
-            if own_namespace.is_empty() {
-                namespace
-            } else {
-                &own_namespace
-            },
-            &text("/metadata/name"),
-        );
-        if let (Some(item_kind), Some(Value::Array(items))) = (kind.strip_suffix("List"), object.get_mut("items")) {
-            for mut item in std::mem::take(items) {
-                if let Some(fields) = item.as_object_mut() {
-                    fields.entry("kind").or_insert_with(|| item_kind.into());
-                    fields.entry("apiVersion").or_insert_with(|| version.as_str().into());
-                }
-                self.add(item, namespace)?;
-            }
-            return Ok(());
+        let version = text_at(&object, "/apiVersion").to_owned();
+        let kind = text_at(&object, "/kind").to_owned();
+        if let Some(item_kind) = kind.strip_suffix("List")
+            && let Some(Value::Array(items)) = object.get_mut("items")
+        {
+            return self.add_list(std::mem::take(items), &version, item_kind, namespace);
         }
+
+        let key = object_key(&object, namespace);
         quote_scalars(object.pointer_mut("/metadata/annotations"));
         quote_scalars(object.pointer_mut("/metadata/labels"));
         match (version.as_str(), kind.as_str()) {
             (_, "Ingress") if key.name.is_empty() => return Err("an Ingress has no metadata.name".to_owned()),
-            ("networking.k8s.io/v1", "Ingress") => {
-                let ingress = Ingress::new(key.clone(), typed(&object, &kind, &key)?);
-                if self
-                    .ingresses
-                    .insert(key.clone(), ingress.clone())
-                    .is_some_and(|earlier| earlier != ingress)
-                {
-                    return Err(duplicate(&kind, &key));
-                }
-            }
+            ("networking.k8s.io/v1", "Ingress") => self.add_ingress(&key, &object)?,
             ("networking.k8s.io/v1beta1" | "extensions/v1beta1" | "", "Ingress") => {
                 return Err(format!(
                     "Ingress {key}: apiVersion must be networking.k8s.io/v1; `kubectl convert` updates it"
@@ -118,40 +97,79 @@ impl Input {
             ("networking.k8s.io/v1", "IngressClass") => {
                 self.classes.insert(key.name.to_string(), typed(&object, &kind, &key)?);
             }
-            // A Service or Secret that can't be read, such as an encrypted one, counts as unknown.
-            ("v1", "Service") => self.services.extend(read(&object).ok().map(|service| (key, service))),
-            ("v1", "Secret") => self
-                .secrets
-                .extend(read(&object).ok().map(|secret| (key, secret_data(secret)))),
-            ("v1", "ConfigMap") => {
-                quote_scalars(object.get_mut("data"));
-                let mut map: ConfigMap = typed(&object, &kind, &key)?;
-                if let Some(earlier) = self.config_maps.remove(&key).filter(|earlier| earlier.data != map.data) {
-                    if is_controller_config(&key.name, earlier.metadata.labels.as_ref()) {
-                        return Err(duplicate(&kind, &key));
-                    }
-                    map.data = Some(earlier.data.into_iter().chain(map.data).flatten().collect());
-                }
-                self.config_maps.insert(key, map);
-            }
+            ("v1", "Service") => self.add_service(key, &object),
+            ("v1", "Secret") => self.add_secret(key, &object),
+            ("v1", "ConfigMap") => self.add_config_map(key, object)?,
             _ => {}
         }
         Ok(())
     }
 
+    /// Adds the items of a list. An API server leaves out their kind and version.
+    fn add_list(&mut self, items: Vec<Value>, version: &str, kind: &str, namespace: &str) -> Result<(), String> {
+        for mut item in items {
+            if let Some(fields) = item.as_object_mut() {
+                fields.entry("kind").or_insert_with(|| kind.into());
+                fields.entry("apiVersion").or_insert_with(|| version.into());
+            }
+            self.add(item, namespace)?;
+        }
+        Ok(())
+    }
+
+    fn add_ingress(&mut self, key: &ObjectKey, object: &Value) -> Result<(), String> {
+        let ingress = Ingress::new(key.clone(), typed(object, "Ingress", key)?);
+        match self.ingresses.insert(key.clone(), ingress.clone()) {
+            Some(earlier) if earlier != ingress => Err(duplicate("Ingress", key)),
+            _ => Ok(()),
+        }
+    }
+
+    /// A Service that can't be read is treated as unknown.
+    fn add_service(&mut self, key: ObjectKey, object: &Value) {
+        if let Ok(service) = read(object) {
+            self.services.insert(key, service);
+        }
+    }
+
+    /// A Secret that can't be read, such as an encrypted one, is treated as unknown.
+    fn add_secret(&mut self, key: ObjectKey, object: &Value) {
+        if let Ok(secret) = read(object) {
+            self.secrets.insert(key, secret_data(secret));
+        }
+    }
+
+    /// Two different definitions are merged, unless they can be the controller's.
+    fn add_config_map(&mut self, key: ObjectKey, mut object: Value) -> Result<(), String> {
+        quote_scalars(object.get_mut("data"));
+        let mut map: ConfigMap = typed(&object, "ConfigMap", &key)?;
+        if let Some(earlier) = self.config_maps.remove(&key)
+            && earlier.data != map.data
+        {
+            if is_controller_config(&key.name, earlier.metadata.labels.as_ref()) {
+                return Err(duplicate("ConfigMap", &key));
+            }
+            let mut merged = earlier.data.unwrap_or_default();
+            merged.extend(map.data.unwrap_or_default());
+            map.data = Some(merged);
+        }
+        self.config_maps.insert(key, map);
+        Ok(())
+    }
+
     /// The Secrets whose content decides how an Ingress is converted.
     pub fn referenced_secrets(&self) -> BTreeSet<ObjectKey> {
-        let of = |ingress: &Ingress| {
-            let named = |name| ingress.annotation(name).and_then(|text| ingress.reference(text));
-            let users = named("auth-secret");
-            [
-                users.as_ref().map(converted_secret),
-                users,
-                named("auth-tls-secret"),
-                named("proxy-ssl-secret"),
-            ]
-        };
-        self.ingresses.values().flat_map(of).flatten().collect()
+        let mut secrets = BTreeSet::new();
+        for ingress in self.ingresses.values() {
+            let secret_in = |annotation| ingress.reference(ingress.annotation(annotation)?);
+            if let Some(users) = secret_in("auth-secret") {
+                secrets.insert(converted_secret(&users));
+                secrets.insert(users);
+            }
+            secrets.extend(secret_in("auth-tls-secret"));
+            secrets.extend(secret_in("proxy-ssl-secret"));
+        }
+        secrets
     }
 
     /// The Service and port number of `backend`; `None` if they are unknown.
@@ -170,11 +188,10 @@ impl Input {
     /// The name that a Service of type ExternalName points to.
     pub(crate) fn external_name(&self, service: &ObjectKey) -> Option<String> {
         let spec = self.services.get(service)?.spec.as_ref()?;
-        let name = spec
-            .external_name
-            .as_ref()
-            .filter(|_| spec.type_.as_deref() == Some("ExternalName"))?;
-        Some(name.trim_end_matches('.').to_owned())
+        if spec.type_.as_deref() != Some("ExternalName") {
+            return None;
+        }
+        Some(spec.external_name.as_ref()?.trim_end_matches('.').to_owned())
     }
 
     /// The Ingresses to convert by class, in the order in which ingress-nginx merges them.
@@ -183,38 +200,42 @@ impl Input {
         options: &Options,
         summary: &mut Summary,
     ) -> Result<BTreeMap<&str, Vec<&Ingress>>, SelectionError> {
-        let mut classes: BTreeMap<&str, Vec<&Ingress>> = BTreeMap::new();
-        for ingress in self.ingresses.values() {
-            classes
-                .entry(ingress.class.as_deref().unwrap_or_else(|| self.default_class()))
-                .or_default()
-                .push(ingress);
-        }
-        classes.retain(|class, ingresses| {
+        let mut selected = BTreeMap::new();
+        for (class, mut ingresses) in self.ingresses_by_class() {
             let is_wanted = match &options.ingress_class {
                 Some(wanted) => wanted == class,
-                None => self.is_of_nginx(class, ingresses),
+                None => self.is_nginx_class(class, &ingresses),
             };
-            let why = format!("its class is {class}; to convert it, pass --ingress-class {class}");
-            summary.skipped.extend(
+            if is_wanted {
                 ingresses
-                    .iter()
-                    .filter(|_| !is_wanted)
-                    .map(|it| (it.key.to_string(), why.clone())),
-            );
-            is_wanted
-        });
-        for ingresses in classes.values_mut() {
-            ingresses.sort_by_key(|it| (it.created.unwrap_or(i64::MAX), Reverse(it.key.to_string())));
+                    .sort_by_key(|ingress| (ingress.created.unwrap_or(i64::MAX), Reverse(ingress.key.to_string())));
+                selected.insert(class, ingresses);
+            } else {
+                for ingress in ingresses {
+                    let why = format!("its class is {class}; to convert it, pass --ingress-class {class}");
+                    summary.skipped.insert(ingress.key.to_string(), why);
+                }
+            }
         }
-        let is_converted = |key: &ObjectKey| classes.values().flatten().any(|it| it.key == *key);
-        if classes.is_empty() {
+
+        if selected.is_empty() {
             return Err(SelectionError::NoIngresses(summary.skipped.len()));
         }
-        if let Some(unknown) = options.allow_unprotected.iter().find(|key| !is_converted(key)) {
-            return Err(SelectionError::UnknownIngress(unknown.clone()));
+        for key in &options.allow_unprotected {
+            if !selected.values().flatten().any(|ingress| ingress.key == *key) {
+                return Err(SelectionError::UnknownIngress(key.clone()));
+            }
         }
-        Ok(classes)
+        Ok(selected)
+    }
+
+    fn ingresses_by_class(&self) -> BTreeMap<&str, Vec<&Ingress>> {
+        let mut classes: BTreeMap<&str, Vec<&Ingress>> = BTreeMap::new();
+        for ingress in self.ingresses.values() {
+            let class = ingress.class.as_deref().unwrap_or_else(|| self.default_class());
+            classes.entry(class).or_default().push(ingress);
+        }
+        classes
     }
 
     fn default_class(&self) -> &str {
@@ -228,20 +249,19 @@ impl Input {
             .map_or(DEFAULT_CLASS, |(name, _)| name)
     }
 
-    fn is_of_nginx(&self, class: &str, ingresses: &[&Ingress]) -> bool {
-        let is_annotated = || {
-            ingresses
-                .iter()
-                .flat_map(|it| it.annotations.keys())
-                .any(|it| it.starts_with(PREFIX))
-        };
-        match self
+    /// Whether ingress-nginx serves `class`, judging by its controller, its name and the annotations of `ingresses`.
+    fn is_nginx_class(&self, class: &str, ingresses: &[&Ingress]) -> bool {
+        let is_annotated = ingresses
+            .iter()
+            .flat_map(|ingress| ingress.annotations.keys())
+            .any(|name| name.starts_with(PREFIX));
+        let controller = self
             .classes
             .get(class)
-            .and_then(|class| class.spec.as_ref()?.controller.as_ref())
-        {
-            Some(controller) => controller.starts_with("k8s.io/") && (controller.contains("nginx") || is_annotated()),
-            None => class.contains("nginx") || is_annotated(),
+            .and_then(|class| class.spec.as_ref()?.controller.as_ref());
+        match controller {
+            Some(controller) => controller.starts_with("k8s.io/") && (controller.contains("nginx") || is_annotated),
+            None => class.contains("nginx") || is_annotated,
         }
     }
 
@@ -251,34 +271,51 @@ impl Input {
         class: &str,
         options: &Options,
     ) -> Result<Option<BTreeMap<String, String>>, SelectionError> {
-        let data = |map: &ConfigMap| map.data.clone().unwrap_or_default();
-        if let Some(key) = &options.controller_config {
-            let named = self
-                .config_maps
-                .get(key)
-                .ok_or_else(|| SelectionError::MissingConfig(key.clone()))?;
-            return Ok(Some(data(named)));
-        }
-        let label = |map: &ConfigMap, name| map.metadata.labels.as_ref()?.get(name).cloned();
-        let mut found: Vec<_> = self
+        let map = match &options.controller_config {
+            Some(key) => match self.config_maps.get(key) {
+                Some(map) => Some(map),
+                None => return Err(SelectionError::MissingConfig(key.clone())),
+            },
+            None => self.find_controller_config(class)?,
+        };
+        Ok(map.map(|map| map.data.clone().unwrap_or_default()))
+    }
+
+    /// The only ConfigMap that looks like a controller's. One from the Helm release of `class` takes precedence.
+    fn find_controller_config(&self, class: &str) -> Result<Option<&ConfigMap>, SelectionError> {
+        let mut candidates: Vec<_> = self
             .config_maps
             .iter()
             .filter(|(key, map)| is_controller_config(&key.name, map.metadata.labels.as_ref()))
             .collect();
-        let release = self
-            .classes
-            .get(class)
-            .and_then(|class| class.metadata.labels.as_ref()?.get(RELEASE_LABEL));
-        let is_of_release = |map: &ConfigMap| release.is_some() && label(map, RELEASE_LABEL).as_ref() == release;
-        if found.iter().any(|(_, map)| is_of_release(map)) {
-            found.retain(|(_, map)| is_of_release(map));
+
+        if let Some(class) = self.classes.get(class)
+            && let Some(release) = helm_release(&class.metadata)
+        {
+            let is_in_release = |map: &ConfigMap| helm_release(&map.metadata) == Some(release);
+            if candidates.iter().any(|(_, map)| is_in_release(map)) {
+                candidates.retain(|(_, map)| is_in_release(map));
+            }
         }
-        if found.len() > 1 {
-            let keys = found.into_iter().map(|(key, _)| key.clone()).collect();
+
+        if candidates.len() > 1 {
+            let keys = candidates.into_iter().map(|(key, _)| key.clone()).collect();
             return Err(SelectionError::SeveralConfigs(class.to_owned(), keys));
         }
-        Ok(found.first().map(|(_, map)| data(map)))
+        Ok(candidates.first().map(|(_, map)| *map))
     }
+}
+
+fn helm_release(metadata: &ObjectMeta) -> Option<&String> {
+    metadata.labels.as_ref()?.get(RELEASE_LABEL)
+}
+
+fn object_key(object: &Value, default_namespace: &str) -> ObjectKey {
+    let namespace = match text_at(object, "/metadata/namespace") {
+        "" => default_namespace,
+        namespace => namespace,
+    };
+    ObjectKey::new(namespace, text_at(object, "/metadata/name"))
 }
 
 /// The Secret that has the users of `original` in Envoy's format.
@@ -290,7 +327,7 @@ pub(crate) fn converted_secret(original: &ObjectKey) -> ObjectKey {
 pub fn is_controller_config(name: &str, labels: Option<&BTreeMap<String, String>>) -> bool {
     let application = labels.and_then(|labels| labels.get("app.kubernetes.io/name"));
     let is_of_controller = |text: &str| text.contains("nginx") && text.contains("ingress");
-    let is_named = is_of_controller(name) || application.is_some_and(|it| is_of_controller(it));
+    let is_named = is_of_controller(name) || application.is_some_and(|label| is_of_controller(label));
     name == "nginx-configuration" || name == "ingress-nginx" || (is_named && name.ends_with("controller"))
 }
 
@@ -306,25 +343,20 @@ fn typed<T: DeserializeOwned>(object: &Value, kind: &str, key: &ObjectKey) -> Re
 }
 
 fn secret_data(secret: Secret) -> BTreeMap<String, Vec<u8>> {
-    let encoded = secret.data.into_iter().flatten().map(|(key, value)| (key, value.0));
-    encoded
-        .chain(
-            secret
-                .string_data
-                .into_iter()
-                .flatten()
-                .map(|(key, value)| (key, value.into_bytes())),
-        )
-        .collect()
+    let mut data = BTreeMap::new();
+    for (key, value) in secret.data.unwrap_or_default() {
+        data.insert(key, value.0);
+    }
+    for (key, value) in secret.string_data.unwrap_or_default() {
+        data.insert(key, value.into_bytes());
+    }
+    data
 }
 
 /// Turns the numbers, booleans and nulls of a map into strings, as the templates that leave them unquoted intend.
 fn quote_scalars(map: Option<&mut Value>) {
-    for value in map
-        .and_then(Value::as_object_mut)
-        .into_iter()
-        .flat_map(|map| map.values_mut())
-    {
+    let Some(Value::Object(map)) = map else { return };
+    for value in map.values_mut() {
         match value {
             Value::Bool(_) | Value::Number(_) => *value = value.to_string().into(),
             Value::Null => *value = "".into(),

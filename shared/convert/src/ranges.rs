@@ -41,8 +41,8 @@ impl fmt::Display for Range {
 fn network(address: IpAddr, length: u8) -> IpAddr {
     let length = u32::from(length);
     match address {
-        IpAddr::V4(it) => Ipv4Addr::from_bits(it.to_bits() & !u32::MAX.checked_shr(length).unwrap_or(0)).into(),
-        IpAddr::V6(it) => Ipv6Addr::from_bits(it.to_bits() & !u128::MAX.checked_shr(length).unwrap_or(0)).into(),
+        IpAddr::V4(v4) => Ipv4Addr::from_bits(v4.to_bits() & !u32::MAX.checked_shr(length).unwrap_or(0)).into(),
+        IpAddr::V6(v6) => Ipv6Addr::from_bits(v6.to_bits() & !u128::MAX.checked_shr(length).unwrap_or(0)).into(),
     }
 }
 
@@ -51,5 +51,5 @@ pub(crate) fn ranges<'a>(items: impl Iterator<Item = &'a str>) -> Option<Vec<Ran
     let mut ranges: Vec<Range> = items.map(Range::parse).collect::<Option<_>>()?;
     ranges.sort();
     ranges.dedup();
-    Some(ranges).filter(|ranges| !ranges.is_empty())
+    (!ranges.is_empty()).then_some(ranges)
 }

@@ -46,9 +46,8 @@ impl Notes {
     /// Adds to the note of `subject`, which keeps the treatment that needs the most attention.
     fn add(&mut self, subject: &str, treatment: Treatment, detail: &str, needs_decision: bool, returns_500: bool) {
         if !self.has(subject) {
-            let subject = subject.to_owned();
             self.0.push(Note {
-                subject,
+                subject: subject.to_owned(),
                 treatment,
                 details: Vec::new(),
                 needs_decision,
@@ -59,7 +58,7 @@ impl Notes {
             note.treatment = note.treatment.max(treatment);
             note.needs_decision |= needs_decision;
             note.returns_500 |= returns_500;
-            if !detail.is_empty() && !note.details.iter().any(|it| it == detail) {
+            if !detail.is_empty() && !note.details.iter().any(|known| known == detail) {
                 note.details.push(detail.to_owned());
             }
         }
@@ -139,7 +138,7 @@ pub struct Summary {
 impl Summary {
     /// Whether someone has to act before the switch.
     pub fn needs_decision(&self) -> bool {
-        self.controller.need_decision() || self.ingresses.values().any(|it| it.notes.need_decision())
+        self.controller.need_decision() || self.ingresses.values().any(|ingress| ingress.notes.need_decision())
     }
 
     pub(crate) fn add_ingress(&mut self, key: &ObjectKey, class: &str, notes: Notes) {
@@ -152,7 +151,7 @@ impl Summary {
         );
     }
 
-    pub(crate) fn of(&mut self, ingress: &ObjectKey) -> &mut Notes {
+    pub(crate) fn notes_for(&mut self, ingress: &ObjectKey) -> &mut Notes {
         &mut self.ingresses.entry(ingress.to_string()).or_default().notes
     }
 

@@ -24,14 +24,25 @@ pub(crate) fn list(text: &str) -> impl Iterator<Item = &str> {
     text.split(',').map(str::trim).filter(|item| !item.is_empty())
 }
 
+/// Whether `name` starts with one of `beginnings`, which are separated by spaces.
+pub(crate) fn starts_with_any(name: &str, beginnings: &str) -> bool {
+    beginnings.split(' ').any(|beginning| name.starts_with(beginning))
+}
+
+/// The text in the first row of `table` that lists a beginning of `name`.
+pub(crate) fn look_up_by_beginning(table: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
+    let (_, text) = table.iter().find(|(beginnings, _)| starts_with_any(name, beginnings))?;
+    Some(*text)
+}
+
 /// Whether `name` is a header name that policies accept.
 pub(crate) fn is_header_name(name: &str) -> bool {
-    (1..=256).contains(&name.len()) && name.chars().all(|it| it.is_ascii_alphanumeric() || "-_".contains(it))
+    (1..=256).contains(&name.len()) && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
 }
 
 /// Whether Gateway API accepts `value` for a header: printable ASCII, with single spaces between words.
 pub(crate) fn is_header_value(value: &str) -> bool {
-    let is_word = |word: &str| !word.is_empty() && word.chars().all(|it| it.is_ascii_graphic());
+    let is_word = |word: &str| !word.is_empty() && word.chars().all(|c| c.is_ascii_graphic());
     value.len() <= 4096 && value.split(' ').all(is_word)
 }
 

@@ -53,9 +53,9 @@ fn config(data: Value) -> Value {
 
 fn try_convert(objects: &[Value], options: &Options) -> Result<Conversion, SelectionError> {
     let mut input = Input::default();
-    objects
-        .iter()
-        .for_each(|object| input.add(object.clone(), "default").unwrap());
+    for object in objects {
+        input.add(object.clone(), "default").unwrap();
+    }
     convert(&input, options)
 }
 
@@ -74,7 +74,7 @@ fn assert_holds(proof: &Proof) {
     let unexplained: Vec<_> = proof
         .differences
         .iter()
-        .filter(|it| it.known.is_none())
+        .filter(|difference| difference.known.is_none())
         .take(3)
         .collect();
     assert!(proof.holds(), "{unexplained:#?}\n{:#?}", proof.invalid);
@@ -92,9 +92,9 @@ fn outcome(conversion: &Conversion, url: &str) -> String {
     let probes = conversion
         .probes
         .iter()
-        .filter(|it| it.request.url() == url && it.request.headers.is_empty());
+        .filter(|probe| probe.request.url() == url && probe.request.headers.is_empty());
     let probe = probes
-        .max_by_key(|it| it.request.from)
+        .max_by_key(|probe| probe.request.from)
         .unwrap_or_else(|| panic!("no request for {url}"));
     if probe.prediction.outcome == Outcome::Closed {
         "500".to_owned()
@@ -107,7 +107,7 @@ fn note<'c>(conversion: &'c Conversion, name: &str, subject: &str) -> &'c Note {
     let notes = &conversion.summary.ingresses[&format!("{name}/{name}")].notes.0;
     notes
         .iter()
-        .find(|it| it.subject == subject)
+        .find(|note| note.subject == subject)
         .unwrap_or_else(|| panic!("no {subject} in {notes:#?}"))
 }
 
@@ -153,8 +153,8 @@ fn unconvertible_protection_returns_500_until_the_flag_names_its_ingress() {
             conversion
                 .manifests
                 .iter()
-                .flat_map(|it| &it.comments)
-                .any(|it| it.starts_with("Returns 500"))
+                .flat_map(|manifest| &manifest.comments)
+                .any(|comment| comment.starts_with("Returns 500"))
         );
         for (allowed, is_closed) in [("other", true), ("app", false)] {
             let options = Options {
@@ -251,7 +251,7 @@ fn host_with_client_certificates_shares_no_route() {
     let hostnames = conversion
         .manifests
         .iter()
-        .filter_map(|it| it.object["spec"]["hostnames"].as_array());
+        .filter_map(|manifest| manifest.object["spec"]["hostnames"].as_array());
     assert_eq!(Vec::from_iter(hostnames.map(Vec::len)), [1, 1]);
 }
 
@@ -267,7 +267,7 @@ fn second_definition_of_an_ingress_or_the_config_map_is_an_error() {
     ] {
         let mut input = Input::default();
         assert_eq!(
-            [first.clone(), first, second].map(|it| input.add(it, "default").is_ok()),
+            [first.clone(), first, second].map(|object| input.add(object, "default").is_ok()),
             [true, true, false]
         );
     }
@@ -310,7 +310,7 @@ fn auth_url_on_a_converted_host_goes_to_its_service() {
     let policy = conversion
         .manifests
         .iter()
-        .find(|it| it.object["kind"] == "SecurityPolicy")
+        .find(|manifest| manifest.object["kind"] == "SecurityPolicy")
         .unwrap();
     let expected =
         json!({"backendRefs": [{"name": "login", "namespace": "login", "port": 80}], "pathOverride": "/check"});
@@ -438,7 +438,7 @@ fn more_paths_and_hosts_than_a_route_holds_are_split() {
         conversion
             .manifests
             .iter()
-            .filter(|it| it.object["kind"] == kind)
+            .filter(|manifest| manifest.object["kind"] == kind)
             .count()
     };
     assert_eq!((count("ListenerSet"), count("HTTPRoute")), (2, 8));
@@ -608,7 +608,9 @@ proptest! {
         let conversion = try_convert(&objects, &options).unwrap();
         assert_holds(&proof_of(&conversion));
         for (index, (_, annotations, _, _)) in generated.iter().enumerate() {
-            annotations.iter().for_each(|(name, _)| _ = note(&conversion, &format!("i{index}"), name));
+            for (name, _) in annotations {
+                note(&conversion, &format!("i{index}"), name);
+            }
         }
     }
 }

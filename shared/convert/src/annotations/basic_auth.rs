@@ -26,62 +26,70 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<B
             .notes
             .approximated("auth-realm", "Envoy uses the URL as the realm");
     }
-    let original = match (kind, secret) {
+
+    let why = match (kind, secret) {
         (None, None) => return None,
-        (Some("basic"), Some(secret)) => secret,
-        (Some("digest"), _) => {
-            annotations.close(
-                "auth-type",
-                "Envoy has no digest authentication; use basic authentication or OIDC",
-            );
-            return None;
-        }
-        _ => {
-            annotations.close(
-                "auth-type",
-                "basic authentication needs `auth-type: basic` and auth-secret; set both",
-            );
-            return None;
-        }
+        (Some("basic"), Some(secret)) => return convert_secret(annotations, input, &secret, has_key_per_user),
+        (Some("digest"), _) => "Envoy has no digest authentication; use basic authentication or OIDC",
+        _ => "basic authentication needs `auth-type: basic` and auth-secret; set both",
     };
-    let secret = converted_secret(&original);
-    let is_ready = |key: &&ObjectKey| {
-        input
-            .secrets
-            .get(key)
-            .and_then(|data| data.get(USERS_KEY))
-            .is_some_and(|it| htpasswd::read(it).is_ok())
-    };
-    if let Some(ready) = [&secret, &original].into_iter().find(is_ready) {
-        return Some(BasicAuth {
-            secret: ready.clone(),
-            new_users: None,
-        });
-    }
-    let users = input.secrets.get(&original).map(|data| match has_key_per_user {
-        true => data
-            .iter()
-            .flat_map(|(user, hash)| [user.as_bytes(), b":", hash, b"\n"].concat())
-            .collect(),
-        false => data.get("auth").cloned().unwrap_or_default(),
-    });
-    let why = match users.map(|users| htpasswd::read(&users)) {
-        Some(Ok(users)) => {
-            annotations.notes.approximated(
-                "auth-secret",
-                &format!("its password hashes are copied to Secret {secret}"),
-            );
+    annotations.close("auth-type", why);
+    None
+}
+
+/// Finds or makes a Secret with the users of `original` in Envoy's format. Without one, the Ingress is closed.
+fn convert_secret(
+    annotations: &mut Annotations<'_>,
+    input: &Input,
+    original: &ObjectKey,
+    has_key_per_user: bool,
+) -> Option<BasicAuth> {
+    let secret = converted_secret(original);
+    for existing in [&secret, original] {
+        if has_users_for_envoy(input, existing) {
             return Some(BasicAuth {
-                secret,
-                new_users: Some(users),
+                secret: existing.clone(),
+                new_users: None,
             });
         }
-        Some(Err(why)) => format!("Secret {original}: {why}"),
-        None => format!("Secret {original} isn't in the input, and Envoy supports only hashes from `htpasswd -s`"),
+    }
+
+    match read_users(input, original, has_key_per_user) {
+        Ok(users) => {
+            let difference = format!("its password hashes are copied to Secret {secret}");
+            annotations.notes.approximated("auth-secret", &difference);
+            Some(BasicAuth {
+                secret,
+                new_users: Some(users),
+            })
+        }
+        Err(why) => {
+            let why = format!("{why}; put such hashes in the key {USERS_KEY} of Secret {secret}, and convert again");
+            annotations.close("auth-secret", &why);
+            None
+        }
+    }
+}
+
+/// Whether a SecurityPolicy can use `secret` as it is.
+fn has_users_for_envoy(input: &Input, secret: &ObjectKey) -> bool {
+    let users = input.secrets.get(secret).and_then(|data| data.get(USERS_KEY));
+    users.is_some_and(|users| htpasswd::read(users).is_ok())
+}
+
+/// The users that nginx reads from `secret`, as a password file for Envoy.
+fn read_users(input: &Input, secret: &ObjectKey, has_key_per_user: bool) -> Result<String, String> {
+    let Some(data) = input.secrets.get(secret) else {
+        return Err(format!(
+            "Secret {secret} isn't in the input, and Envoy supports only hashes from `htpasswd -s`"
+        ));
     };
-    annotations.close(
-        "auth-secret",
-        &format!("{why}; put such hashes in the key {USERS_KEY} of Secret {secret}, and convert again"),
-    );
-    None
+    let file: Vec<u8> = if has_key_per_user {
+        data.iter()
+            .flat_map(|(user, hash)| [user.as_bytes(), b":", hash, b"\n"].concat())
+            .collect()
+    } else {
+        data.get("auth").cloned().unwrap_or_default()
+    };
+    htpasswd::read(&file).map_err(|why| format!("Secret {secret}: {why}"))
 }

@@ -33,6 +33,7 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<C
         }
         _ => {}
     }
+
     let rules = &annotations.ingress.rules;
     if rules.is_empty() || rules.iter().any(|rule| rule.host.is_empty()) {
         let why = "rules without a host share their listener with other hosts; give each rule a host";
@@ -40,6 +41,21 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<C
         annotations.ignore("auth-tls-", "auth-tls-secret isn't converted");
         return None;
     }
+
+    note_differences(annotations);
+    let data = input.secrets.get(&secret);
+    if data.is_none() {
+        let unknown = format!("Secret {secret} isn't in the input; if it has ca.crl, add it and convert again");
+        annotations.notes.approximated("auth-tls-secret", &unknown);
+    }
+    Some(ClientCertificates {
+        has_crl: data.is_some_and(|data| data.contains_key("ca.crl")),
+        secret,
+    })
+}
+
+/// Notes how Envoy's verification differs from nginx's. A check of the subject closes the hosts.
+fn note_differences(annotations: &mut Annotations<'_>) {
     if annotations.take("auth-tls-match-cn").is_some() {
         let why = "Envoy doesn't match the subject; use tls.clientValidation.subjectAltNames of a ClientTrafficPolicy";
         annotations.close_scope(Closure::Hosts, "auth-tls-match-cn", why);
@@ -64,13 +80,4 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<C
     let difference = "a client without a valid certificate fails in the handshake, plain HTTP is always redirected, and the \
                       backend gets no ssl-client-* headers";
     annotations.notes.approximated("auth-tls-secret", difference);
-    let data = input.secrets.get(&secret);
-    if data.is_none() {
-        let unknown = format!("Secret {secret} isn't in the input; if it has ca.crl, add it and convert again");
-        annotations.notes.approximated("auth-tls-secret", &unknown);
-    }
-    Some(ClientCertificates {
-        has_crl: data.is_some_and(|data| data.contains_key("ca.crl")),
-        secret,
-    })
 }

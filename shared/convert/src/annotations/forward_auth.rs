@@ -36,98 +36,125 @@ pub(crate) struct ForwardAuth {
     pub(crate) sign_in: Option<String>,
 }
 
-pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<ForwardAuth> {
-    let own = annotations.take_own("auth-url");
-    let is_global = annotations.flag("enable-global-auth", true) && own.is_none();
-    let url = own.or_else(|| annotations.global("global-auth-url").filter(|_| is_global))?;
-    let subject = |name: &str| {
-        if is_global {
-            format!("global-{name}")
-        } else {
-            name.to_owned()
+/// Where the settings of forward authentication come from.
+#[derive(Clone, Copy)]
+enum Origin {
+    Annotations,
+    /// Its keys have the names of the annotations, with `global-` before them.
+    ConfigMap,
+}
+
+impl Origin {
+    /// The name that the setting of the annotation `name` has here.
+    fn subject(self, name: &str) -> String {
+        match self {
+            Self::Annotations => name.to_owned(),
+            Self::ConfigMap => format!("global-{name}"),
         }
-    };
-    let mut take = |name: &str| {
-        if is_global {
-            annotations.global(&subject(name))
-        } else {
-            annotations.take_own(name)
-        }
-    };
-    let [method, headers, sign_in, parameter, snippet, cache] = [
-        "method",
-        "response-headers",
-        "signin",
-        "signin-redirect-param",
-        "snippet",
-        "cache-key",
-    ]
-    .map(|name| take(&format!("auth-{name}")));
-    if method.is_some() {
-        annotations
-            .notes
-            .approximated(&subject("auth-method"), "Envoy uses the method of the client's request");
     }
-    if cache.is_some() {
-        annotations
-            .notes
-            .approximated(&subject("auth-cache-key"), "Envoy asks the service for every request");
+
+    fn take<'a>(self, annotations: &mut Annotations<'a>, name: &str) -> Option<&'a str> {
+        match self {
+            Self::Annotations => annotations.take_own(name),
+            Self::ConfigMap => annotations.global(&self.subject(name)),
+        }
+    }
+}
+
+pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<ForwardAuth> {
+    let own_url = annotations.take_own("auth-url");
+    let allows_global = annotations.flag("enable-global-auth", true);
+    let (origin, url) = match own_url {
+        Some(url) => (Origin::Annotations, url),
+        None if allows_global => (Origin::ConfigMap, annotations.global("global-auth-url")?),
+        None => return None,
+    };
+
+    let headers = origin.take(annotations, "auth-response-headers");
+    let sign_in_url = origin.take(annotations, "auth-signin");
+    let sign_in_parameter = origin.take(annotations, "auth-signin-redirect-param").unwrap_or("rd");
+    read_request_settings(annotations, origin);
+
+    let response_headers: Vec<String> = list(headers.unwrap_or_default()).map(str::to_owned).collect();
+    if !response_headers.iter().all(|name| is_header_name(name)) {
+        annotations.close(
+            &origin.subject("auth-response-headers"),
+            "it isn't a list of header names; correct it",
+        );
+        return None;
+    }
+
+    if let Some(url) = sign_in_url {
+        note_sign_in(annotations, &origin.subject("auth-signin"), url);
+    }
+
+    let subject = origin.subject("auth-url");
+    let endpoint = match endpoint(url, annotations, input) {
+        Ok(endpoint) => endpoint,
+        Err(why) => {
+            annotations.close(&subject, &why);
+            return None;
+        }
+    };
+    note_service_differences(annotations, &subject, &endpoint.path);
+
+    Some(ForwardAuth {
+        response_headers,
+        sign_in: sign_in_url.map(|url| sign_in_location(url, sign_in_parameter)),
+        ..endpoint
+    })
+}
+
+/// Reads the settings that change the request to the authorization service.
+fn read_request_settings(annotations: &mut Annotations<'_>, origin: Origin) {
+    for (name, difference) in [
+        ("auth-method", "Envoy uses the method of the client's request"),
+        ("auth-cache-key", "Envoy asks the service for every request"),
+    ] {
+        if origin.take(annotations, name).is_some() {
+            annotations.notes.approximated(&origin.subject(name), difference);
+        }
     }
     if annotations.take_own("auth-proxy-set-headers").is_some() {
         let why = "the service may decide by these headers; set them with headers.earlyRequestHeaders of a \
                    ClientTrafficPolicy, and list them in extAuth.headersToExtAuth";
         annotations.close("auth-proxy-set-headers", why);
     }
-    if let Some(snippet) = snippet {
-        read_snippet(annotations, &subject("auth-snippet"), snippet);
+    if let Some(snippet) = origin.take(annotations, "auth-snippet") {
+        read_snippet(annotations, &origin.subject("auth-snippet"), snippet);
     }
-    let response_headers: Vec<String> = list(headers.unwrap_or_default()).map(str::to_owned).collect();
-    if !response_headers.iter().all(|name| is_header_name(name)) {
-        annotations.close(
-            &subject("auth-response-headers"),
-            "it isn't a list of header names; correct it",
+}
+
+/// Notes how the redirect to the sign-in page at `url` differs.
+fn note_sign_in(annotations: &mut Annotations<'_>, subject: &str, url: &str) {
+    let difference = "the original URL isn't escaped, so its query can be cut at the first &";
+    annotations.notes.approximated(subject, difference);
+    if variables::format(url) != Some(variables::format_leniently(url)) {
+        annotations.notes.not_converted(
+            subject,
+            "a variable or character that Envoy can't use is left out; edit the Location",
         );
-        return None;
     }
-    let sign_in = sign_in.map(|url| {
-        let difference = "the original URL isn't escaped, so its query can be cut at the first &";
-        annotations.notes.approximated(&subject("auth-signin"), difference);
-        if variables::format(url) != Some(variables::format_leniently(url)) {
-            annotations.notes.not_converted(
-                &subject("auth-signin"),
-                "a variable or character that Envoy can't use is left out; edit the Location",
-            );
-        }
-        sign_in_location(url, parameter.unwrap_or("rd"))
-    });
-    let name = subject("auth-url");
-    let endpoint = endpoint(url, annotations, input)
-        .inspect_err(|why| annotations.close(&name, why))
-        .ok()?;
+}
+
+/// Notes how Envoy's exchange with the service at `path` differs.
+fn note_service_differences(annotations: &mut Annotations<'_>, subject: &str, path: &str) {
     let difference = "only 200 allows a request; the service gets the client's method and Host, and only the listed headers; \
                       its Set-Cookie doesn't reach an admitted client";
-    annotations.notes.approximated(&name, difference);
-    if endpoint
-        .path
-        .split('?')
-        .next()
-        .is_some_and(|path| path.ends_with("/oauth2/auth"))
-    {
+    annotations.notes.approximated(subject, difference);
+    if without_query(path).ends_with("/oauth2/auth") {
         let closest = "oauth2-proxy allows with 202, so signed-in users are refused; run it with --upstream=static://200 \
                        and set pathOverride to /, or use oidc of a SecurityPolicy";
-        annotations.notes.not_converted(&name, closest);
+        annotations.notes.not_converted(subject, closest);
     }
-    Some(ForwardAuth {
-        response_headers,
-        sign_in,
-        ..endpoint
-    })
+}
+
+fn without_query(target: &str) -> &str {
+    target.split_once('?').map_or(target, |(path, _)| path)
 }
 
 /// The Service behind `url`. Envoy sends the client's Host, so a server that selects by Host could admit everyone.
 fn endpoint(url: &str, annotations: &Annotations<'_>, input: &Input) -> Result<ForwardAuth, String> {
-    let ingress = annotations.ingress;
-    let has_global_auth = annotations.global("global-auth-url").is_some();
     let Url {
         is_secure,
         host,
@@ -142,83 +169,139 @@ fn endpoint(url: &str, annotations: &Annotations<'_>, input: &Input) -> Result<F
     } else {
         format!("/{rest}")
     };
-    let in_cluster = match host.trim_end_matches('.').split('.').collect::<Vec<_>>().as_slice() {
+
+    if let Some(service) = cluster_service(&host, annotations.ingress, input) {
+        return Ok(ForwardAuth {
+            service,
+            port: port.unwrap_or(if is_secure { 443 } else { 80 }),
+            uses_tls: is_secure,
+            path,
+            response_headers: Vec::new(),
+            sign_in: None,
+        });
+    }
+
+    let is_controller_port = matches!(port, None | Some(80 | 443));
+    if is_controller_port && let Some((service, port)) = service_behind_controller(&host, &path, annotations, input) {
+        return Ok(ForwardAuth {
+            service,
+            port,
+            uses_tls: false,
+            path,
+            response_headers: Vec::new(),
+            sign_in: None,
+        });
+    }
+
+    Err(format!(
+        "Envoy can't send {host} as the Host; use the service's address in the cluster \
+         (NAME.NAMESPACE.svc), or add the Ingress of {host} to the input"
+    ))
+}
+
+/// The Service whose DNS name in the cluster is `host`.
+fn cluster_service(host: &str, ingress: &Ingress, input: &Input) -> Option<ObjectKey> {
+    let labels: Vec<&str> = host.trim_end_matches('.').split('.').collect();
+    match labels.as_slice() {
         [name, namespace, "svc", ..] => ingress.reference(&format!("{namespace}/{name}")),
-        [name, namespace] => Some(ObjectKey::new(namespace, name)).filter(|key| input.services.contains_key(key)),
-        _ => None,
-    };
-    let (service, port, uses_tls) = match in_cluster {
-        Some(service) => (service, port.unwrap_or(if is_secure { 443 } else { 80 }), is_secure),
-        None => {
-            let is_own = ["$host", "$http_host", "$best_http_host"].contains(&host.as_str());
-            let hosts = if is_own {
-                ingress.rules.iter().map(|rule| &rule.host).collect()
-            } else {
-                vec![&host]
-            };
-            let mut services = hosts.into_iter().map(|host| {
-                published_service(host, &path, has_global_auth, input).filter(|_| matches!(port, None | Some(80 | 443)))
-            });
-            let first = services
-                .next()
-                .flatten()
-                .filter(|first| services.all(|it| it.as_ref() == Some(first)));
-            let (service, port) = first.ok_or_else(|| {
-                format!(
-                    "Envoy can't send {host} as the Host; use the service's address in the cluster \
-                     (NAME.NAMESPACE.svc), or add the Ingress of {host} to the input"
-                )
-            })?;
-            (service, port, false)
+        // Two labels can also be a public domain, so the Service has to be in the input.
+        [name, namespace] => {
+            let service = ObjectKey::new(namespace, name);
+            input.services.contains_key(&service).then_some(service)
         }
-    };
-    Ok(ForwardAuth {
-        service,
-        port,
-        uses_tls,
-        path,
-        response_headers: Vec::new(),
-        sign_in: None,
-    })
+        _ => None,
+    }
+}
+
+/// The Service and port that the controller sends `path` of `host` to. If `host` is a variable for the request's host,
+/// all hosts of the Ingress have to lead to the same one.
+fn service_behind_controller(
+    host: &str,
+    path: &str,
+    annotations: &Annotations<'_>,
+    input: &Input,
+) -> Option<(ObjectKey, u16)> {
+    let has_global_auth = annotations.global("global-auth-url").is_some();
+    if !["$host", "$http_host", "$best_http_host"].contains(&host) {
+        return published_service(host, path, has_global_auth, input);
+    }
+
+    let (first_rule, other_rules) = annotations.ingress.rules.split_first()?;
+    let service = published_service(&first_rule.host, path, has_global_auth, input)?;
+    for rule in other_rules {
+        if published_service(&rule.host, path, has_global_auth, input)? != service {
+            return None;
+        }
+    }
+    Some(service)
 }
 
 /// The Service that an Ingress publishes `path` of `host` with, if it passes the request on unchanged and unchecked.
 fn published_service(host: &str, path: &str, has_global_auth: bool, input: &Input) -> Option<(ObjectKey, u16)> {
-    let path = path.split('?').next()?;
-    let matches = |it: &Path| {
-        let below = path.strip_prefix(it.path.trim_end_matches('/'));
-        if it.is_exact {
-            it.path == path
-        } else {
-            below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-        }
-    };
-    let of_host = input.ingresses.values().flat_map(|ingress| {
-        let rules = ingress.rules.iter().filter(|rule| rule.host == host);
-        rules.flat_map(|rule| &rule.paths).map(move |path| (ingress, path))
-    });
-    let all: Vec<_> = of_host.collect();
-    let has_any = |ingress: &Ingress, names: &str| names.split(' ').any(|name| ingress.annotation(name).is_some());
-    if all
-        .iter()
-        .any(|(it, _)| has_any(it, "use-regex rewrite-target server-snippet canary"))
-    {
+    let mut candidates = paths_of_host(host, input);
+    let changes_routing = ["use-regex", "rewrite-target", "server-snippet", "canary"];
+    if candidates.iter().any(|(ingress, _)| has_any(ingress, &changes_routing)) {
         return None;
     }
+
+    candidates.retain(|(_, candidate)| covers(candidate, without_query(path)));
     let rank = |path: &Path| (path.is_exact, path.path.len());
-    let matching = || all.iter().filter(|(_, it)| matches(it));
-    let (ingress, best) = matching().max_by_key(|(_, it)| rank(it))?;
-    let is_ambiguous = matching().any(|(_, it)| rank(it) == rank(best) && it.backend != best.backend);
-    if is_ambiguous || (has_global_auth && ingress.annotation("enable-global-auth") != Some("false")) {
+    let (ingress, best) = candidates.iter().max_by_key(|(_, candidate)| rank(candidate))?;
+    let is_ambiguous = candidates
+        .iter()
+        .any(|(_, other)| rank(other) == rank(best) && other.backend != best.backend);
+    if is_ambiguous || !forwards_unchanged(ingress, has_global_auth) {
         return None;
     }
-    let changes = "auth-url auth-type configuration-snippet upstream-vhost permanent-redirect temporal-redirect";
-    let is_plain = ingress
+    input.resolve(&best.backend)
+}
+
+/// The paths that all Ingresses have for `host`.
+fn paths_of_host<'i>(host: &str, input: &'i Input) -> Vec<(&'i Ingress, &'i Path)> {
+    let mut paths = Vec::new();
+    for ingress in input.ingresses.values() {
+        for rule in ingress.rules.iter().filter(|rule| rule.host == host) {
+            paths.extend(rule.paths.iter().map(|path| (ingress, path)));
+        }
+    }
+    paths
+}
+
+/// Whether the path of an Ingress matches the path of a request.
+fn covers(path: &Path, requested: &str) -> bool {
+    if path.is_exact {
+        return path.path == requested;
+    }
+    let below = requested.strip_prefix(path.path.trim_end_matches('/'));
+    below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+/// Whether `ingress` sends requests to its backend over plain HTTP, unchanged and without authentication.
+fn forwards_unchanged(ingress: &Ingress, has_global_auth: bool) -> bool {
+    let uses_global_auth = has_global_auth && ingress.annotation("enable-global-auth") != Some("false");
+    let uses_plain_http = ingress
         .annotation("backend-protocol")
-        .is_none_or(|it| it.eq_ignore_ascii_case("http"));
-    input
-        .resolve(&best.backend)
-        .filter(|_| is_plain && !has_any(ingress, changes))
+        .is_none_or(|protocol| protocol.eq_ignore_ascii_case("http"));
+    let changes_request = [
+        "auth-url",
+        "auth-type",
+        "configuration-snippet",
+        "upstream-vhost",
+        "permanent-redirect",
+        "temporal-redirect",
+    ];
+    !uses_global_auth && uses_plain_http && !has_any(ingress, &changes_request)
+}
+
+fn has_any(ingress: &Ingress, annotations: &[&str]) -> bool {
+    annotations.iter().any(|name| ingress.annotation(name).is_some())
+}
+
+/// Whether the listeners already give the header `name` this value.
+fn is_known_header(name: &str, value: &str) -> bool {
+    KNOWN_HEADERS
+        .iter()
+        .any(|(known, values)| known.eq_ignore_ascii_case(name) && values.contains(&value))
 }
 
 fn read_snippet(annotations: &mut Annotations<'_>, subject: &str, snippet: &str) {
@@ -226,13 +309,8 @@ fn read_snippet(annotations: &mut Annotations<'_>, subject: &str, snippet: &str)
         return annotations.close(subject, "it isn't valid nginx configuration");
     };
     for directive in directives {
-        let is_known = |name: &str, value: &str| {
-            KNOWN_HEADERS
-                .iter()
-                .any(|(known, values)| known.eq_ignore_ascii_case(name) && values.contains(&value))
-        };
         match directive.words().as_slice() {
-            ["proxy_set_header", name, value] if is_known(name, value) => annotations.notes.converted(subject),
+            ["proxy_set_header", name, value] if is_known_header(name, value) => annotations.notes.converted(subject),
             ["auth_request_set", variable, _] => {
                 annotations
                     .notes
@@ -249,13 +327,14 @@ fn read_snippet(annotations: &mut Annotations<'_>, subject: &str, snippet: &str)
 /// The Location of the redirect to `url`, which gets the original URL in `parameter` unless it has that already.
 fn sign_in_location(url: &str, parameter: &str) -> String {
     let location = variables::format_leniently(url);
-    let query = url.split_once('?').map(|(_, query)| query);
-    if query.is_some_and(|query| query.split('&').any(|it| it.split('=').next() == Some(parameter))) {
-        return location;
-    }
-    format!(
-        "{location}{}{}={ORIGINAL_URL}",
-        if query.is_some() { '&' } else { '?' },
-        variables::literal(parameter)
-    )
+    let separator = match url.split_once('?') {
+        Some((_, query)) if has_parameter(query, parameter) => return location,
+        Some(_) => '&',
+        None => '?',
+    };
+    format!("{location}{separator}{}={ORIGINAL_URL}", variables::literal(parameter))
+}
+
+fn has_parameter(query: &str, name: &str) -> bool {
+    query.split('&').any(|pair| pair.split('=').next() == Some(name))
 }

@@ -83,14 +83,17 @@ impl<'a> ConfiguredIngress<'a> {
         };
         remaining::note(&mut annotations, settings.canary.is_some());
         let (notes, closure) = annotations.finish();
-        (
-            Self {
-                ingress,
-                settings,
-                closure,
-            },
-            notes,
-        )
+        let configured = Self {
+            ingress,
+            settings,
+            closure,
+        };
+        (configured, notes)
+    }
+
+    /// Whether its server snippet can keep a request from the backends.
+    pub(crate) fn server_snippet_may_restrict(&self) -> bool {
+        self.settings.server_snippet.as_ref().is_some_and(Snippet::may_restrict)
     }
 
     /// Whether it has a protection, converted or not.
@@ -133,18 +136,19 @@ fn settings(annotations: &mut Annotations<'_>, input: &Input) -> Settings {
         passes_tls_through: annotations.flag("ssl-passthrough", false),
         traffic: Map::new(),
     };
-    if annotations.take("satisfy").is_some_and(|it| it == "any") {
-        let kinds = [
-            !settings.addresses.is_empty(),
-            settings.basic_auth.is_some(),
-            settings.forward_auth.is_some(),
-        ];
-        if kinds.into_iter().filter(|is_set| *is_set).count() > 1 {
-            let closest = "a request has to pass all checks; give the trusted clients a hostname of their own";
-            annotations.notes.not_converted("satisfy", closest);
-        }
-    }
+    note_satisfy(annotations, &settings);
     bodies::read(annotations);
     rate_limits::read(annotations, &mut traffic);
     Settings { traffic, ..settings }
+}
+
+/// `satisfy: any` admits a request that passes one of several checks. Envoy requires all of them.
+fn note_satisfy(annotations: &mut Annotations<'_>, settings: &Settings) {
+    let checks = usize::from(!settings.addresses.is_empty())
+        + usize::from(settings.basic_auth.is_some())
+        + usize::from(settings.forward_auth.is_some());
+    if annotations.take("satisfy") == Some("any") && checks > 1 {
+        let closest = "a request has to pass all checks; give the trusted clients a hostname of their own";
+        annotations.notes.not_converted("satisfy", closest);
+    }
 }

@@ -8,19 +8,17 @@ pub(super) fn read(annotations: &mut Annotations<'_>, traffic: &mut Map<String, 
     let mut limits = Vec::new();
     // nginx lets a burst of five times the limit pass. Envoy's burst is the limit, so a limit per second would be too low.
     for (name, factor) in [("limit-rps", 60), ("limit-rpm", 1)] {
-        let Some(per_minute) = annotations
-            .number(name)
-            .filter(|it| *it > 0)
-            .map(|it| it.saturating_mul(factor))
-        else {
+        let Some(limit @ 1..) = annotations.number(name) else {
             continue;
         };
+        let per_minute = limit.saturating_mul(factor);
         let difference = format!(
             "a client can send {per_minute} requests a minute to each rule and proxy, also in one burst; the rest gets 429, not 503"
         );
         annotations.notes.approximated(name, &difference);
         limits.push(per_minute);
     }
+
     let Some(requests) = limits.into_iter().min() else {
         return;
     };

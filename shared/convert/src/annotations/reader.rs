@@ -31,18 +31,17 @@ pub(crate) struct Annotations<'a> {
 
 impl<'a> Annotations<'a> {
     pub(super) fn new(ingress: &'a Ingress, controller: &'a Controller, may_be_unprotected: bool) -> Self {
-        let own = ingress
+        let unread = ingress
             .annotations
             .iter()
-            .filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?, value.trim())));
-        let notes = Notes::default();
-        let closure = Closure::Nothing;
+            .filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?, value.trim())))
+            .collect();
         Self {
             ingress,
             controller,
-            notes,
-            unread: own.collect(),
-            closure,
+            notes: Notes::default(),
+            unread,
+            closure: Closure::Nothing,
             may_be_unprotected,
         }
     }
@@ -52,8 +51,9 @@ impl<'a> Annotations<'a> {
         let value = self.unread.remove(name)?;
         if value.is_empty() {
             self.notes.not_needed(name, "it is empty");
+            return None;
         }
-        Some(value).filter(|value| !value.is_empty())
+        Some(value)
     }
 
     /// The value of the key `name` in the controller's ConfigMap.
@@ -68,15 +68,19 @@ impl<'a> Annotations<'a> {
 
     /// The parsed value of `name`. ingress-nginx ignores an invalid one.
     pub(super) fn parsed<T>(&mut self, name: &str, parse: impl Fn(&'a str) -> Option<T>) -> Option<T> {
-        let own = self.take_own(name).and_then(|text| {
-            let value = parse(text);
-            if value.is_none() {
-                self.notes
-                    .not_needed(name, &format!("ingress-nginx ignores the value {text:?}"));
+        if let Some(text) = self.take_own(name) {
+            if let Some(value) = parse(text) {
+                return Some(value);
             }
-            value
-        });
-        own.or_else(|| parse(self.global(name)?))
+            self.notes
+                .not_needed(name, &format!("ingress-nginx ignores the value {text:?}"));
+        }
+        parse(self.global(name)?)
+    }
+
+    /// Like [`Self::parsed`], for a value that is used as it is written.
+    pub(super) fn valid(&mut self, name: &str, is_valid: impl Fn(&str) -> bool) -> Option<&'a str> {
+        self.parsed(name, |text| is_valid(text).then_some(text))
     }
 
     pub(super) fn flag(&mut self, name: &str, default: bool) -> bool {
@@ -117,17 +121,30 @@ impl<'a> Annotations<'a> {
         }
     }
 
+    /// Notes each annotation that has no other note as converted.
     pub(super) fn finish(mut self) -> (Notes, Closure) {
-        for name in self
-            .ingress
-            .annotations
-            .keys()
-            .filter_map(|name| name.strip_prefix(PREFIX))
-        {
-            if !self.notes.has(name) {
+        for full_name in self.ingress.annotations.keys() {
+            if let Some(name) = full_name.strip_prefix(PREFIX)
+                && !self.notes.has(name)
+            {
                 self.notes.converted(name);
             }
         }
         (self.notes, self.closure)
     }
+}
+
+/// What `read` returns and notes for an Ingress with the annotations `pairs`, whose names have no prefix.
+#[cfg(test)]
+pub(super) fn read_annotations<T>(pairs: &[(&str, &str)], read: impl FnOnce(&mut Annotations<'_>) -> T) -> (T, Notes) {
+    let mut ingress = Ingress::new(ObjectKey::new("default", "app"), Default::default());
+    for (name, value) in pairs {
+        ingress
+            .annotations
+            .insert(format!("{PREFIX}{name}"), (*value).to_owned());
+    }
+    let controller = Controller::read(None, &mut crate::summary::Summary::default());
+    let mut annotations = Annotations::new(&ingress, &controller, false);
+    let result = read(&mut annotations);
+    (result, annotations.finish().0)
 }

@@ -23,8 +23,7 @@ pub(crate) struct Redirects {
 pub(super) fn read(annotations: &mut Annotations<'_>) -> Redirects {
     let temporal = fixed(annotations, "temporal", 302);
     let permanent = fixed(annotations, "permanent", 301);
-    let is_path = |text: &&str| text.starts_with('/') && !text.starts_with("//") && !text.contains(['$', ' ']);
-    let app_root = annotations.parsed("app-root", |text| Some(text).filter(is_path));
+    let app_root = annotations.valid("app-root", is_fixed_path);
     if app_root.is_some() {
         annotations.notes.approximated("app-root", KEEPS_QUERY);
     }
@@ -38,27 +37,35 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Redirects {
     }
 }
 
-fn fixed(annotations: &mut Annotations<'_>, kind: &str, default: u16) -> Option<Reply> {
+/// Whether `text` is a path on the same host, without variables.
+fn is_fixed_path(text: &str) -> bool {
+    text.starts_with('/') && !text.starts_with("//") && !text.contains(['$', ' '])
+}
+
+/// The redirect of the annotation `temporal-redirect` or `permanent-redirect`.
+fn fixed(annotations: &mut Annotations<'_>, kind: &str, default_status: u16) -> Option<Reply> {
     let name = format!("{kind}-redirect");
     let is_redirect = |status: &u16| (300..=308).contains(status);
     let status = annotations.parsed(&format!("{name}-code"), |text| text.parse().ok().filter(is_redirect));
     let url = annotations.take(&name)?;
-    let reply = Reply::redirect(status.unwrap_or(default), url, Kept::Nothing).filter(|_| Url::parse(url).is_some());
-    match &reply {
-        Some(reply) if reply.adds_query() => annotations.notes.approximated(&name, KEEPS_QUERY),
-        Some(_) => {}
-        None => annotations.notes.closed(
-            &name,
-            "the URL is invalid or has variables; use a RequestRedirect filter",
-        ),
+
+    if Url::parse(url).is_some()
+        && let Some(reply) = Reply::redirect(status.unwrap_or(default_status), url, Kept::Nothing)
+    {
+        if reply.adds_query() {
+            annotations.notes.approximated(&name, KEEPS_QUERY);
+        }
+        return Some(reply);
     }
-    Some(reply.unwrap_or(Reply::Closed))
+    let why = "the URL is invalid or has variables; use a RequestRedirect filter";
+    annotations.notes.closed(&name, why);
+    Some(Reply::Closed)
 }
 
 /// The further names of the Ingress's hosts.
 pub(super) fn aliases(annotations: &mut Annotations<'_>) -> Vec<String> {
     let names = list(annotations.take("server-alias").unwrap_or_default()).flat_map(str::split_whitespace);
-    let (valid, others): (Vec<_>, Vec<_>) = names.map(str::to_ascii_lowercase).partition(|it| is_hostname(it));
+    let (valid, others): (Vec<_>, Vec<_>) = names.map(str::to_ascii_lowercase).partition(|name| is_hostname(name));
     for name in others {
         annotations.notes.not_converted(
             "server-alias",

@@ -2,7 +2,7 @@
 
 use super::reader::Annotations;
 use crate::ingress::{CLASS_ANNOTATION, PREFIX};
-use crate::syntax::boolean;
+use crate::syntax::{boolean, look_up_by_beginning, starts_with_any};
 
 /// The beginnings of annotations that only tune nginx.
 const TUNING: &str = "proxy-buffer proxy-busy-buffers-size proxy-request-buffering proxy-max-temp-file-size \
@@ -90,34 +90,40 @@ pub(super) fn note(annotations: &mut Annotations<'_>, is_canary: bool) {
     }
     let ingress = annotations.ingress;
     for name in ingress.annotations.keys().filter(|name| !name.starts_with(PREFIX)) {
-        let (prefix, bare) = name.split_once('/').unwrap_or(("", name));
-        let is_protection = prefix.contains("ingress") && PROTECTIONS.split(' ').any(|it| it == bare);
-        let notes = &mut annotations.notes;
-        if is_protection && ingress.annotation(bare).is_none() {
-            annotations.close(
-                name,
-                &format!("it works only with --annotations-prefix; remove it, or use the prefix {PREFIX}"),
-            );
-        } else if name == CLASS_ANNOTATION {
-            notes.converted(name);
-        } else if is_of_cert_manager(name) {
-            notes.approximated(
-                name,
-                "it is copied to the ListenerSet; cert-manager has to watch those before you delete the Ingress",
-            );
-        } else if prefix == "acme.cert-manager.io" {
-            notes.approximated(
-                name,
-                "an HTTP-01 issuer needs a gatewayHTTPRoute solver for the new Gateway",
-            );
-        } else if prefix.starts_with("external-dns.") {
-            notes.approximated(
-                name,
-                "it isn't copied, so that the manifests don't move DNS; add it at the switch",
-            );
-        } else {
-            notes.not_needed(name, "ingress-nginx doesn't read it");
-        }
+        note_foreign(annotations, name);
+    }
+}
+
+/// Notes an annotation that doesn't have the prefix of ingress-nginx.
+fn note_foreign(annotations: &mut Annotations<'_>, name: &str) {
+    let (prefix, bare) = name.split_once('/').unwrap_or(("", name));
+    let is_protection = prefix.contains("ingress") && PROTECTIONS.split(' ').any(|protection| protection == bare);
+    if is_protection && annotations.ingress.annotation(bare).is_none() {
+        let why = format!("it works only with --annotations-prefix; remove it, or use the prefix {PREFIX}");
+        annotations.close(name, &why);
+        return;
+    }
+
+    let notes = &mut annotations.notes;
+    if name == CLASS_ANNOTATION {
+        notes.converted(name);
+    } else if is_of_cert_manager(name) {
+        notes.approximated(
+            name,
+            "it is copied to the ListenerSet; cert-manager has to watch those before you delete the Ingress",
+        );
+    } else if prefix == "acme.cert-manager.io" {
+        notes.approximated(
+            name,
+            "an HTTP-01 issuer needs a gatewayHTTPRoute solver for the new Gateway",
+        );
+    } else if prefix.starts_with("external-dns.") {
+        notes.approximated(
+            name,
+            "it isn't copied, so that the manifests don't move DNS; add it at the switch",
+        );
+    } else {
+        notes.not_needed(name, "ingress-nginx doesn't read it");
     }
 }
 
@@ -125,26 +131,22 @@ pub(super) fn note(annotations: &mut Annotations<'_>, is_canary: bool) {
 fn note_firewall(annotations: &mut Annotations<'_>) {
     const CLOSEST: &str = "Envoy has no web application firewall; run Coraza with Wasm in an EnvoyExtensionPolicy";
     let is_enabled = annotations.flag("enable-modsecurity", false);
-    let snippet = annotations.take("modsecurity-snippet").map(str::to_ascii_lowercase);
-    let is_off = annotations.ingress.annotation("enable-modsecurity").and_then(boolean) == Some(false);
-    if !is_enabled && (is_off || snippet.is_none()) {
-        snippet.iter().for_each(|_| {
+    let snippet = annotations.take("modsecurity-snippet");
+    let is_turned_off = annotations.ingress.annotation("enable-modsecurity").and_then(boolean) == Some(false);
+
+    if !is_enabled && (is_turned_off || snippet.is_none()) {
+        if snippet.is_some() {
             annotations
                 .notes
-                .not_needed("modsecurity-snippet", "ModSecurity is off")
-        });
-        return annotations.ignore("enable-owasp-", "ModSecurity is off");
+                .not_needed("modsecurity-snippet", "ModSecurity is off");
+        }
+        annotations.ignore("enable-owasp-", "ModSecurity is off");
+        return;
     }
-    let words: Vec<&str> = snippet.iter().flat_map(|it| it.split_whitespace()).collect();
-    let only_logs = words
-        .windows(2)
-        .any(|it| matches!(it, ["secruleengine", "off" | "detectiononly"]))
-        && !words
-            .windows(2)
-            .any(|it| matches!(it, ["secruleengine", "on"] | ["include", _]));
+
     match snippet {
-        Some(_) if !only_logs => annotations.close("modsecurity-snippet", CLOSEST),
-        Some(_) => annotations.notes.not_converted("modsecurity-snippet", CLOSEST),
+        Some(snippet) if only_logs(snippet) => annotations.notes.not_converted("modsecurity-snippet", CLOSEST),
+        Some(_) => annotations.close("modsecurity-snippet", CLOSEST),
         None => {}
     }
     if annotations.take("enable-owasp-core-rules").is_some() {
@@ -155,29 +157,55 @@ fn note_firewall(annotations: &mut Annotations<'_>) {
     }
 }
 
+/// Whether a ModSecurity snippet turns blocking off, and has nothing that could turn it on.
+fn only_logs(snippet: &str) -> bool {
+    let snippet = snippet.to_ascii_lowercase();
+    let words: Vec<&str> = snippet.split_whitespace().collect();
+    let mut turns_blocking_off = false;
+    for pair in words.windows(2) {
+        match pair {
+            ["secruleengine", "on"] | ["include", _] => return false,
+            ["secruleengine", "off" | "detectiononly"] => turns_blocking_off = true,
+            _ => {}
+        }
+    }
+    turns_blocking_off
+}
+
+/// Notes the annotations that no group has read, and two defaults from the ConfigMap that none reads either.
 fn note_unread(annotations: &mut Annotations<'_>) {
     let mut unread = std::mem::take(&mut annotations.unread);
     for name in ["custom-http-errors", "limit-rate"] {
-        annotations
-            .global(name)
-            .into_iter()
-            .for_each(|value| _ = unread.entry(name).or_insert(value));
-    }
-    for (name, value) in unread {
-        let begins_with = |beginnings: &str| beginnings.split(' ').any(|it| name.starts_with(it));
-        let find = |table: &'static [(&str, &str)]| table.iter().find(|(it, _)| begins_with(it)).map(|(_, text)| *text);
-        let is_default = match name {
-            "enable-access-log" => boolean(value) == Some(true),
-            _ => ["", "0", "off", "false"].contains(&value) && !name.starts_with("proxy-next-upstream"),
-        };
-        let notes = &mut annotations.notes;
-        match (find(APPROXIMATED), find(CLOSEST)) {
-            _ if begins_with(TUNING) => notes.not_needed(name, "it only tunes nginx"),
-            (Some(_), _) | (_, Some(_)) if is_default => notes.not_needed(name, "this is the default"),
-            (Some(difference), _) => notes.approximated(name, difference),
-            (_, Some(closest)) => notes.not_converted(name, closest),
-            _ if name.starts_with("auth-") => notes.not_needed(name, "it has no effect without auth-url"),
-            _ => notes.not_needed(name, "ingress-nginx doesn't know it"),
+        if let Some(value) = annotations.global(name) {
+            unread.entry(name).or_insert(value);
         }
+    }
+
+    let notes = &mut annotations.notes;
+    for (name, value) in unread {
+        let difference = look_up_by_beginning(APPROXIMATED, name);
+        let closest = look_up_by_beginning(CLOSEST, name);
+        let is_known = difference.is_some() || closest.is_some();
+        if starts_with_any(name, TUNING) {
+            notes.not_needed(name, "it only tunes nginx");
+        } else if is_known && is_default(name, value) {
+            notes.not_needed(name, "this is the default");
+        } else if let Some(difference) = difference {
+            notes.approximated(name, difference);
+        } else if let Some(closest) = closest {
+            notes.not_converted(name, closest);
+        } else if name.starts_with("auth-") {
+            notes.not_needed(name, "it has no effect without auth-url");
+        } else {
+            notes.not_needed(name, "ingress-nginx doesn't know it");
+        }
+    }
+}
+
+/// Whether the annotation `name` with this value has the same effect as its absence.
+fn is_default(name: &str, value: &str) -> bool {
+    match name {
+        "enable-access-log" => boolean(value) == Some(true),
+        _ => ["", "0", "off", "false"].contains(&value) && !name.starts_with("proxy-next-upstream"),
     }
 }

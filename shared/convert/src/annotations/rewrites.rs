@@ -18,47 +18,16 @@ pub(crate) struct Rewrites {
 }
 
 pub(super) fn read(annotations: &mut Annotations<'_>) -> Rewrites {
-    let is_valid = |text: &&str| {
-        text.chars()
-            .all(|it| it.is_ascii_alphanumeric() || "-._~/:$".contains(it))
+    let target = annotations.valid("rewrite-target", is_valid_target);
+    let reply = match target {
+        Some(target) => reply_for_target(annotations, target),
+        None => {
+            annotations.ignore("x-forwarded-prefix", "it has no effect without rewrite-target");
+            None
+        }
     };
-    let target = annotations.parsed("rewrite-target", |text| Some(text).filter(is_valid));
-    let reply = target.and_then(|target| {
-        let reply = reply_of(target)?;
-        reply
-            .inspect_err(|why| annotations.notes.closed("rewrite-target", why))
-            .ok()
-            .or(Some(Reply::Closed))
-    });
-    if target.is_none() {
-        annotations.ignore("x-forwarded-prefix", "it has no effect without rewrite-target");
-    }
-    let host = annotations.take("upstream-vhost").and_then(|host| {
-        let name = host.to_ascii_lowercase();
-        if ["$host", "$http_host", "$best_http_host"].contains(&host) {
-            annotations
-                .notes
-                .not_needed("upstream-vhost", "the backend gets the client's Host anyway");
-        } else if is_hostname(&name) && !name.starts_with('*') {
-            return Some(name);
-        } else {
-            annotations.notes.not_converted(
-                "upstream-vhost",
-                "a URLRewrite filter takes only a hostname, without a port or variables",
-            );
-        }
-        None
-    });
-    let forwarded_prefix = annotations.take("x-forwarded-prefix").and_then(|prefix| {
-        let format = variables::format(prefix);
-        if format.is_none() {
-            annotations.notes.not_converted(
-                "x-forwarded-prefix",
-                "a header filter takes only ASCII, and no groups; give each prefix its own rule",
-            );
-        }
-        format.filter(|format| !format.is_empty())
-    });
+    let host = upstream_host(annotations);
+    let forwarded_prefix = forwarded_prefix(annotations);
     Rewrites {
         uses_regex: annotations.flag("use-regex", false),
         target: target.map(str::to_owned),
@@ -68,18 +37,62 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Rewrites {
     }
 }
 
+fn is_valid_target(text: &str) -> bool {
+    text.chars().all(|c| c.is_ascii_alphanumeric() || "-._~/:$".contains(c))
+}
+
 /// The response that `target` causes; `None` if it is a path for the backend.
-fn reply_of(target: &str) -> Option<Result<Reply, &'static str>> {
-    if Url::parse(target).is_some() {
-        let why = "a RequestRedirect filter can't use groups; use its ReplacePrefixMatch with a PathPrefix match";
-        return Some(Reply::redirect(302, target, Kept::Query).ok_or(why));
+fn reply_for_target(annotations: &mut Annotations<'_>, target: &str) -> Option<Reply> {
+    let why = if Url::parse(target).is_some() {
+        if let Some(redirect) = Reply::redirect(302, target, Kept::Query) {
+            return Some(redirect);
+        }
+        "a RequestRedirect filter can't use groups; use its ReplacePrefixMatch with a PathPrefix match"
+    } else if is_path_with_groups(target) {
+        return None;
+    } else {
+        "it has variables or isn't a path; use replaceRegexMatch of an HTTPRouteFilter"
+    };
+    annotations.notes.closed("rewrite-target", why);
+    Some(Reply::Closed)
+}
+
+/// Whether `target` is a path whose only variables are `$1` to `$9`.
+fn is_path_with_groups(target: &str) -> bool {
+    let is_group = |after_dollar: &str| after_dollar.starts_with(|c: char| ('1'..='9').contains(&c));
+    target.starts_with(['/', '$']) && target.split('$').skip(1).all(is_group)
+}
+
+/// The Host that the backend gets in place of the client's.
+fn upstream_host(annotations: &mut Annotations<'_>) -> Option<String> {
+    let host = annotations.take("upstream-vhost")?;
+    if ["$host", "$http_host", "$best_http_host"].contains(&host) {
+        annotations
+            .notes
+            .not_needed("upstream-vhost", "the backend gets the client's Host anyway");
+        return None;
     }
-    let has_only_groups = target
-        .split('$')
-        .skip(1)
-        .all(|rest| rest.starts_with(|it: char| ('1'..='9').contains(&it)));
-    let is_path = has_only_groups && target.starts_with(['/', '$']);
-    (!is_path).then_some(Err(
-        "it has variables or isn't a path; use replaceRegexMatch of an HTTPRouteFilter",
-    ))
+
+    let name = host.to_ascii_lowercase();
+    if !is_hostname(&name) || name.starts_with('*') {
+        annotations.notes.not_converted(
+            "upstream-vhost",
+            "a URLRewrite filter takes only a hostname, without a port or variables",
+        );
+        return None;
+    }
+    Some(name)
+}
+
+/// The value of X-Forwarded-Prefix, as an Envoy format string.
+fn forwarded_prefix(annotations: &mut Annotations<'_>) -> Option<String> {
+    let prefix = annotations.take("x-forwarded-prefix")?;
+    let format = variables::format(prefix);
+    if format.is_none() {
+        annotations.notes.not_converted(
+            "x-forwarded-prefix",
+            "a header filter takes only ASCII, and no groups; give each prefix its own rule",
+        );
+    }
+    format.filter(|format| !format.is_empty())
 }

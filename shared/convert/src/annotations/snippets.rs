@@ -10,7 +10,7 @@ use crate::nginx::reply::Reply;
 use crate::nginx::url::is_plain_path;
 use crate::nginx::variables;
 use crate::ranges::ranges;
-use crate::syntax::is_header_name;
+use crate::syntax::{is_header_name, look_up_by_beginning, starts_with_any};
 
 /// The beginnings of directives that only tune nginx.
 const TUNING: &str = "proxy_buffer proxy_busy_buffers_size proxy_request_buffering proxy_max_temp_file_size \
@@ -89,7 +89,7 @@ impl SnippetPath {
         regex::RegexBuilder::new(pattern)
             .case_insensitive(*ignores_case)
             .build()
-            .is_ok_and(|it| it.is_match(path))
+            .is_ok_and(|regex| regex.is_match(path))
     }
 }
 
@@ -103,29 +103,34 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> (Snippet, Option<Snippe
             );
         }
     }
-    let mut of_paths = Snippet::default();
-    let mut of_hosts = None;
-    let sources = [
-        (
-            "location-snippet",
-            annotations.global("location-snippet"),
-            Closure::Paths,
-        ),
-        (
-            "configuration-snippet",
-            annotations.take_own("configuration-snippet"),
-            Closure::Paths,
-        ),
-        ("http-snippet", annotations.global("http-snippet"), Closure::Hosts),
-        ("server-snippet", annotations.global("server-snippet"), Closure::Hosts),
-        ("server-snippet", annotations.take_own("server-snippet"), Closure::Hosts),
+
+    let location_snippets = [
+        ("location-snippet", annotations.global("location-snippet")),
+        ("configuration-snippet", annotations.take_own("configuration-snippet")),
     ];
-    for (subject, text, scope) in sources {
+    let server_snippets = [
+        ("http-snippet", annotations.global("http-snippet")),
+        ("server-snippet", annotations.global("server-snippet")),
+        ("server-snippet", annotations.take_own("server-snippet")),
+    ];
+    let for_paths = combine(annotations, &location_snippets, Closure::Paths);
+    let for_hosts = combine(annotations, &server_snippets, Closure::Hosts);
+    (for_paths.unwrap_or_default(), for_hosts)
+}
+
+/// Reads the texts of `sources` into one snippet for `scope`; `None` if none of them is set.
+fn combine(
+    annotations: &mut Annotations<'_>,
+    sources: &[(&'static str, Option<&str>)],
+    scope: Closure,
+) -> Option<Snippet> {
+    let mut combined: Option<Snippet> = None;
+    for &(subject, text) in sources {
         let Some(text) = text else { continue };
-        let snippet = if scope == Closure::Paths {
-            &mut of_paths
-        } else {
-            of_hosts.get_or_insert_default()
+        let snippet = combined.get_or_insert_default();
+        let Some(directives) = directives::parse(text) else {
+            annotations.close_scope(scope, subject, "it isn't valid nginx configuration");
+            continue;
         };
         let mut reader = SnippetReader {
             annotations,
@@ -133,14 +138,11 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> (Snippet, Option<Snippe
             scope,
             snippet,
         };
-        match directives::parse(text) {
-            Some(directives) => directives.iter().for_each(|directive| reader.read(directive)),
-            None => reader
-                .annotations
-                .close_scope(scope, subject, "it isn't valid nginx configuration"),
+        for directive in &directives {
+            reader.read(directive);
         }
     }
-    (of_paths, of_hosts)
+    combined
 }
 
 struct SnippetReader<'r, 'a> {
@@ -154,91 +156,131 @@ struct SnippetReader<'r, 'a> {
 impl SnippetReader<'_, '_> {
     fn read(&mut self, directive: &Directive) {
         let words = directive.words();
-        let begins = |beginnings: &str| {
-            beginnings
-                .split(' ')
-                .any(|it| words.first().is_some_and(|name| name.starts_with(it)))
-        };
-        let notes = &mut self.annotations.notes;
+        let name = words.first().copied().unwrap_or_default();
         let subject = self.subject;
-        let closest = HARMLESS.iter().find(|(beginnings, _)| begins(beginnings));
-        match (words.as_slice(), closest) {
-            (["proxy_ssl_verify" | "auth_basic", "off"], _) => notes.not_needed(subject, ""),
-            _ if begins(TUNING) => notes.not_needed(subject, ""),
-            (_, Some((_, closest))) => notes.not_converted(subject, &format!("`{directive}`: {closest}")),
-            _ if self.convert(directive).is_some() => self.annotations.notes.converted(subject),
-            _ => {
-                let why = format!(
-                    "`{directive}` isn't converted, and may restrict access; write a rule or a SecurityPolicy for it"
-                );
-                self.annotations.close_scope(self.scope, subject, &why);
-            }
+        let is_default = matches!(words.as_slice(), ["proxy_ssl_verify" | "auth_basic", "off"]);
+
+        if is_default || starts_with_any(name, TUNING) {
+            self.annotations.notes.not_needed(subject, "");
+        } else if let Some(closest) = look_up_by_beginning(HARMLESS, name) {
+            self.annotations
+                .notes
+                .not_converted(subject, &format!("`{directive}`: {closest}"));
+        } else if self.convert(directive).is_some() {
+            self.annotations.notes.converted(subject);
+        } else {
+            let why = format!(
+                "`{directive}` isn't converted, and may restrict access; write a rule or a SecurityPolicy for it"
+            );
+            self.annotations.close_scope(self.scope, subject, &why);
         }
     }
 
-    /// Adds `directive` to the snippet; `None` if it isn't recognized.
+    /// Adds `directive` to the snippet; `None` if it isn't recognized. The methods for each directive do the same.
     fn convert(&mut self, directive: &Directive) -> Option<()> {
-        match (directive.words().as_slice(), &directive.block) {
-            (["location", path @ ..], Some(block)) if self.scope == Closure::Hosts => {
-                self.snippet.locations.push((snippet_path(path)?, reply_of(block)?));
+        let words = directive.words();
+        if let Some(block) = &directive.block {
+            return match words.as_slice() {
+                ["location", path @ ..] if self.scope == Closure::Hosts => self.add_location(path, block),
+                _ => None,
+            };
+        }
+        match words.as_slice() {
+            ["return", arguments @ ..] => self.set_reply(arguments),
+            ["allow", range] => self.add_address_rule(true, range),
+            ["deny", range] => self.add_address_rule(false, range),
+            ["proxy_set_header" | "grpc_set_header", name, value] => self.set_request_header(name, value),
+            ["add_header", name, value] | ["add_header", name, value, "always"] => {
+                self.add_response_header(name, value)
             }
-            (_, Some(_)) => return None,
-            (["return", arguments @ ..], None) => {
-                let reply = Reply::of_return(arguments, None)?;
-                if reply.adds_query() {
-                    self.annotations
-                        .notes
-                        .approximated(self.subject, "the redirect keeps the request's query");
-                }
-                self.snippet.reply.get_or_insert(reply);
-            }
-            ([action @ ("allow" | "deny"), range], None) => {
-                let knows_client = self.annotations.controller.client_address != ClientAddress::Unconverted;
-                let ranges = if *range == "all" {
-                    None
-                } else {
-                    Some(ranges([*range].into_iter()).filter(|_| knows_client)?)
-                };
-                self.snippet.addresses.push(AddressRule {
-                    allows: *action == "allow",
-                    ranges,
-                });
-            }
-            (["proxy_set_header" | "grpc_set_header", name, value], None) => self.set_request_header(name, value)?,
-            (["add_header", name, value] | ["add_header", name, value, "always"], None) if is_header_name(name) => {
-                let value = self.format(name, value);
-                self.snippet
-                    .response
-                    .add
-                    .extend(value.map(|value| ((*name).to_owned(), value)));
-            }
-            (["more_set_headers", headers @ ..], None) if headers.iter().all(|it| !it.starts_with('-')) => {
-                for header in headers {
-                    let (name, value) = header.split_once(':').unwrap_or((header, ""));
-                    let name = Some(name.trim()).filter(|name| is_header_name(name))?;
-                    match self.format(name, value.trim()) {
-                        Some(value) => self.snippet.response.set.push((name.to_owned(), value)),
-                        None => self.snippet.response.remove.push(name.to_owned()),
-                    }
-                }
-            }
-            (["proxy_hide_header" | "more_clear_headers", names @ ..], None) => {
-                let valid = names
-                    .iter()
-                    .map(|name| (is_header_name(name) && !name.starts_with('-')).then(|| (*name).to_owned()));
-                self.snippet.response.remove.extend(valid.collect::<Option<Vec<_>>>()?);
-            }
-            _ => return None,
+            ["more_set_headers", headers @ ..] => self.set_response_headers(headers),
+            ["proxy_hide_header" | "more_clear_headers", names @ ..] => self.remove_response_headers(names),
+            _ => None,
+        }
+    }
+
+    fn add_location(&mut self, path: &[&str], block: &[Directive]) -> Option<()> {
+        self.snippet
+            .locations
+            .push((snippet_path(path)?, location_reply(block)?));
+        Some(())
+    }
+
+    /// Only the first `return` has an effect.
+    fn set_reply(&mut self, arguments: &[&str]) -> Option<()> {
+        let reply = Reply::from_return(arguments, None)?;
+        if reply.adds_query() {
+            self.annotations
+                .notes
+                .approximated(self.subject, "the redirect keeps the request's query");
+        }
+        self.snippet.reply.get_or_insert(reply);
+        Some(())
+    }
+
+    fn add_address_rule(&mut self, allows: bool, range: &str) -> Option<()> {
+        let ranges = if range == "all" {
+            None
+        } else if self.annotations.controller.client_address == ClientAddress::Unconverted {
+            return None;
+        } else {
+            Some(ranges(std::iter::once(range))?)
+        };
+        self.snippet.addresses.push(AddressRule { allows, ranges });
+        Some(())
+    }
+
+    fn add_response_header(&mut self, name: &str, value: &str) -> Option<()> {
+        if !is_header_name(name) {
+            return None;
+        }
+        if let Some(value) = self.format(name, value) {
+            self.snippet.response.add.push((name.to_owned(), value));
         }
         Some(())
     }
 
+    /// Each of `headers` is `Name: value`. Options such as `-s 404` aren't recognized.
+    fn set_response_headers(&mut self, headers: &[&str]) -> Option<()> {
+        if headers.iter().any(|header| header.starts_with('-')) {
+            return None;
+        }
+        for header in headers {
+            let (name, value) = header.split_once(':').unwrap_or((header, ""));
+            let name = name.trim();
+            if !is_header_name(name) {
+                return None;
+            }
+            match self.format(name, value.trim()) {
+                Some(value) => self.snippet.response.set.push((name.to_owned(), value)),
+                None => self.snippet.response.remove.push(name.to_owned()),
+            }
+        }
+        Some(())
+    }
+
+    fn remove_response_headers(&mut self, names: &[&str]) -> Option<()> {
+        if names.iter().any(|name| !is_header_name(name) || name.starts_with('-')) {
+            return None;
+        }
+        self.snippet
+            .response
+            .remove
+            .extend(names.iter().map(|name| (*name).to_owned()));
+        Some(())
+    }
+
     fn set_request_header(&mut self, name: &str, value: &str) -> Option<()> {
-        let lowercase = Some(name.to_ascii_lowercase()).filter(|name| is_header_name(name))?;
+        if !is_header_name(name) {
+            return None;
+        }
+        let lowercase = name.to_ascii_lowercase();
+
         // Each location sets headers, and then nginx inherits none from the server.
         let is_unused = self.scope == Closure::Hosts;
         let is_unchanged = value == format!("$http_{}", lowercase.replace('-', "_"));
-        if is_unused || is_unchanged || MANAGED_HEADERS.split(' ').any(|it| it == lowercase) {
+        let is_managed = MANAGED_HEADERS.split(' ').any(|managed| managed == lowercase);
+        if is_unused || is_unchanged || is_managed {
             return Some(());
         }
         if lowercase == "host" {
@@ -249,15 +291,15 @@ impl SnippetReader<'_, '_> {
             }
             return Some(());
         }
+
         let format = self.format(name, value);
         // Envoy skips an empty value. The client's own must not reach the backend then.
         if format.is_none() || value.contains("$http_") {
             self.snippet.request.remove.push(name.to_owned());
         }
-        self.snippet
-            .request
-            .set
-            .extend(format.map(|format| (name.to_owned(), format)));
+        if let Some(format) = format {
+            self.snippet.request.set.push((name.to_owned(), format));
+        }
         Some(())
     }
 
@@ -287,7 +329,7 @@ fn snippet_path(words: &[&str]) -> Option<SnippetPath> {
 }
 
 /// The response of a `location` block that does nothing else.
-fn reply_of(block: &[Directive]) -> Option<Reply> {
+fn location_reply(block: &[Directive]) -> Option<Reply> {
     let mut returned = None;
     let mut content_type = None;
     let mut denies = false;
@@ -301,5 +343,9 @@ fn reply_of(block: &[Directive]) -> Option<Reply> {
         }
     }
     // `return` runs before the access checks.
-    Reply::of_return(&returned.or_else(|| denies.then(|| vec!["403"]))?, content_type)
+    match returned {
+        Some(arguments) => Reply::from_return(&arguments, content_type),
+        None if denies => Reply::from_return(&["403"], content_type),
+        None => None,
+    }
 }

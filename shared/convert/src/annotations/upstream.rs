@@ -35,9 +35,18 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input, traffic: &m
         ),
         _ => annotations.notes.not_needed(NAME, "ingress-nginx ignores this value"),
     }
-    traffic.extend(timeout(annotations).map(|it| ("timeout".to_owned(), it)));
-    traffic.extend(load_balancer(annotations).map(|it| ("loadBalancer".to_owned(), it)));
-    let tls = matches!(protocol.as_str(), "HTTPS" | "GRPCS").then(|| tls(annotations, input));
+
+    if let Some(timeout) = timeout(annotations) {
+        traffic.insert("timeout".to_owned(), timeout);
+    }
+    if let Some(load_balancer) = load_balancer(annotations) {
+        traffic.insert("loadBalancer".to_owned(), load_balancer);
+    }
+
+    let tls = match protocol.as_str() {
+        "HTTPS" | "GRPCS" => Some(tls(annotations, input)),
+        _ => None,
+    };
     annotations.ignore(
         "proxy-ssl-",
         "it has no effect without TLS to the backend and proxy-ssl-secret",
@@ -45,37 +54,18 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input, traffic: &m
     Upstream { tls }
 }
 
+/// `tls` of a Backend.
 fn tls(annotations: &mut Annotations<'_>, input: &Input) -> Value {
-    let unverified = json!({"insecureSkipVerify": true});
     let secret = annotations.secret("proxy-ssl-secret", Closure::Paths);
-    let name = annotations.parsed("proxy-ssl-name", |text| {
-        Some(text).filter(|it| is_hostname(it) && !it.starts_with('*'))
-    });
-    let sends_name = annotations.take("proxy-ssl-server-name") == Some("on");
-    let verifies = secret.is_some() && annotations.take("proxy-ssl-verify") == Some("on");
-    let reference = |secret: &ObjectKey| json!({"group": "", "kind": "Secret", "name": &*secret.name});
-    let local = secret
-        .as_ref()
-        .filter(|secret| secret.namespace == annotations.ingress.key.namespace);
-    let mut tls = match (verifies, local, name) {
-        (true, Some(secret), Some(name)) => json!({"caCertificateRefs": [reference(secret)], "sni": name}),
-        (true, _, _) => {
-            let why = "verification needs proxy-ssl-name, and the Secret in the Ingress's namespace; set both";
-            annotations.close("proxy-ssl-verify", why);
-            unverified
-        }
-        (false, _, Some(name)) if sends_name => json!({"insecureSkipVerify": true, "sni": name}),
-        (false, _, _) => unverified,
-    };
-    let has_certificate = |secret: &ObjectKey| input.secrets.get(secret).map(|data| data.contains_key("tls.crt"));
-    match (secret.as_ref().map(has_certificate), local, tls.as_object_mut()) {
-        (None | Some(Some(false)), _, _) => {}
-        (Some(Some(true)), Some(secret), Some(tls)) => drop(tls.insert("clientCertificateRef".to_owned(), reference(secret))),
-        _ => annotations.notes.not_converted(
-            "proxy-ssl-secret",
-            "the Secret isn't in the input or in this namespace; if it has a client certificate, set tls.clientCertificateRef of the Backend",
-        ),
+    let mut tls = server_verification(annotations, secret.as_ref());
+
+    if let Some(secret) = &secret
+        && let Some(certificate) = client_certificate(annotations, input, secret)
+        && let Some(fields) = tls.as_object_mut()
+    {
+        fields.insert("clientCertificateRef".to_owned(), certificate);
     }
+
     for name in ["proxy-ssl-ciphers", "proxy-ssl-protocols", "proxy-ssl-verify-depth"] {
         if annotations.take(name).is_some() {
             annotations
@@ -86,11 +76,56 @@ fn tls(annotations: &mut Annotations<'_>, input: &Input) -> Value {
     tls
 }
 
+/// The fields of `tls` that name and verify the backend. `secret` has the CA.
+fn server_verification(annotations: &mut Annotations<'_>, secret: Option<&ObjectKey>) -> Value {
+    let server_name = annotations.valid("proxy-ssl-name", |name| is_hostname(name) && !name.starts_with('*'));
+    let sends_name = annotations.take("proxy-ssl-server-name") == Some("on");
+
+    if let Some(secret) = secret
+        && annotations.take("proxy-ssl-verify") == Some("on")
+    {
+        if let Some(name) = server_name
+            && secret.namespace == annotations.ingress.key.namespace
+        {
+            return json!({"caCertificateRefs": [secret_reference(secret)], "sni": name});
+        }
+        let why = "verification needs proxy-ssl-name, and the Secret in the Ingress's namespace; set both";
+        annotations.close("proxy-ssl-verify", why);
+        return json!({"insecureSkipVerify": true});
+    }
+
+    match server_name {
+        Some(name) if sends_name => json!({"insecureSkipVerify": true, "sni": name}),
+        _ => json!({"insecureSkipVerify": true}),
+    }
+}
+
+/// The reference to `secret`, if it has a client certificate that a Backend can use.
+fn client_certificate(annotations: &mut Annotations<'_>, input: &Input, secret: &ObjectKey) -> Option<Value> {
+    let is_local = secret.namespace == annotations.ingress.key.namespace;
+    match input.secrets.get(secret) {
+        Some(data) if !data.contains_key("tls.crt") => None,
+        Some(_) if is_local => Some(secret_reference(secret)),
+        _ => {
+            let closest = "the Secret isn't in the input or in this namespace; if it has a client certificate, set \
+                           tls.clientCertificateRef of the Backend";
+            annotations.notes.not_converted("proxy-ssl-secret", closest);
+            None
+        }
+    }
+}
+
+fn secret_reference(secret: &ObjectKey) -> Value {
+    json!({"group": "", "kind": "Secret", "name": &*secret.name})
+}
+
 /// The timeouts that differ from the controller's.
 fn timeout(annotations: &mut Annotations<'_>) -> Option<Value> {
     let controller = annotations.controller;
-    let [connect, read, send] =
-        ["connect", "read", "send"].map(|it| annotations.number(&format!("proxy-{it}-timeout")));
+    let connect = annotations.number("proxy-connect-timeout");
+    let read = annotations.number("proxy-read-timeout");
+    let send = annotations.number("proxy-send-timeout");
+
     let idle = read
         .unwrap_or(controller.read_seconds)
         .max(send.unwrap_or(controller.send_seconds));
@@ -102,8 +137,12 @@ fn timeout(annotations: &mut Annotations<'_>) -> Option<Value> {
             );
         }
     }
+
     let mut timeout = Map::new();
-    if let Some(seconds) = connect.filter(|it| *it != controller.connect_seconds && *it > 0) {
+    if let Some(seconds) = connect
+        && seconds != controller.connect_seconds
+        && seconds > 0
+    {
         timeout.insert("tcp".to_owned(), json!({"connectTimeout": duration(seconds)}));
     }
     if idle != controller.read_seconds.max(controller.send_seconds) {
@@ -112,33 +151,29 @@ fn timeout(annotations: &mut Annotations<'_>) -> Option<Value> {
     (!timeout.is_empty()).then(|| timeout.into())
 }
 
+/// `loadBalancer` of a BackendTrafficPolicy. A cookie takes precedence over a variable, and both over the load.
 fn load_balancer(annotations: &mut Annotations<'_>) -> Option<Value> {
-    let consistent = |hash: Value| json!({"type": "ConsistentHash", "consistentHash": hash});
-    let by_cookie = annotations
-        .parsed("affinity", |it| (it == "cookie").then_some(()))
-        .map(|()| cookie_hash(annotations));
+    let by_cookie = hash_by_cookie(annotations);
     annotations.ignore("session-cookie-", "it has no effect here");
     annotations.ignore("affinity-", "it has no effect here");
-    let by_variable = annotations.take("upstream-hash-by").and_then(|text| {
-        let hash = variable_hash(text);
-        if hash.is_none() {
-            annotations.notes.not_converted(
-                "upstream-hash-by",
-                "loadBalancer.consistentHash takes an address, headers, a cookie or parameters",
-            );
-        }
-        hash
-    });
-    let by_load = annotations.take("load-balance").filter(|it| *it == "ewma").map(|_| {
+    let by_variable = hash_by_variable(annotations);
+    let is_by_load = annotations.take("load-balance") == Some("ewma");
+    if is_by_load {
         annotations
             .notes
             .approximated("load-balance", "Envoy prefers the endpoint with fewer open requests");
-        json!({"type": "LeastRequest"})
-    });
-    by_cookie.or(by_variable).map(consistent).or(by_load)
+    }
+
+    match by_cookie.or(by_variable) {
+        Some(hash) => Some(json!({"type": "ConsistentHash", "consistentHash": hash})),
+        None if is_by_load => Some(json!({"type": "LeastRequest"})),
+        None => None,
+    }
 }
 
-fn cookie_hash(annotations: &mut Annotations<'_>) -> Value {
+/// `consistentHash` for `affinity: cookie`.
+fn hash_by_cookie(annotations: &mut Annotations<'_>) -> Option<Value> {
+    annotations.valid("affinity", |kind| kind == "cookie")?;
     annotations.notes.approximated(
         "affinity",
         "existing sessions can move to another pod once, at the switch",
@@ -149,29 +184,49 @@ fn cookie_hash(annotations: &mut Annotations<'_>) -> Value {
             "some sessions move when pods are added; sessionPersistence of an HTTPRoute keeps them",
         );
     }
-    let name = annotations.parsed("session-cookie-name", |text| Some(text).filter(|it| is_header_name(it)));
+
+    let name = annotations
+        .valid("session-cookie-name", is_header_name)
+        .unwrap_or("INGRESSCOOKIE");
     let max_age = annotations.number("session-cookie-max-age");
     let expires = annotations.number("session-cookie-expires");
+    // With a lifetime of 0, Envoy sets a session cookie.
+    let ttl = duration(max_age.or(expires).unwrap_or(0));
+    let attributes = cookie_attributes(annotations);
+    Some(json!({"type": "Cookie", "cookie": {"name": name, "ttl": ttl, "attributes": attributes}}))
+}
+
+fn cookie_attributes(annotations: &mut Annotations<'_>) -> Map<String, Value> {
+    let is_plain = |text: &str| text.chars().all(|c| c.is_ascii_graphic() && c != ';');
     let mut attributes = Map::new();
     for (attribute, default) in [("Path", Some("/")), ("Domain", None), ("SameSite", None)] {
-        let is_plain = |text: &&str| text.chars().all(|it| it.is_ascii_graphic() && it != ';');
         let name = format!("session-cookie-{}", attribute.to_ascii_lowercase());
-        let value = annotations
-            .parsed(&name, |text| Some(text).filter(is_plain))
-            .or(default);
-        attributes.extend(value.map(|value| (attribute.to_owned(), value.into())));
+        if let Some(value) = annotations.valid(&name, is_plain).or(default) {
+            attributes.insert(attribute.to_owned(), value.into());
+        }
     }
     if annotations.flag("session-cookie-secure", false) || !annotations.ingress.tls.is_empty() {
         attributes.insert("Secure".to_owned(), "true".into());
     }
-    // With a lifetime of 0, Envoy sets a session cookie.
-    let ttl = duration(max_age.or(expires).unwrap_or(0));
-    json!({"type": "Cookie", "cookie": {"name": name.unwrap_or("INGRESSCOOKIE"), "ttl": ttl, "attributes": attributes}})
+    attributes
 }
 
+/// `consistentHash` for `upstream-hash-by`.
+fn hash_by_variable(annotations: &mut Annotations<'_>) -> Option<Value> {
+    let hash = variable_hash(annotations.take("upstream-hash-by")?);
+    if hash.is_none() {
+        annotations.notes.not_converted(
+            "upstream-hash-by",
+            "loadBalancer.consistentHash takes an address, headers, a cookie or parameters",
+        );
+    }
+    hash
+}
+
+/// `consistentHash` for one nginx variable; `None` for any other text.
 fn variable_hash(text: &str) -> Option<Value> {
     let header = |name: &str| json!({"type": "Headers", "headers": [{"name": name}]});
-    let variable = text.strip_prefix('$').filter(|it| is_header_name(it))?;
+    let variable = text.strip_prefix('$').filter(|name| is_header_name(name))?;
     Some(match (variable, variable.split_once('_')) {
         ("remote_addr" | "binary_remote_addr", _) => json!({"type": "SourceIP"}),
         ("request_uri", _) => header(":path"),

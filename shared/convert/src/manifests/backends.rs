@@ -11,20 +11,22 @@ use crate::summary::Summary;
 pub(super) fn reference(
     from: Kind,
     source: &ObjectKey,
-    Endpoint {
-        service,
-        port,
-        external_name,
-    }: &Endpoint,
+    endpoint: &Endpoint,
     tls: Option<&Value>,
     objects: &mut Objects,
     summary: &mut Summary,
 ) -> Map<String, Value> {
+    let Endpoint {
+        service,
+        port,
+        external_name,
+    } = endpoint;
     if tls.is_none() && external_name.is_none() {
         let mut reference = objects.refer(from, source, Some(source), "Service", service);
         reference.insert("port".to_owned(), (*port).into());
         return reference;
     }
+
     let hostname = external_name
         .clone()
         .unwrap_or_else(|| format!("{}.{}.svc.cluster.local", service.name, service.namespace));
@@ -35,23 +37,21 @@ pub(super) fn reference(
         Some(source),
         spec,
     );
-    objects.edit(Kind::Backend, &source.namespace, &name, |it| {
-        it.stands_for = Some(format!("{service}:{port}"))
+    objects.edit(Kind::Backend, &source.namespace, &name, |manifest| {
+        manifest.stands_for = Some(format!("{service}:{port}"));
     });
+
     summary
         .prerequisites
         .push("Backends need `extensionApis: {enableBackend: true}` in the control plane's configuration".to_owned());
     if external_name.is_none() {
         let difference =
             "a Backend connects to the Service's name in cluster.local, so Kubernetes picks the pod, not Envoy";
-        summary.of(source).approximated(
-            if from == Kind::SecurityPolicy {
-                "auth-url"
-            } else {
-                "backend-protocol"
-            },
-            difference,
-        );
+        let subject = match from {
+            Kind::SecurityPolicy => "auth-url",
+            _ => "backend-protocol",
+        };
+        summary.notes_for(source).approximated(subject, difference);
     }
     Kind::Backend.reference(&name).as_object().cloned().unwrap_or_default()
 }

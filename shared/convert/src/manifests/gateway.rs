@@ -10,6 +10,7 @@ use serde_json::{Map, Value, json};
 use super::objects::{Kind, Objects, without_empty};
 use crate::annotations::remaining::is_of_cert_manager;
 use crate::controller::Controller;
+use crate::ingress::Ingress;
 use crate::nginx::servers::{Server, Servers, Source, is_below_wildcard};
 use crate::options::Options;
 use crate::summary::Summary;
@@ -45,15 +46,25 @@ impl Gateway {
     pub(super) fn tls_parent(&self, host: &str, namespace: &str) -> Option<Value> {
         match self.listeners.get(host) {
             Some((set, listener)) => Some(parent(Some("ListenerSet"), set, listener, namespace)),
-            None => self
-                .has_default_listener
-                .then(|| parent(None, &self.key, HTTPS, namespace)),
+            None if self.has_default_listener => Some(parent(None, &self.key, HTTPS, namespace)),
+            None => None,
         }
     }
 }
 
+/// A host that needs its own listener on port 443.
+struct HostListener<'s, 'a> {
+    host: &'s str,
+    server: &'s Server<'a>,
+    /// The Ingress whose ListenerSet gets the listener.
+    source: Source<'a>,
+    /// The Secret of the certificate; `None` to pass TLS through.
+    secret: Option<&'s ObjectKey>,
+}
+
+/// The parentRef to `listener` of the object `key`, from a route in the namespace `from`.
 fn parent(kind: Option<&str>, key: &ObjectKey, listener: &str, from: &str) -> Value {
-    let namespace = Some(&*key.namespace).filter(|it| *it != from);
+    let namespace = (*key.namespace != *from).then_some(&*key.namespace);
     without_empty(json!({"kind": kind, "name": &*key.name, "namespace": namespace, "sectionName": listener}))
 }
 
@@ -65,76 +76,119 @@ pub(super) fn write(
     objects: &mut Objects,
     summary: &mut Summary,
 ) -> Gateway {
-    let name = class
-        .to_ascii_lowercase()
-        .replace(|it: char| !it.is_ascii_alphanumeric() && it != '.', "-");
-    let name = Some(name.trim_matches(['-', '.']))
-        .filter(|it| !it.is_empty())
-        .unwrap_or("nginx");
-    let key = ObjectKey::new(&options.gateway_namespace, name);
     let default_certificate = default_certificate(servers, controller, options, summary);
-    let class_name = options.gateway_class.clone().unwrap_or_else(|| {
-        let spec = json!({"controllerName": Config::default().controller_name});
-        objects.add(Kind::GatewayClass, &ObjectKey::cluster("ingress"), None, spec)
-    });
-    let from_all = json!({"namespaces": {"from": "All"}});
-    let mut listeners = vec![json!({"name": HTTP, "protocol": "HTTP", "port": 80, "allowedRoutes": from_all})];
-    if let Some(secret) = &default_certificate {
-        let tls = json!({"certificateRefs": [objects.refer(Kind::Gateway, &key, None, "Secret", secret)]});
-        listeners.push(json!({"name": HTTPS, "protocol": "HTTPS", "port": 443, "tls": tls, "allowedRoutes": from_all}));
-    }
-    let spec = json!({"gatewayClassName": class_name, "allowedListeners": from_all, "listeners": listeners});
-    let key = ObjectKey::new(&key.namespace, &objects.add(Kind::Gateway, &key, None, spec));
-    objects.edit(Kind::Gateway, &key.namespace, &key.name, |it| {
-        it.comments.push(format!("For the Ingress class {class}"))
-    });
     let mut gateway = Gateway {
-        key,
+        key: write_gateway(class, default_certificate.as_ref(), options, objects),
         has_default_listener: default_certificate.is_some(),
         listeners: BTreeMap::new(),
     };
-    let mut by_source: BTreeMap<&ObjectKey, (Source<'_>, Vec<_>)> = BTreeMap::new();
-    for (host, server) in servers.iter().filter(|(host, _)| !host.is_empty()) {
-        if host.starts_with('*') {
-            let difference = "a wildcard covers any number of labels, not only one";
-            server.sources.iter().for_each(|it| {
-                summary
-                    .of(&it.ingress.key)
-                    .approximated("spec.rules[].host", difference)
-            });
-        }
-        let terminated = || match (&server.certificate, server.client_certificates()) {
-            (Some((source, secret)), _) => Some((*source, Some(secret))),
-            (None, Some((source, _))) => Some((source, default_certificate.as_ref())),
-            // Otherwise the wildcard's listener would take its connections.
-            (None, None) if default_certificate.is_some() && is_below_wildcard(host, servers) => {
-                Some((*server.sources.first()?, default_certificate.as_ref()))
-            }
-            (None, None) => None,
-        };
-        if let Some((source, secret)) = server
-            .passthrough()
-            .map(|(source, _)| (source, None))
-            .or_else(terminated)
-        {
-            by_source
-                .entry(&source.ingress.key)
-                .or_insert((source, Vec::new()))
-                .1
-                .push((host.as_str(), server, secret));
+    note_wildcards(servers, summary);
+
+    let mut by_ingress: BTreeMap<&ObjectKey, Vec<HostListener<'_, '_>>> = BTreeMap::new();
+    for (host, server) in servers {
+        if let Some(listener) = host_listener(host, server, servers, default_certificate.as_ref()) {
+            let source = listener.source;
+            by_ingress.entry(&source.ingress.key).or_default().push(listener);
         }
     }
-    for (source, hosts) in by_source.into_values() {
-        hosts
-            .chunks(MAX_LISTENERS)
-            .for_each(|hosts| write_listener_set(&mut gateway, source, hosts, objects));
+    for listeners in by_ingress.values() {
+        for listeners in listeners.chunks(MAX_LISTENERS) {
+            write_listener_set(&mut gateway, listeners, objects);
+        }
     }
+
     if !gateway.listeners.is_empty() {
         summary
             .prerequisites
             .push("ListenerSets need the CRDs of Gateway API 1.5 or newer".to_owned());
     }
     gateway
+}
+
+/// Adds the Gateway of `class`, and a GatewayClass unless `options` name one. Returns the Gateway's key.
+fn write_gateway(
+    class: &str,
+    default_certificate: Option<&ObjectKey>,
+    options: &Options,
+    objects: &mut Objects,
+) -> ObjectKey {
+    let wanted = ObjectKey::new(&options.gateway_namespace, &gateway_name(class));
+    let class_name = match &options.gateway_class {
+        Some(name) => name.clone(),
+        None => {
+            let spec = json!({"controllerName": Config::default().controller_name});
+            objects.add(Kind::GatewayClass, &ObjectKey::cluster("ingress"), None, spec)
+        }
+    };
+
+    let from_all = json!({"namespaces": {"from": "All"}});
+    let mut listeners = vec![json!({"name": HTTP, "protocol": "HTTP", "port": 80, "allowedRoutes": from_all})];
+    if let Some(secret) = default_certificate {
+        let tls = json!({"certificateRefs": [objects.refer(Kind::Gateway, &wanted, None, "Secret", secret)]});
+        listeners.push(json!({"name": HTTPS, "protocol": "HTTPS", "port": 443, "tls": tls, "allowedRoutes": from_all}));
+    }
+
+    let spec = json!({"gatewayClassName": class_name, "allowedListeners": from_all, "listeners": listeners});
+    let name = objects.add(Kind::Gateway, &wanted, None, spec);
+    objects.add_comment(
+        Kind::Gateway,
+        &wanted.namespace,
+        &name,
+        format!("For the Ingress class {class}"),
+    );
+    ObjectKey::new(&wanted.namespace, &name)
+}
+
+/// `class` as a valid name of an object.
+fn gateway_name(class: &str) -> String {
+    let name = class
+        .to_ascii_lowercase()
+        .replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
+    match name.trim_matches(['-', '.']) {
+        "" => "nginx".to_owned(),
+        name => name.to_owned(),
+    }
+}
+
+fn note_wildcards(servers: &Servers<'_>, summary: &mut Summary) {
+    let difference = "a wildcard covers any number of labels, not only one";
+    for (_, server) in servers.iter().filter(|(host, _)| host.starts_with('*')) {
+        for source in &server.sources {
+            summary
+                .notes_for(&source.ingress.key)
+                .approximated("spec.rules[].host", difference);
+        }
+    }
+}
+
+/// The listener of `host`; `None` if it needs none of its own.
+fn host_listener<'s, 'a>(
+    host: &'s str,
+    server: &'s Server<'a>,
+    servers: &Servers<'_>,
+    default_certificate: Option<&'s ObjectKey>,
+) -> Option<HostListener<'s, 'a>> {
+    if host.is_empty() {
+        return None;
+    }
+    let (source, secret) = if let Some((source, _)) = server.passthrough() {
+        (source, None)
+    } else if let Some((source, secret)) = &server.certificate {
+        (*source, Some(secret))
+    } else if let Some((source, _)) = server.client_certificates() {
+        (source, default_certificate)
+    } else if default_certificate.is_some() && is_below_wildcard(host, servers) {
+        // Otherwise the wildcard's listener would take its connections.
+        (*server.sources.first()?, default_certificate)
+    } else {
+        return None;
+    };
+    Some(HostListener {
+        host,
+        server,
+        source,
+        secret,
+    })
 }
 
 /// The Secret for the hosts without a certificate of their own; `None` if they don't answer on port 443.
@@ -147,25 +201,30 @@ fn default_certificate(
     if options.default_certificate.is_some() {
         return options.default_certificate.clone();
     }
+
     let placeholder = ObjectKey::new(&options.gateway_namespace, DEFAULT_CERTIFICATE);
     let mut is_needed = false;
-    for (host, server) in servers
-        .iter()
-        .filter(|(_, it)| it.certificate.is_none() && it.passthrough().is_none())
-    {
+    for (host, server) in servers {
+        if server.certificate.is_some() || server.passthrough().is_some() {
+            continue;
+        }
         // Behind a load balancer that terminates TLS, the redirect leads to that.
-        let redirects =
-            !controller.trusts_forwarded_headers && server.locations.iter().any(|it| server.redirects_to_tls(it));
+        let redirects = !controller.trusts_forwarded_headers
+            && server
+                .locations
+                .iter()
+                .any(|location| server.redirects_to_tls(location));
         let host = if host.is_empty() { "a rule without a host" } else { host };
         if server.has_tls || redirects || server.client_certificates().is_some() {
             is_needed = true;
             let closest = format!(
                 "{host} needs the default certificate; pass --default-certificate, or create Secret {placeholder}"
             );
-            server
-                .sources
-                .iter()
-                .for_each(|it| summary.of(&it.ingress.key).not_converted("spec.tls", &closest));
+            for source in &server.sources {
+                summary
+                    .notes_for(&source.ingress.key)
+                    .not_converted("spec.tls", &closest);
+            }
         } else {
             let difference = "hosts without spec.tls don't answer on port 443, unless you pass --default-certificate";
             summary.controller.approximated("default certificate", difference);
@@ -174,64 +233,81 @@ fn default_certificate(
     is_needed.then_some(placeholder)
 }
 
-/// Adds the listeners for `hosts`. One without a Secret passes TLS through.
-fn write_listener_set(
-    gateway: &mut Gateway,
-    source: Source<'_>,
-    hosts: &[(&str, &Server<'_>, Option<&ObjectKey>)],
-    objects: &mut Objects,
-) {
-    let ingress = source.ingress;
+/// Adds one ListenerSet for `hosts`, which all have the same source.
+fn write_listener_set(gateway: &mut Gateway, hosts: &[HostListener<'_, '_>], objects: &mut Objects) {
+    let Some(first) = hosts.first() else { return };
+    let ingress = first.source.ingress;
+
     let mut listeners = Vec::new();
     let mut names = Vec::new();
-    for (index, (host, server, secret)) in hosts.iter().enumerate() {
-        let name = match host.strip_prefix("*.") {
-            Some(domain) => format!("wildcard-{domain}"),
-            None => (*host).to_owned(),
-        };
-        let name = if name.len() > 253 || names.contains(&name) {
-            format!("host-{index}")
-        } else {
-            name
-        };
-        let (protocol, tls) = match secret {
-            Some(secret) => {
-                let reference = objects.refer(Kind::ListenerSet, &ingress.key, Some(&ingress.key), "Secret", secret);
-                ("HTTPS", json!({"certificateRefs": [reference]}))
-            }
-            None => ("TLS", json!({"mode": "Passthrough"})),
-        };
-        let is_shared = server
-            .sources
-            .iter()
-            .any(|it| it.ingress.key.namespace != ingress.key.namespace);
-        let allowed = is_shared.then(|| json!({"namespaces": {"from": "All"}}));
-        let listener = json!({"name": name, "hostname": host, "protocol": protocol, "port": 443, "tls": tls, "allowedRoutes": allowed});
-        listeners.push(without_empty(listener));
+    for (index, host) in hosts.iter().enumerate() {
+        let name = listener_name(host.host, index, &names);
+        listeners.push(listener(&name, host, objects));
         names.push(name);
     }
+
     let parent = json!({"name": &*gateway.key.name, "namespace": &*gateway.key.namespace});
-    let name = objects.add(
-        Kind::ListenerSet,
-        &ingress.key,
-        Some(&ingress.key),
-        json!({"parentRef": parent, "listeners": listeners}),
-    );
-    let of_cert_manager = ingress.annotations.iter().filter(|(name, _)| is_of_cert_manager(name));
-    let annotations: Map<String, Value> = of_cert_manager
+    let spec = json!({"parentRef": parent, "listeners": listeners});
+    let set_name = objects.add(Kind::ListenerSet, &ingress.key, Some(&ingress.key), spec);
+    let set = ObjectKey::new(&ingress.key.namespace, &set_name);
+    copy_cert_manager_annotations(ingress, &set, objects);
+
+    for (host, name) in hosts.iter().zip(names) {
+        gateway.listeners.insert(host.host.to_owned(), (set.clone(), name));
+    }
+}
+
+/// A listener is named after its host, or after its `index` if that name is too long or `taken`.
+fn listener_name(host: &str, index: usize, taken: &[String]) -> String {
+    let name = match host.strip_prefix("*.") {
+        Some(domain) => format!("wildcard-{domain}"),
+        None => host.to_owned(),
+    };
+    if name.len() > 253 || taken.contains(&name) {
+        return format!("host-{index}");
+    }
+    name
+}
+
+/// The entry of `host` in a ListenerSet.
+fn listener(name: &str, host: &HostListener<'_, '_>, objects: &mut Objects) -> Value {
+    let key = &host.source.ingress.key;
+    let (protocol, tls) = match host.secret {
+        Some(secret) => {
+            let reference = objects.refer(Kind::ListenerSet, key, Some(key), "Secret", secret);
+            ("HTTPS", json!({"certificateRefs": [reference]}))
+        }
+        None => ("TLS", json!({"mode": "Passthrough"})),
+    };
+
+    let sources = &host.server.sources;
+    let has_other_namespaces = sources
+        .iter()
+        .any(|source| source.ingress.key.namespace != key.namespace);
+    let allowed_routes = has_other_namespaces.then(|| json!({"namespaces": {"from": "All"}}));
+    without_empty(json!({
+        "name": name,
+        "hostname": host.host,
+        "protocol": protocol,
+        "port": 443,
+        "tls": tls,
+        "allowedRoutes": allowed_routes,
+    }))
+}
+
+fn copy_cert_manager_annotations(ingress: &Ingress, set: &ObjectKey, objects: &mut Objects) {
+    let annotations: Map<String, Value> = ingress
+        .annotations
+        .iter()
+        .filter(|(name, _)| is_of_cert_manager(name))
         .map(|(name, value)| (name.clone(), value.as_str().into()))
         .collect();
-    objects.edit(Kind::ListenerSet, &ingress.key.namespace, &name, |manifest| {
-        let metadata = manifest.object.get_mut("metadata").and_then(Value::as_object_mut);
-        if let Some(metadata) = metadata.filter(|_| !annotations.is_empty()) {
+    if annotations.is_empty() {
+        return;
+    }
+    objects.edit(Kind::ListenerSet, &set.namespace, &set.name, |manifest| {
+        if let Some(Value::Object(metadata)) = manifest.object.get_mut("metadata") {
             metadata.insert("annotations".to_owned(), annotations.into());
         }
     });
-    let set = ObjectKey::new(&ingress.key.namespace, &name);
-    gateway.listeners.extend(
-        hosts
-            .iter()
-            .zip(names)
-            .map(|((host, _, _), name)| ((*host).to_owned(), (set.clone(), name))),
-    );
 }

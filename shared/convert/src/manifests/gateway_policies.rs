@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::gateway::{Gateway, HTTP};
 use super::objects::{Kind, Objects, suffixed, without_empty};
 use crate::controller::{ClientAddress, Controller};
-use crate::nginx::servers::Servers;
+use crate::nginx::servers::{Server, Servers};
 use crate::summary::Summary;
 use crate::syntax::duration;
 
@@ -29,47 +29,76 @@ pub(super) fn write(
     objects: &mut Objects,
     summary: &mut Summary,
 ) {
-    // nginx matches the decoded path. If a host has several, an escaped slash must not select another one than there.
-    let has_paths = servers
-        .values()
-        .any(|it| it.locations.len() > 1 || it.snippet().is_some_and(|(_, it)| !it.locations.is_empty()));
-    let difference = match has_paths {
-        true => {
-            "backends get the normalized path, with / for %2F; path.escapedSlashesAction: KeepUnchanged keeps %2F, \
-                 but then a request can bypass the rule for a path"
-        }
-        false => "backends get the path with merged slashes and without dot segments",
-    };
-    summary.controller.approximated("request path", difference);
-    let has_forward_auth = servers
-        .values()
-        .flat_map(|it| &it.sources)
-        .any(|it| it.settings.forward_auth.is_some());
     let client = ClientSettings {
         controller,
-        has_paths,
-        has_forward_auth,
+        has_paths: servers.values().any(has_several_paths),
+        has_forward_auth: servers.values().any(has_forward_auth),
     };
+
+    // nginx matches the decoded path. If a host has several, an escaped slash must not select another one than there.
+    let difference = if client.has_paths {
+        "backends get the normalized path, with / for %2F; path.escapedSlashesAction: KeepUnchanged keeps %2F, \
+         but then a request can bypass the rule for a path"
+    } else {
+        "backends get the path with merged slashes and without dot segments"
+    };
+    summary.controller.approximated("request path", difference);
+
+    write_defaults(gateway, &client, objects);
+    write_client_validation(gateway, servers, &client, objects);
+}
+
+fn has_several_paths(server: &Server<'_>) -> bool {
+    server.locations.len() > 1 || !server.snippet_locations().is_empty()
+}
+
+fn has_forward_auth(server: &Server<'_>) -> bool {
+    server
+        .sources
+        .iter()
+        .any(|source| source.settings.forward_auth.is_some())
+}
+
+/// Adds the policies of the whole Gateway, and the one of its HTTP listener.
+fn write_defaults(gateway: &Gateway, client: &ClientSettings<'_>, objects: &mut Objects) {
     let key = &gateway.key;
-    let whole = Kind::Gateway.reference(&gateway.key.name);
-    let mut add = |kind, key: &_, spec| {
-        let name = objects.add(kind, key, None, spec);
-        objects.edit(kind, &gateway.key.namespace, &name, |it| {
-            it.comments.push(DEFAULTS.to_owned())
-        });
+    let whole_gateway = Kind::Gateway.reference(&key.name);
+    let http_listener = section(whole_gateway.clone(), HTTP);
+
+    let mut add = |kind, wanted: &_, spec| {
+        let name = objects.add(kind, wanted, None, spec);
+        objects.add_comment(kind, &key.namespace, &name, DEFAULTS.to_owned());
     };
-    add(Kind::ClientTrafficPolicy, key, client.spec(whole.clone(), true, None));
+    add(
+        Kind::ClientTrafficPolicy,
+        key,
+        client.spec(whole_gateway.clone(), true, None),
+    );
     add(
         Kind::ClientTrafficPolicy,
         &suffixed(key, HTTP),
-        client.spec(section(whole.clone(), HTTP), false, None),
+        client.spec(http_listener, false, None),
     );
-    add(Kind::BackendTrafficPolicy, key, backend_spec(&whole, controller));
+    add(
+        Kind::BackendTrafficPolicy,
+        key,
+        backend_spec(&whole_gateway, client.controller),
+    );
+}
+
+/// Adds a policy for each listener whose host requires client certificates.
+fn write_client_validation(
+    gateway: &Gateway,
+    servers: &Servers<'_>,
+    client: &ClientSettings<'_>,
+    objects: &mut Objects,
+) {
     for (host, (set, listener)) in &gateway.listeners {
-        let Some((source, certificates)) = servers.get(host).and_then(|it| it.client_certificates()) else {
+        let Some((source, certificates)) = servers.get(host).and_then(Server::client_certificates) else {
             continue;
         };
-        // It is the source of the ListenerSet, so that it is printed and applied before that.
+
+        // The policy gets the same source as the ListenerSet, so that it is printed and applied before that.
         let secret = objects.refer(
             Kind::ClientTrafficPolicy,
             set,
@@ -79,26 +108,23 @@ pub(super) fn write(
         );
         let crl = certificates.has_crl.then(|| json!({"refs": [secret]}));
         let validation = without_empty(json!({"caCertificateRefs": [secret], "crl": crl}));
-        let spec = client.spec(
-            section(Kind::ListenerSet.reference(&set.name), listener),
-            true,
-            Some(validation),
-        );
+        let target = section(Kind::ListenerSet.reference(&set.name), listener);
+        let spec = client.spec(target, true, Some(validation));
         let name = objects.add(Kind::ClientTrafficPolicy, set, Some(set), spec);
+
         let comment = format!(
             "The client certificates of Ingress {}. It replaces the Gateway's policy.",
             source.ingress.key
         );
-        objects.edit(Kind::ClientTrafficPolicy, &set.namespace, &name, |it| {
-            it.comments.push(comment)
-        });
+        objects.add_comment(Kind::ClientTrafficPolicy, &set.namespace, &name, comment);
     }
 }
 
+/// `reference`, narrowed to the listener `name`.
 fn section(mut reference: Value, name: &str) -> Value {
-    reference
-        .as_object_mut()
-        .map(|fields| fields.insert("sectionName".to_owned(), name.into()));
+    if let Some(fields) = reference.as_object_mut() {
+        fields.insert("sectionName".to_owned(), name.into());
+    }
     reference
 }
 
@@ -125,14 +151,20 @@ struct ClientSettings<'a> {
 impl ClientSettings<'_> {
     fn spec(&self, target: Value, is_secure: bool, validation: Option<Value>) -> Value {
         let controller = self.controller;
-        let hsts = controller.hsts.as_ref().filter(|_| is_secure);
+        let response_headers = match &controller.hsts {
+            Some(hsts) if is_secure => {
+                Some(json!({"addIfAbsent": [{"name": "Strict-Transport-Security", "value": hsts}]}))
+            }
+            _ => None,
+        };
         let headers = json!({
             "requestID": "PreserveOrGenerate",
             "withUnderscoresAction": if controller.allows_underscores { "Allow" } else { "DropHeader" },
             "host": {"stripTrailingHostDot": true},
             "earlyRequestHeaders": self.request_headers(is_secure, validation.is_some()),
-            "lateResponseHeaders": hsts.map(|value| json!({"addIfAbsent": [{"name": "Strict-Transport-Security", "value": value}]})),
+            "lateResponseHeaders": response_headers,
         });
+
         let detection = match &controller.client_address {
             ClientAddress::ForwardedFor(trusted) => Some(json!({"xForwardedFor": {"trustedCIDRs": trusted}})),
             ClientAddress::Connection | ClientAddress::ProxyProtocol | ClientAddress::Unconverted => None,
@@ -159,6 +191,7 @@ impl ClientSettings<'_> {
             own_scheme
         };
         let url = format!("{scheme}://%REQ(:AUTHORITY)%%REQ(:PATH)%");
+
         let mut set = vec![
             ("X-Real-IP", "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"),
             ("X-Forwarded-Scheme", scheme),
@@ -177,17 +210,22 @@ impl ClientSettings<'_> {
                 ("X-Auth-Request-Redirect", "%REQ(:PATH)%"),
             ]);
         }
+
         let mut remove = vec!["Proxy"];
-        remove.extend(
-            (!matches!(controller.client_address, ClientAddress::ForwardedFor(_))).then_some("X-Forwarded-For"),
-        );
-        remove.extend(CERTIFICATE_HEADERS.into_iter().filter(|_| has_certificates));
-        let pairs = |pairs: Vec<(&str, &str)>| {
-            pairs
-                .into_iter()
-                .map(|(name, value)| json!({"name": name, "value": value}))
-                .collect::<Vec<_>>()
-        };
-        without_empty(json!({"set": pairs(set), "addIfAbsent": pairs(if_absent), "remove": remove}))
+        if !matches!(controller.client_address, ClientAddress::ForwardedFor(_)) {
+            remove.push("X-Forwarded-For");
+        }
+        if has_certificates {
+            remove.extend(CERTIFICATE_HEADERS);
+        }
+
+        without_empty(json!({"set": header_list(&set), "addIfAbsent": header_list(&if_absent), "remove": remove}))
     }
+}
+
+fn header_list(headers: &[(&str, &str)]) -> Vec<Value> {
+    headers
+        .iter()
+        .map(|(name, value)| json!({"name": name, "value": value}))
+        .collect()
 }

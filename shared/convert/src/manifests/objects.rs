@@ -56,6 +56,29 @@ impl Kind {
         }
     }
 
+    /// The top-level field with the content of an object.
+    const fn content_field(self) -> &'static str {
+        match self {
+            Self::Secret => "data",
+            _ => "spec",
+        }
+    }
+
+    /// The whole object of this kind with `spec` as its content.
+    fn object(self, key: &ObjectKey, spec: &Value) -> Value {
+        let (group, version, kind) = self.names();
+        let api_version = match group {
+            "" => version.to_owned(),
+            group => format!("{group}/{version}"),
+        };
+        let metadata = match &*key.namespace {
+            "" => json!({"name": &*key.name}),
+            namespace => json!({"name": &*key.name, "namespace": namespace}),
+        };
+        let field = self.content_field();
+        json!({"apiVersion": api_version, "kind": kind, "metadata": metadata, field: spec})
+    }
+
     /// A reference to an object of this kind in the referrer's namespace.
     pub(crate) fn reference(self, name: &str) -> Value {
         let (group, _, kind) = self.names();
@@ -85,37 +108,14 @@ impl Objects {
     /// Adds an object with `spec` under the name `wanted`, or with a number if another one has that name. An equal object
     /// is reused. Returns the name.
     pub(crate) fn add(&mut self, kind: Kind, wanted: &ObjectKey, source: Option<&ObjectKey>, spec: Value) -> String {
-        let (group, version, kind_name) = kind.names();
-        let field = if kind == Kind::Secret { "data" } else { "spec" };
-        let base: String = wanted.name.chars().take(MAX_NAME).collect();
-        let base = base.trim_end_matches(['.', '-']);
-        let numbered = (2_u32..).map(|number| format!("{base}-{number}"));
-        let is_route = kind == Kind::HttpRoute;
-        let is_free = |key: &ObjectKey| match self.entries.get(&(kind, key.clone())) {
-            Some(entry) => entry.manifest.object.get(field) == Some(&spec),
-            None => !is_route || !self.reserved.contains(key) || source == Some(key),
+        let key = self.free_key(kind, wanted, source, &spec);
+        let comments = match source {
+            Some(source) => vec![format!("From Ingress {source}")],
+            None => Vec::new(),
         };
-        let mut keys = std::iter::once(base.to_owned())
-            .chain(numbered)
-            .map(|name| ObjectKey::new(&wanted.namespace, &name));
-        let key = keys.find(is_free).unwrap_or_else(|| wanted.clone());
-        let metadata = match &*key.namespace {
-            "" => json!({"name": &*key.name}),
-            namespace => json!({"name": &*key.name, "namespace": namespace}),
-        };
-        let api_version = if group.is_empty() {
-            version.to_owned()
-        } else {
-            format!("{group}/{version}")
-        };
-        let object = json!({"apiVersion": api_version, "kind": kind_name, "metadata": metadata, field: spec});
-        let comments = source
-            .map(|source| format!("From Ingress {source}"))
-            .into_iter()
-            .collect();
         let manifest = Manifest {
             comments,
-            object,
+            object: kind.object(&key, &spec),
             stands_for: None,
         };
         self.entries.entry((kind, key.clone())).or_insert(Entry {
@@ -123,6 +123,33 @@ impl Objects {
             manifest,
         });
         key.name.to_string()
+    }
+
+    /// The first of `wanted`, `wanted-2`, `wanted-3` and so on that is unused or already has `spec`.
+    fn free_key(&self, kind: Kind, wanted: &ObjectKey, source: Option<&ObjectKey>, spec: &Value) -> ObjectKey {
+        let base: String = wanted.name.chars().take(MAX_NAME).collect();
+        let base = base.trim_end_matches(['.', '-']);
+
+        let mut key = ObjectKey::new(&wanted.namespace, base);
+        let mut number = 1_u64;
+        while !self.is_free(kind, &key, source, spec) {
+            number += 1;
+            key = ObjectKey::new(&wanted.namespace, &format!("{base}-{number}"));
+        }
+        key
+    }
+
+    fn is_free(&self, kind: Kind, key: &ObjectKey, source: Option<&ObjectKey>, spec: &Value) -> bool {
+        if let Some(entry) = self.entries.get(&(kind, key.clone())) {
+            return entry.manifest.object.get(kind.content_field()) == Some(spec);
+        }
+        let is_name_of_other_ingress = self.reserved.contains(key) && source != Some(key);
+        kind != Kind::HttpRoute || !is_name_of_other_ingress
+    }
+
+    /// Adds a line to the comment of an object that was added.
+    pub(crate) fn add_comment(&mut self, kind: Kind, namespace: &str, name: &str, line: String) {
+        self.edit(kind, namespace, name, |manifest| manifest.comments.push(line));
     }
 
     /// Changes an object that was added.

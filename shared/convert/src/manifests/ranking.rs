@@ -48,58 +48,28 @@ pub(super) fn matches<'s, 'a>(server: &'s Server<'a>) -> Vec<(PathMatch, Handler
     if let Some((source, reply)) = server.reply() {
         return vec![(PathMatch::root(), Handler::Reply(source, reply))];
     }
-    let mut all = Vec::from_iter(escape_guard(server));
-    all.extend(
-        server
-            .app_root()
-            .map(|(source, reply)| (PathMatch::Exact("/".to_owned()), Handler::Reply(source, reply))),
-    );
-    if let Some((source, snippet)) = server.snippet() {
-        let of_location = |(path, reply): &(SnippetPath, Reply)| {
-            Some((
-                of_snippet(path, server.is_regex)?,
-                Handler::Reply(source, reply.clone()),
-            ))
-        };
-        let mut locations: Vec<_> = snippet.locations.iter().collect();
-        // Expressions keep their order. Prefixes follow, the longest first.
-        locations.sort_by_key(|(path, _)| {
-            if let SnippetPath::Beginning(it) = path {
-                Some(Reverse(it.len()))
-            } else {
-                None
-            }
-        });
-        all.extend(locations.into_iter().filter_map(of_location));
-        // nginx also has an exact location for each prefix without a final slash, and that ranks above expressions.
-        let is_hidden = |it: &&Location<'_>| {
-            it.regex.is_none()
-                && !it.path.ends_with('/')
-                && snippet.locations.iter().any(|(path, _)| path.is_regex_for(&it.path))
-        };
-        all.extend(
-            server
-                .locations
-                .iter()
-                .filter(is_hidden)
-                .map(|it| (PathMatch::Exact(it.path.clone()), Handler::Location(it))),
-        );
+
+    let mut ranked = Vec::new();
+    if let Some(guard) = escape_guard(server) {
+        ranked.push(guard);
     }
+    if let Some((source, reply)) = server.app_root() {
+        ranked.push((PathMatch::Exact("/".to_owned()), Handler::Reply(source, reply)));
+    }
+    ranked.extend(snippet_matches(server));
     for (bare, location) in server.slash_redirects() {
         let reply = Reply::redirect(301, &location.path, Kept::Query).unwrap_or(Reply::Closed);
-        all.push((
+        ranked.push((
             PathMatch::Exact(bare.to_owned()),
             Handler::Reply(location.source, reply),
         ));
     }
-    all.extend(
-        server
-            .locations
-            .iter()
-            .map(|location| (of_location(server, location), Handler::Location(location))),
-    );
+    for location in &server.locations {
+        ranked.push((location_match(server, location), Handler::Location(location)));
+    }
+
     let mut distinct: Vec<(PathMatch, Handler<'s, 'a>)> = Vec::new();
-    for (path, handler) in all {
+    for (path, handler) in ranked {
         if !distinct.iter().any(|(earlier, _)| *earlier == path) {
             distinct.push((path, handler));
         }
@@ -108,7 +78,41 @@ pub(super) fn matches<'s, 'a>(server: &'s Server<'a>) -> Vec<(PathMatch, Handler
     distinct
 }
 
-fn of_location(server: &Server<'_>, location: &Location<'_>) -> PathMatch {
+/// The matches for the `location` blocks of the server snippet, and for the exact paths that rank above them.
+fn snippet_matches<'s, 'a>(server: &'s Server<'a>) -> Vec<(PathMatch, Handler<'s, 'a>)> {
+    let mut matches = Vec::new();
+    let Some((source, snippet)) = server.snippet() else {
+        return matches;
+    };
+
+    // Expressions keep their order. Prefixes follow, the longest first.
+    let mut blocks: Vec<_> = snippet.locations.iter().collect();
+    blocks.sort_by_key(|(path, _)| match path {
+        SnippetPath::Beginning(prefix) => Some(Reverse(prefix.len())),
+        SnippetPath::Exact(_) | SnippetPath::Regex { .. } => None,
+    });
+    for (path, reply) in blocks {
+        if let Some(path) = snippet_match(path, server.is_regex) {
+            matches.push((path, Handler::Reply(source, reply.clone())));
+        }
+    }
+
+    // nginx also has an exact location for each prefix without a final slash, and that ranks above expressions.
+    for location in &server.locations {
+        let has_exact_location = location.regex.is_none() && !location.path.ends_with('/');
+        if has_exact_location
+            && snippet
+                .locations
+                .iter()
+                .any(|(path, _)| path.is_regex_for(&location.path))
+        {
+            matches.push((PathMatch::Exact(location.path.clone()), Handler::Location(location)));
+        }
+    }
+    matches
+}
+
+fn location_match(server: &Server<'_>, location: &Location<'_>) -> PathMatch {
     let path = &location.path;
     match &location.regex {
         // A prefix ranks below all expressions, as the root does in nginx.
@@ -119,106 +123,127 @@ fn of_location(server: &Server<'_>, location: &Location<'_>) -> PathMatch {
     }
 }
 
-fn of_snippet(path: &SnippetPath, is_regex: bool) -> Option<PathMatch> {
+fn snippet_match(path: &SnippetPath, is_regex: bool) -> Option<PathMatch> {
     match path {
         SnippetPath::Exact(path) => Some(PathMatch::Exact(path.clone())),
         // The root's expression matches every path first.
         SnippetPath::Beginning(_) if is_regex => None,
         SnippetPath::Beginning(path) => Some(PathMatch::Regex(format!("{}.*", quoted(path)))),
-        SnippetPath::Regex { pattern, ignores_case } => Some(PathMatch::Regex(format!(
-            "{}{}",
-            if *ignores_case { "(?i)" } else { "" },
-            whole(pattern)
-        ))),
+        SnippetPath::Regex { pattern, ignores_case } => {
+            let flags = if *ignores_case { "(?i)" } else { "" };
+            Some(PathMatch::Regex(format!("{flags}{}", whole(pattern))))
+        }
     }
+}
+
+/// An expression that already has its final length.
+struct Padded<'m, 's, 'a> {
+    /// The literal text that its paths begin with.
+    beginning: String,
+    length: usize,
+    handler: &'m Handler<'s, 'a>,
 }
 
 /// Makes each expression longer than the later ones that may match the same path and handle it differently.
 fn pad(matches: &mut [(PathMatch, Handler<'_, '_>)]) {
-    let mut later: Vec<(String, usize, &Handler<'_, '_>)> = Vec::new();
+    let mut later: Vec<Padded<'_, '_, '_>> = Vec::new();
     for (path, handler) in matches.iter_mut().rev() {
         let PathMatch::Regex(expression) = path else { continue };
         let beginning = literal_beginning(expression.trim_start_matches("(?i)"));
-        let competes = |(other, _, its): &&(String, usize, &Handler<'_, '_>)| {
-            (other.starts_with(&beginning) || beginning.starts_with(other)) && !handles_alike(handler, its)
-        };
-        let longest = later
-            .iter()
-            .filter(competes)
-            .map(|(_, length, _)| *length)
-            .max()
-            .unwrap_or(0);
-        while expression.len() <= longest {
+
+        let mut longest_rival = 0;
+        for other in &later {
+            let may_overlap = other.beginning.starts_with(&beginning) || beginning.starts_with(&other.beginning);
+            if may_overlap && !handles_alike(handler, other.handler) {
+                longest_rival = longest_rival.max(other.length);
+            }
+        }
+        while expression.len() <= longest_rival {
             expression.push_str(PADDING);
         }
-        later.push((beginning, expression.len(), handler));
+
+        later.push(Padded {
+            beginning,
+            length: expression.len(),
+            handler,
+        });
     }
 }
 
+/// Whether it makes no difference which of the two gets a request.
 fn handles_alike(a: &Handler<'_, '_>, b: &Handler<'_, '_>) -> bool {
-    let (Handler::Location(a), Handler::Location(b)) = (a, b) else {
-        return false;
-    };
-    let is_plain = |it: &Location<'_>| it.source.settings.rewrites.target.is_none() && !it.is_acme_challenge();
+    let Handler::Location(a) = a else { return false };
+    let Handler::Location(b) = b else { return false };
+    let is_plain =
+        |location: &Location<'_>| location.source.settings.rewrites.target.is_none() && !location.is_acme_challenge();
     a.source.ingress.key == b.source.ingress.key && a.target == b.target && is_plain(a) && is_plain(b)
 }
 
 /// A match that rejects the escapes of the punctuation in protected paths. nginx decodes them before it matches, and
 /// Envoy doesn't, so `/%40admin` would bypass the rule for `/@admin`.
 fn escape_guard<'s, 'a>(server: &Server<'a>) -> Option<(PathMatch, Handler<'s, 'a>)> {
-    let mut literal = Vec::new();
-    let mut patterns = Vec::new();
+    // The bytes in all protected paths, and the first Ingress that has such a path.
+    let mut bytes = BTreeSet::new();
     let mut source = None;
-    for location in server.locations.iter().filter(|it| it.source.is_protected()) {
+    for location in server
+        .locations
+        .iter()
+        .filter(|location| location.source.is_protected())
+    {
         if location.regex.is_some() {
-            &mut patterns
+            collect_pattern_literals(&location.path, &mut bytes);
         } else {
-            &mut literal
+            bytes.extend(location.path.bytes());
         }
-        .push(location.path.as_str());
         source = source.or(Some(location.source));
     }
     if let Some((owner, snippet)) = server.snippet() {
         for (path, _) in snippet.locations.iter().filter(|(_, reply)| reply.denies()) {
             match path {
-                SnippetPath::Exact(path) | SnippetPath::Beginning(path) => literal.push(path),
+                SnippetPath::Exact(path) | SnippetPath::Beginning(path) => bytes.extend(path.bytes()),
                 SnippetPath::Regex {
                     pattern,
                     ignores_case: _,
-                } => patterns.push(pattern),
+                } => collect_pattern_literals(pattern, &mut bytes),
             }
             source = source.or(Some(owner));
         }
     }
-    let mut bytes: BTreeSet<u8> = literal.into_iter().flat_map(str::bytes).collect();
-    for pattern in patterns {
-        regex_syntax::parse(pattern)
-            .iter()
-            .for_each(|hir| collect_literals(hir.kind(), &mut bytes));
+
+    bytes.retain(|byte| !byte.is_ascii_alphanumeric() && !b"/-._~".contains(byte));
+    if bytes.is_empty() {
+        return None;
     }
-    let codes = bytes
-        .into_iter()
-        .filter(|it| !it.is_ascii_alphanumeric() && !b"/-._~".contains(it))
-        .map(|it| format!("{it:02x}"));
-    let codes = Some(codes.collect::<Vec<_>>().join("|")).filter(|codes| !codes.is_empty())?;
-    Some((
-        PathMatch::Regex(format!("(?i).*%({codes}).*")),
-        Handler::Reply(source?, Reply::status(400)),
-    ))
+    let codes: Vec<String> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    let path = PathMatch::Regex(format!("(?i).*%({}).*", codes.join("|")));
+    Some((path, Handler::Reply(source?, Reply::status(400))))
+}
+
+/// Adds the bytes that `pattern` matches only if they aren't escaped.
+fn collect_pattern_literals(pattern: &str, bytes: &mut BTreeSet<u8>) {
+    if let Ok(hir) = regex_syntax::parse(pattern) {
+        collect_literals(hir.kind(), bytes);
+    }
 }
 
 fn collect_literals(kind: &HirKind, bytes: &mut BTreeSet<u8>) {
     match kind {
         HirKind::Literal(literal) => bytes.extend(literal.0.iter()),
-        // A class with `%` matches the escape itself.
         HirKind::Class(Class::Unicode(class)) => {
-            let has = |byte: &u8| {
+            let contains = |byte: u8| {
                 class
                     .iter()
-                    .any(|range| (range.start()..=range.end()).contains(&char::from(*byte)))
+                    .any(|range| (range.start()..=range.end()).contains(&char::from(byte)))
             };
-            bytes.extend((b' '..=b'~').filter(|byte| has(byte) && !has(&b'%')));
+            // A class with `%` matches the escape itself.
+            if !contains(b'%') {
+                bytes.extend((b' '..=b'~').filter(|byte| contains(*byte)));
+            }
         }
-        other => other.subs().iter().for_each(|sub| collect_literals(sub.kind(), bytes)),
+        other => {
+            for sub in other.subs() {
+                collect_literals(sub.kind(), bytes);
+            }
+        }
     }
 }

@@ -25,7 +25,7 @@ pub(super) struct RoutePolicies {
     pub(super) traffic: Map<String, Value>,
 }
 
-pub(super) fn of<'a>(
+pub(super) fn for_location<'a>(
     server: &Server<'a>,
     location: &Location<'a>,
     objects: &mut Objects,
@@ -34,31 +34,34 @@ pub(super) fn of<'a>(
     let source = &location.source.ingress.key;
     let settings = &location.source.settings;
     let authenticates = !location.is_acme_challenge();
-    let forward_auth = settings.forward_auth.as_ref().filter(|_| authenticates);
-    let security = [
-        ("authorization", authorization(&server.addresses(location))),
-        (
-            "basicAuth",
-            settings
-                .basic_auth
-                .as_ref()
-                .filter(|_| authenticates)
-                .map(|it| basic_auth(it, source, objects)),
-        ),
-        ("extAuth", forward_auth.map(|it| ext_auth(it, source, objects, summary))),
-        ("cors", settings.cors.clone()),
-    ];
+    let mut security = Map::new();
     let mut traffic = settings.traffic.clone();
-    if let Some(location) = forward_auth.and_then(|it| it.sign_in.as_ref()) {
-        let response = json!({"statusCode": 302, "header": {"set": [{"name": "Location", "value": location}]}});
-        let sign_in = json!([{"match": {"statusCodes": [{"type": "Value", "value": 401}]}, "source": "Local", "response": response}]);
-        traffic.insert("responseOverride".to_owned(), sign_in);
+
+    if let Some(authorization) = authorization(&server.addresses(location)) {
+        security.insert("authorization".to_owned(), authorization);
     }
-    let security = security
-        .into_iter()
-        .filter_map(|(field, value)| Some((field.to_owned(), value?)))
-        .collect();
+    if authenticates && let Some(auth) = &settings.basic_auth {
+        security.insert("basicAuth".to_owned(), basic_auth(auth, source, objects));
+    }
+    if authenticates && let Some(auth) = &settings.forward_auth {
+        security.insert("extAuth".to_owned(), ext_auth(auth, source, objects, summary));
+        if let Some(sign_in_url) = &auth.sign_in {
+            traffic.insert("responseOverride".to_owned(), redirect_to_sign_in(sign_in_url));
+        }
+    }
+    if let Some(cors) = &settings.cors {
+        security.insert("cors".to_owned(), cors.clone());
+    }
     RoutePolicies { security, traffic }
+}
+
+/// The `responseOverride` that turns Envoy's own 401 into a redirect to `url`.
+fn redirect_to_sign_in(url: &str) -> Value {
+    json!([{
+        "match": {"statusCodes": [{"type": "Value", "value": 401}]},
+        "source": "Local",
+        "response": {"statusCode": 302, "header": {"set": [{"name": "Location", "value": url}]}},
+    }])
 }
 
 fn authorization(rules: &[AddressRule]) -> Option<Value> {
@@ -73,20 +76,23 @@ fn authorization(rules: &[AddressRule]) -> Option<Value> {
         let ranges: Vec<String> = ranges.iter().map(ToString::to_string).collect();
         listed.push(json!({"action": action(*allows), "principal": {"clientCIDRs": ranges}}));
     }
-    (!listed.is_empty() || !allows_others)
-        .then(|| without_empty(json!({"defaultAction": action(allows_others), "rules": listed})))
+    if listed.is_empty() && allows_others {
+        return None;
+    }
+    Some(without_empty(
+        json!({"defaultAction": action(allows_others), "rules": listed}),
+    ))
 }
 
 fn basic_auth(BasicAuth { secret, new_users }: &BasicAuth, source: &ObjectKey, objects: &mut Objects) -> Value {
-    let created = new_users.as_ref().map(|users| {
-        objects.add(
-            Kind::Secret,
-            secret,
-            Some(source),
-            json!({USERS_KEY: STANDARD.encode(users)}),
-        )
-    });
-    let secret = created.map_or_else(|| secret.clone(), |name| ObjectKey::new(&secret.namespace, &name));
+    let secret = match new_users {
+        Some(users) => {
+            let data = json!({USERS_KEY: STANDARD.encode(users)});
+            let name = objects.add(Kind::Secret, secret, Some(source), data);
+            ObjectKey::new(&secret.namespace, &name)
+        }
+        None => secret.clone(),
+    };
     json!({"users": objects.refer(Kind::SecurityPolicy, source, Some(source), "Secret", &secret)})
 }
 

@@ -12,7 +12,7 @@ use super::ranking::PathMatch;
 use super::route_policies::RoutePolicies;
 use super::rules::{self, Purpose, Rule, RuleWriter, Schemes};
 use crate::controller::Controller;
-use crate::nginx::servers::{Servers, is_below_wildcard};
+use crate::nginx::servers::{Endpoint, Servers, is_below_wildcard};
 use crate::summary::Summary;
 
 // The limits of the HTTPRoute CRD: a route has at most 128 matches.
@@ -28,8 +28,44 @@ struct RouteBody {
     schemes: Schemes,
     policies: RoutePolicies,
     purposes: Vec<Purpose>,
-    /// The matches and the action of each rule.
-    rules: Vec<(Vec<Value>, Value)>,
+    rules: Vec<RouteRule>,
+}
+
+/// A rule of an HTTPRoute.
+#[derive(Debug, PartialEq)]
+struct RouteRule {
+    matches: Vec<Value>,
+    /// `filters` and `backendRefs`.
+    action: Value,
+}
+
+/// An HTTPRoute: its rules, and the hosts that have exactly these.
+struct Route<'s> {
+    body: RouteBody,
+    hosts: Vec<&'s str>,
+}
+
+/// A policy, with all routes of one Ingress that need these fields.
+struct Policy {
+    kind: Kind,
+    fields: Map<String, Value>,
+    targets: Vec<Value>,
+}
+
+impl RouteBody {
+    fn forwards(&self) -> bool {
+        self.purposes.contains(&Purpose::Forward)
+    }
+}
+
+impl RouteRule {
+    fn to_json(&self) -> Value {
+        let mut fields = Map::from_iter([("matches".to_owned(), json!(self.matches))]);
+        if let Some(action) = self.action.as_object() {
+            fields.extend(action.clone());
+        }
+        fields.into()
+    }
 }
 
 pub(super) fn write(
@@ -39,59 +75,87 @@ pub(super) fn write(
     objects: &mut Objects,
     summary: &mut Summary,
 ) {
-    let mut routes: BTreeMap<&ObjectKey, Vec<(RouteBody, Vec<&str>)>> = BTreeMap::new();
+    let mut routes_by_ingress: BTreeMap<&ObjectKey, Vec<Route<'_>>> = BTreeMap::new();
     let mut has_shared_redirect = false;
     for (host, server) in servers {
-        let mut rules = RuleWriter {
+        let mut writer = RuleWriter {
             controller,
             objects,
             summary,
+        };
+        let mut rules = writer.rules(server);
+
+        if let Some((source, endpoint)) = server.passthrough()
+            && gateway.listeners.contains_key(host)
+        {
+            write_tls_route(gateway, host, &source.ingress.key, endpoint, objects, summary);
+            keep_only_plain_http(&mut rules);
         }
-        .rules(server);
-        if let Some((source, endpoint)) = server.passthrough().filter(|_| gateway.listeners.contains_key(host)) {
-            let key = &source.ingress.key;
-            let backend = backends::reference(Kind::TlsRoute, key, endpoint, None, objects, summary);
-            let parents = [gateway.tls_parent(host, &key.namespace)];
-            objects.add(
-                Kind::TlsRoute,
-                key,
-                Some(key),
-                json!({"parentRefs": parents, "hostnames": [host], "rules": [{"backendRefs": [backend]}]}),
-            );
-            rules.retain(|rule| rule.schemes != Schemes::Https);
-            rules.iter_mut().for_each(|rule| rule.schemes = Schemes::Http);
-        }
+
         // The routes of a wildcard, or those without a host, would take the requests of a host that has none.
         let may_share = !servers.contains_key("") && !is_below_wildcard(host, servers);
         has_shared_redirect |= simplify_redirects(&mut rules, may_share);
+
         for (source, body) in bodies(rules) {
-            let of_source = routes.entry(source).or_default();
-            let fits = |(other, hosts): &&mut (RouteBody, Vec<&str>)| {
-                *other == body
-                    && hosts.len() < MAX_HOSTNAMES
-                    && !hosts
-                        .iter()
-                        .chain([&host.as_str()])
-                        .any(|it| needs_own_route(it, servers))
-            };
-            match of_source.iter_mut().find(fits) {
-                Some((_, hosts)) => hosts.push(host),
-                None => of_source.push((body, vec![host])),
-            }
+            add_to_routes(routes_by_ingress.entry(source).or_default(), host, body, servers);
         }
     }
+
     if has_shared_redirect {
-        let spec = json!({"parentRefs": [gateway.http_parent(&gateway.key.namespace)], "rules": [rules::redirect_to_tls(controller)]});
-        let name = objects.add(Kind::HttpRoute, &suffixed(&gateway.key, "to-https"), None, spec);
-        let comment = "Redirects the hosts that have no other route on port 80".to_owned();
-        objects.edit(Kind::HttpRoute, &gateway.key.namespace, &name, |it| {
-            it.comments.push(comment)
-        });
+        write_shared_redirect(gateway, controller, objects);
     }
-    for (source, mut routes) in routes {
+    for (source, mut routes) in routes_by_ingress {
         // The route with the backends gets the name of the Ingress.
-        routes.sort_by_key(|(body, _)| (!body.purposes.contains(&Purpose::Forward), body.schemes));
+        routes.sort_by_key(|route| (!route.body.forwards(), route.body.schemes));
         write_routes(gateway, source, routes, objects, summary);
+    }
+}
+
+/// Adds the TLSRoute that passes the connections of `host` through to `endpoint`.
+fn write_tls_route(
+    gateway: &Gateway,
+    host: &str,
+    source: &ObjectKey,
+    endpoint: &Endpoint,
+    objects: &mut Objects,
+    summary: &mut Summary,
+) {
+    let backend = backends::reference(Kind::TlsRoute, source, endpoint, None, objects, summary);
+    let parents = [gateway.tls_parent(host, &source.namespace)];
+    let spec = json!({"parentRefs": parents, "hostnames": [host], "rules": [{"backendRefs": [backend]}]});
+    objects.add(Kind::TlsRoute, source, Some(source), spec);
+}
+
+fn keep_only_plain_http(rules: &mut Vec<Rule<'_>>) {
+    rules.retain(|rule| rule.schemes != Schemes::Https);
+    for rule in rules {
+        rule.schemes = Schemes::Http;
+    }
+}
+
+/// Adds the Gateway's route that redirects every host to HTTPS.
+fn write_shared_redirect(gateway: &Gateway, controller: &Controller, objects: &mut Objects) {
+    let namespace = &*gateway.key.namespace;
+    let spec = json!({"parentRefs": [gateway.http_parent(namespace)], "rules": [rules::redirect_to_tls(controller)]});
+    let name = objects.add(Kind::HttpRoute, &suffixed(&gateway.key, "to-https"), None, spec);
+    let comment = "Redirects the hosts that have no other route on port 80".to_owned();
+    objects.add_comment(Kind::HttpRoute, namespace, &name, comment);
+}
+
+/// Adds `host` to a route with an equal body, or else starts a new route.
+fn add_to_routes<'s>(routes: &mut Vec<Route<'s>>, host: &'s str, body: RouteBody, servers: &Servers<'_>) {
+    let can_join = |route: &Route<'_>| {
+        route.body == body
+            && route.hosts.len() < MAX_HOSTNAMES
+            && !needs_own_route(host, servers)
+            && !route.hosts.iter().any(|other| needs_own_route(other, servers))
+    };
+    match routes.iter_mut().find(|route| can_join(route)) {
+        Some(route) => route.hosts.push(host),
+        None => routes.push(Route {
+            body,
+            hosts: vec![host],
+        }),
     }
 }
 
@@ -119,127 +183,154 @@ fn simplify_redirects(rules: &mut Vec<Rule<'_>>, may_share: bool) -> bool {
     may_share
 }
 
+/// Groups the rules of one host into as few routes as their order allows. Each comes with the key of its Ingress.
 fn bodies<'a>(rules: Vec<Rule<'a>>) -> Vec<(&'a ObjectKey, RouteBody)> {
     let mut bodies: Vec<(&ObjectKey, RouteBody)> = Vec::new();
-    for Rule {
-        source,
-        purpose,
-        schemes,
-        policies,
-        matched,
-        action,
-    } in rules
-    {
+    for rule in rules {
+        let Rule {
+            source,
+            purpose,
+            schemes,
+            policies,
+            matched,
+            action,
+        } = rule;
         let key = &source.ingress.key;
-        let fits = |(other, body): &&mut (&ObjectKey, RouteBody)| {
-            *other == key && body.schemes == schemes && body.policies == policies
-        };
-        // Among equal matches the earlier rule wins, so only the last rule is extended.
-        match bodies.iter_mut().rev().find(fits).map(|(_, body)| body) {
-            Some(body)
-                if body
-                    .rules
-                    .last()
-                    .is_some_and(|(matches, last)| *last == action && matches.len() < MAX_MATCHES) =>
+        let latest = bodies
+            .iter_mut()
+            .rfind(|(owner, body)| *owner == key && body.schemes == schemes && body.policies == policies);
+
+        if let Some((_, body)) = latest {
+            // Among equal matches the earlier rule wins, so only the last rule is extended.
+            if let Some(last) = body.rules.last_mut()
+                && last.action == action
+                && last.matches.len() < MAX_MATCHES
             {
-                if let Some((matches, _)) = body.rules.last_mut() {
-                    matches.push(matched);
-                }
+                last.matches.push(matched);
+                continue;
             }
-            Some(body) if body.rules.len() < MAX_RULES => {
+            if body.rules.len() < MAX_RULES {
                 body.purposes.push(purpose);
-                body.rules.push((vec![matched], action));
+                body.rules.push(RouteRule {
+                    matches: vec![matched],
+                    action,
+                });
+                continue;
             }
-            _ => bodies.push((
-                key,
-                RouteBody {
-                    schemes,
-                    policies,
-                    purposes: vec![purpose],
-                    rules: vec![(vec![matched], action)],
-                },
-            )),
         }
+
+        let body = RouteBody {
+            schemes,
+            policies,
+            purposes: vec![purpose],
+            rules: vec![RouteRule {
+                matches: vec![matched],
+                action,
+            }],
+        };
+        bodies.push((key, body));
     }
     bodies
 }
 
+/// Adds the HTTPRoutes of the Ingress `source`, and their policies.
 fn write_routes(
     gateway: &Gateway,
     source: &ObjectKey,
-    routes: Vec<(RouteBody, Vec<&str>)>,
+    routes: Vec<Route<'_>>,
     objects: &mut Objects,
     summary: &mut Summary,
 ) {
-    let namespace = &*source.namespace;
-    let mut policies: Vec<(Kind, Map<String, Value>, Vec<Value>)> = Vec::new();
-    let forwards = routes.iter().any(|(body, _)| body.purposes.contains(&Purpose::Forward));
-    for (
-        RouteBody {
-            schemes,
-            policies: RoutePolicies { security, traffic },
-            purposes,
-            rules,
-        },
-        hosts,
-    ) in routes
-    {
-        let mut parents = Vec::from_iter((schemes != Schemes::Https).then(|| gateway.http_parent(namespace)));
-        for parent in hosts
-            .iter()
-            .filter(|_| schemes != Schemes::Http)
-            .filter_map(|host| gateway.tls_parent(host, namespace))
-        {
-            if !parents.contains(&parent) {
+    let ingress_forwards = routes.iter().any(|route| route.body.forwards());
+    let mut policies = Vec::new();
+    for route in routes {
+        let Some(spec) = route_spec(gateway, &route, &source.namespace) else {
+            continue;
+        };
+        let wanted = route_key(source, &route.body, ingress_forwards);
+        let name = objects.add(Kind::HttpRoute, &wanted, Some(source), spec);
+        if route.body.purposes.contains(&Purpose::Closed) {
+            comment_on_closed_route(source, &name, objects, summary);
+        }
+
+        let RoutePolicies { security, traffic } = route.body.policies;
+        attach_policy(&mut policies, Kind::SecurityPolicy, security, &name);
+        attach_policy(&mut policies, Kind::BackendTrafficPolicy, traffic, &name);
+    }
+
+    for Policy { kind, fields, targets } in policies {
+        let mut spec = Map::from_iter([("targetRefs".to_owned(), targets.into())]);
+        if kind == Kind::BackendTrafficPolicy {
+            // Otherwise it would replace the Gateway's defaults.
+            spec.insert("mergeType".to_owned(), "StrategicMerge".into());
+        }
+        spec.extend(fields);
+        objects.add(kind, source, Some(source), spec.into());
+    }
+}
+
+/// The `spec` of `route` in `namespace`; `None` if no listener serves it.
+fn route_spec(gateway: &Gateway, route: &Route<'_>, namespace: &str) -> Option<Value> {
+    let mut parents = Vec::new();
+    if route.body.schemes != Schemes::Https {
+        parents.push(gateway.http_parent(namespace));
+    }
+    if route.body.schemes != Schemes::Http {
+        for host in &route.hosts {
+            if let Some(parent) = gateway.tls_parent(host, namespace)
+                && !parents.contains(&parent)
+            {
                 parents.push(parent);
             }
         }
-        if parents.is_empty() {
-            continue;
-        }
-        let rule = |(matches, action): (Vec<Value>, Value)| {
-            let action = action.as_object().cloned().unwrap_or_default();
-            Value::Object(
-                [("matches".to_owned(), matches.into())]
-                    .into_iter()
-                    .chain(action)
-                    .collect(),
-            )
-        };
-        let hostnames: Vec<_> = hosts.into_iter().filter(|host| !host.is_empty()).collect();
-        let spec = json!({"parentRefs": parents, "hostnames": hostnames, "rules": rules.into_iter().map(rule).collect::<Vec<_>>()});
-        let wanted = match purposes.as_slice() {
-            all if all.iter().all(|it| *it == Purpose::RedirectToTls) => suffixed(source, "to-https"),
-            all if forwards && !all.contains(&Purpose::Forward) => suffixed(source, "responses"),
-            _ => source.clone(),
-        };
-        let name = objects.add(Kind::HttpRoute, &wanted, Some(source), without_empty(spec));
-        if purposes.contains(&Purpose::Closed) {
-            let causes = summary.of(source).0.iter().filter(|note| note.returns_500);
-            let lines = causes.flat_map(|note| {
-                note.details
-                    .iter()
-                    .map(|detail| format!("Returns 500: {}: {detail}", note.subject))
-            });
-            objects.edit(Kind::HttpRoute, namespace, &name, |it| it.comments.extend(lines));
-        }
-        for (kind, fields) in [(Kind::SecurityPolicy, security), (Kind::BackendTrafficPolicy, traffic)] {
-            let target = Kind::HttpRoute.reference(&name);
-            match policies
-                .iter_mut()
-                .find(|(other, same, targets)| *other == kind && *same == fields && targets.len() < MAX_POLICY_TARGETS)
-            {
-                _ if fields.is_empty() => {}
-                Some((_, _, targets)) => targets.push(target),
-                None => policies.push((kind, fields, vec![target])),
-            }
+    }
+    if parents.is_empty() {
+        return None;
+    }
+
+    let hostnames: Vec<_> = route.hosts.iter().filter(|host| !host.is_empty()).collect();
+    let rules: Vec<_> = route.body.rules.iter().map(RouteRule::to_json).collect();
+    Some(without_empty(
+        json!({"parentRefs": parents, "hostnames": hostnames, "rules": rules}),
+    ))
+}
+
+/// The name for a route of the Ingress `source`. A route without backends gets a suffix.
+fn route_key(source: &ObjectKey, body: &RouteBody, ingress_forwards: bool) -> ObjectKey {
+    if body.purposes.iter().all(|purpose| *purpose == Purpose::RedirectToTls) {
+        suffixed(source, "to-https")
+    } else if ingress_forwards && !body.forwards() {
+        suffixed(source, "responses")
+    } else {
+        source.clone()
+    }
+}
+
+/// Adds the reasons why the Ingress `source` returns 500 to the comment of its route.
+fn comment_on_closed_route(source: &ObjectKey, route: &str, objects: &mut Objects, summary: &mut Summary) {
+    for note in summary.notes_for(source).0.iter().filter(|note| note.returns_500) {
+        for detail in &note.details {
+            let line = format!("Returns 500: {}: {detail}", note.subject);
+            objects.add_comment(Kind::HttpRoute, &source.namespace, route, line);
         }
     }
-    for (kind, fields, targets) in policies {
-        let mut spec = Map::from_iter([("targetRefs".to_owned(), targets.into())]);
-        // Otherwise it would replace the Gateway's defaults.
-        spec.extend((kind == Kind::BackendTrafficPolicy).then(|| ("mergeType".to_owned(), "StrategicMerge".into())));
-        spec.extend(fields);
-        objects.add(kind, source, Some(source), spec.into());
+}
+
+/// Makes `route` a target of the policy with these `fields`, or else of a new one.
+fn attach_policy(policies: &mut Vec<Policy>, kind: Kind, fields: Map<String, Value>, route: &str) {
+    if fields.is_empty() {
+        return;
+    }
+    let target = Kind::HttpRoute.reference(route);
+    let existing = policies
+        .iter_mut()
+        .find(|policy| policy.kind == kind && policy.fields == fields && policy.targets.len() < MAX_POLICY_TARGETS);
+    match existing {
+        Some(policy) => policy.targets.push(target),
+        None => policies.push(Policy {
+            kind,
+            fields,
+            targets: vec![target],
+        }),
     }
 }

@@ -2,7 +2,7 @@
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_ir::values::regular_expression::quoted;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::backends;
 use super::objects::{Kind, Objects, suffixed, without_empty};
@@ -46,6 +46,12 @@ pub(super) struct Rule<'a> {
     pub(super) action: Value,
 }
 
+/// The backends for the requests that have a header, or for all others.
+struct BackendChoice {
+    header: Option<Value>,
+    backends: Vec<Value>,
+}
+
 pub(super) struct RuleWriter<'w> {
     pub(super) controller: &'w Controller,
     pub(super) objects: &'w mut Objects,
@@ -85,192 +91,125 @@ impl RuleWriter<'_> {
         } else {
             Schemes::Both
         };
+
         let mut rules = match &location.target {
-            Target::Service(main) => {
-                let policies = route_policies::of(server, location, self.objects, self.summary);
-                let filters = self.filters(server, location);
-                let rule = |(header, backends): (Option<Value>, Vec<Value>)| Rule {
-                    source,
-                    purpose: Purpose::Forward,
-                    schemes,
-                    policies: policies.clone(),
-                    matched: matched(path, header),
-                    action: without_empty(json!({"filters": filters, "backendRefs": backends})),
-                };
-                self.backends(location, main).into_iter().map(rule).collect()
-            }
+            Target::Service(main) => self.forwarding_rules(server, location, main, path, schemes),
             // Without any rule, the requests of the host would go to the rules of a wildcard.
             Target::NotFound | Target::Unconverted if is_only => {
-                vec![Rule {
-                    schemes,
-                    ..self.reply(source, path, &Reply::status(404))
-                }]
+                let not_found = self.reply(source, path, &Reply::status(404));
+                vec![Rule { schemes, ..not_found }]
             }
             Target::NotFound | Target::Unconverted => Vec::new(),
         };
+
         if redirects {
+            let header = trusts_header.then(|| exact_header("X-Forwarded-Proto", "http"));
             rules.push(Rule {
                 source,
                 purpose: Purpose::RedirectToTls,
                 schemes: Schemes::Http,
                 policies: RoutePolicies::default(),
-                matched: matched(
-                    path,
-                    trusts_header.then(|| json!({"name": "X-Forwarded-Proto", "value": "http"})),
-                ),
+                matched: matched(path, header),
                 action: redirect_to_tls(self.controller),
             });
         }
         rules
     }
 
+    /// The rules that send the requests of `location` to the backend `main`, or to its canary.
+    fn forwarding_rules<'a>(
+        &mut self,
+        server: &Server<'a>,
+        location: &Location<'a>,
+        main: &Endpoint,
+        path: &PathMatch,
+        schemes: Schemes,
+    ) -> Vec<Rule<'a>> {
+        let policies = route_policies::for_location(server, location, self.objects, self.summary);
+        let filters = self.filters(server, location);
+        let mut rules = Vec::new();
+        for BackendChoice { header, backends } in self.backends(location, main) {
+            rules.push(Rule {
+                source: location.source,
+                purpose: Purpose::Forward,
+                schemes,
+                policies: policies.clone(),
+                matched: matched(path, header),
+                action: without_empty(json!({"filters": filters, "backendRefs": backends})),
+            });
+        }
+        rules
+    }
+
     /// The backends of a location, by the header match that selects them.
-    fn backends(&mut self, location: &Location<'_>, main: &Endpoint) -> Vec<(Option<Value>, Vec<Value>)> {
+    fn backends(&mut self, location: &Location<'_>, main: &Endpoint) -> Vec<BackendChoice> {
         let source = &location.source.ingress.key;
         let tls = location.source.settings.upstream.tls.as_ref();
-        let mut reference =
-            |endpoint| backends::reference(Kind::HttpRoute, source, endpoint, tls, self.objects, self.summary);
-        let main = reference(main);
-        let Some((
-            Canary {
-                header,
-                cookie,
-                weight,
-                total,
-            },
-            endpoint,
-        )) = &location.canary
-        else {
-            return vec![(None, vec![main.into()])];
+        let main = backends::reference(Kind::HttpRoute, source, main, tls, self.objects, self.summary);
+        let Some((canary, endpoint)) = &location.canary else {
+            return vec![BackendChoice {
+                header: None,
+                backends: vec![main.into()],
+            }];
         };
-        let canary = reference(endpoint);
-        let exact = |name: &str, value: &str| json!({"name": name, "value": value});
-        let regex = |name: &str, value: String| json!({"type": "RegularExpression", "name": name, "value": value});
-        let mut selected = match header {
-            Some((name, HeaderValue::AlwaysOrNever)) => {
-                vec![(exact(name, "always"), &canary), (exact(name, "never"), &main)]
-            }
-            Some((name, HeaderValue::Exact(value))) => vec![(exact(name, value), &canary)],
-            Some((name, HeaderValue::Pattern(pattern))) => vec![(regex(name, whole(pattern.as_str())), &canary)],
-            None => Vec::new(),
-        };
-        for (name, (value, backend)) in cookie
-            .iter()
-            .flat_map(|name| [(name, ("always", &canary)), (name, ("never", &main))])
-        {
-            selected.push((
-                regex("Cookie", format!(r"(.*;\s*)?{}={value}(;.*)?", quoted(name))),
-                backend,
-            ));
-        }
-        let shares = [(&main, total.saturating_sub(*weight)), (&canary, *weight)]
-            .into_iter()
-            .filter(|(_, share)| *share > 0);
-        let weighted = shares.map(|(backend, share)| {
-            let mut backend = backend.clone();
-            backend.extend((share != *total).then(|| ("weight".to_owned(), share.into())));
-            backend.into()
-        });
-        let by_header = selected
-            .into_iter()
-            .map(|(header, backend)| (Some(header), vec![backend.clone().into()]));
-        by_header.chain([(None, weighted.collect())]).collect()
+        let alternative = backends::reference(Kind::HttpRoute, source, endpoint, tls, self.objects, self.summary);
+        canary_choices(canary, &main, &alternative)
     }
 
     fn filters(&mut self, server: &Server<'_>, location: &Location<'_>) -> Vec<Value> {
-        let source = &location.source.ingress.key;
-        let settings = &location.source.settings;
-        let target = location.rewrite_target();
-        let mut request = settings.snippet.request.clone();
-        let prefix = settings
-            .rewrites
-            .forwarded_prefix
-            .as_deref()
-            .filter(|_| target.is_some());
-        request
-            .set
-            .extend(prefix.map(|prefix| ("X-Forwarded-Prefix".to_owned(), prefix.to_owned())));
-        request
-            .remove
-            .extend(settings.basic_auth.iter().map(|_| "Authorization".to_owned()));
-        let mut response = settings.snippet.response.clone();
-        if let Some((_, of_server)) = server.snippet() {
-            let HeaderChanges { set, add, remove } = of_server.response.clone();
-            response.set.extend(set);
-            // nginx inherits `add_header` only where there is none.
-            let inherits = response.add.is_empty();
-            response.add.extend(add.into_iter().filter(|_| inherits));
-            response.remove.extend(remove);
-        }
         let mut filters = Vec::new();
-        filters.extend(
-            header_modifier(request).map(|it| json!({"type": "RequestHeaderModifier", "requestHeaderModifier": it})),
-        );
-        filters.extend(
-            header_modifier(response).map(|it| json!({"type": "ResponseHeaderModifier", "responseHeaderModifier": it})),
-        );
-        let fixed = target
-            .filter(|it| !it.contains('$'))
-            .map(|path| json!({"type": "ReplaceFullPath", "replaceFullPath": path}));
-        if fixed.is_some() || settings.rewrites.host.is_some() {
-            let rewrite = without_empty(json!({"hostname": settings.rewrites.host, "path": fixed}));
+        if let Some(modifier) = header_modifier(request_headers(location)) {
+            filters.push(json!({"type": "RequestHeaderModifier", "requestHeaderModifier": modifier}));
+        }
+        if let Some(modifier) = header_modifier(response_headers(server, location)) {
+            filters.push(json!({"type": "ResponseHeaderModifier", "responseHeaderModifier": modifier}));
+        }
+        if let Some(rewrite) = url_rewrite(location) {
             filters.push(json!({"type": "URLRewrite", "urlRewrite": rewrite}));
         }
-        if let Some((target, regex)) = target.filter(|it| it.contains('$')).zip(location.regex.as_ref()) {
-            let pattern = format!("(?i)^{}", whole(&format!("^{}", location.path)));
-            let replacement = json!({"pattern": pattern, "substitution": substitution(target, regex.captures_len())});
-            let spec = json!({"urlRewrite": {"path": {"type": "ReplaceRegexMatch", "replaceRegexMatch": replacement}}});
-            filters.push(self.extension(source, "rewrite", spec));
+        if let Some(spec) = regex_rewrite(location) {
+            filters.push(self.extension(&location.source.ingress.key, "rewrite", spec));
         }
         filters
     }
 
     fn reply<'a>(&mut self, source: Source<'a>, path: &PathMatch, reply: &Reply) -> Rule<'a> {
-        let key = &source.ingress.key;
-        let filter = match (reply, reply.filter_parts()) {
-            (Reply::Redirect { status, .. }, Some(RedirectParts { origin, path })) => {
-                let redirect = json!({
-                    "scheme": origin.as_ref().map(|it| if it.is_secure { "https" } else { "http" }),
-                    "hostname": origin.as_ref().map(|it| &it.host),
-                    "port": origin.as_ref().and_then(|it| it.port),
-                    "path": path.map(|path| json!({"type": "ReplaceFullPath", "replaceFullPath": path})),
-                    "statusCode": status,
-                });
-                json!({"type": "RequestRedirect", "requestRedirect": without_empty(redirect)})
-            }
-            (Reply::Redirect { status, url, kept: _ }, None) => {
-                let header = json!({"set": [{"name": "Location", "value": variables::literal(url)}]});
-                self.extension(
-                    key,
-                    "redirect",
-                    json!({"directResponse": {"statusCode": status, "header": header}}),
-                )
-            }
-            (
-                Reply::Respond {
-                    status,
-                    body,
-                    content_type,
-                },
-                _,
-            ) => {
-                let body = body.as_ref().map(|body| json!({"type": "Inline", "inline": body}));
-                let response = without_empty(json!({"statusCode": status, "contentType": content_type, "body": body}));
-                self.extension(key, &status.to_string(), json!({"directResponse": response}))
-            }
-            (Reply::Closed, _) => self.extension(key, "closed", json!({"directResponse": {"statusCode": 500}})),
+        let filter = self.reply_filter(&source.ingress.key, reply);
+        let purpose = match reply {
+            Reply::Closed => Purpose::Closed,
+            Reply::Redirect { .. } | Reply::Respond { .. } => Purpose::Reply,
         };
         Rule {
             source,
-            purpose: if *reply == Reply::Closed {
-                Purpose::Closed
-            } else {
-                Purpose::Reply
-            },
+            purpose,
             schemes: Schemes::Both,
             policies: RoutePolicies::default(),
             matched: matched(path, None),
             action: json!({"filters": [filter]}),
+        }
+    }
+
+    /// The filter that responds with `reply`: a RequestRedirect if possible, or else a direct response.
+    fn reply_filter(&mut self, source: &ObjectKey, reply: &Reply) -> Value {
+        match reply {
+            Reply::Redirect { status, url, kept: _ } => {
+                if let Some(parts) = reply.filter_parts() {
+                    return redirect_filter(*status, parts);
+                }
+                let header = json!({"set": [{"name": "Location", "value": variables::literal(url)}]});
+                let response = json!({"statusCode": status, "header": header});
+                self.extension(source, "redirect", json!({"directResponse": response}))
+            }
+            Reply::Respond {
+                status,
+                body,
+                content_type,
+            } => {
+                let body = body.as_ref().map(|body| json!({"type": "Inline", "inline": body}));
+                let response = without_empty(json!({"statusCode": status, "contentType": content_type, "body": body}));
+                self.extension(source, &status.to_string(), json!({"directResponse": response}))
+            }
+            Reply::Closed => self.extension(source, "closed", json!({"directResponse": {"statusCode": 500}})),
         }
     }
 
@@ -292,6 +231,128 @@ pub(super) fn redirect_to_tls(controller: &Controller) -> Value {
     json!({"filters": [{"type": "RequestRedirect", "requestRedirect": redirect}]})
 }
 
+fn redirect_filter(status: u16, RedirectParts { origin, path }: RedirectParts) -> Value {
+    let redirect = json!({
+        "scheme": origin.as_ref().map(|url| if url.is_secure { "https" } else { "http" }),
+        "hostname": origin.as_ref().map(|url| &url.host),
+        "port": origin.as_ref().and_then(|url| url.port),
+        "path": path.map(|path| json!({"type": "ReplaceFullPath", "replaceFullPath": path})),
+        "statusCode": status,
+    });
+    json!({"type": "RequestRedirect", "requestRedirect": without_empty(redirect)})
+}
+
+fn exact_header(name: &str, value: &str) -> Value {
+    json!({"name": name, "value": value})
+}
+
+fn regex_header(name: &str, expression: &str) -> Value {
+    json!({"type": "RegularExpression", "name": name, "value": expression})
+}
+
+fn cookie_header(name: &str, value: &str) -> Value {
+    regex_header("Cookie", &format!(r"(.*;\s*)?{}={value}(;.*)?", quoted(name)))
+}
+
+/// The choices between two backendRefs, in ingress-nginx's order: by the header, by the cookie, then by weight.
+fn canary_choices(canary: &Canary, main: &Map<String, Value>, alternative: &Map<String, Value>) -> Vec<BackendChoice> {
+    let Canary {
+        header,
+        cookie,
+        weight,
+        total,
+    } = canary;
+    let mut choices = Vec::new();
+    let mut select = |header: Value, backend: &Map<String, Value>| {
+        choices.push(BackendChoice {
+            header: Some(header),
+            backends: vec![backend.clone().into()],
+        });
+    };
+
+    match header {
+        Some((name, HeaderValue::AlwaysOrNever)) => {
+            select(exact_header(name, "always"), alternative);
+            select(exact_header(name, "never"), main);
+        }
+        Some((name, HeaderValue::Exact(value))) => select(exact_header(name, value), alternative),
+        Some((name, HeaderValue::Pattern(pattern))) => {
+            select(regex_header(name, &whole(pattern.as_str())), alternative)
+        }
+        None => {}
+    }
+    if let Some(name) = cookie {
+        select(cookie_header(name, "always"), alternative);
+        select(cookie_header(name, "never"), main);
+    }
+
+    let mut weighted = Vec::new();
+    for (backend, share) in [(main, total.saturating_sub(*weight)), (alternative, *weight)] {
+        if share == 0 {
+            continue;
+        }
+        let mut backend = backend.clone();
+        if share != *total {
+            backend.insert("weight".to_owned(), share.into());
+        }
+        weighted.push(backend.into());
+    }
+    choices.push(BackendChoice {
+        header: None,
+        backends: weighted,
+    });
+    choices
+}
+
+fn request_headers(location: &Location<'_>) -> HeaderChanges {
+    let settings = &location.source.settings;
+    let mut changes = settings.snippet.request.clone();
+    if let Some(prefix) = &settings.rewrites.forwarded_prefix
+        && location.rewrite_target().is_some()
+    {
+        changes.set.push(("X-Forwarded-Prefix".to_owned(), prefix.clone()));
+    }
+    if settings.basic_auth.is_some() {
+        changes.remove.push("Authorization".to_owned());
+    }
+    changes
+}
+
+/// The changes of the location's snippet, followed by those of the server's.
+fn response_headers(server: &Server<'_>, location: &Location<'_>) -> HeaderChanges {
+    let mut changes = location.source.settings.snippet.response.clone();
+    if let Some((_, server_snippet)) = server.snippet() {
+        let HeaderChanges { set, add, remove } = server_snippet.response.clone();
+        changes.set.extend(set);
+        // nginx inherits `add_header` only where there is none.
+        if changes.add.is_empty() {
+            changes.add = add;
+        }
+        changes.remove.extend(remove);
+    }
+    changes
+}
+
+/// The `urlRewrite` for another Host, or for a rewrite target without groups.
+fn url_rewrite(location: &Location<'_>) -> Option<Value> {
+    let host = &location.source.settings.rewrites.host;
+    let fixed_path = location.rewrite_target().filter(|target| !target.contains('$'));
+    if host.is_none() && fixed_path.is_none() {
+        return None;
+    }
+    let path = fixed_path.map(|path| json!({"type": "ReplaceFullPath", "replaceFullPath": path}));
+    Some(without_empty(json!({"hostname": host, "path": path})))
+}
+
+/// The `spec` of the HTTPRouteFilter for a rewrite target with groups.
+fn regex_rewrite(location: &Location<'_>) -> Option<Value> {
+    let target = location.rewrite_target().filter(|target| target.contains('$'))?;
+    let regex = location.regex.as_ref()?;
+    let pattern = format!("(?i)^{}", whole(&format!("^{}", location.path)));
+    let replacement = json!({"pattern": pattern, "substitution": substitution(target, regex.captures_len())});
+    Some(json!({"urlRewrite": {"path": {"type": "ReplaceRegexMatch", "replaceRegexMatch": replacement}}}))
+}
+
 /// `target` with RE2's references to groups. nginx treats a group that doesn't exist as empty.
 fn substitution(target: &str, groups: usize) -> String {
     let mut parts = target.split('$');
@@ -311,24 +372,27 @@ fn substitution(target: &str, groups: usize) -> String {
 
 /// The filter for `changes`. A name may occur only once in each list, so added values are joined.
 fn header_modifier(HeaderChanges { set, add, mut remove }: HeaderChanges) -> Option<Value> {
-    let merged = |pairs: Vec<(String, String)>, joins: bool| {
-        let mut merged: Vec<(String, String)> = Vec::new();
-        for (name, value) in pairs {
-            match merged
-                .iter_mut()
-                .find(|(earlier, _)| earlier.eq_ignore_ascii_case(&name))
-            {
-                Some((_, earlier)) => *earlier = if joins { format!("{earlier}, {value}") } else { value },
-                None => merged.push((name, value)),
-            }
-        }
-        merged
-            .into_iter()
-            .map(|(name, value)| json!({"name": name, "value": value}))
-            .collect::<Vec<_>>()
-    };
+    if set.is_empty() && add.is_empty() && remove.is_empty() {
+        return None;
+    }
+    let set = merge_by_name(set, |_, later| later);
+    let add = merge_by_name(add, |earlier, later| format!("{earlier}, {later}"));
     remove.sort_by_key(|name| name.to_ascii_lowercase());
     remove.dedup_by_key(|name| name.to_ascii_lowercase());
-    let modifier = without_empty(json!({"set": merged(set, false), "add": merged(add, true), "remove": remove}));
-    Some(modifier).filter(|it| it.as_object().is_some_and(|fields| !fields.is_empty()))
+    Some(without_empty(json!({"set": set, "add": add, "remove": remove})))
+}
+
+/// `headers` with each name once. `combine` makes one value of an earlier and a later one.
+fn merge_by_name(headers: Vec<(String, String)>, combine: fn(&str, String) -> String) -> Vec<Value> {
+    let mut merged: Vec<(String, String)> = Vec::new();
+    for (name, value) in headers {
+        match merged.iter_mut().find(|(known, _)| known.eq_ignore_ascii_case(&name)) {
+            Some((_, earlier)) => *earlier = combine(earlier, value),
+            None => merged.push((name, value)),
+        }
+    }
+    merged
+        .into_iter()
+        .map(|(name, value)| json!({"name": name, "value": value}))
+        .collect()
 }

@@ -27,17 +27,13 @@ impl fmt::Display for Directive {
         let shown: String = text
             .chars()
             .take(40)
-            .map(|it| if it.is_control() { ' ' } else { it })
+            .map(|c| if c.is_control() { ' ' } else { c })
             .collect();
-        write!(
-            f,
-            "{shown}{}",
-            if shown.len() < text.len() || self.block.is_some() {
-                " ..."
-            } else {
-                ""
-            }
-        )
+        f.write_str(&shown)?;
+        if shown.len() < text.len() || self.block.is_some() {
+            f.write_str(" ...")?;
+        }
+        Ok(())
     }
 }
 
@@ -46,6 +42,7 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Directive>> {
     block(&mut text.chars().peekable(), 0)
 }
 
+/// Reads directives up to the closing brace, or up to the end of the text if `depth` is 0.
 fn block(text: &mut Peekable<Chars<'_>>, depth: usize) -> Option<Vec<Directive>> {
     let mut directives = Vec::new();
     let mut words = Vec::new();
@@ -65,23 +62,34 @@ fn block(text: &mut Peekable<Chars<'_>>, depth: usize) -> Option<Vec<Directive>>
                     block,
                 });
             }
-            Some('#') => while text.next_if(|it| *it != '\n').is_some() {},
+            Some('#') => skip_comment(text),
             Some(quote @ ('"' | '\'')) => words.push(quoted(text, quote)?),
-            Some(first) if !first.is_whitespace() => {
-                let mut word = String::from(first);
-                // The brace of `${name}` starts no block.
-                while let Some(next) =
-                    text.next_if(|it| !it.is_whitespace() && *it != ';' && (*it != '{' || word.ends_with('$')))
-                {
-                    word.push(next);
-                }
-                words.push(word);
-            }
+            Some(first) if !first.is_whitespace() => words.push(unquoted(text, first)),
             Some(_) => {}
         }
     }
 }
 
+fn skip_comment(text: &mut Peekable<Chars<'_>>) {
+    while text.next_if(|c| *c != '\n').is_some() {}
+}
+
+/// Reads the rest of a word that begins with `first`.
+fn unquoted(text: &mut Peekable<Chars<'_>>, first: char) -> String {
+    let mut word = String::from(first);
+    while let Some(&next) = text.peek() {
+        // The brace of `${name}` starts no block.
+        let starts_block = next == '{' && !word.ends_with('$');
+        if next.is_whitespace() || next == ';' || starts_block {
+            break;
+        }
+        word.push(next);
+        text.next();
+    }
+    word
+}
+
+/// Reads a word up to its closing `quote`.
 fn quoted(text: &mut Peekable<Chars<'_>>, quote: char) -> Option<String> {
     let mut word = String::new();
     loop {

@@ -1,6 +1,7 @@
 //! A model of ingress-nginx: the servers that it makes of Ingresses, and what they do with a request.
 
 pub(crate) mod directives;
+pub(crate) mod merge;
 pub(crate) mod patterns;
 pub(crate) mod predict;
 pub(crate) mod reply;

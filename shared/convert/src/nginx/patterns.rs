@@ -16,23 +16,23 @@ pub(crate) fn whole(pattern: &str) -> String {
 
 /// Whether `pattern` has a `|` outside all groups.
 fn has_alternatives(pattern: &str) -> bool {
-    let parsed = regex_syntax::ast::parse::Parser::new().parse(pattern);
-    parsed.map_or(pattern.contains('|'), |ast| {
-        matches!(ast, regex_syntax::ast::Ast::Alternation(_))
-    })
+    match regex_syntax::ast::parse::Parser::new().parse(pattern) {
+        Ok(ast) => matches!(ast, regex_syntax::ast::Ast::Alternation(_)),
+        Err(_) => pattern.contains('|'),
+    }
 }
 
 /// The text that every path begins with that `pattern` matches from its start, in lower case.
 pub(crate) fn literal_beginning(pattern: &str) -> String {
-    let is_literal = |it: &char| it.is_ascii_alphanumeric() || "/_-".contains(*it);
-    let mut beginning: String = pattern.chars().take_while(is_literal).take(200).collect();
     if has_alternatives(pattern) {
-        beginning.clear();
-    } else if pattern
-        .chars()
-        .nth(beginning.len())
-        .is_some_and(|next| "?*{".contains(next))
-    {
+        return String::new();
+    }
+    let is_literal = |c: &char| c.is_ascii_alphanumeric() || "/_-".contains(*c);
+    let mut beginning: String = pattern.chars().take_while(is_literal).take(200).collect();
+
+    // A quantifier can make the last character optional.
+    let next = pattern.chars().nth(beginning.len());
+    if matches!(next, Some('?' | '*' | '{')) {
         beginning.pop();
     }
     beginning.to_ascii_lowercase()

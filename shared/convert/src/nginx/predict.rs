@@ -2,6 +2,7 @@
 
 use super::reply::{Kept, Reply};
 use super::servers::{Endpoint, Location, Server, Servers, Target, wildcard_of};
+use super::url::Url;
 use crate::annotations::address_lists::admits;
 use crate::annotations::canary::{Canary, HeaderValue};
 use crate::annotations::snippets::SnippetPath;
@@ -20,19 +21,26 @@ pub(crate) fn predict(servers: &Servers<'_>, controller: &Controller, request: &
     let Some(server) = server_of(servers, &request.host) else {
         return Outcome::Status { status: 404 }.into();
     };
-    if let Some((_, endpoint)) = server.passthrough().filter(|_| request.is_secure) {
-        return Outcome::Passthrough {
-            backend: name(endpoint),
-        }
-        .into();
+    if request.is_secure
+        && let Some((_, endpoint)) = server.passthrough()
+    {
+        let backend = backend_name(endpoint);
+        return Outcome::Passthrough { backend }.into();
     }
+
     let (raw_path, _) = request.path_and_query();
     let Some(path) = normalize(raw_path) else {
         return Outcome::Status { status: 400 }.into();
     };
-    if let Some((_, reply)) = server.reply().or_else(|| server.app_root().filter(|_| path == "/")) {
+    if let Some((_, reply)) = server.reply() {
         return respond(&reply, request);
     }
+    if path == "/"
+        && let Some((_, reply)) = server.app_root()
+    {
+        return respond(&reply, request);
+    }
+
     match choose(server, &path) {
         Some(Chosen::Location(location)) => at_location(server, location, controller, request, &path),
         Some(Chosen::Reply(reply)) => respond(&reply, request),
@@ -42,14 +50,7 @@ pub(crate) fn predict(servers: &Servers<'_>, controller: &Controller, request: &
 
 /// Decodes all escapes, merges slashes and resolves dot segments; `None` if the path is invalid.
 fn normalize(path: &str) -> Option<String> {
-    let mut parts = path.split('%');
-    let mut bytes = parts.next()?.as_bytes().to_vec();
-    for part in parts {
-        let (code, rest) = part.split_at_checked(2)?;
-        bytes.push(u8::from_str_radix(code, 16).ok()?);
-        bytes.extend(rest.bytes());
-    }
-    let decoded = String::from_utf8_lossy(&bytes);
+    let decoded = percent_decode(path)?;
     let mut segments = Vec::new();
     for segment in decoded.split('/') {
         match segment {
@@ -58,12 +59,25 @@ fn normalize(path: &str) -> Option<String> {
             name => segments.push(name),
         }
     }
-    let is_directory = matches!(decoded.rsplit('/').next(), Some("" | "." | "..")) && !segments.is_empty();
-    Some(format!(
-        "/{}{}",
-        segments.join("/"),
-        if is_directory { "/" } else { "" }
-    ))
+
+    let mut normalized = format!("/{}", segments.join("/"));
+    let is_directory = matches!(decoded.rsplit('/').next(), Some("" | "." | ".."));
+    if is_directory && !segments.is_empty() {
+        normalized.push('/');
+    }
+    Some(normalized)
+}
+
+/// `path` with all escapes decoded; `None` if one is invalid.
+fn percent_decode(path: &str) -> Option<String> {
+    let mut parts = path.split('%');
+    let mut bytes = parts.next()?.as_bytes().to_vec();
+    for part in parts {
+        let (code, rest) = part.split_at_checked(2)?;
+        bytes.push(u8::from_str_radix(code, 16).ok()?);
+        bytes.extend(rest.bytes());
+    }
+    Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 enum Chosen<'s, 'a> {
@@ -73,50 +87,76 @@ enum Chosen<'s, 'a> {
 
 /// nginx takes an exact location, else the first matching expression, else the longest prefix.
 fn choose<'s, 'a>(server: &'s Server<'a>, path: &str) -> Option<Chosen<'s, 'a>> {
-    let of_snippet = || server.snippet().into_iter().flat_map(|(_, snippet)| &snippet.locations);
-    let reply = |(_, reply): &(SnippetPath, Reply)| Chosen::Reply(reply.clone());
-    let plain = || server.locations.iter().filter(|it| it.regex.is_none());
-    let matches = |it: &&Location<'_>| it.regex.as_ref().is_some_and(|regex| regex.is_match(path.as_bytes()));
-    // A Prefix path without a final slash is two locations: the exact path, and the prefix with a slash.
-    // Outside regex mode, only a closed location has an expression. It takes the paths that begin like the original.
-    let is_closed = server.locations.iter().any(|it| matches(&it));
-    let is_exactly =
-        |it: &&Location<'_>| it.path == path && (server.is_exact_match(it) || (!path.ends_with('/') && !is_closed));
-    let with_slash = || {
-        let (_, location) = server.slash_redirects().find(|(bare, _)| *bare == path)?;
-        Reply::redirect(301, &location.path, Kept::Query).map(Chosen::Reply)
-    };
-    let longest = || {
-        let prefix = |it: &Location<'_>| {
-            if it.path.ends_with('/') {
-                it.path.clone()
-            } else {
-                format!("{}/", it.path)
-            }
-        };
-        // Of `/a` and `/a/`, which have the same prefix, the second is earlier in the order, and wins.
-        let own = plain()
-            .rev()
-            .filter(|it| !it.is_exact)
-            .map(|it| (prefix(it), Chosen::Location(it)));
-        let beginnings = of_snippet().filter_map(|entry| match &entry.0 {
-            SnippetPath::Beginning(beginning) => Some((beginning.clone(), reply(entry))),
-            SnippetPath::Exact(_) | SnippetPath::Regex { .. } => None,
-        });
-        own.chain(beginnings)
-            .filter(|(prefix, _)| path.starts_with(prefix))
-            .max_by_key(|(prefix, _)| prefix.len())
-    };
-    (of_snippet()
-        .find(|(it, _)| matches!(it, SnippetPath::Exact(exact) if exact == path))
-        .map(reply))
-    .or_else(|| plain().find(is_exactly).map(Chosen::Location))
-    .or_else(with_slash)
-    .or_else(|| of_snippet().find(|(it, _)| it.is_regex_for(path)).map(reply))
-    .or_else(|| server.locations.iter().find(matches).map(Chosen::Location))
-    .or_else(|| longest().map(|(_, chosen)| chosen))
+    exact_match(server, path)
+        .or_else(|| first_regex_match(server, path))
+        .or_else(|| longest_prefix_match(server, path))
 }
 
+fn exact_match<'s, 'a>(server: &'s Server<'a>, path: &str) -> Option<Chosen<'s, 'a>> {
+    for (snippet_path, reply) in server.snippet_locations() {
+        if matches!(snippet_path, SnippetPath::Exact(exact) if exact == path) {
+            return Some(Chosen::Reply(reply.clone()));
+        }
+    }
+
+    // Outside regex mode, only a closed location has an expression. It takes the paths that begin like the original.
+    let is_closed = server.locations.iter().any(|location| regex_matches(location, path));
+    // A Prefix path without a final slash is two locations: the exact path, and the prefix with a slash.
+    let prefix_is_also_exact = !path.ends_with('/') && !is_closed;
+    for location in &server.locations {
+        let has_this_path = location.regex.is_none() && location.path == path;
+        if has_this_path && (server.is_exact_match(location) || prefix_is_also_exact) {
+            return Some(Chosen::Location(location));
+        }
+    }
+
+    let (_, with_slash) = server.slash_redirects().into_iter().find(|(bare, _)| *bare == path)?;
+    Reply::redirect(301, &with_slash.path, Kept::Query).map(Chosen::Reply)
+}
+
+fn first_regex_match<'s, 'a>(server: &'s Server<'a>, path: &str) -> Option<Chosen<'s, 'a>> {
+    for (snippet_path, reply) in server.snippet_locations() {
+        if snippet_path.is_regex_for(path) {
+            return Some(Chosen::Reply(reply.clone()));
+        }
+    }
+    let location = server.locations.iter().find(|location| regex_matches(location, path))?;
+    Some(Chosen::Location(location))
+}
+
+fn regex_matches(location: &Location<'_>, path: &str) -> bool {
+    location
+        .regex
+        .as_ref()
+        .is_some_and(|regex| regex.is_match(path.as_bytes()))
+}
+
+fn longest_prefix_match<'s, 'a>(server: &'s Server<'a>, path: &str) -> Option<Chosen<'s, 'a>> {
+    // Among equally long prefixes, the last candidate wins. `/a` and `/a/` have the same prefix, and nginx takes `/a/`.
+    // That is the earlier location, so the locations are added in reverse.
+    let mut candidates = Vec::new();
+    for location in server.locations.iter().rev() {
+        if location.regex.is_some() || location.is_exact {
+            continue;
+        }
+        let mut prefix = location.path.clone();
+        if !prefix.ends_with('/') {
+            prefix.push('/');
+        }
+        candidates.push((prefix, Chosen::Location(location)));
+    }
+    for (snippet_path, reply) in server.snippet_locations() {
+        if let SnippetPath::Beginning(prefix) = snippet_path {
+            candidates.push((prefix.clone(), Chosen::Reply(reply.clone())));
+        }
+    }
+
+    candidates.retain(|(prefix, _)| path.starts_with(prefix));
+    let (_, chosen) = candidates.into_iter().max_by_key(|(prefix, _)| prefix.len())?;
+    Some(chosen)
+}
+
+/// What `location` does with `request`, whose normalized path is `path`.
 fn at_location<'a>(
     server: &Server<'a>,
     location: &Location<'a>,
@@ -124,107 +164,136 @@ fn at_location<'a>(
     request: &TestRequest,
     path: &str,
 ) -> Prediction {
-    let settings = &location.source.settings;
     if let Some(reply) = location.reply() {
         return respond(reply, request);
     }
+
     let (raw_path, query) = request.path_and_query();
     let normalization = (raw_path != path).then_some(KnownDifference::NormalizedPath);
     if !request.is_secure && server.redirects_to_tls(location) {
-        let without_slash = request
-            .target
-            .strip_suffix('/')
-            .filter(|it| !it.is_empty() && !settings.redirects.keeps_trailing_slash);
-        let location = format!("https://{}{}", request.host, without_slash.unwrap_or(&request.target));
-        let outcome = Outcome::Redirect {
-            status: controller.redirect_status,
-            location,
-        };
-        let known_difference = normalization.or(without_slash.map(|_| KnownDifference::TrailingSlash));
-        return Prediction {
-            outcome,
-            known_difference,
-        };
+        let mut redirect = redirect_to_tls(location, controller, request);
+        redirect.known_difference = normalization.or(redirect.known_difference);
+        return redirect;
     }
+
     let Target::Service(main) = &location.target else {
         return Outcome::Status { status: 404 }.into();
     };
     if !admits(&server.addresses(location), request.client()) {
         return Outcome::Status { status: 403 }.into();
     }
+    let settings = &location.source.settings;
     let authenticates = !location.is_acme_challenge();
     if authenticates && settings.basic_auth.is_some() {
         return Outcome::Status { status: 401 }.into();
     }
-    let protections = Protections {
-        forward_auth: authenticates && settings.forward_auth.is_some(),
-        client_certificate: request.is_secure && server.client_certificates().is_some(),
+
+    let sent_path = match rewrite(location, path) {
+        Some(rewritten) => format!("{rewritten}{query}"),
+        None => request.target.clone(),
     };
-    let mut backends = match &location.canary {
-        Some((canary, endpoint)) => canary_backends(canary, endpoint, main, request)
-            .into_iter()
-            .map(name)
-            .collect(),
-        None => vec![name(main)],
-    };
-    backends.sort();
-    backends.dedup();
-    let sent = rewrite(location, path).map_or_else(|| request.target.clone(), |path| format!("{path}{query}"));
-    Prediction {
-        outcome: Outcome::Forward {
-            backends,
-            path: sent,
-            protections,
+    let outcome = Outcome::Forward {
+        backends: backend_names(location, main, request),
+        path: sent_path,
+        protections: Protections {
+            forward_auth: authenticates && settings.forward_auth.is_some(),
+            client_certificate: request.is_secure && server.client_certificates().is_some(),
         },
+    };
+    Prediction {
+        outcome,
         known_difference: normalization,
     }
 }
 
+/// The redirect to HTTPS. Unlike Envoy, ingress-nginx drops a final slash by default.
+fn redirect_to_tls(location: &Location<'_>, controller: &Controller, request: &TestRequest) -> Prediction {
+    let keeps_slash = location.source.settings.redirects.keeps_trailing_slash;
+    let (target, known_difference) = match request.target.strip_suffix('/') {
+        Some(bare) if !bare.is_empty() && !keeps_slash => (bare, Some(KnownDifference::TrailingSlash)),
+        _ => (request.target.as_str(), None),
+    };
+    let outcome = Outcome::Redirect {
+        status: controller.redirect_status,
+        location: format!("https://{}{target}", request.host),
+    };
+    Prediction {
+        outcome,
+        known_difference,
+    }
+}
+
+/// The rewrite target of `location`, with the groups that its expression finds in `path`.
 fn rewrite(location: &Location<'_>, path: &str) -> Option<String> {
     let groups = location.regex.as_ref()?.captures(path.as_bytes())?;
     let mut parts = location.rewrite_target()?.split('$');
     let mut rewritten = parts.next()?.to_owned();
     for part in parts {
         let (digit, rest) = part.split_at_checked(1)?;
-        rewritten.extend(
-            groups
-                .get(digit.parse().ok()?)
-                .map(|group| String::from_utf8_lossy(group.as_bytes())),
-        );
+        if let Some(group) = groups.get(digit.parse().ok()?) {
+            rewritten.push_str(&String::from_utf8_lossy(group.as_bytes()));
+        }
         rewritten.push_str(rest);
     }
     Some(rewritten)
 }
 
+/// The sorted names of the backends that may get `request`.
+fn backend_names(location: &Location<'_>, main: &Endpoint, request: &TestRequest) -> Vec<String> {
+    let endpoints = match &location.canary {
+        Some((canary, endpoint)) => canary_backends(canary, endpoint, main, request),
+        None => vec![main],
+    };
+    let mut names: Vec<String> = endpoints.into_iter().map(backend_name).collect();
+    names.sort();
+    names.dedup();
+    names
+}
+
 /// The backends that may get `request`: the header decides, then the cookie, then the weight.
 fn canary_backends<'e>(
     canary: &Canary,
-    other: &'e Endpoint,
+    alternative: &'e Endpoint,
     main: &'e Endpoint,
     request: &TestRequest,
 ) -> Vec<&'e Endpoint> {
-    let always_or_never = |value: &str| (value == "always" || value == "never").then_some(value == "always");
-    let by_header = canary.header.as_ref().and_then(|(name, wanted)| {
-        let value = request.headers.get(name)?;
-        match wanted {
-            HeaderValue::AlwaysOrNever => always_or_never(value),
-            HeaderValue::Exact(wanted) => (value == wanted).then_some(true),
-            HeaderValue::Pattern(pattern) => pattern.compiled()?.is_match(value.as_bytes()).then_some(true),
-        }
-    });
-    let by_cookie = || {
-        let mut cookies = request
-            .headers
-            .get("cookie")?
-            .split(';')
-            .filter_map(|it| it.trim().split_once('='));
-        always_or_never(cookies.find(|(name, _)| canary.cookie.as_deref() == Some(name))?.1)
-    };
-    match by_header.or_else(by_cookie) {
-        Some(true) => vec![other],
-        None if canary.weight == canary.total => vec![other],
-        None if canary.weight > 0 => vec![main, other],
+    match selected_by_header(canary, request).or_else(|| selected_by_cookie(canary, request)) {
+        Some(true) => vec![alternative],
+        None if canary.weight == canary.total => vec![alternative],
+        None if canary.weight > 0 => vec![main, alternative],
         Some(false) | None => vec![main],
+    }
+}
+
+/// Whether a header of `request` selects the canary; `None` if none decides.
+fn selected_by_header(canary: &Canary, request: &TestRequest) -> Option<bool> {
+    let (name, wanted) = canary.header.as_ref()?;
+    let value = request.headers.get(name)?;
+    match wanted {
+        HeaderValue::AlwaysOrNever => always_or_never(value),
+        HeaderValue::Exact(wanted) => (value == wanted).then_some(true),
+        HeaderValue::Pattern(pattern) => pattern.compiled()?.is_match(value.as_bytes()).then_some(true),
+    }
+}
+
+/// Whether a cookie of `request` selects the canary; `None` if none decides.
+fn selected_by_cookie(canary: &Canary, request: &TestRequest) -> Option<bool> {
+    let wanted = canary.cookie.as_deref()?;
+    for cookie in request.headers.get("cookie")?.split(';') {
+        if let Some((name, value)) = cookie.trim().split_once('=')
+            && name == wanted
+        {
+            return always_or_never(value);
+        }
+    }
+    None
+}
+
+fn always_or_never(value: &str) -> Option<bool> {
+    match value {
+        "always" => Some(true),
+        "never" => Some(false),
+        _ => None,
     }
 }
 
@@ -234,36 +303,48 @@ fn respond(reply: &Reply, request: &TestRequest) -> Prediction {
         Reply::Respond { status, .. } => return Outcome::Status { status: *status }.into(),
         Reply::Redirect { status, url, kept } => (*status, url, kept),
     };
+
     let (path, query) = request.path_and_query();
-    let mut location = if url.starts_with('/') {
-        format!("{}{url}", request.origin())
+    let known_difference = if *kept == Kept::PathAndQuery && normalize(path).as_deref() != Some(path) {
+        Some(KnownDifference::NormalizedPath)
+    } else if reply.adds_query() && !query.is_empty() {
+        Some(KnownDifference::QueryInRedirect)
     } else {
-        url.clone()
+        None
     };
-    if *kept != Kept::PathAndQuery && super::url::Url::parse(&location).is_some_and(|url| url.rest.is_empty()) {
-        location.push('/');
-    }
-    location.push_str(match kept {
-        Kept::Nothing => "",
-        Kept::Query => query,
-        Kept::PathAndQuery => &request.target,
-    });
-    let known_difference = match kept {
-        Kept::PathAndQuery if normalize(path).as_deref() != Some(path) => Some(KnownDifference::NormalizedPath),
-        _ => (reply.adds_query() && !query.is_empty()).then_some(KnownDifference::QueryInRedirect),
-    };
+    let location = redirect_location(url, *kept, request);
     Prediction {
         outcome: Outcome::Redirect { status, location },
         known_difference,
     }
 }
 
-fn name(
-    Endpoint {
+/// The absolute URL that a redirect to `url` sends `request` to.
+fn redirect_location(url: &str, kept: Kept, request: &TestRequest) -> String {
+    let mut location = if url.starts_with('/') {
+        format!("{}{url}", request.origin())
+    } else {
+        url.to_owned()
+    };
+    let lacks_path = Url::parse(&location).is_some_and(|url| url.rest.is_empty());
+    if lacks_path && kept != Kept::PathAndQuery {
+        location.push('/');
+    }
+
+    let (_, query) = request.path_and_query();
+    match kept {
+        Kept::Nothing => {}
+        Kept::Query => location.push_str(query),
+        Kept::PathAndQuery => location.push_str(&request.target),
+    }
+    location
+}
+
+fn backend_name(endpoint: &Endpoint) -> String {
+    let Endpoint {
         service,
         port,
         external_name: _,
-    }: &Endpoint,
-) -> String {
+    } = endpoint;
     format!("{service}:{port}")
 }

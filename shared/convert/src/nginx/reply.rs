@@ -35,13 +35,20 @@ pub(crate) struct RedirectParts {
 impl Reply {
     /// `None` if it can't be converted.
     pub(crate) fn redirect(status: u16, url: &str, kept: Kept) -> Option<Self> {
-        let is_fixed = !url.contains('$') && url.len() <= 1024 && url.chars().all(|it| it.is_ascii_graphic());
+        let is_fixed = !url.contains('$') && url.chars().all(|c| c.is_ascii_graphic());
+        if !is_fixed || url.is_empty() || url.len() > 1024 {
+            return None;
+        }
         let reply = Self::Redirect {
             status,
             url: url.to_owned(),
             kept,
         };
-        (is_fixed && !url.is_empty() && (kept == Kept::Nothing || reply.filter_parts().is_some())).then_some(reply)
+        // A direct response has a fixed Location, so only a RequestRedirect filter can keep a part of the request.
+        if kept != Kept::Nothing && reply.filter_parts().is_none() {
+            return None;
+        }
+        Some(reply)
     }
 
     pub(crate) const fn status(status: u16) -> Self {
@@ -53,7 +60,7 @@ impl Reply {
     }
 
     /// The response of a `return` directive; `None` if it can't be converted.
-    pub(crate) fn of_return(arguments: &[&str], content_type: Option<&str>) -> Option<Self> {
+    pub(crate) fn from_return(arguments: &[&str], content_type: Option<&str>) -> Option<Self> {
         let (status, text) = match arguments {
             [url] if Url::parse(url).is_some() => (302, Some(*url)),
             [status] => (status.parse().ok()?, None),
@@ -67,16 +74,24 @@ impl Reply {
             },
             // nginx closes the connection without a response.
             (444, _) => Some(Self::status(403)),
-            (200..=599, _) if content_type.is_some_and(|it| !is_header_value(it) || it.contains('%')) => None,
-            (200..=599, body) if body.is_none_or(|body| !body.contains(['$', '%']) && body.len() <= 4096) => {
-                Some(Self::Respond {
-                    status,
-                    body: body.map(str::to_owned),
-                    content_type: content_type.map(str::to_owned),
-                })
-            }
+            (200..=599, body) => Self::respond(status, body, content_type),
             _ => None,
         }
+    }
+
+    /// `None` if a direct response can't have this body or content type.
+    fn respond(status: u16, body: Option<&str>, content_type: Option<&str>) -> Option<Self> {
+        if content_type.is_some_and(|value| !is_header_value(value) || value.contains('%')) {
+            return None;
+        }
+        if body.is_some_and(|body| body.contains(['$', '%']) || body.len() > 4096) {
+            return None;
+        }
+        Some(Self::Respond {
+            status,
+            body: body.map(str::to_owned),
+            content_type: content_type.map(str::to_owned),
+        })
     }
 
     /// The fields of the RequestRedirect filter for it; `None` if it needs a direct response.
@@ -89,18 +104,23 @@ impl Reply {
         else {
             return None;
         };
+
         let origin = Url::parse(url);
-        let path = origin.as_ref().map_or(url, |origin| &origin.rest).clone();
-        let path = match (kept, path.as_str()) {
+        if let Some(origin) = &origin
+            && (!is_hostname(&origin.host) || origin.host.starts_with('*'))
+        {
+            return None;
+        }
+
+        let written_path = origin.as_ref().map_or(url, |origin| &origin.rest);
+        let path = match (kept, written_path.as_str()) {
             (Kept::PathAndQuery, "") => None,
             (Kept::PathAndQuery, _) => return None,
             (_, "") => Some("/".to_owned()),
-            _ => Some(Some(path).filter(|path| is_plain_path(path))?),
+            (_, path) if is_plain_path(path) => Some(path.to_owned()),
+            _ => return None,
         };
-        let has_name = origin
-            .as_ref()
-            .is_none_or(|it| is_hostname(&it.host) && !it.host.starts_with('*'));
-        has_name.then_some(RedirectParts { origin, path })
+        Some(RedirectParts { origin, path })
     }
 
     pub(crate) const fn denies(&self) -> bool {

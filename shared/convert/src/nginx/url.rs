@@ -12,21 +12,24 @@ pub(crate) struct Url {
 
 impl Url {
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (scheme, rest) = text
-            .split_once("://")
-            .filter(|_| text.chars().all(|it| it.is_ascii_graphic()))?;
+        if !text.chars().all(|c| c.is_ascii_graphic()) {
+            return None;
+        }
+        let (scheme, rest) = text.split_once("://")?;
         let (authority, rest) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
         let (host, port) = match authority.split_once(':') {
-            Some((host, port)) => (host, Some(port.parse().ok().filter(|port| *port > 0)?)),
+            Some((host, port)) => (host, Some(port.parse::<u16>().ok()?)),
             None => (authority, None),
         };
-        let url = Self {
+        if !matches!(scheme, "http" | "https") || host.is_empty() || port == Some(0) {
+            return None;
+        }
+        Some(Self {
             is_secure: scheme == "https",
             host: host.to_ascii_lowercase(),
             port,
             rest: rest.to_owned(),
-        };
-        (matches!(scheme, "http" | "https") && !host.is_empty()).then_some(url)
+        })
     }
 }
 
@@ -35,7 +38,7 @@ pub(crate) fn is_hostname(name: &str) -> bool {
     let is_label = |label: &str| {
         let is_plain = label
             .chars()
-            .all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '-');
+            .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-');
         is_plain && !label.is_empty() && !label.starts_with('-') && !label.ends_with('-')
     };
     let is_address = name.parse::<std::net::Ipv4Addr>().is_ok();
@@ -47,6 +50,6 @@ pub(crate) fn is_plain_path(path: &str) -> bool {
     let is_normal = !path.contains("//") && !path.split('/').any(|segment| segment == "." || segment == "..");
     let is_plain = path
         .chars()
-        .all(|it| it.is_ascii_alphanumeric() || "-/._~!$&'()*+,;=:@".contains(it));
+        .all(|c| c.is_ascii_alphanumeric() || "-/._~!$&'()*+,;=:@".contains(c));
     path.starts_with('/') && path.len() <= 1024 && is_normal && is_plain
 }

@@ -8,13 +8,15 @@ pub(crate) const ORIGINAL_URL: &str = "%REQ(X-FORWARDED-PROTO)%://%REQ(:AUTHORIT
 /// The format string for `text`, with one space for each run of whitespace; `None` if it has a variable that Envoy
 /// lacks, or can't be a header value.
 pub(crate) fn format(text: &str) -> Option<String> {
-    let (format, is_complete) = translate(&Vec::from_iter(text.split_ascii_whitespace()).join(" "));
+    let words: Vec<&str> = text.split_ascii_whitespace().collect();
+    let (format, is_complete) = translate(&words.join(" "));
     (is_complete && (format.is_empty() || is_header_value(&format))).then_some(format)
 }
 
 /// Like [`format`], with nothing in place of an unknown variable or a character that a URL can't have.
 pub(crate) fn format_leniently(text: &str) -> String {
-    translate(text).0.replace(|it: char| !it.is_ascii_graphic(), "")
+    let (format, _) = translate(text);
+    format.replace(|c: char| !c.is_ascii_graphic(), "")
 }
 
 /// The format string that yields `text`.
@@ -22,18 +24,13 @@ pub(crate) fn literal(text: &str) -> String {
     text.replace('%', "%%")
 }
 
+/// The format string for `text`, and whether Envoy has all of its variables.
 fn translate(text: &str) -> (String, bool) {
     let mut parts = text.split('$');
     let mut format = literal(parts.next().unwrap_or_default());
     let mut is_complete = true;
     for part in parts {
-        let end = part
-            .find(|it: char| !it.is_ascii_alphanumeric() && it != '_')
-            .unwrap_or(part.len());
-        let (name, rest) = part
-            .strip_prefix('{')
-            .and_then(|it| it.split_once('}'))
-            .unwrap_or_else(|| part.split_at(end));
+        let (name, rest) = split_variable(part);
         match command(name) {
             Some(command) => format.push_str(&format!("%{command}%")),
             None => is_complete = false,
@@ -43,6 +40,18 @@ fn translate(text: &str) -> (String, bool) {
     (format, is_complete)
 }
 
+/// Splits the text after a `$` into the variable's name, which may be in braces, and the rest.
+fn split_variable(text: &str) -> (&str, &str) {
+    if let Some(after_brace) = text.strip_prefix('{')
+        && let Some(name_and_rest) = after_brace.split_once('}')
+    {
+        return name_and_rest;
+    }
+    let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    text.split_at(end.unwrap_or(text.len()))
+}
+
+/// Envoy's command operator for an nginx variable.
 fn command(variable: &str) -> Option<String> {
     let header = match variable {
         "remote_addr" => return Some("DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT".to_owned()),

@@ -1,6 +1,6 @@
 //! Texts that a regular expression matches.
 
-use regex_syntax::hir::{Class, Hir, HirKind};
+use regex_syntax::hir::{Class, ClassUnicode, Hir, HirKind};
 
 /// The characters that are tried for a class, in order.
 const PREFERRED: &str = "xa0A-_./";
@@ -13,46 +13,54 @@ pub(super) fn matching(pattern: &str) -> Vec<String> {
     let Ok(hir) = regex_syntax::parse(pattern) else {
         return Vec::new();
     };
-    let example = |is_longer| {
+    let mut examples = Vec::new();
+    for is_longer in [false, true] {
         let mut text = String::new();
-        append(&hir, is_longer, &mut text).map(|()| text.replace("//", "/x/"))
-    };
-    [false, true].into_iter().filter_map(example).collect()
+        if append(&hir, is_longer, &mut text).is_some() {
+            examples.push(text.replace("//", "/x/"));
+        }
+    }
+    examples
 }
 
+/// Appends an example of `hir` to `text`; `None` if there is none, or the text gets too long.
 fn append(hir: &Hir, is_longer: bool, text: &mut String) -> Option<()> {
     match hir.kind() {
         HirKind::Empty | HirKind::Look(_) => {}
         HirKind::Literal(literal) => text.push_str(str::from_utf8(&literal.0).ok()?),
-        HirKind::Class(Class::Unicode(class)) => {
-            let is_member = |it: &char| class.iter().any(|range| (range.start()..=range.end()).contains(it));
-            text.push(
-                PREFERRED
-                    .chars()
-                    .find(is_member)
-                    .or_else(|| Some(class.iter().next()?.start()))?,
-            );
-        }
+        HirKind::Class(Class::Unicode(class)) => text.push(example_character(class)?),
         HirKind::Class(Class::Bytes(class)) => text.push(class.iter().next()?.start().into()),
         HirKind::Repetition(repetition) => {
-            let times = repetition.min.max(u32::from(is_longer && repetition.max != Some(0)));
-            (0..times).try_for_each(|_| append(&repetition.sub, is_longer, text))?;
+            let at_least_once = is_longer && repetition.max != Some(0);
+            let times = repetition.min.max(u32::from(at_least_once));
+            for _ in 0..times {
+                append(&repetition.sub, is_longer, text)?;
+            }
         }
         HirKind::Capture(capture) => append(&capture.sub, is_longer, text)?,
-        HirKind::Concat(parts) => parts.iter().try_for_each(|part| append(part, is_longer, text))?,
-        HirKind::Alternation(options) => {
-            // `(/|$)(.*)` continues only after its first alternative.
-            let is_text = |it: &&Hir| !matches!(it.kind(), HirKind::Look(_));
-            append(
-                if is_longer {
-                    options.iter().rfind(is_text).or(options.last())
-                } else {
-                    options.first()
-                }?,
-                is_longer,
-                text,
-            )?;
+        HirKind::Concat(parts) => {
+            for part in parts {
+                append(part, is_longer, text)?;
+            }
         }
+        HirKind::Alternation(options) => append(choose_alternative(options, is_longer)?, is_longer, text)?,
     }
     (text.len() <= MAX_LENGTH).then_some(())
+}
+
+fn example_character(class: &ClassUnicode) -> Option<char> {
+    let is_member = |c: &char| class.iter().any(|range| (range.start()..=range.end()).contains(c));
+    match PREFERRED.chars().find(is_member) {
+        Some(preferred) => Some(preferred),
+        None => Some(class.iter().next()?.start()),
+    }
+}
+
+fn choose_alternative(options: &[Hir], is_longer: bool) -> Option<&Hir> {
+    if !is_longer {
+        return options.first();
+    }
+    // An assertion is avoided: `(/|$)(.*)` continues only after its first alternative.
+    let is_text = |option: &&Hir| !matches!(option.kind(), HirKind::Look(_));
+    options.iter().rfind(is_text).or(options.last())
 }

@@ -75,7 +75,45 @@ pub struct Expectation {
 impl Proof {
     /// Whether the manifests are valid, and all differences are known ones.
     pub fn holds(&self) -> bool {
-        self.invalid.is_empty() && self.differences.iter().all(|it| it.known.is_some())
+        self.invalid.is_empty() && self.differences.iter().all(|difference| difference.known.is_some())
+    }
+
+    /// Compares the prediction of `probe` with its trace. `services` has the Service that each Backend stands for.
+    fn compare(&mut self, probe: &Probe, trace: &Result<Trace, String>, services: &BTreeMap<String, &str>) {
+        let Probe {
+            gateway: _,
+            request,
+            prediction,
+        } = probe;
+        let actual = match trace {
+            Ok(trace) => outcome(trace, services),
+            Err(cause) => Outcome::Unanswered { cause: cause.clone() },
+        };
+
+        if prediction.outcome == Outcome::Closed && actual == (Outcome::Status { status: 500 }) {
+            self.closed += 1;
+            return;
+        }
+        if agrees(&prediction.outcome, &actual) {
+            let traced_backend = match trace {
+                Ok(trace) => backend_names(trace).next(),
+                Err(_) => None,
+            };
+            self.expectations.extend(expectation(request, &actual, traced_backend));
+            return;
+        }
+
+        let known = prediction.explanation(request, &actual);
+        self.differences.push(Difference {
+            request: request.to_string(),
+            ingress_nginx: prediction.outcome.to_string(),
+            converted: actual.to_string(),
+            known,
+        });
+        if known.is_none() {
+            self.expectations
+                .extend(expectation(request, &prediction.outcome, None));
+        }
     }
 }
 
@@ -85,24 +123,27 @@ pub fn translate(conversion: &Conversion, certificate: &StandInCertificate) -> (
     let mut resources = Resources::default();
     let mut invalid = Vec::new();
     let stand_ins = stand_ins(&conversion.manifests, certificate);
-    for object in conversion.manifests.iter().map(|it| &it.object).chain(&stand_ins) {
+    for object in conversion
+        .manifests
+        .iter()
+        .map(|manifest| &manifest.object)
+        .chain(&stand_ins)
+    {
         let decoded = decode::applied("output", &object.to_string());
         invalid.extend(decoded.errors.iter().chain(&decoded.warnings).map(ToString::to_string));
-        decoded
-            .objects
-            .into_iter()
-            .for_each(|decoded| resources.insert(decoded.object));
+        for decoded in decoded.objects {
+            resources.insert(decoded.object);
+        }
     }
     assumed::assume_ready_endpoints(&mut resources);
+
     let config = Config {
         backend_enabled: true,
         input_lacks_control_plane: true,
         ..Config::default()
     };
-    (
-        gateway_pipeline::run(&resources, &config, &mut Cache::default()),
-        invalid,
-    )
+    let output = gateway_pipeline::run(&resources, &config, &mut Cache::default());
+    (output, invalid)
 }
 
 /// Traces every request of `conversion`.
@@ -110,78 +151,46 @@ pub fn prove(conversion: &Conversion, certificate: &StandInCertificate) -> Proof
     let (output, invalid) = translate(conversion, certificate);
     let sources = Sources::default();
     let context = ExplainContext::new(&output, &sources, None);
-    let services: BTreeMap<String, &str> = (conversion.manifests.iter())
-        .filter_map(|it| {
-            Some((
-                format!(
-                    "{}/{}",
-                    text_at(&it.object, "/metadata/namespace"),
-                    text_at(&it.object, "/metadata/name")
-                ),
-                it.stands_for.as_deref()?,
-            ))
-        })
-        .collect();
+    let services = services_by_backend(conversion);
+
     let mut proof = Proof {
         requests: conversion.probes.len(),
         invalid,
         ..Proof::default()
     };
-    for probe @ Probe {
-        gateway: _,
-        request,
-        prediction,
-    } in &conversion.probes
-    {
-        let trace = trace(&context, probe);
-        let actual = trace.as_ref().map_or_else(
-            |cause| Outcome::Unanswered { cause: cause.clone() },
-            |it| outcome(it, &services),
-        );
-        let agrees = match (&prediction.outcome, &actual) {
-            (Outcome::Closed, Outcome::Status { status: 500 }) => {
-                proof.closed += 1;
-                continue;
-            }
-            // A trace doesn't show the headers of a direct response.
-            (Outcome::Redirect { status, location: _ }, Outcome::Status { status: actual }) => status == actual,
-            (predicted, actual) => predicted == actual,
-        };
-        let known = prediction.explanation(request, &actual).filter(|_| !agrees);
-        if !agrees {
-            let ingress_nginx = prediction.outcome.to_string();
-            let converted = actual.to_string();
-            proof.differences.push(Difference {
-                request: request.to_string(),
-                ingress_nginx,
-                converted,
-                known,
-            });
-        }
-        if known.is_none() {
-            let traced = trace
-                .iter()
-                .flat_map(|it| &it.backends)
-                .flat_map(|it| backend_names(&it.name))
-                .next();
-            proof.expectations.extend(expectation(
-                request,
-                if agrees { &actual } else { &prediction.outcome },
-                traced.filter(|_| agrees),
-            ));
-        }
+    for probe in &conversion.probes {
+        proof.compare(probe, &trace(&context, probe), &services);
     }
     proof
 }
 
-fn trace(
-    context: &ExplainContext<'_>,
-    Probe {
+/// The Service that each Backend stands for, by the Backend's `namespace/name`.
+fn services_by_backend(conversion: &Conversion) -> BTreeMap<String, &str> {
+    let mut services = BTreeMap::new();
+    for manifest in &conversion.manifests {
+        if let Some(service) = manifest.stands_for.as_deref() {
+            let namespace = text_at(&manifest.object, "/metadata/namespace");
+            let name = text_at(&manifest.object, "/metadata/name");
+            services.insert(format!("{namespace}/{name}"), service);
+        }
+    }
+    services
+}
+
+fn agrees(predicted: &Outcome, actual: &Outcome) -> bool {
+    match (predicted, actual) {
+        // A trace doesn't show the headers of a direct response.
+        (Outcome::Redirect { status, location: _ }, Outcome::Status { status: actual }) => status == actual,
+        _ => predicted == actual,
+    }
+}
+
+fn trace(context: &ExplainContext<'_>, probe: &Probe) -> Result<Trace, String> {
+    let Probe {
         gateway,
         request,
         prediction: _,
-    }: &Probe,
-) -> Result<Trace, String> {
+    } = probe;
     let headers: Vec<String> = request
         .headers
         .iter()
@@ -191,49 +200,56 @@ fn trace(
     gateway_explain::trace::predict(context, &traced, Some(gateway)).map_err(|_| "several Gateways match".to_owned())
 }
 
-/// The `namespace/name` or `namespace/name:port` of each object in the name of a traced backend.
-fn backend_names(text: &str) -> impl Iterator<Item = &str> {
-    text.split([' ', ',']).filter(|word| word.contains('/'))
+/// The `namespace/name` or `namespace/name:port` of each object in the names of the traced backends.
+fn backend_names(trace: &Trace) -> impl Iterator<Item = &str> {
+    let words = trace.backends.iter().flat_map(|backend| backend.name.split([' ', ',']));
+    words.filter(|word| word.contains('/'))
 }
 
 /// The outcome of `trace`. `services` has the Service that each Backend stands for.
 fn outcome(trace: &Trace, services: &BTreeMap<String, &str>) -> Outcome {
-    let names = trace.backends.iter().flat_map(|it| backend_names(&it.name));
-    let mut backends: Vec<String> = names
-        .map(|name| (*services.get(name).unwrap_or(&name)).to_owned())
+    if let Some(status) = trace.answer.status.and_then(|status| u16::try_from(status).ok()) {
+        return match trace.answer.location.clone() {
+            Some(location) => Outcome::Redirect { status, location },
+            None => Outcome::Status { status },
+        };
+    }
+
+    let mut backends: Vec<String> = backend_names(trace)
+        .map(|name| services.get(name).copied().unwrap_or(name).to_owned())
         .collect();
     backends.sort();
     backends.dedup();
-    let status = trace.answer.status.and_then(|status| u16::try_from(status).ok());
-    match (status, &trace.answer.location, &trace.sent, backends.first()) {
-        (Some(status), Some(location), _, _) => Outcome::Redirect {
-            status,
-            location: location.clone(),
-        },
-        (Some(status), None, _, _) => Outcome::Status { status },
-        (None, _, Some(sent), _) => {
-            let protections = Protections {
-                forward_auth: trace.filters.iter().any(|it| it.filter.starts_with(EXT_AUTHZ_FILTER)),
-                client_certificate: trace
-                    .requires
-                    .iter()
-                    .any(|it| it.kind == RequirementKind::ClientCertificate),
-            };
-            Outcome::Forward {
-                backends,
-                path: sent.path.clone(),
-                protections,
-            }
-        }
-        (None, _, None, Some(backend)) => Outcome::Passthrough {
-            backend: backend.clone(),
-        },
-        (None, _, None, None) => Outcome::Unanswered {
+
+    if let Some(sent) = &trace.sent {
+        return Outcome::Forward {
+            backends,
+            path: sent.path.clone(),
+            protections: protections(trace),
+        };
+    }
+    match backends.into_iter().next() {
+        Some(backend) => Outcome::Passthrough { backend },
+        None => Outcome::Unanswered {
             cause: trace.cause.clone().unwrap_or_else(|| trace.answer.text.clone()),
         },
     }
 }
 
+fn protections(trace: &Trace) -> Protections {
+    Protections {
+        forward_auth: trace
+            .filters
+            .iter()
+            .any(|step| step.filter.starts_with(EXT_AUTHZ_FILTER)),
+        client_certificate: trace
+            .requires
+            .iter()
+            .any(|requirement| requirement.kind == RequirementKind::ClientCertificate),
+    }
+}
+
+/// The case for `trace --cases` that expects `outcome`. `traced_backend` is how a trace names the backend, if one agreed.
 fn expectation(request: &TestRequest, outcome: &Outcome, traced_backend: Option<&str>) -> Option<Expectation> {
     let (status, backend, location) = match outcome {
         Outcome::Forward { backends, .. } => (200, backends.first(), None),

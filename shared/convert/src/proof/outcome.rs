@@ -43,20 +43,18 @@ impl TestRequest {
     pub(crate) fn client(&self) -> IpAddr {
         self.from.unwrap_or(ANY_CLIENT)
     }
-
-    pub(crate) const fn with_any_client(mut self) -> Self {
-        self.from = Some(ANY_CLIENT);
-        self
-    }
 }
 
 impl fmt::Display for TestRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.url())?;
-        self.headers
-            .iter()
-            .try_for_each(|(name, value)| write!(f, " with {name}: {value}"))?;
-        self.from.iter().try_for_each(|client| write!(f, " from {client}"))
+        for (name, value) in &self.headers {
+            write!(f, " with {name}: {value}")?;
+        }
+        if let Some(client) = self.from {
+            write!(f, " from {client}")?;
+        }
+        Ok(())
     }
 }
 
@@ -113,23 +111,20 @@ impl fmt::Display for Outcome {
             Self::Forward {
                 backends,
                 path,
-                protections:
-                    Protections {
-                        forward_auth,
-                        client_certificate,
-                    },
+                protections,
             } => {
-                let forward_auth = if *forward_auth {
-                    ", after forward authentication"
-                } else {
-                    ""
-                };
-                let certificate = if *client_certificate {
-                    ", with a client certificate"
-                } else {
-                    ""
-                };
-                write!(f, "{path} at {}{forward_auth}{certificate}", backends.join(" or "))
+                let Protections {
+                    forward_auth,
+                    client_certificate,
+                } = *protections;
+                write!(f, "{path} at {}", backends.join(" or "))?;
+                if forward_auth {
+                    f.write_str(", after forward authentication")?;
+                }
+                if client_certificate {
+                    f.write_str(", with a client certificate")?;
+                }
+                Ok(())
             }
             Self::Passthrough { backend } => write!(f, "TLS passthrough to {backend}"),
             Self::Redirect { status, location } => write!(f, "{status} to {location}"),
@@ -196,38 +191,51 @@ impl Prediction {
         if *actual == (Outcome::Status { status: 400 }) && request.target.contains('%') {
             return Some(KnownDifference::EscapedPunctuation);
         }
-        let explains = |known: &KnownDifference| match (known, &self.outcome, actual) {
-            (KnownDifference::WildcardDepth, _, _) | (KnownDifference::UnknownHost, _, Outcome::Redirect { .. }) => {
-                true
+        let known = self.known_difference?;
+        let explains = match known {
+            KnownDifference::WildcardDepth => true,
+            KnownDifference::UnknownHost => matches!(actual, Outcome::Redirect { .. }),
+            KnownDifference::TrailingSlash | KnownDifference::QueryInRedirect => {
+                only_extends_location(&self.outcome, actual)
             }
-            (
-                KnownDifference::TrailingSlash | KnownDifference::QueryInRedirect,
-                Outcome::Redirect { status, location },
-                Outcome::Redirect {
-                    status: actual_status,
-                    location: longer,
-                },
-            ) => status == actual_status && longer.starts_with(location),
-            (
-                KnownDifference::NormalizedPath,
-                Outcome::Forward {
-                    backends,
-                    path: _,
-                    protections,
-                },
-                Outcome::Forward {
-                    backends: actual_backends,
-                    path: _,
-                    protections: actual_protections,
-                },
-            ) => backends == actual_backends && protections == actual_protections,
-            (
-                KnownDifference::NormalizedPath,
-                Outcome::Redirect { status, .. },
-                Outcome::Redirect { status: actual, .. },
-            ) => status == actual,
-            _ => false,
+            KnownDifference::NormalizedPath => is_equal_except_for_path(&self.outcome, actual),
+            KnownDifference::EscapedPunctuation => false,
         };
-        self.known_difference.filter(explains)
+        explains.then_some(known)
+    }
+}
+
+/// Whether both are the same redirect, except for something at the end of the actual location.
+fn only_extends_location(predicted: &Outcome, actual: &Outcome) -> bool {
+    let Outcome::Redirect { status, location } = predicted else {
+        return false;
+    };
+    let Outcome::Redirect {
+        status: actual_status,
+        location: actual_location,
+    } = actual
+    else {
+        return false;
+    };
+    status == actual_status && actual_location.starts_with(location)
+}
+
+/// Whether both forward to the same backends with the same protections, or redirect with the same status.
+fn is_equal_except_for_path(predicted: &Outcome, actual: &Outcome) -> bool {
+    match (predicted, actual) {
+        (
+            Outcome::Forward {
+                backends,
+                path: _,
+                protections,
+            },
+            Outcome::Forward {
+                backends: actual_backends,
+                path: _,
+                protections: actual_protections,
+            },
+        ) => backends == actual_backends && protections == actual_protections,
+        (Outcome::Redirect { status, .. }, Outcome::Redirect { status: actual, .. }) => status == actual,
+        _ => false,
     }
 }

@@ -6,7 +6,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 
 use super::examples;
 use super::outcome::{KnownDifference, Prediction, TestRequest};
-use crate::annotations::canary::HeaderValue;
+use crate::annotations::canary::{Canary, HeaderValue};
 use crate::annotations::snippets::SnippetPath;
 use crate::controller::Controller;
 use crate::manifests::gateway::Gateway;
@@ -28,114 +28,127 @@ pub struct Probe {
 }
 
 pub(crate) fn derive(gateway: &Gateway, servers: &Servers<'_>, controller: &Controller) -> Vec<Probe> {
-    let mut requests: BTreeMap<TestRequest, Option<KnownDifference>> = BTreeMap::new();
-    let root = |host: &str| TestRequest {
-        host: host.to_owned(),
-        target: "/".to_owned(),
-        ..TestRequest::default()
-    };
-    if !servers.contains_key("") {
-        requests.insert(root(UNKNOWN_HOST), Some(KnownDifference::UnknownHost));
-    }
-    for (name, server) in servers {
-        let host = match name.strip_prefix('*') {
-            Some(suffix) => {
-                requests.insert(
-                    root(&format!("two.labels{suffix}")),
-                    Some(KnownDifference::WildcardDepth),
-                );
-                format!("any-name{suffix}")
-            }
-            None if name.is_empty() => UNKNOWN_HOST.to_owned(),
-            None => name.clone(),
-        };
-        for request in of_server(server) {
-            for is_secure in [false, true].into_iter().filter(|it| !it || gateway.serves_tls(name)) {
-                requests.insert(
-                    TestRequest {
-                        host: host.clone(),
-                        is_secure,
-                        ..request.clone()
-                    },
-                    None,
-                );
-            }
-        }
-    }
-    let probe = |(request, known): (TestRequest, Option<KnownDifference>)| {
-        let Prediction {
-            outcome,
-            known_difference,
-        } = predict(servers, controller, &request);
-        Probe {
+    let mut probes = Vec::new();
+    for (request, known_difference) in requests_for_gateway(gateway, servers) {
+        let mut prediction = predict(servers, controller, &request);
+        prediction.known_difference = known_difference.or(prediction.known_difference);
+        probes.push(Probe {
             gateway: gateway.key.clone(),
             request,
-            prediction: Prediction {
-                outcome,
-                known_difference: known.or(known_difference),
-            },
-        }
-    };
-    requests.into_iter().map(probe).collect()
+            prediction,
+        });
+    }
+    probes
 }
 
-/// The requests for a server, without host and scheme.
-fn of_server(server: &Server<'_>) -> BTreeSet<TestRequest> {
-    let of_snippet = server.snippet().into_iter().flat_map(|(_, snippet)| &snippet.locations);
-    let of_snippet = of_snippet.flat_map(|(path, reply)| {
-        let paths = match path {
-            SnippetPath::Exact(path) | SnippetPath::Beginning(path) => vec![path.clone()],
-            SnippetPath::Regex {
-                pattern,
-                ignores_case: _,
-            } => examples::matching(pattern),
-        };
-        paths.into_iter().flat_map(|path| variants(&path, reply.denies()))
-    });
-    let mut targets: Vec<String> = of_snippet.collect();
-    targets.push("/".to_owned());
-    let mut requests = BTreeSet::new();
-    for location in &server.locations {
-        let paths = if location.regex.is_some() {
-            examples::matching(&location.path)
-        } else {
-            vec![location.path.clone()]
-        };
-        targets.extend(
-            paths
-                .iter()
-                .flat_map(|path| variants(path, location.source.is_protected())),
-        );
-        requests.extend(
-            paths
-                .iter()
-                .take(1)
-                .flat_map(|path| of_clients_and_canaries(server, location, path)),
-        );
+/// The requests for all servers. Some are meant to show a known difference.
+fn requests_for_gateway(gateway: &Gateway, servers: &Servers<'_>) -> BTreeMap<TestRequest, Option<KnownDifference>> {
+    let mut requests = BTreeMap::new();
+    if !servers.contains_key("") {
+        requests.insert(root_of(UNKNOWN_HOST), Some(KnownDifference::UnknownHost));
     }
-    requests.extend(targets.into_iter().map(|target| TestRequest {
-        target,
-        ..TestRequest::default()
-    }));
-    let is_valid = |target: &str| {
-        target.starts_with('/')
-            && target
-                .chars()
-                .all(|it| it.is_ascii_alphanumeric() || "-/._~!$&'()*+,;=:@%?".contains(it))
-    };
-    let has_lists = server.locations.iter().any(|it| !server.addresses(it).is_empty());
-    let with_client = |it: TestRequest| {
-        if has_lists && it.from.is_none() {
-            it.with_any_client()
-        } else {
-            it
+
+    for (name, server) in servers {
+        if let Some(suffix) = name.strip_prefix('*') {
+            let deep_host = format!("two.labels{suffix}");
+            requests.insert(root_of(&deep_host), Some(KnownDifference::WildcardDepth));
         }
-    };
+        for mut request in requests_for_server(server) {
+            request.host = example_host(name);
+            requests.insert(request.clone(), None);
+            if gateway.serves_tls(name) {
+                request.is_secure = true;
+                requests.insert(request, None);
+            }
+        }
+    }
     requests
-        .into_iter()
-        .filter(|it| is_valid(&it.target))
-        .map(with_client)
-        .collect()
+}
+
+/// A host that the server `name` takes.
+fn example_host(name: &str) -> String {
+    match name.strip_prefix('*') {
+        Some(suffix) => format!("any-name{suffix}"),
+        None if name.is_empty() => UNKNOWN_HOST.to_owned(),
+        None => name.to_owned(),
+    }
+}
+
+fn root_of(host: &str) -> TestRequest {
+    TestRequest {
+        host: host.to_owned(),
+        ..request_for("/")
+    }
+}
+
+/// A plain HTTP request for `target`, without a host.
+fn request_for(target: &str) -> TestRequest {
+    TestRequest {
+        target: target.to_owned(),
+        ..TestRequest::default()
+    }
+}
+
+/// The requests for a server, as plain HTTP and without a host.
+fn requests_for_server(server: &Server<'_>) -> BTreeSet<TestRequest> {
+    let mut requests = vec![request_for("/")];
+    for (snippet_path, reply) in server.snippet_locations() {
+        for path in snippet_examples(snippet_path) {
+            requests.extend(variants(&path, reply.denies()).iter().map(|target| request_for(target)));
+        }
+    }
+    for location in &server.locations {
+        requests.extend(requests_for_location(server, location));
+    }
+    requests.retain(|request| is_valid_target(&request.target));
+
+    let has_address_lists = server
+        .locations
+        .iter()
+        .any(|location| !server.addresses(location).is_empty());
+    if has_address_lists {
+        for request in &mut requests {
+            request.from = Some(request.client());
+        }
+    }
+    requests.into_iter().collect()
+}
+
+fn snippet_examples(path: &SnippetPath) -> Vec<String> {
+    match path {
+        SnippetPath::Exact(path) | SnippetPath::Beginning(path) => vec![path.clone()],
+        SnippetPath::Regex {
+            pattern,
+            ignores_case: _,
+        } => examples::matching(pattern),
+    }
+}
+
+fn requests_for_location<'a>(server: &Server<'a>, location: &Location<'a>) -> Vec<TestRequest> {
+    let paths = if location.regex.is_some() {
+        examples::matching(&location.path)
+    } else {
+        vec![location.path.clone()]
+    };
+
+    let mut requests = Vec::new();
+    for path in &paths {
+        for target in variants(path, location.source.is_protected()) {
+            requests.push(request_for(&target));
+        }
+    }
+    if let Some(path) = paths.first() {
+        requests.extend(requests_from_listed_clients(server, location, path));
+        if let Some((canary, _)) = &location.canary {
+            requests.extend(requests_for_canary(canary, path));
+        }
+    }
+    requests
+}
+
+fn is_valid_target(target: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-/._~!$&'()*+,;=:@%?".contains(c);
+    target.starts_with('/') && target.chars().all(is_allowed)
 }
 
 /// `path` and its neighbors. A protected path is also spelled in the ways that nginx treats as the same.
@@ -151,64 +164,71 @@ fn variants(path: &str, is_protected: bool) -> Vec<String> {
         variants.extend([bare.to_owned(), format!("{bare}x"), path.to_ascii_uppercase()]);
     }
     if is_protected && !bare.is_empty() {
-        let escaped: String = bare
-            .bytes()
-            .map(|it| {
-                if it == b'/' {
-                    "/".to_owned()
-                } else {
-                    format!("%{it:02X}")
-                }
-            })
-            .collect();
         variants.extend([
             format!("/{path}"),
             format!("/x/..{path}"),
             format!("{bare}%2Fbelow"),
-            escaped,
+            escape_all_but_slashes(bare),
         ]);
     }
     variants
 }
 
-/// The requests for `path` from each kind of listed client, and with each header that selects or avoids a canary.
-fn of_clients_and_canaries<'a>(server: &Server<'a>, location: &Location<'a>, path: &str) -> Vec<TestRequest> {
-    let plain = TestRequest {
-        target: path.to_owned(),
-        ..TestRequest::default()
-    };
-    let rules = server.addresses(location);
-    let ranges = rules.iter().filter_map(|rule| rule.ranges.as_ref());
-    let edges = ranges.flat_map(|ranges| ranges.first().into_iter().chain(ranges.last()));
-    let mut requests: Vec<_> = edges
-        .map(|range| TestRequest {
-            from: Some(range.first),
-            ..plain.clone()
-        })
-        .collect();
-    let Some((canary, _)) = &location.canary else {
-        return requests;
-    };
-    let mut headers = Vec::new();
-    if let Some((name, value)) = &canary.header {
-        let mut values = vec!["always".to_owned(), "never".to_owned()];
-        match value {
-            HeaderValue::AlwaysOrNever => {}
-            HeaderValue::Exact(value) => values.push(value.clone()),
-            HeaderValue::Pattern(pattern) => values.extend(examples::matching(pattern.as_str())),
+fn escape_all_but_slashes(path: &str) -> String {
+    let mut escaped = String::new();
+    for byte in path.bytes() {
+        match byte {
+            b'/' => escaped.push('/'),
+            _ => escaped.push_str(&format!("%{byte:02X}")),
         }
-        let is_valid = |value: &String| !value.is_empty() && value.chars().all(|it| it.is_ascii_graphic());
-        headers.extend(values.into_iter().filter(is_valid).map(|value| (name.clone(), value)));
     }
-    headers.extend(
-        canary
-            .cookie
-            .iter()
-            .flat_map(|name| ["always", "never"].map(|it| ("cookie".to_owned(), format!("a=b; {name}={it}")))),
-    );
-    requests.extend(headers.into_iter().map(|header| TestRequest {
-        headers: [header].into(),
-        ..plain.clone()
-    }));
+    escaped
+}
+
+/// The requests for `path` from the first and the last range of each address rule.
+fn requests_from_listed_clients<'a>(server: &Server<'a>, location: &Location<'a>, path: &str) -> Vec<TestRequest> {
+    let mut requests = Vec::new();
+    for rule in server.addresses(location) {
+        let Some(ranges) = rule.ranges else { continue };
+        for range in ranges.first().into_iter().chain(ranges.last()) {
+            requests.push(TestRequest {
+                from: Some(range.first),
+                ..request_for(path)
+            });
+        }
+    }
     requests
+}
+
+/// The requests for `path` with each header or cookie that selects or avoids `canary`.
+fn requests_for_canary(canary: &Canary, path: &str) -> Vec<TestRequest> {
+    let with_header = |name: &str, value: String| TestRequest {
+        headers: BTreeMap::from([(name.to_owned(), value)]),
+        ..request_for(path)
+    };
+
+    let mut requests = Vec::new();
+    if let Some((name, selecting)) = &canary.header {
+        for value in header_examples(selecting) {
+            requests.push(with_header(name, value));
+        }
+    }
+    if let Some(name) = &canary.cookie {
+        for value in ["always", "never"] {
+            requests.push(with_header("cookie", format!("a=b; {name}={value}")));
+        }
+    }
+    requests
+}
+
+/// The values to try for the header of a canary.
+fn header_examples(selecting: &HeaderValue) -> Vec<String> {
+    let mut values = vec!["always".to_owned(), "never".to_owned()];
+    match selecting {
+        HeaderValue::AlwaysOrNever => {}
+        HeaderValue::Exact(value) => values.push(value.clone()),
+        HeaderValue::Pattern(pattern) => values.extend(examples::matching(pattern.as_str())),
+    }
+    values.retain(|value| !value.is_empty() && value.chars().all(|c| c.is_ascii_graphic()));
+    values
 }

@@ -21,33 +21,74 @@ pub struct StandInCertificate {
 }
 
 /// The objects that make every reference of `manifests` valid.
-pub fn stand_ins(manifests: &[Manifest], StandInCertificate { certificate, key }: &StandInCertificate) -> Vec<Value> {
+pub fn stand_ins(manifests: &[Manifest], certificate: &StandInCertificate) -> Vec<Value> {
     let mut references = References::default();
     for Manifest { object, .. } in manifests {
         references.collect(object, text_at(object, "/metadata/namespace"));
     }
-    let metadata = |(namespace, name): (&str, &str)| json!({"name": name, "namespace": namespace});
-    let is_written = |id: &(&str, &str)| {
-        manifests
-            .iter()
-            .any(|it| text_at(&it.object, "/kind") == "Secret" && it.object.get("metadata") == Some(&metadata(*id)))
-    };
-    let data = json!({"tls.crt": certificate, "tls.key": key, "ca.crt": certificate, ".htpasswd": USERS});
-    let secrets = references.secrets.into_iter().filter(|id| !is_written(id)).map(
-        |id| json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata(id), "type": "kubernetes.io/tls", "stringData": data}),
-    );
-    let services = references.services.into_iter().map(|(id, ports)| {
-        let ports: Vec<_> = ports.into_iter().map(|port| json!({"name": format!("port-{port}"), "port": port})).collect();
-        json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata(id), "spec": {"selector": {"app": id.1}, "ports": ports}})
-    });
-    let has_class = manifests
+
+    let mut objects = Vec::new();
+    for (namespace, name) in references.secrets {
+        if !has_secret(manifests, namespace, name) {
+            objects.push(secret(namespace, name, certificate));
+        }
+    }
+    for ((namespace, name), ports) in references.services {
+        objects.push(service(namespace, name, &ports));
+    }
+    if let Some(class) = missing_gateway_class(manifests) {
+        objects.push(class);
+    }
+    objects
+}
+
+fn has_secret(manifests: &[Manifest], namespace: &str, name: &str) -> bool {
+    let metadata = json!({"name": name, "namespace": namespace});
+    let mut objects = manifests.iter().map(|manifest| &manifest.object);
+    objects.any(|object| text_at(object, "/kind") == "Secret" && object.get("metadata") == Some(&metadata))
+}
+
+/// A Secret that has the keys for every kind of reference.
+fn secret(namespace: &str, name: &str, StandInCertificate { certificate, key }: &StandInCertificate) -> Value {
+    json!({
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": name, "namespace": namespace},
+        "type": "kubernetes.io/tls",
+        "stringData": {"tls.crt": certificate, "tls.key": key, "ca.crt": certificate, ".htpasswd": USERS},
+    })
+}
+
+fn service(namespace: &str, name: &str, ports: &BTreeSet<u64>) -> Value {
+    let ports: Vec<_> = ports
         .iter()
-        .any(|it| text_at(&it.object, "/kind") == "GatewayClass");
-    let class = manifests.iter().find_map(|it| it.object.pointer("/spec/gatewayClassName")).filter(|_| !has_class).map(|name| {
-        let spec = json!({"controllerName": Config::default().controller_name});
-        json!({"apiVersion": "gateway.networking.k8s.io/v1", "kind": "GatewayClass", "metadata": {"name": name}, "spec": spec})
-    });
-    secrets.chain(services).chain(class).collect()
+        .map(|port| json!({"name": format!("port-{port}"), "port": port}))
+        .collect();
+    json!({
+        "apiVersion": "v1",
+        "kind": "Service",
+        "metadata": {"name": name, "namespace": namespace},
+        "spec": {"selector": {"app": name}, "ports": ports},
+    })
+}
+
+/// The GatewayClass of the Gateways, unless `manifests` have one.
+fn missing_gateway_class(manifests: &[Manifest]) -> Option<Value> {
+    if manifests
+        .iter()
+        .any(|manifest| text_at(&manifest.object, "/kind") == "GatewayClass")
+    {
+        return None;
+    }
+    let name = manifests
+        .iter()
+        .find_map(|manifest| manifest.object.pointer("/spec/gatewayClassName"))?;
+    Some(json!({
+        "apiVersion": "gateway.networking.k8s.io/v1",
+        "kind": "GatewayClass",
+        "metadata": {"name": name},
+        "spec": {"controllerName": Config::default().controller_name},
+    }))
 }
 
 #[derive(Default)]
@@ -58,21 +99,33 @@ struct References<'m> {
 }
 
 impl<'m> References<'m> {
+    /// Finds the references at any depth of `value`, which is part of an object in `namespace`.
     fn collect(&mut self, value: &'m Value, namespace: &'m str) {
-        for (field, value) in value.as_object().into_iter().flatten() {
-            for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
-                let id = (
-                    item.get("namespace").and_then(Value::as_str).unwrap_or(namespace),
-                    text_at(item, "/name"),
-                );
-                match (field.as_str(), item.get("port").and_then(Value::as_u64)) {
-                    ("backendRefs", Some(port)) => _ = self.services.entry(id).or_default().insert(port),
-                    ("certificateRefs" | "caCertificateRefs" | "clientCertificateRef" | "users", _) => {
-                        _ = self.secrets.insert(id)
+        let Some(fields) = value.as_object() else { return };
+        for (field, value) in fields {
+            match value {
+                Value::Array(items) => {
+                    for item in items {
+                        self.collect_field(field, item, namespace);
                     }
-                    _ => self.collect(item, namespace),
                 }
+                _ => self.collect_field(field, value, namespace),
             }
+        }
+    }
+
+    /// Records `item` if `field` holds references, and searches it otherwise.
+    fn collect_field(&mut self, field: &str, item: &'m Value, namespace: &'m str) {
+        let target_namespace = item.get("namespace").and_then(Value::as_str).unwrap_or(namespace);
+        let target = (target_namespace, text_at(item, "/name"));
+        match (field, item.get("port").and_then(Value::as_u64)) {
+            ("backendRefs", Some(port)) => {
+                self.services.entry(target).or_default().insert(port);
+            }
+            ("certificateRefs" | "caCertificateRefs" | "clientCertificateRef" | "users", _) => {
+                self.secrets.insert(target);
+            }
+            _ => self.collect(item, namespace),
         }
     }
 }

@@ -1,0 +1,500 @@
+//! Merges Ingresses into one server for each host, as the controller does.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use gateway_ir::values::regular_expression::RegularExpression;
+use regex::bytes::Regex;
+
+use super::patterns::literal_beginning;
+use super::reply::{Kept, Reply};
+use super::servers::{Endpoint, Location, Server, Servers, Source, Target, wildcard_of};
+use super::url::{is_hostname, is_plain_path};
+use crate::annotations::ConfiguredIngress;
+use crate::annotations::canary::Canary;
+use crate::ingress::{Backend, Path, Rule, Tls};
+use crate::input::Input;
+use crate::summary::Summary;
+
+/// The subject of notes about paths.
+const PATHS: &str = "spec.rules[].http.paths";
+
+/// Merges `ingresses`, which are in the controller's order.
+pub(crate) fn merge<'a>(ingresses: &'a [ConfiguredIngress<'a>], input: &Input, summary: &mut Summary) -> Servers<'a> {
+    let (canaries, main): (Vec<_>, Vec<_>) = ingresses.iter().partition(|source| source.settings.canary.is_some());
+    let mut merger = Merger { input, summary };
+    let mut servers = Servers::new();
+
+    for source in &main {
+        merger.add(&mut servers, source);
+    }
+    for (host, server) in &mut servers {
+        merger.complete(host, server);
+    }
+    inherit_certificates(&mut servers);
+
+    for source in canaries {
+        merger.add_canary(&mut servers, source);
+    }
+    for source in main {
+        merger.add_further_names(&mut servers, source);
+    }
+    servers
+}
+
+struct Merger<'m> {
+    input: &'m Input,
+    summary: &'m mut Summary,
+}
+
+impl Merger<'_> {
+    /// Adds the hosts and paths of an Ingress.
+    fn add<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>) {
+        if source.ingress.rules.is_empty() {
+            self.add_default_backend(servers, source);
+        }
+        for rule in &source.ingress.rules {
+            self.add_rule(servers, source, rule);
+        }
+    }
+
+    /// The oldest Ingress that has only a default backend serves all unknown hosts.
+    fn add_default_backend<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>) {
+        let has_older = servers
+            .get("")
+            .is_some_and(|server| server.sources.iter().any(|other| other.ingress.rules.is_empty()));
+        if source.ingress.default_backend.is_none() || has_older {
+            let why = "it has no rules, and isn't the oldest default backend";
+            self.summary.notes_for(&source.ingress.key).not_needed("spec", why);
+            return;
+        }
+        let server = servers.entry(String::new()).or_insert_with(Server::new);
+        server.sources.insert(0, source);
+    }
+
+    fn add_rule<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>, rule: &Rule) {
+        let Rule { host, paths } = rule;
+        let key = &source.ingress.key;
+        if !host.is_empty() && !is_hostname(host) {
+            let why = format!("{host:?} isn't a valid hostname; correct it, or substitute its variables");
+            self.summary.notes_for(key).not_converted("spec.rules[].host", &why);
+            return;
+        }
+
+        let server = servers.entry(host.clone()).or_insert_with(Server::new);
+        if !server.sources.iter().any(|other| other.ingress.key == *key) {
+            server.sources.push(source);
+        }
+
+        let locations: Vec<_> = paths.iter().map(|path| self.location(source, path)).collect();
+        for location in locations {
+            let earlier = server
+                .locations
+                .iter_mut()
+                .find(|other| other.path == location.path && other.is_exact == location.is_exact);
+            match earlier {
+                Some(earlier) => self.resolve_path_conflict(host, earlier, source),
+                None => server.locations.push(location),
+            }
+        }
+    }
+
+    /// Notes that the Ingress `loser` has the same path as `winner`, which came first.
+    fn resolve_path_conflict(&mut self, host: &str, winner: &mut Location<'_>, loser: Source<'_>) {
+        let winner_key = &winner.source.ingress.key;
+        let why = format!("Ingress {winner_key} has {host}{} first", winner.path);
+        let notes = self.summary.notes_for(&loser.ingress.key);
+
+        let is_order_known = loser.ingress.created.is_some() || *winner_key == loser.ingress.key;
+        if is_order_known {
+            notes.not_needed(PATHS, &why);
+            return;
+        }
+
+        notes.not_converted(PATHS, &format!("{why}, unless this one is older; remove one of them"));
+        // If the protected Ingress is the older one, the other must not serve the path.
+        if loser.is_protected() {
+            winner.target = Target::Unconverted;
+            notes.closed(PATHS, "");
+        }
+    }
+
+    fn location<'a>(&mut self, source: Source<'a>, path: &Path) -> Location<'a> {
+        let Path {
+            path,
+            is_exact,
+            backend,
+        } = path;
+        Location {
+            source,
+            path: path.clone(),
+            is_exact: *is_exact,
+            regex: None,
+            target: self.target(source, backend),
+            canary: None,
+        }
+    }
+
+    fn target(&mut self, source: Source<'_>, backend: &Backend) -> Target {
+        match self.endpoint(source, backend) {
+            Some(endpoint) => Target::Service(endpoint),
+            None => Target::Unconverted,
+        }
+    }
+
+    /// The port of the Service that `backend` names. If it is unknown, the Ingress gets a note.
+    fn endpoint(&mut self, source: Source<'_>, backend: &Backend) -> Option<Endpoint> {
+        let Some((service, port)) = self.input.resolve(backend) else {
+            self.note_unknown_backend(source, backend);
+            return None;
+        };
+        Some(Endpoint {
+            external_name: self.input.external_name(&service),
+            service,
+            port,
+        })
+    }
+
+    fn note_unknown_backend(&mut self, source: Source<'_>, backend: &Backend) {
+        let settings = &source.settings;
+        let never_forwards =
+            settings.snippet.reply.is_some() || settings.redirects.fixed.is_some() || settings.rewrites.reply.is_some();
+        if never_forwards {
+            return;
+        }
+
+        let why = match backend {
+            Backend::Named(service, port) => {
+                format!("the number of port {port} of Service {service} is unknown; add the Service to the input")
+            }
+            _ => "only a Service with a port is supported".to_owned(),
+        };
+        let notes = self.summary.notes_for(&source.ingress.key);
+        if settings.canary.is_some() {
+            notes.not_converted("backend", &why);
+        } else {
+            notes.closed("backend", &why);
+        }
+    }
+
+    /// Adds the root, and decides the mode, the order and the certificate.
+    fn complete(&mut self, host: &str, server: &mut Server<'_>) {
+        self.add_root(server);
+
+        let is_regex = server
+            .locations
+            .iter()
+            .any(|location| location.source.settings.rewrites.uses_regex || location.rewrite_target().is_some());
+        server.is_regex = is_regex;
+        server
+            .locations
+            .sort_by_key(|location| Reverse((location.path.len(), location.path.clone(), location.is_exact)));
+        server
+            .locations
+            .retain_mut(|location| self.check_path(location, is_regex));
+
+        self.choose_certificate(host, server);
+        self.check_host_setting(server, HostSetting::ServerSnippet);
+        self.check_host_setting(server, HostSetting::ClientCa);
+        self.note_passthrough(host, server);
+    }
+
+    /// Gives a server without the prefix `/` the default backend of its oldest Ingress.
+    fn add_root(&mut self, server: &mut Server<'_>) {
+        let Some(&oldest) = server.sources.first() else { return };
+        if server
+            .locations
+            .iter()
+            .any(|location| location.path == "/" && !location.is_exact)
+        {
+            return;
+        }
+        let target = match &oldest.ingress.default_backend {
+            Some(backend) => self.target(oldest, backend),
+            None => Target::NotFound,
+        };
+        server.locations.push(Location {
+            source: oldest,
+            path: "/".to_owned(),
+            is_exact: false,
+            regex: None,
+            target,
+            canary: None,
+        });
+    }
+
+    /// Compiles the path of `location`. Returns whether the location is kept.
+    fn check_path(&mut self, location: &mut Location<'_>, is_regex: bool) -> bool {
+        let path = &location.path;
+        let why = if is_regex {
+            match compile_path(path) {
+                Ok(regex) => {
+                    location.regex = Some(regex);
+                    return true;
+                }
+                Err(why) => format!("Envoy's RE2 rejects the path {path}: {why}; rewrite it"),
+            }
+        } else if is_plain_path(path) {
+            return true;
+        } else {
+            format!("{path} isn't a plain path, and the host isn't in regex mode; correct it, or set use-regex")
+        };
+
+        let notes = self.summary.notes_for(&location.source.ingress.key);
+        if !is_regex && !location.source.is_protected() {
+            notes.not_converted(PATHS, &why);
+            return false;
+        }
+
+        // Without this location its requests would reach another one, which may lack its protection.
+        notes.closed(PATHS, &why);
+        location.path = format!("{}.*", literal_beginning(&location.path));
+        location.regex = compile_path(&location.path).ok();
+        location.target = Target::Unconverted;
+        true
+    }
+
+    /// Takes the certificate from the oldest Ingress that has `spec.tls`.
+    fn choose_certificate(&mut self, host: &str, server: &mut Server<'_>) {
+        let Some(&source) = server.sources.iter().find(|source| !source.ingress.tls.is_empty()) else {
+            return;
+        };
+        server.has_tls = true;
+        if host.is_empty() {
+            return;
+        }
+
+        let entries = &source.ingress.tls;
+        if let Some(entry) = entry_for_host(entries, host) {
+            server.certificate = entry.secret.clone().map(|secret| (source, secret));
+        } else if let Some(secret) = entries.iter().find_map(|entry| entry.secret.as_ref()) {
+            server.certificate = Some((source, secret.clone()));
+            let assumption =
+                format!("no entry lists {host}; the certificate in Secret {secret} is assumed to cover it");
+            self.summary
+                .notes_for(&source.ingress.key)
+                .approximated("spec.tls", &assumption);
+        }
+    }
+
+    /// Notes the values of `setting` that lose to that of an older Ingress. If the ages are unknown and the loser
+    /// restricts access, the host is closed.
+    fn check_host_setting(&mut self, server: &mut Server<'_>, setting: HostSetting) {
+        let name = setting.annotation();
+        let mut values = server
+            .sources
+            .iter()
+            .filter_map(|source| Some((*source, setting.value(source)?)));
+        let Some((winner, used_value)) = values.next() else {
+            return;
+        };
+        let winner = &winner.ingress.key;
+
+        for (loser, _) in values.filter(|(_, value)| *value != used_value) {
+            let notes = self.summary.notes_for(&loser.ingress.key);
+            if loser.ingress.created.is_some() {
+                notes.approximated(
+                    name,
+                    &format!("it has no effect on a host of the older Ingress {winner}"),
+                );
+                continue;
+            }
+
+            let why =
+                format!("Ingress {winner} has another one for the host, and the older one counts; keep one of them");
+            if setting.may_restrict(loser) {
+                notes.closed(name, &why);
+                server.only_reply = Some(Reply::Closed);
+            } else {
+                notes.not_converted(name, &why);
+            }
+        }
+    }
+
+    fn note_passthrough(&mut self, host: &str, server: &Server<'_>) {
+        for source in server
+            .sources
+            .iter()
+            .filter(|source| source.settings.passes_tls_through)
+        {
+            let notes = self.summary.notes_for(&source.ingress.key);
+            if !host.is_empty() && server.passthrough().is_some() {
+                let assumption = "this assumes that the controller has --enable-ssl-passthrough";
+                notes.approximated("ssl-passthrough", assumption);
+            } else {
+                let closest = "it needs a host with the path / and no protection, so TLS is terminated; a TLSRoute \
+                               passes it through";
+                notes.not_converted("ssl-passthrough", closest);
+            }
+        }
+    }
+
+    /// Attaches each path of a canary Ingress to the Service of the main location with that path.
+    fn add_canary<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>) {
+        let Some(canary) = &source.settings.canary else { return };
+        for Rule { host, paths } in &source.ingress.rules {
+            for path in paths {
+                let Some(main) = main_target(servers, host, path) else {
+                    let why = format!(
+                        "no main Ingress has {host}{}; add it to the input, or delete the canary",
+                        path.path
+                    );
+                    self.summary
+                        .notes_for(&source.ingress.key)
+                        .not_converted("canary", &why);
+                    continue;
+                };
+                if let Some(endpoint) = self.endpoint(source, &path.backend)
+                    && main != Target::Unconverted
+                {
+                    self.attach_canary(servers, &main, source, canary, &endpoint);
+                }
+            }
+        }
+    }
+
+    /// Gives the canary to all locations, of any host, whose target is `main` and that have none yet.
+    fn attach_canary<'a>(
+        &mut self,
+        servers: &mut Servers<'a>,
+        main: &Target,
+        source: Source<'a>,
+        canary: &'a Canary,
+        endpoint: &Endpoint,
+    ) {
+        let splits_by_weight = (1..canary.total).contains(&canary.weight);
+        let locations = servers.values_mut().flat_map(|server| &mut server.locations);
+        for location in locations.filter(|location| location.target == *main) {
+            if splits_by_weight && location.source.ingress.annotation("affinity") == Some("cookie") {
+                let closest = "a session can alternate between the versions; select the canary by a header or a cookie";
+                self.summary
+                    .notes_for(&source.ingress.key)
+                    .not_converted("canary-weight", closest);
+            }
+            location.canary.get_or_insert_with(|| (canary, endpoint.clone()));
+        }
+    }
+
+    /// Adds the aliases of the Ingress's hosts, and the names with or without `www.`.
+    fn add_further_names<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>) {
+        for Rule { host, paths: _ } in &source.ingress.rules {
+            if host.is_empty() {
+                continue;
+            }
+            let Some(server) = servers.get(host).cloned() else {
+                continue;
+            };
+            for alias in &source.settings.aliases {
+                servers.entry(alias.clone()).or_insert_with(|| server.clone());
+            }
+            if source.settings.redirects.from_www && !host.starts_with('*') {
+                self.add_www_redirect(servers, source, host, server);
+            }
+        }
+    }
+
+    /// Redirects `host` with or without `www.` to `host`, whose server is `server`.
+    fn add_www_redirect<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>, host: &str, server: Server<'a>) {
+        let other_name = match host.strip_prefix("www.") {
+            Some(domain) => domain.to_owned(),
+            None => format!("www.{host}"),
+        };
+        let scheme = if server.has_tls { "https" } else { "http" };
+
+        let difference = format!("the redirect always goes to {scheme}://{host}, whatever the request's scheme");
+        self.summary
+            .notes_for(&source.ingress.key)
+            .approximated("from-to-www-redirect", &difference);
+
+        servers.entry(other_name).or_insert(Server {
+            sources: vec![source],
+            locations: Vec::new(),
+            only_reply: Reply::redirect(308, &format!("{scheme}://{host}"), Kept::PathAndQuery),
+            ..server
+        });
+    }
+}
+
+/// An annotation that applies to a whole host, so that the Ingresses of one host can conflict.
+#[derive(Clone, Copy)]
+enum HostSetting {
+    ServerSnippet,
+    ClientCa,
+}
+
+impl HostSetting {
+    const fn annotation(self) -> &'static str {
+        match self {
+            Self::ServerSnippet => "server-snippet",
+            Self::ClientCa => "auth-tls-secret",
+        }
+    }
+
+    /// Its value in `source`, in a form that can be compared.
+    fn value(self, source: Source<'_>) -> Option<String> {
+        let text = source.ingress.annotation(self.annotation())?;
+        match self {
+            Self::ServerSnippet => Some(text.trim().to_owned()),
+            Self::ClientCa => Some(source.ingress.reference(text)?.to_string()),
+        }
+    }
+
+    fn may_restrict(self, source: Source<'_>) -> bool {
+        match self {
+            Self::ServerSnippet => source.server_snippet_may_restrict(),
+            Self::ClientCa => true,
+        }
+    }
+}
+
+/// `path` as nginx matches it in regex mode: from the start, and ignoring case.
+fn compile_path(path: &str) -> Result<Regex, String> {
+    let expression = RegularExpression::new(format!("(?i)^{path}"))?;
+    let fits = path.len() <= 900 && RegularExpression::new(path).is_ok();
+    match expression.compiled() {
+        Some(regex) if fits => Ok(regex),
+        _ => Err("it is too large".to_owned()),
+    }
+}
+
+/// The entry of `spec.tls` that lists `host`, or else its wildcard.
+fn entry_for_host<'t>(entries: &'t [Tls], host: &str) -> Option<&'t Tls> {
+    let listing = |name: &str| {
+        entries
+            .iter()
+            .find(|entry| entry.hosts.iter().any(|listed| listed == name))
+    };
+    listing(host).or_else(|| listing(&wildcard_of(host)?))
+}
+
+/// Gives a host without a certificate that of the wildcard above it.
+fn inherit_certificates(servers: &mut Servers<'_>) {
+    let wildcard_certificates: BTreeMap<_, _> = servers
+        .iter()
+        .filter(|(host, server)| host.starts_with('*') && server.has_tls)
+        .map(|(host, server)| (host.clone(), server.certificate.clone()))
+        .collect();
+
+    for (host, server) in servers {
+        if server.certificate.is_none()
+            && let Some(wildcard) = wildcard_of(host)
+            && let Some(certificate) = wildcard_certificates.get(&wildcard)
+        {
+            server.has_tls = true;
+            server.certificate = certificate.clone();
+        }
+    }
+}
+
+/// The target of the location that a canary with `path` on `host` belongs to.
+fn main_target(servers: &Servers<'_>, host: &str, path: &Path) -> Option<Target> {
+    let location = servers
+        .get(host)?
+        .locations
+        .iter()
+        .find(|location| location.path == path.path && location.is_exact == path.is_exact)?;
+    match &location.target {
+        Target::NotFound => None,
+        target => Some(target.clone()),
+    }
+}
