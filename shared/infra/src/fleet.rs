@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::EnvoyProxySpec;
+use gateway_api::envoy_proxy::metrics::ProxyMetrics;
 use gateway_api::envoy_proxy::provider::{EnvoyProxyKubernetesProvider, EnvoyProxyProviderType};
 use gateway_api::names::{self, FLEET_LABELS, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
 use gateway_ir::infra::{InfraMetadata, ProxyInfra};
@@ -48,53 +49,32 @@ impl<'a> FleetSpec<'a> {
             .as_ref()
             .map(|config| config.spec.clone())
             .unwrap_or_default();
-        let provider = spec.provider.as_ref();
-        if let Some(other) = provider.map(|provider| provider.r#type)
-            && other != EnvoyProxyProviderType::Kubernetes
-        {
-            let path = FieldPath::field("type")
-                .within("provider")
-                .within("spec")
-                .within("config")
-                .within("proxy");
-            let message = format!(
-                "provider {other} is not supported, because this control plane runs proxies on Kubernetes; use \
-                 Kubernetes"
-            );
-            return Err(Diagnostic::new(path, INVALID, message));
-        }
-        let kubernetes = with_defaults(
-            provider
-                .and_then(|provider| provider.kubernetes.clone())
-                .unwrap_or_default(),
-        );
-        let in_gateway_namespace = settings.file.gateway_namespace_mode();
+        let kubernetes = kubernetes_provider(&spec)?;
+
         let metadata = proxy.metadata.clone().unwrap_or_default();
-        let fleet = Self {
-            proxy,
-            spec,
-            kubernetes,
-            settings,
-            in_gateway_namespace,
-            name: if in_gateway_namespace {
-                proxy.name.clone()
-            } else {
-                names::fleet_object(&proxy.name)
-            },
-            namespace: if in_gateway_namespace {
-                proxy.namespace.clone()
-            } else {
-                settings.controller_namespace.clone()
-            },
-            metadata,
-        };
-        if lacks_owner_labels(&fleet.metadata.labels) {
+        if lacks_owner_labels(&metadata.labels) {
             let path = FieldPath::field("labels").within("metadata").within("proxy");
             let message = "the proxies have no owner label for a Gateway or GatewayClass, so their objects can't be \
                  distinguished from those of other proxies";
             return Err(Diagnostic::new(path, INVALID, message));
         }
-        Ok(fleet)
+
+        let in_gateway_namespace = settings.file.gateway_namespace_mode();
+        let (name, namespace) = if in_gateway_namespace {
+            (proxy.name.clone(), proxy.namespace.clone())
+        } else {
+            (names::fleet_object(&proxy.name), settings.controller_namespace.clone())
+        };
+        Ok(Self {
+            proxy,
+            spec,
+            kubernetes,
+            settings,
+            in_gateway_namespace,
+            name,
+            namespace,
+            metadata,
+        })
     }
 
     /// Metadata of one of the fleet's objects, with all labels and annotations every object gets.
@@ -116,9 +96,15 @@ impl<'a> FleetSpec<'a> {
     /// The selector labels of its pods. They exclude custom labels: a workload's selector is immutable, and the Service
     /// must select both the old and the new pods of a rollout.
     pub(super) fn selector_labels(&self) -> BTreeMap<String, String> {
-        let owner = |name: &str| [OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, OWNING_GATEWAY_CLASS].contains(&name);
-        let kept = self.metadata.labels.iter().filter(|(name, _)| owner(name));
-        self.labels_with(&kept.map(|(name, value)| (name.clone(), value.clone())).collect())
+        let owner_label_names = [OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, OWNING_GATEWAY_CLASS];
+        let owner_labels = self
+            .metadata
+            .labels
+            .iter()
+            .filter(|(name, _)| owner_label_names.contains(&name.as_str()))
+            .map(|(name, value)| (name.clone(), value.clone()))
+            .collect();
+        self.labels_with(&owner_labels)
     }
 
     /// The selector of its pods.
@@ -169,17 +155,44 @@ impl<'a> FleetSpec<'a> {
         }
     }
 
+    /// The metrics settings of its EnvoyProxy.
+    pub(super) fn metrics(&self) -> Option<&ProxyMetrics> {
+        self.spec.telemetry.as_ref()?.metrics.as_ref()
+    }
+
     /// Whether its proxies serve statistics to Prometheus.
     pub(super) fn serves_prometheus(&self) -> bool {
-        let metrics = self
-            .spec
-            .telemetry
-            .as_ref()
-            .and_then(|telemetry| telemetry.metrics.as_ref());
-        !metrics
-            .and_then(|metrics| metrics.prometheus.as_ref())
-            .is_some_and(|prometheus| prometheus.disable)
+        let prometheus = self.metrics().and_then(|metrics| metrics.prometheus.as_ref());
+        prometheus.is_none_or(|prometheus| !prometheus.disable)
     }
+}
+
+/// The Kubernetes provider of `spec`, with its defaults. Another provider is an error.
+fn kubernetes_provider(spec: &EnvoyProxySpec) -> Result<EnvoyProxyKubernetesProvider, Diagnostic> {
+    let Some(provider) = &spec.provider else {
+        return Ok(with_defaults(EnvoyProxyKubernetesProvider::default()));
+    };
+    if provider.r#type != EnvoyProxyProviderType::Kubernetes {
+        let path = FieldPath::field("type")
+            .within("provider")
+            .within("spec")
+            .within("config")
+            .within("proxy");
+        let message = format!(
+            "provider {} is not supported, because this control plane runs proxies on Kubernetes; use Kubernetes",
+            provider.r#type
+        );
+        return Err(Diagnostic::new(path, INVALID, message));
+    }
+    Ok(with_defaults(provider.kubernetes.clone().unwrap_or_default()))
+}
+
+/// Makes paths that begin at the `spec` of the EnvoyProxy begin at the InfraIR.
+pub(super) fn within_proxy_spec(faults: Vec<Diagnostic>) -> Vec<Diagnostic> {
+    faults
+        .into_iter()
+        .map(|fault| fault.within("spec").within("config").within("proxy"))
+        .collect()
 }
 
 /// Whether neither a Gateway nor a GatewayClass is named as owner.

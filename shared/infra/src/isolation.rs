@@ -1,11 +1,13 @@
 //! Checks a fleet's rendered objects against the rules of [`gateway_api::isolation`], so that no patch or merge gets around
 //! them.
 
+use std::collections::BTreeMap;
+
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::RuntimeFlag;
 use gateway_api::isolation::{IsolationRules, foreign_label, is_foreign_label, provider_faults, reserved_references};
 
-use crate::fleet::{FleetSpec, INVALID};
+use crate::fleet::{FleetSpec, INVALID, within_proxy_spec};
 use crate::object::{InfraKind, InfraObject};
 
 /// Where objects have the labels of pods, or select pods by labels.
@@ -25,27 +27,23 @@ pub(super) fn violations(fleet: &FleetSpec<'_>, objects: &[InfraObject]) -> Vec<
     if faults.is_empty() && rules.shares_namespace {
         faults.extend(objects.iter().filter_map(|object| object_violation(fleet, object)));
     }
-    let enclosing = ["kubernetes", "provider", "spec", "config", "proxy"];
-    faults
+
+    let in_spec = faults
         .into_iter()
-        .map(|fault| enclosing.into_iter().fold(fault, Diagnostic::within))
-        .collect()
+        .map(|fault| fault.within("kubernetes").within("provider"));
+    within_proxy_spec(in_spec.collect())
 }
 
 /// The first error in a rendered object, at the field of the Kubernetes provider that configures the object.
 fn object_violation(fleet: &FleetSpec<'_>, object: &InfraObject) -> Option<Diagnostic> {
-    let own = fleet.selector_labels();
-    let label = |path: &str| {
-        let labels = path
-            .split('.')
-            .try_fold(&object.content, |value, field| value.get(field))?
-            .as_object()?;
-        let mut labels = labels.iter().filter_map(|(key, value)| Some((key, value.as_str()?)));
-        let (key, value) = labels.find(|(key, value)| is_foreign_label(&own, key, value))?;
-        Some(foreign_label(key, value).within(path))
+    let own_labels = fleet.selector_labels();
+    let fault = match reserved_references(&object.content).into_iter().next() {
+        Some(reference) => reference,
+        None => POD_LABELS
+            .into_iter()
+            .find_map(|path| foreign_label_at(object, path, &own_labels))?,
     };
-    let reference = reserved_references(&object.content).into_iter().next();
-    let fault = reference.or_else(|| POD_LABELS.into_iter().find_map(label))?;
+
     let path = match object.kind {
         InfraKind::ConfigMap => FieldPath::root(),
         InfraKind::ServiceAccount => FieldPath::field("envoyServiceAccount"),
@@ -60,4 +58,24 @@ fn object_violation(fleet: &FleetSpec<'_>, object: &InfraObject) -> Option<Diagn
         INVALID,
         format!("in the rendered {:?}, {fault}", object.kind),
     ))
+}
+
+/// The error for the first label at the dotted `path` of `object` that belongs to other pods than the fleet's.
+fn foreign_label_at(
+    object: &InfraObject,
+    path: &'static str,
+    own_labels: &BTreeMap<String, String>,
+) -> Option<Diagnostic> {
+    let mut labels = &object.content;
+    for field in path.split('.') {
+        labels = labels.get(field)?;
+    }
+    for (key, value) in labels.as_object()? {
+        if let Some(value) = value.as_str()
+            && is_foreign_label(own_labels, key, value)
+        {
+            return Some(foreign_label(key, value).within(path));
+        }
+    }
+    None
 }

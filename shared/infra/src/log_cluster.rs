@@ -21,7 +21,8 @@ const MAX_CALLS: u32 = 128;
 /// The log's cluster for a fleet. `None` if its EnvoyProxy changes `xds_cluster`, which the log then shares: a copy
 /// could name files or environment variables that some of the fleet's proxies lack, and they would reject it.
 pub fn log_cluster(infra: &Infra, config: &Config) -> Option<Resource> {
-    let (actual, rendered_with) = if config.running_on_host {
+    let (actual_options, rendered_options) = if config.running_on_host {
+        // `rendered_bootstrap` uses a placeholder for the address of the xDS server.
         (
             BootstrapOptions::for_standalone_agent(config.host_xds),
             BootstrapOptions::standalone("127.0.0.1", 0),
@@ -31,24 +32,36 @@ pub fn log_cluster(infra: &Infra, config: &Config) -> Option<Resource> {
         let options = default_bootstrap_options(&host, String::new(), config.gateway_namespace_mode);
         (options.clone(), options)
     };
-    let cluster = |options: &BootstrapOptions| xds_cluster(&options.xds_host, options.xds_port, &options.transport);
+
     if let Some(Ok(bootstrap)) = rendered_bootstrap(infra, config)
-        && !has_cluster(&bootstrap, &cluster(&rendered_with))
+        && !has_cluster(&bootstrap, &default_xds_cluster(&rendered_options))
     {
         return None;
     }
-    let own = json!({
+
+    let cluster = copy_for_log(default_xds_cluster(&actual_options));
+    from_json(ResourceType::Cluster, &cluster).ok()
+}
+
+fn default_xds_cluster(options: &BootstrapOptions) -> Value {
+    xds_cluster(&options.xds_host, options.xds_port, &options.transport)
+}
+
+/// The xDS `cluster` with the name and the limits of the log's.
+fn copy_for_log(mut cluster: Value) -> Value {
+    let overrides = json!({
         "name": LOG_CLUSTER,
-        "load_assignment": { "cluster_name": LOG_CLUSTER, "endpoints": cluster(&actual).pointer("/load_assignment/endpoints") },
+        "load_assignment": { "cluster_name": LOG_CLUSTER, "endpoints": cluster.pointer("/load_assignment/endpoints") },
         "circuit_breakers": { "thresholds": [{ "max_requests": MAX_CALLS, "max_pending_requests": MAX_CALLS }] },
         // Nothing may wait for the agent's DNS name because of the log.
         "wait_for_warm_on_init": false,
     });
-    let fields = [cluster(&actual), own]
-        .into_iter()
-        .filter_map(|it| it.as_object().cloned())
-        .flatten();
-    from_json(ResourceType::Cluster, &fields.collect()).ok()
+    if let Value::Object(fields) = &mut cluster
+        && let Value::Object(overrides) = overrides
+    {
+        fields.extend(overrides);
+    }
+    cluster
 }
 
 /// Whether `cluster` is among the static clusters of `bootstrap`, in any spelling.
@@ -57,14 +70,14 @@ fn has_cluster(bootstrap: &str, cluster: &Value) -> bool {
     let statics = document
         .get("static_resources")
         .or_else(|| document.get("staticResources"));
-    let clusters = statics
-        .and_then(|it| it.get("clusters")?.as_array())
-        .into_iter()
-        .flatten();
+    let Some(Value::Array(clusters)) = statics.and_then(|statics| statics.get("clusters")) else {
+        return false;
+    };
+
     let encoded = |cluster: &Value| from_json(ResourceType::Cluster, cluster).ok();
     clusters
-        .filter(|it| it.get("name") == cluster.get("name"))
-        .any(|it| encoded(it) == encoded(cluster))
+        .iter()
+        .any(|other| other.get("name") == cluster.get("name") && encoded(other) == encoded(cluster))
 }
 
 #[cfg(test)]

@@ -39,5 +39,5 @@ pub fn envoy_container(workload: &Value) -> Option<&Value> {
     let containers = workload.pointer("/spec/template/spec/containers")?.as_array()?;
     containers
         .iter()
-        .find(|it| it.get("name").is_some_and(|name| name == "envoy"))
+        .find(|container| container.get("name").is_some_and(|name| name == "envoy"))
 }

@@ -57,19 +57,11 @@ fn patched<T>(kind: InfraKind, object: &T, patch: Option<&ObjectPatch<'_>>) -> R
 where
     T: Serialize + DeserializeOwned + k8s_openapi::Metadata<Ty = ObjectMeta>,
 {
-    let written = |object: &T| {
-        serde_json::to_value(object).map_err(|error| {
-            Diagnostic::new(
-                FieldPath::root(),
-                INVALID,
-                format!("the {} can't be written as JSON: {error}", T::KIND),
-            )
-        })
-    };
-    let content = written(object)?;
+    let content = to_json(object)?;
     let Some(patch) = patch else {
         return Ok(infra_object(kind, object.metadata(), content));
     };
+
     let content = apply(content, patch)?;
     let patched: T = read(&content).map_err(|misfit| {
         patch.fault(format!(
@@ -79,6 +71,7 @@ where
             misfit.message()
         ))
     })?;
+
     let before = object.metadata();
     let after = patched.metadata();
     if after.namespace != before.namespace {
@@ -88,7 +81,14 @@ where
     if after.name.as_deref().is_none_or(str::is_empty) {
         return Err(patch.fault(format!("after the patch, the {} has no name", T::KIND)));
     }
-    Ok(infra_object(kind, after, written(&patched)?))
+    Ok(infra_object(kind, after, to_json(&patched)?))
+}
+
+fn to_json<T: Serialize + k8s_openapi::Resource>(object: &T) -> Result<Value, Diagnostic> {
+    serde_json::to_value(object).map_err(|error| {
+        let message = format!("the {} can't be written as JSON: {error}", T::KIND);
+        Diagnostic::new(FieldPath::root(), INVALID, message)
+    })
 }
 
 fn infra_object(kind: InfraKind, metadata: &ObjectMeta, content: Value) -> InfraObject {

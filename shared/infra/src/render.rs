@@ -210,12 +210,12 @@ mod tests {
                 json!({ "more": "a" }),
                 json!({ "more": "b", "app.kubernetes.io/name": "shop" }),
             ];
-            let versions =
-                labels.map(|it| json!({ field: { "pod": { "labels": it } }, "envoyPDB": { "minAvailable": 1 } }));
+            let versions = labels
+                .map(|labels| json!({ field: { "pod": { "labels": labels } }, "envoyPDB": { "minAvailable": 1 } }));
             let of_each = |kind, path| {
                 versions
                     .each_ref()
-                    .map(|it| at(&rendered_object(it.clone(), kind), path))
+                    .map(|version| at(&rendered_object(version.clone(), kind), path))
             };
             let selectors = [
                 of_each(InfraKind::Service, "/spec/selector"),
@@ -224,7 +224,10 @@ mod tests {
             ];
             let selector = selectors[0][0].as_object().unwrap();
             assert!(
-                selectors.iter().flatten().all(|it| it.as_object() == Some(selector)),
+                selectors
+                    .iter()
+                    .flatten()
+                    .all(|other| other.as_object() == Some(selector)),
                 "{selectors:?}"
             );
             assert!(selector.keys().any(|name| name.contains("owning-gateway")) && !selector.contains_key("team"));

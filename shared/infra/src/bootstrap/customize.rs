@@ -29,23 +29,17 @@ fn apply_overrides(mut document: Value, overrides: &ProxyBootstrap) -> Result<St
         value,
         json_patches,
     } = overrides;
-    let fault = |message: String| vec![Diagnostic::new(FieldPath::field("value"), INVALID, message)];
     match r#type.unwrap_or(BootstrapType::Replace) {
-        // Passed to Envoy unchanged.
-        BootstrapType::Replace => value
-            .clone()
-            .ok_or_else(|| fault("a value is required to replace the bootstrap".to_owned())),
+        BootstrapType::Replace => match value {
+            // Passed to Envoy unchanged.
+            Some(text) => Ok(text.clone()),
+            None => Err(invalid_value("a value is required to replace the bootstrap".to_owned())),
+        },
         BootstrapType::Merge => {
-            let Some(over) = value else {
-                return Ok(to_yaml(&document));
-            };
-            let over = yaml::embedded(over).map_err(|error| match error {
-                yaml::Error::Limit(limit) => fault(limit.to_string()),
-                yaml::Error::Syntax(error) => fault(format!("invalid YAML: {error}")),
-            })?;
-            let merged =
-                merge::merged(&document, &over).map_err(|error| fault(format!("invalid bootstrap: {error}")))?;
-            Ok(to_yaml(&merged))
+            if let Some(text) = value {
+                document = merge_text(&document, text).map_err(invalid_value)?;
+            }
+            Ok(to_yaml(&document))
         }
         BootstrapType::JsonPatch => {
             let operations: Vec<JsonPatchOperation> = json_patches.iter().map(Into::into).collect();
@@ -53,6 +47,19 @@ fn apply_overrides(mut document: Value, overrides: &ProxyBootstrap) -> Result<St
             Ok(to_yaml(&document))
         }
     }
+}
+
+/// `document` with the bootstrap in the YAML `text` merged into it.
+fn merge_text(document: &Value, text: &str) -> Result<Value, String> {
+    let over = yaml::embedded(text).map_err(|error| match error {
+        yaml::Error::Limit(limit) => limit.to_string(),
+        yaml::Error::Syntax(error) => format!("invalid YAML: {error}"),
+    })?;
+    merge::merged(document, &over).map_err(|error| format!("invalid bootstrap: {error}"))
+}
+
+fn invalid_value(message: String) -> Vec<Diagnostic> {
+    vec![Diagnostic::new(FieldPath::field("value"), INVALID, message)]
 }
 
 #[cfg(test)]

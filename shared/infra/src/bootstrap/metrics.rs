@@ -2,6 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use gateway_ir::traffic::compression::Compression;
 use serde_json::{Value, json};
 
 use super::document::{JsonObject, http2, socket_address};
@@ -22,37 +23,64 @@ pub(super) fn stats_config(matcher: Option<&StatsMatcher>) -> Value {
             { "regex": r"circuit_breakers\.((.+?)\.).+", "tag_name": "priority" },
         ]),
     );
-    if let Some(StatsMatcher {
+    if let Some(matcher) = matcher {
+        config.set(
+            "stats_matcher",
+            json!({ "inclusion_list": { "patterns": stats_patterns(matcher) } }),
+        );
+    }
+    config.into()
+}
+
+fn stats_patterns(matcher: &StatsMatcher) -> Vec<Value> {
+    let StatsMatcher {
         exact,
         prefix,
         suffix,
         regex,
-    }) = matcher
-    {
-        let patterns: Vec<Value> = exact
-            .iter()
-            .map(|value| json!({ "exact": value }))
-            .chain(prefix.iter().map(|value| json!({ "prefix": value })))
-            .chain(suffix.iter().map(|value| json!({ "suffix": value })))
-            .chain(
-                regex
-                    .iter()
-                    .map(|value| json!({ "safe_regex": { "google_re2": {}, "regex": value } })),
-            )
-            .collect();
-        config.set("stats_matcher", json!({ "inclusion_list": { "patterns": patterns } }));
+    } = matcher;
+    let mut patterns = Vec::new();
+    patterns.extend(exact.iter().map(|value| json!({ "exact": value })));
+    patterns.extend(prefix.iter().map(|value| json!({ "prefix": value })));
+    patterns.extend(suffix.iter().map(|value| json!({ "suffix": value })));
+    for expression in regex {
+        patterns.push(json!({ "safe_regex": { "google_re2": {}, "regex": expression } }));
     }
-    config.into()
+    patterns
 }
 
 pub(super) fn prometheus_listener(prometheus: &Prometheus, family: IpFamily) -> Value {
     let Prometheus { port, compression } = prometheus;
     let address = if family == IpFamily::V4 { "0.0.0.0" } else { "::" };
-    let mut socket = json!({ "address": address, "port_value": port, "protocol": "TCP" });
-    if let (IpFamily::Dual | IpFamily::V6, Some(fields)) = (family, socket.as_object_mut()) {
-        fields.insert("ipv4_compat".to_owned(), json!(true));
+    let mut socket = JsonObject::default();
+    socket.set("address", json!(address));
+    socket.set("port_value", json!(port));
+    socket.set("protocol", json!("TCP"));
+    if family != IpFamily::V4 {
+        socket.set("ipv4_compat", json!(true));
     }
 
+    let host = prometheus_virtual_host(compression.is_some());
+    let filters = prometheus_filters(compression.as_ref());
+    json!({
+        "name": format!("envoy-gateway-proxy-stats-{address}-{port}"),
+        "address": { "socket_address": Value::from(socket) },
+        "bypass_overload_manager": true,
+        "filter_chains": [{ "filters": [{
+            "name": "envoy.filters.network.http_connection_manager",
+            "typed_config": {
+                "@type": "type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager",
+                "stat_prefix": "eg-stats-http",
+                "normalize_path": true,
+                "route_config": { "name": "local_route", "virtual_hosts": [host] },
+                "http_filters": filters,
+            },
+        }] }],
+    })
+}
+
+/// The virtual host that passes `GET /stats/prometheus` to the admin interface. Only that route is compressed.
+fn prometheus_virtual_host(is_compressed: bool) -> Value {
     let mut route = JsonObject::default();
     route.set(
         "match",
@@ -62,11 +90,12 @@ pub(super) fn prometheus_listener(prometheus: &Prometheus, family: IpFamily) -> 
         }),
     );
     route.set("route", json!({ "cluster": "prometheus_stats" }));
+
     let mut host = JsonObject::default();
     host.set("name", json!("prometheus_stats"));
     host.set("domains", json!(["*"]));
-    let mut filters = Vec::new();
-    if let Some(compression) = compression {
+
+    if is_compressed {
         let per_route = "type.googleapis.com/envoy.extensions.filters.http.compressor.v3.CompressorPerRoute";
         host.set(
             "typed_per_filter_config",
@@ -79,6 +108,15 @@ pub(super) fn prometheus_listener(prometheus: &Prometheus, family: IpFamily) -> 
                 "overrides": { "response_direction_config": null },
             } }),
         );
+    }
+
+    host.set("routes", json!([Value::from(route)]));
+    host.into()
+}
+
+fn prometheus_filters(compression: Option<&Compression>) -> Vec<Value> {
+    let mut filters = Vec::new();
+    if let Some(compression) = compression {
         filters.push(json!({
             "name": "envoy.filters.http.compressor",
             "typed_config": {
@@ -90,26 +128,11 @@ pub(super) fn prometheus_listener(prometheus: &Prometheus, family: IpFamily) -> 
             },
         }));
     }
-    host.set("routes", json!([Value::from(route)]));
     filters.push(json!({
         "name": "envoy.filters.http.router",
         "typed_config": { "@type": "type.googleapis.com/envoy.extensions.filters.http.router.v3.Router" },
     }));
-    json!({
-        "name": format!("envoy-gateway-proxy-stats-{address}-{port}"),
-        "address": { "socket_address": socket },
-        "bypass_overload_manager": true,
-        "filter_chains": [{ "filters": [{
-            "name": "envoy.filters.network.http_connection_manager",
-            "typed_config": {
-                "@type": "type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager",
-                "stat_prefix": "eg-stats-http",
-                "normalize_path": true,
-                "route_config": { "name": "local_route", "virtual_hosts": [Value::from(host)] },
-                "http_filters": filters,
-            },
-        }] }],
-    })
+    filters
 }
 
 pub(super) fn prometheus_cluster(admin: &Value) -> Value {
@@ -145,24 +168,13 @@ pub(super) fn stats_sink(index: usize, sink: &MetricSink) -> Value {
         prefix,
         tls: _,
     } = sink;
-    let mut grpc = JsonObject::default();
-    grpc.set("cluster_name", json!(sink_name(index)));
-    grpc.set_some("authority", authority.as_ref().map(|authority| json!(authority)));
-    let mut service = JsonObject::default();
-    service.set("envoy_grpc", grpc.into());
-    if !headers.is_empty() {
-        let metadata: Vec<Value> = headers
-            .iter()
-            .map(|(name, value)| json!({ "key": name, "value": value }))
-            .collect();
-        service.set("initial_metadata", Value::Array(metadata));
-    }
+
     let mut config = JsonObject::default();
     config.set(
         "@type",
         json!("type.googleapis.com/envoy.extensions.stat_sinks.open_telemetry.v3.SinkConfig"),
     );
-    config.set("grpc_service", service.into());
+    config.set("grpc_service", sink_grpc_service(index, authority.as_deref(), headers));
     config.set_some("prefix", prefix.as_ref().map(|prefix| json!(prefix)));
     if *report_counters_as_deltas {
         config.set("report_counters_as_deltas", json!(true));
@@ -185,6 +197,23 @@ pub(super) fn stats_sink(index: usize, sink: &MetricSink) -> Value {
     json!({ "name": "envoy.stat_sinks.open_telemetry", "typed_config": Value::from(config) })
 }
 
+fn sink_grpc_service(index: usize, authority: Option<&str>, headers: &[(String, String)]) -> Value {
+    let mut grpc = JsonObject::default();
+    grpc.set("cluster_name", json!(sink_name(index)));
+    grpc.set_some("authority", authority.map(|authority| json!(authority)));
+
+    let mut service = JsonObject::default();
+    service.set("envoy_grpc", grpc.into());
+    if !headers.is_empty() {
+        let metadata: Vec<Value> = headers
+            .iter()
+            .map(|(name, value)| json!({ "key": name, "value": value }))
+            .collect();
+        service.set("initial_metadata", Value::Array(metadata));
+    }
+    service.into()
+}
+
 pub(super) fn sink_cluster(index: usize, sink: &MetricSink) -> Value {
     let name = sink_name(index);
     let mut cluster = JsonObject::default();
@@ -197,30 +226,33 @@ pub(super) fn sink_cluster(index: usize, sink: &MetricSink) -> Value {
         "load_assignment",
         load_assignment(&name, &socket_address(&sink.address, sink.port)),
     );
-    if let Some(MetricSinkTls {
+    cluster.set_some("transport_socket", sink.tls.as_ref().map(sink_transport_socket));
+    cluster.into()
+}
+
+fn sink_transport_socket(tls: &MetricSinkTls) -> Value {
+    let MetricSinkTls {
         sni,
         use_system_trust_store,
         ca_certificate,
-    }) = &sink.tls
-    {
-        let mut context = JsonObject::default();
+    } = tls;
+    let trusted_ca = match ca_certificate {
+        Some(certificate) => Some(json!({ "inline_bytes": STANDARD.encode(certificate) })),
+        None if *use_system_trust_store => Some(json!({ "filename": SYSTEM_CA_PATH })),
+        None => None,
+    };
+
+    let mut context = JsonObject::default();
+    context.set(
+        "@type",
+        json!("type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext"),
+    );
+    context.set_some("sni", sni.as_ref().map(|sni| json!(sni)));
+    if let Some(trusted_ca) = trusted_ca {
         context.set(
-            "@type",
-            json!("type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext"),
-        );
-        context.set_some("sni", sni.as_ref().map(|sni| json!(sni)));
-        let trusted = match ca_certificate {
-            Some(certificate) => Some(json!({ "inline_bytes": STANDARD.encode(certificate) })),
-            None => use_system_trust_store.then(|| json!({ "filename": SYSTEM_CA_PATH })),
-        };
-        context.set_some(
             "common_tls_context",
-            trusted.map(|trusted| json!({ "validation_context": { "trusted_ca": trusted } })),
-        );
-        cluster.set(
-            "transport_socket",
-            json!({ "name": "envoy.transport_sockets.tls", "typed_config": Value::from(context) }),
+            json!({ "validation_context": { "trusted_ca": trusted_ca } }),
         );
     }
-    cluster.into()
+    json!({ "name": "envoy.transport_sockets.tls", "typed_config": Value::from(context) })
 }

@@ -35,53 +35,37 @@ pub fn bootstrap(options: &BootstrapOptions) -> Value {
         max_heap_bytes,
         claim_headers_guard,
     } = options;
-    let admin_address = match admin {
-        AdminListener::Port(port) => socket_address(
-            if *ip_family == IpFamily::V6 { "::1" } else { "127.0.0.1" },
-            u32::from(*port),
-        ),
-        AdminListener::Ipv4Port(port) => socket_address("127.0.0.1", u32::from(*port)),
-        AdminListener::Socket { path } => json!({ "pipe": { "path": path, "mode": 0o600 } }),
-    };
+    let admin_address = admin_address(admin, *ip_family);
 
     let mut document = JsonObject::default();
     document.set("admin", admin_interface(&admin_address));
-    document.set_some(
-        "cluster_manager",
-        local_cluster.as_ref().map(|name| json!({ "local_cluster_name": name })),
-    );
-    document.set_some(
-        "node",
-        zone.as_ref().map(|zone| json!({ "locality": { "zone": zone } })),
-    );
+    if let Some(name) = local_cluster {
+        document.set("cluster_manager", json!({ "local_cluster_name": name }));
+    }
+    if let Some(zone) = zone {
+        document.set("node", json!({ "locality": { "zone": zone } }));
+    }
     document.set("deferredStatOptions", json!({ "enableDeferredCreationStats": true }));
     document.set("stats_config", stats_config(stats_matcher.as_ref()));
     document.set("layered_runtime", layered_runtime(*claim_headers_guard));
     document.set("dynamic_resources", dynamic_resources(*reconnect_seconds));
     if !sinks.is_empty() {
-        document.set(
-            "stats_sinks",
-            sinks
-                .iter()
-                .enumerate()
-                .map(|(index, sink)| stats_sink(index, sink))
-                .collect(),
-        );
+        let stats_sinks = sinks.iter().enumerate().map(|(index, sink)| stats_sink(index, sink));
+        document.set("stats_sinks", stats_sinks.collect());
     }
 
     let mut statics = JsonObject::default();
-    statics.set_some(
-        "listeners",
-        prometheus
-            .as_ref()
-            .map(|prometheus| json!([prometheus_listener(prometheus, *ip_family)])),
-    );
     let mut clusters = Vec::new();
-    if prometheus.is_some() {
+    if let Some(prometheus) = prometheus {
+        statics.set("listeners", json!([prometheus_listener(prometheus, *ip_family)]));
         clusters.push(prometheus_cluster(&admin_address));
     }
-    clusters.extend(sinks.iter().enumerate().map(|(index, sink)| sink_cluster(index, sink)));
-    clusters.extend(local_cluster.as_deref().map(local_cluster_of));
+    for (index, sink) in sinks.iter().enumerate() {
+        clusters.push(sink_cluster(index, sink));
+    }
+    if let Some(name) = local_cluster {
+        clusters.push(own_endpoints_cluster(name));
+    }
     clusters.push(xds_cluster(xds_host, *xds_port, transport));
     statics.set("clusters", Value::Array(clusters));
     document.set("static_resources", statics.into());
@@ -94,6 +78,14 @@ pub fn bootstrap(options: &BootstrapOptions) -> Value {
 pub fn to_yaml(document: &Value) -> String {
     // A JSON document always has a YAML form; JSON itself is YAML, should the emitter refuse one.
     serde_yaml::to_string(document).unwrap_or_else(|_| document.to_string())
+}
+
+fn admin_address(admin: &AdminListener, ip_family: IpFamily) -> Value {
+    match admin {
+        AdminListener::Port(port) if ip_family == IpFamily::V6 => socket_address("::1", u32::from(*port)),
+        AdminListener::Port(port) | AdminListener::Ipv4Port(port) => socket_address("127.0.0.1", u32::from(*port)),
+        AdminListener::Socket { path } => json!({ "pipe": { "path": path, "mode": 0o600 } }),
+    }
 }
 
 fn admin_interface(address: &Value) -> Value {
@@ -111,9 +103,9 @@ fn admin_interface(address: &Value) -> Value {
 
 fn layered_runtime(claim_headers_guard: bool) -> Value {
     let mut layer = JsonObject::default();
-    oidc::SAFE_RUNTIME_KEYS
-        .into_iter()
-        .for_each(|(key, value)| layer.set(key, json!(value)));
+    for (key, value) in oidc::SAFE_RUNTIME_KEYS {
+        layer.set(key, json!(value));
+    }
     if claim_headers_guard {
         layer.set(
             "envoy.reloadable_features.jwt_authn_sanitize_payload_headers_filter_wide",
@@ -128,12 +120,12 @@ fn layered_runtime(claim_headers_guard: bool) -> Value {
 fn dynamic_resources(reconnect_seconds: Option<u32>) -> Value {
     let mut server = JsonObject::default();
     server.set("cluster_name", json!("xds_cluster"));
-    server.set_some(
-        "retry_policy",
-        reconnect_seconds
-            .map(|most| json!({ "retry_back_off": { "base_interval": "0.1s", "max_interval": format!("{most}s") } })),
-    );
+    if let Some(seconds) = reconnect_seconds {
+        let back_off = json!({ "base_interval": "0.1s", "max_interval": format!("{seconds}s") });
+        server.set("retry_policy", json!({ "retry_back_off": back_off }));
+    }
     let server = Value::from(server);
+
     let over_ads = json!({ "ads": {}, "initial_fetch_timeout": "0s", "resource_api_version": "V3" });
     json!({
         "ads_config": {
@@ -147,7 +139,8 @@ fn dynamic_resources(reconnect_seconds: Option<u32>) -> Value {
     })
 }
 
-fn local_cluster_of(name: &str) -> Value {
+/// Envoy's local cluster, which zone-aware routing needs: the proxies of its own fleet.
+fn own_endpoints_cluster(name: &str) -> Value {
     json!({
         "connect_timeout": "10s",
         "eds_cluster_config": {
@@ -175,41 +168,18 @@ fn sds_from_file(name: &str, path: &str) -> Value {
 
 pub(crate) fn xds_cluster(host: &str, port: u16, transport: &XdsTransport) -> Value {
     let keepalive = json!({ "connection_keepalive": { "interval": "30s", "timeout": "5s" } });
-    let mut tls = JsonObject::default();
-    tls.set("tls_params", json!({ "tls_maximum_protocol_version": "TLSv1_3" }));
-    let mut filters = None;
-    let encrypted = match transport {
-        XdsTransport::Plaintext | XdsTransport::Socket { path: _ } => false,
-        XdsTransport::MutualTls {
-            certificate_path,
-            trusted_ca_path,
-        } => {
-            tls.set(
-                "tls_certificate_sds_secret_configs",
-                json!([sds_from_file("xds_certificate", certificate_path)]),
-            );
-            tls.set(
-                "validation_context_sds_secret_config",
-                sds_from_file("xds_trusted_ca", trusted_ca_path),
-            );
-            true
-        }
+    let filters = match transport {
         XdsTransport::ServiceAccountToken {
-            trusted_ca_path,
+            trusted_ca_path: _,
             token_path,
-        } => {
-            tls.set(
-                "validation_context_sds_secret_config",
-                sds_from_file("xds_trusted_ca", trusted_ca_path),
-            );
-            filters = Some(token_filters(token_path));
-            true
-        }
+        } => Some(token_filters(token_path)),
+        _ => None,
     };
     let (address, discovery) = match transport {
         XdsTransport::Socket { path } => (json!({ "pipe": { "path": path } }), "STATIC"),
         _ => (socket_address(host, u32::from(port)), "STRICT_DNS"),
     };
+
     let mut cluster = JsonObject::default();
     cluster.set("connect_timeout", json!("10s"));
     cluster.set(
@@ -228,19 +198,44 @@ pub(crate) fn xds_cluster(host: &str, port: u16, transport: &XdsTransport) -> Va
     cluster.set("typed_extension_protocol_options", http2(keepalive, filters));
     cluster.set("name", json!("xds_cluster"));
     cluster.set("type", json!(discovery));
-    if encrypted {
-        cluster.set(
-            "transport_socket",
-            json!({
-                "name": "envoy.transport_sockets.tls",
-                "typed_config": {
-                    "@type": "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext",
-                    "common_tls_context": Value::from(tls),
-                },
-            }),
+    cluster.set_some("transport_socket", xds_transport_socket(transport));
+    cluster.into()
+}
+
+/// The TLS settings for the xDS server; `None` if the connection isn't encrypted.
+fn xds_transport_socket(transport: &XdsTransport) -> Option<Value> {
+    let (certificate_path, trusted_ca_path) = match transport {
+        XdsTransport::Plaintext | XdsTransport::Socket { path: _ } => return None,
+        XdsTransport::MutualTls {
+            certificate_path,
+            trusted_ca_path,
+        } => (Some(certificate_path), trusted_ca_path),
+        XdsTransport::ServiceAccountToken {
+            trusted_ca_path,
+            token_path: _,
+        } => (None, trusted_ca_path),
+    };
+
+    let mut tls = JsonObject::default();
+    tls.set("tls_params", json!({ "tls_maximum_protocol_version": "TLSv1_3" }));
+    if let Some(path) = certificate_path {
+        tls.set(
+            "tls_certificate_sds_secret_configs",
+            json!([sds_from_file("xds_certificate", path)]),
         );
     }
-    cluster.into()
+    tls.set(
+        "validation_context_sds_secret_config",
+        sds_from_file("xds_trusted_ca", trusted_ca_path),
+    );
+
+    Some(json!({
+        "name": "envoy.transport_sockets.tls",
+        "typed_config": {
+            "@type": "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext",
+            "common_tls_context": Value::from(tls),
+        },
+    }))
 }
 
 fn token_filters(token_path: &str) -> Value {
@@ -276,8 +271,7 @@ fn overload_manager(max_heap_bytes: Option<u64>) -> Value {
             "max_active_downstream_connections": 50000,
         },
     })];
-    let mut manager = JsonObject::default();
-    manager.set("refresh_interval", json!("0.25s"));
+
     let mut actions = None;
     if let Some(bytes) = max_heap_bytes {
         monitors.push(json!({
@@ -292,6 +286,9 @@ fn overload_manager(max_heap_bytes: Option<u64>) -> Value {
             heap_action("stop_accepting_requests", 0.98)
         ]));
     }
+
+    let mut manager = JsonObject::default();
+    manager.set("refresh_interval", json!("0.25s"));
     manager.set("resource_monitors", Value::Array(monitors));
     manager.set_some("actions", actions);
     manager.into()

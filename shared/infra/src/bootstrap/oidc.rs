@@ -12,22 +12,22 @@ pub(super) const SAFE_RUNTIME_KEYS: [(&str, bool); 2] = [
 /// The keys that don't have their safe value in `bootstrap`, each with that value.
 pub(crate) fn unsafe_runtime_keys(bootstrap: &str) -> Vec<(&'static str, bool)> {
     let document: Value = gateway_documents::yaml::embedded(bootstrap).unwrap_or_default();
-    let runtime = document
-        .get("layered_runtime")
-        .or_else(|| document.get("layeredRuntime"));
-    let layers = runtime
-        .and_then(|runtime| runtime.get("layers")?.as_array())
-        .into_iter()
-        .flatten();
-    let layers: Vec<&Value> = layers
-        .filter_map(|it| it.get("static_layer").or_else(|| it.get("staticLayer")))
-        .collect();
-    // A later layer takes precedence.
-    let value = |key: &str| layers.iter().rev().find_map(|layer| value_in(layer, key));
     SAFE_RUNTIME_KEYS
         .into_iter()
-        .filter(|(key, safe)| value(key) != Some(*safe))
+        .filter(|(key, safe)| runtime_value(&document, key) != Some(*safe))
         .collect()
+}
+
+/// The value of `key` in the static runtime layers of a bootstrap. A later layer takes precedence.
+fn runtime_value(bootstrap: &Value, key: &str) -> Option<bool> {
+    let runtime = bootstrap
+        .get("layered_runtime")
+        .or_else(|| bootstrap.get("layeredRuntime"))?;
+    let layers = runtime.get("layers")?.as_array()?;
+    layers.iter().rev().find_map(|layer| {
+        let values = layer.get("static_layer").or_else(|| layer.get("staticLayer"))?;
+        value_in(values, key)
+    })
 }
 
 /// The value of a runtime key, whose dots may be written as nested mappings.
@@ -36,7 +36,15 @@ fn value_in(layer: &Value, key: &str) -> Option<bool> {
         .as_object()?
         .iter()
         .find_map(|(name, value)| match key.strip_prefix(name.as_str())? {
-            "" => value.as_bool().or_else(|| value.as_str()?.parse().ok()),
+            "" => boolean(value),
             rest => value_in(value, rest.strip_prefix('.')?),
         })
+}
+
+/// A boolean, which may be written as a string.
+fn boolean(value: &Value) -> Option<bool> {
+    match value {
+        Value::String(text) => text.parse().ok(),
+        _ => value.as_bool(),
+    }
 }

@@ -109,16 +109,19 @@ fn sink_tls(tls: &TlsUpstreamConfig) -> MetricSinkTls {
     }
 }
 
+/// The OpenTelemetry sinks of an EnvoyProxy. Of several with the same address and port, only the first is used.
 fn configured_sinks(metrics: &ProxyMetrics) -> Vec<MetricSink> {
     let mut seen = BTreeSet::new();
-    let configured = metrics
-        .sinks
-        .iter()
-        .filter_map(|sink| sink.open_telemetry.as_ref())
-        .filter_map(configured_sink);
-    configured
-        .filter(|sink| seen.insert((sink.address.clone(), sink.port)))
-        .collect()
+    let mut sinks = Vec::new();
+    for configured in &metrics.sinks {
+        if let Some(open_telemetry) = &configured.open_telemetry
+            && let Some(sink) = configured_sink(open_telemetry)
+            && seen.insert((sink.address.clone(), sink.port))
+        {
+            sinks.push(sink);
+        }
+    }
+    sinks
 }
 
 fn configured_sink(sink: &ProxyOpenTelemetrySink) -> Option<MetricSink> {

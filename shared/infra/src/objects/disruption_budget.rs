@@ -21,8 +21,13 @@ pub(crate) fn disruption_budget(
     if min_available.is_none() && max_unavailable.is_none() && patch.is_none() {
         return None;
     }
-    let max_unavailable = max_unavailable.clone().filter(|_| min_available.is_none());
-    let default_minimum = max_unavailable.is_none().then_some(IntOrString::Int(0));
+
+    // A budget has exactly one limit, and `minAvailable` takes precedence.
+    let (min_available, max_unavailable) = match (min_available, max_unavailable) {
+        (Some(minimum), _) => (Some(minimum.clone()), None),
+        (None, Some(maximum)) => (None, Some(maximum.clone())),
+        (None, None) => (Some(IntOrString::Int(0)), None),
+    };
     Some(PodDisruptionBudget {
         metadata: ObjectMeta {
             annotations: None,
@@ -31,7 +36,7 @@ pub(crate) fn disruption_budget(
         },
         spec: Some(PodDisruptionBudgetSpec {
             selector: Some(fleet.selector()),
-            min_available: min_available.clone().or(default_minimum),
+            min_available,
             max_unavailable,
             ..PodDisruptionBudgetSpec::default()
         }),

@@ -1,10 +1,13 @@
 //! The Service of a fleet.
 
+use std::collections::BTreeMap;
+
 use gateway_api::envoy_proxy::IpFamily;
 use gateway_api::envoy_proxy::kubernetes_infra::{KubernetesServiceSpec, ServiceExternalTrafficPolicy, ServiceType};
 use gateway_api::names::{MAX_LABEL_LENGTH, fleet_object};
 use gateway_ir::infra::{ListenerPort, ProtocolType, ProxyListener};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use crate::fleet::{FleetSpec, non_empty_map};
@@ -14,7 +17,7 @@ use crate::pod::non_empty_vec;
 pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec) -> Service {
     let KubernetesServiceSpec {
         annotations,
-        labels: configured_labels,
+        labels,
         r#type,
         load_balancer_class,
         allocate_load_balancer_node_ports,
@@ -24,19 +27,6 @@ pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec)
         patch: _,
         name,
     } = configured;
-    let pod_labels = pod_labels(fleet);
-    // In GatewayNamespace mode, objects have the Gateway's name, which can be too long for a Service.
-    let shortened = (fleet.name.len() > MAX_LABEL_LENGTH).then(|| fleet_object(&fleet.name));
-    let mut metadata = fleet.object_meta(name.as_deref().or(shortened.as_deref()));
-    metadata.labels = Some(
-        pod_labels
-            .iter()
-            .chain(configured_labels)
-            .map(|(n, v)| (n.clone(), v.clone()))
-            .collect(),
-    );
-    let all = fleet.metadata.annotations.iter().chain(annotations);
-    metadata.annotations = non_empty_map(all.map(|(name, value)| (name.clone(), value.clone())).collect());
 
     let r#type = r#type.unwrap_or(ServiceType::LoadBalancer);
     let policy = external_traffic_policy.unwrap_or(ServiceExternalTrafficPolicy::Local);
@@ -58,72 +48,100 @@ pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec)
         ServiceType::NodePort => spec.external_traffic_policy = Some(policy.to_string()),
         ServiceType::ClusterIp => {}
     }
-    let addresses = &fleet.proxy.addresses;
-    if r#type == ServiceType::ClusterIp {
-        // A Service takes one address of each family, and only the first is known to be of the right one.
-        spec.cluster_ip = addresses.first().cloned();
-        spec.cluster_ips = addresses.first().map(|address| vec![address.clone()]);
-    } else {
-        spec.external_ips = non_empty_vec(addresses);
-    }
-    // IPv4 only is the cluster's default.
-    match fleet.spec.ip_family {
-        Some(IpFamily::Ipv6) => set_ip_families(&mut spec, &["IPv6"], "SingleStack"),
-        Some(IpFamily::DualStack) => set_ip_families(&mut spec, &["IPv4", "IPv6"], "RequireDualStack"),
-        Some(IpFamily::PreferDualStack) => spec.ip_family_policy = Some("PreferDualStack".to_owned()),
-        Some(IpFamily::Ipv4) | None => {}
-    }
+    set_addresses(&mut spec, r#type, &fleet.proxy.addresses);
+    set_ip_family(&mut spec, fleet);
+
     Service {
-        metadata,
+        metadata: metadata(fleet, name.as_deref(), labels, annotations),
         spec: Some(spec),
         status: None,
     }
 }
 
+/// The Service's metadata, with the configured name, labels and annotations on top of the fleet's.
+fn metadata(
+    fleet: &FleetSpec<'_>,
+    name: Option<&str>,
+    labels: &BTreeMap<String, String>,
+    annotations: &BTreeMap<String, String>,
+) -> ObjectMeta {
+    // In GatewayNamespace mode, objects have the Gateway's name, which can be too long for a Service.
+    let shortened = (fleet.name.len() > MAX_LABEL_LENGTH).then(|| fleet_object(&fleet.name));
+    let mut metadata = fleet.object_meta(name.or(shortened.as_deref()));
+
+    let mut all_labels = pod_labels(fleet);
+    all_labels.extend(labels.clone());
+    metadata.labels = Some(all_labels);
+
+    let mut all_annotations = fleet.metadata.annotations.clone();
+    all_annotations.extend(annotations.clone());
+    metadata.annotations = non_empty_map(all_annotations);
+    metadata
+}
+
 /// The Service's labels. They include custom pod labels, as in Envoy Gateway.
-fn pod_labels(fleet: &FleetSpec<'_>) -> std::collections::BTreeMap<String, String> {
-    let kubernetes = &fleet.kubernetes;
-    let deployment = kubernetes
-        .envoy_deployment
-        .as_ref()
-        .and_then(|deployment| deployment.pod.as_ref());
-    let daemon_set = kubernetes
-        .envoy_daemon_set
-        .as_ref()
-        .and_then(|daemon_set| daemon_set.pod.as_ref());
-    let configured = [deployment, daemon_set]
-        .into_iter()
-        .flatten()
-        .flat_map(|pod| pod.labels.clone())
-        .collect();
+fn pod_labels(fleet: &FleetSpec<'_>) -> BTreeMap<String, String> {
+    let mut configured = BTreeMap::new();
+    if let Some(deployment) = &fleet.kubernetes.envoy_deployment
+        && let Some(pod) = &deployment.pod
+    {
+        configured.extend(pod.labels.clone());
+    }
+    if let Some(daemon_set) = &fleet.kubernetes.envoy_daemon_set
+        && let Some(pod) = &daemon_set.pod
+    {
+        configured.extend(pod.labels.clone());
+    }
     fleet.pod_labels(&configured)
 }
 
-fn set_ip_families(spec: &mut ServiceSpec, families: &[&str], policy: &str) {
-    spec.ip_families = Some(families.iter().map(|family| (*family).to_owned()).collect());
+/// Gives the Service the addresses that its Gateways request.
+fn set_addresses(spec: &mut ServiceSpec, r#type: ServiceType, addresses: &[String]) {
+    if r#type != ServiceType::ClusterIp {
+        spec.external_ips = non_empty_vec(addresses);
+    } else if let Some(first) = addresses.first() {
+        // A Service takes one address of each family, and only the first is known to be of the right one.
+        spec.cluster_ip = Some(first.clone());
+        spec.cluster_ips = Some(vec![first.clone()]);
+    }
+}
+
+fn set_ip_family(spec: &mut ServiceSpec, fleet: &FleetSpec<'_>) {
+    let (families, policy) = match fleet.spec.ip_family {
+        Some(IpFamily::Ipv6) => (Some(vec!["IPv6".to_owned()]), "SingleStack"),
+        Some(IpFamily::DualStack) => (Some(vec!["IPv4".to_owned(), "IPv6".to_owned()]), "RequireDualStack"),
+        Some(IpFamily::PreferDualStack) => (None, "PreferDualStack"),
+        // IPv4 only is the cluster's default.
+        Some(IpFamily::Ipv4) | None => return,
+    };
+    spec.ip_families = families;
     spec.ip_family_policy = Some(policy.to_owned());
 }
 
 /// The ports of a listener; HTTP/3 has the same numbers over UDP.
 fn ports(listener: &ProxyListener) -> Vec<ServicePort> {
     let ProxyListener { name: _, ports, http3 } = listener;
-    let of = |port: &ListenerPort| {
+    let mut service_ports = Vec::new();
+    for port in ports {
         let ListenerPort {
             name,
             protocol,
             service_port,
             container_port,
         } = port;
-        let service = |name: String, protocol: &str| ServicePort {
+        let with_name_and_transport = |name: String, transport: &str| ServicePort {
             name: Some(name),
-            protocol: Some(protocol.to_owned()),
+            protocol: Some(transport.to_owned()),
             port: *service_port,
             target_port: Some(IntOrString::Int(*container_port)),
             ..ServicePort::default()
         };
-        let first = service(name.clone(), if *protocol == ProtocolType::Udp { "UDP" } else { "TCP" });
-        let quic = *protocol == ProtocolType::Https && http3.is_some();
-        [Some(first), quic.then(|| service(format!("{name}-h3"), "UDP"))]
-    };
-    ports.iter().flat_map(of).flatten().collect()
+
+        let transport = if *protocol == ProtocolType::Udp { "UDP" } else { "TCP" };
+        service_ports.push(with_name_and_transport(name.clone(), transport));
+        if *protocol == ProtocolType::Https && http3.is_some() {
+            service_ports.push(with_name_and_transport(format!("{name}-h3"), "UDP"));
+        }
+    }
+    service_ports
 }

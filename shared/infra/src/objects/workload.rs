@@ -71,7 +71,11 @@ pub(crate) fn deployment(
         init_containers,
     };
     // With an HPA, setting replicas would undo its scaling on every apply.
-    let replicas = replicas.filter(|_| fleet.kubernetes.envoy_hpa.is_none());
+    let replicas = if fleet.kubernetes.envoy_hpa.is_some() {
+        None
+    } else {
+        *replicas
+    };
     Ok(Deployment {
         metadata: fleet.object_meta(name.as_deref()),
         spec: Some(DeploymentSpec {

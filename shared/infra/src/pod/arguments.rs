@@ -1,7 +1,5 @@
 //! The command line of an Envoy.
 
-use std::collections::BTreeMap;
-
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::envoy_gateway::behavior::{Behavior, Conventions};
 use gateway_api::envoy_proxy::EnvoyProxySpec;
@@ -9,8 +7,8 @@ use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::kubernetes::quantity::Quantity;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 
-use crate::bootstrap::{AdminListener, BootstrapOptions, Prometheus, XdsTransport, bootstrap, customize, telemetry};
-use crate::fleet::FleetSpec;
+use crate::bootstrap::{AdminListener, BootstrapOptions, XdsTransport, bootstrap, customize, telemetry};
+use crate::fleet::{FleetSpec, within_proxy_spec};
 use crate::objects::config_map::{TOKEN, TRUSTED_CA};
 use crate::pod::DRAIN_SECONDS;
 use crate::pod::shutdown_container::seconds;
@@ -24,24 +22,20 @@ pub(crate) fn arguments(
     image: &str,
     resources: &ResourceRequirements,
 ) -> Result<Vec<String>, Vec<Diagnostic>> {
-    // If the tag has no version, each setting is made for the version that needs it: the other only logs a message.
-    let conventions = |assumed| {
-        let behavior = fleet.settings.file.behavior.unwrap_or(Behavior::DEFAULT);
-        Conventions::new(behavior, EnvoyVersion::of_image(image).unwrap_or(assumed))
-    };
-    let claim_headers_guard = conventions(EnvoyVersion::DEFAULT).claim_headers_guard;
+    // If the tag has no version, each setting assumes the version that needs it. Other versions only log a message.
+    let claim_headers_guard = conventions(fleet, image, EnvoyVersion::DEFAULT).claim_headers_guard;
+    let cpuset_threads = conventions(fleet, image, EnvoyVersion::OLDEST).cpuset_threads;
+
     let document = bootstrap(&BootstrapOptions {
         claim_headers_guard,
         ..options(fleet, resources)
     });
-    let document = customize::customized(document, fleet.spec.bootstrap.as_ref()).map_err(|faults| {
-        faults
-            .into_iter()
-            .map(|fault| fault.within("spec").within("config").within("proxy"))
-            .collect::<Vec<_>>()
-    })?;
+    let document = customize::customized(document, fleet.spec.bootstrap.as_ref()).map_err(within_proxy_spec)?;
     let LogLevels { default, components } = log_levels(&fleet.spec);
-    let drain = fleet.spec.shutdown.as_ref().and_then(|shutdown| shutdown.drain_timeout);
+    let drain_seconds = match fleet.spec.shutdown.as_ref().and_then(|shutdown| shutdown.drain_timeout) {
+        Some(timeout) => format!("{:.0}", seconds(timeout)),
+        None => DRAIN_SECONDS.to_string(),
+    };
 
     // Flag and value are separate elements, since a parser may not support `--flag=value`.
     let mut arguments = vec!["--service-cluster".to_owned(), fleet.service_cluster()];
@@ -49,7 +43,7 @@ pub(crate) fn arguments(
     add(&["--service-node", "$(ENVOY_POD_NAME)"]);
     add(&["--config-yaml", &document]);
     add(&["--log-level", &default]);
-    if conventions(EnvoyVersion::OLDEST).cpuset_threads {
+    if cpuset_threads {
         add(&["--cpuset-threads"]);
     }
     add(&["--drain-strategy", "immediate"]);
@@ -57,12 +51,15 @@ pub(crate) fn arguments(
         add(&["--concurrency", &concurrency.to_string()]);
     }
     add(&["--component-log-level", &components]);
-    match drain {
-        Some(drain) => add(&["--drain-time-s", &format!("{:.0}", seconds(drain))]),
-        None => add(&["--drain-time-s", &DRAIN_SECONDS.to_string()]),
-    }
+    add(&["--drain-time-s", &drain_seconds]);
     arguments.extend(fleet.spec.extra_args.iter().cloned());
     Ok(arguments)
+}
+
+/// The conventions for the Envoy in `image`. Its version is `assumed` if the tag has none.
+fn conventions(fleet: &FleetSpec<'_>, image: &str, assumed: EnvoyVersion) -> Conventions {
+    let behavior = fleet.settings.file.behavior.unwrap_or(Behavior::DEFAULT);
+    Conventions::new(behavior, EnvoyVersion::of_image(image).unwrap_or(assumed))
 }
 
 /// The default options of a proxy container whose xDS server is `host`.
@@ -83,11 +80,6 @@ pub(crate) fn default_bootstrap_options(
 }
 
 fn options(fleet: &FleetSpec<'_>, resources: &ResourceRequirements) -> BootstrapOptions {
-    let metrics = fleet
-        .spec
-        .telemetry
-        .as_ref()
-        .and_then(|telemetry| telemetry.metrics.as_ref());
     let mut options = default_bootstrap_options(
         &fleet.settings.xds_host(),
         fleet.service_cluster(),
@@ -95,18 +87,22 @@ fn options(fleet: &FleetSpec<'_>, resources: &ResourceRequirements) -> Bootstrap
     );
     options.ip_family = telemetry::ip_family(&fleet.spec);
     // A port-forward reaches `::1` only on nodes that resolve `localhost` to it, and every pod has `127.0.0.1`.
-    if let (true, AdminListener::Port(port)) = (fleet.settings.ipv6_cluster, &options.admin) {
-        options.admin = AdminListener::Ipv4Port(*port);
+    if fleet.settings.ipv6_cluster
+        && let AdminListener::Port(port) = options.admin
+    {
+        options.admin = AdminListener::Ipv4Port(port);
     }
-    options.prometheus = options
-        .prometheus
-        .filter(|_| fleet.serves_prometheus())
-        .map(|prometheus| Prometheus {
-            compression: metrics.and_then(|metrics| telemetry::compression(metrics.prometheus.as_ref()?)),
-            ..prometheus
-        });
+
+    let metrics = fleet.metrics();
+    if !fleet.serves_prometheus() {
+        options.prometheus = None;
+    } else if let Some(listener) = &mut options.prometheus {
+        let configured = metrics.and_then(|metrics| metrics.prometheus.as_ref());
+        listener.compression = configured.and_then(telemetry::compression);
+    }
     options.sinks = telemetry::sinks(fleet.proxy);
     options.stats_matcher = metrics.and_then(telemetry::stats_matcher);
+
     if fleet.settings.topology_injector_disabled() {
         options.local_cluster = None;
     }
@@ -118,7 +114,8 @@ fn options(fleet: &FleetSpec<'_>, resources: &ResourceRequirements) -> Bootstrap
 fn max_heap_bytes(resources: &ResourceRequirements) -> Option<u64> {
     let limit = resources.limits.as_ref()?.get("memory")?;
     let bytes = u64::try_from(Quantity(limit.0.clone()).value()?).ok()?;
-    Some(bytes.saturating_mul(4) / 5).filter(|bytes| *bytes > 0)
+    let heap_bytes = bytes.saturating_mul(4) / 5;
+    (heap_bytes > 0).then_some(heap_bytes)
 }
 
 /// An Envoy's log levels, as command line values.
@@ -132,16 +129,18 @@ pub struct LogLevels {
 
 /// The log levels of a fleet's Envoys.
 pub fn log_levels(spec: &EnvoyProxySpec) -> LogLevels {
-    let nothing = BTreeMap::new();
-    let levels = spec.logging.as_ref().map_or(&nothing, |logging| &logging.level);
-    let default = levels
-        .get("default")
-        .map_or_else(|| "warn".to_owned(), ToString::to_string);
-    let mut components: Vec<String> = levels
-        .iter()
-        .filter(|(component, _)| *component != "default")
-        .map(|(component, level)| format!("{component}:{level}"))
-        .collect();
+    let mut default = "warn".to_owned();
+    let mut components = Vec::new();
+    if let Some(logging) = &spec.logging {
+        for (component, level) in &logging.level {
+            if component == "default" {
+                default = level.to_string();
+            } else {
+                components.push(format!("{component}:{level}"));
+            }
+        }
+    }
+
     if components.is_empty() {
         components.push("misc:error".to_owned());
     }

@@ -14,16 +14,19 @@ use crate::settings::InfraSettings;
 
 /// The downward API variables with the proxy's namespace, pod name and zone.
 pub(super) fn environment() -> Vec<EnvVar> {
-    [
-        ("ENVOY_POD_NAMESPACE", "metadata.namespace"),
-        ("ENVOY_POD_NAME", "metadata.name"),
-        (
+    vec![
+        variable_from_field("ENVOY_POD_NAMESPACE", "metadata.namespace"),
+        variable_from_field("ENVOY_POD_NAME", "metadata.name"),
+        variable_from_field(
             "ENVOY_SERVICE_ZONE",
             "metadata.annotations['topology.kubernetes.io/zone']",
         ),
     ]
-    .into_iter()
-    .map(|(name, path)| EnvVar {
+}
+
+/// An environment variable with the value of a field of the pod.
+pub(crate) fn variable_from_field(name: &str, path: &str) -> EnvVar {
+    EnvVar {
         name: name.to_owned(),
         value_from: Some(EnvVarSource {
             field_ref: Some(ObjectFieldSelector {
@@ -33,8 +36,7 @@ pub(super) fn environment() -> Vec<EnvVar> {
             ..EnvVarSource::default()
         }),
         ..EnvVar::default()
-    })
-    .collect()
+    }
 }
 
 /// An HTTP probe that runs every `period` seconds, with `failures` as its failure threshold.
@@ -61,16 +63,15 @@ pub(crate) fn port(name: &str, number: u16) -> ContainerPort {
 
 /// The image set in `configured`, or `default`. If only a repository is set, the tag is that of the default.
 pub(crate) fn image(configured: &KubernetesContainerSpec, default: &str) -> String {
-    let image = configured.image.as_deref();
-    let repository = configured.image_repository.as_deref();
-    let tag = default.rsplit_once(':').map_or("latest", |(_, tag)| tag);
-    match (
-        repository.filter(|repository| !repository.is_empty()),
-        image.filter(|image| !image.is_empty()),
-    ) {
-        (Some(repository), _) => format!("{repository}:{tag}"),
-        (None, Some(image)) => image.to_owned(),
-        (None, None) => default.to_owned(),
+    if let Some(repository) = &configured.image_repository
+        && !repository.is_empty()
+    {
+        let tag = default.rsplit_once(':').map_or("latest", |(_, tag)| tag);
+        return format!("{repository}:{tag}");
+    }
+    match &configured.image {
+        Some(image) if !image.is_empty() => image.clone(),
+        _ => default.to_owned(),
     }
 }
 
@@ -128,19 +129,22 @@ pub(super) fn hardened(
 ) -> SecurityContext {
     let mut context = unprivileged(settings);
     let Some(written) = written else { return context };
-    let mut added = written
-        .capabilities
-        .iter()
-        .flat_map(|capabilities| capabilities.add.iter().flatten());
-    if written.privileged == Some(true) || added.any(|name| name == "CAP_SYS_ADMIN") {
+
+    if written.privileged == Some(true) || adds_capability(written, "CAP_SYS_ADMIN") {
         context.allow_privilege_escalation = None;
     }
-    let (user, group) = pod.map(|pod| (pod.run_as_user, pod.run_as_group)).unwrap_or_default();
-    context.run_as_user = context.run_as_user.filter(|_| user.is_none());
-    context.run_as_group = context.run_as_group.filter(|_| group.is_none());
-    if written.run_as_user.or(user) == Some(0) {
+
+    let pod_user = pod.and_then(|pod| pod.run_as_user);
+    if pod_user.is_some() {
+        context.run_as_user = None;
+    }
+    if pod.is_some_and(|pod| pod.run_as_group.is_some()) {
+        context.run_as_group = None;
+    }
+    if written.run_as_user.or(pod_user) == Some(0) {
         context.run_as_non_root = None;
     }
+
     let dropped = context
         .capabilities
         .as_ref()
@@ -149,4 +153,12 @@ pub(super) fn hardened(
     // A written list would replace `ALL`, and give back every capability that it doesn't name.
     context.capabilities.get_or_insert_default().drop = dropped;
     context
+}
+
+fn adds_capability(context: &SecurityContext, name: &str) -> bool {
+    let added = context
+        .capabilities
+        .as_ref()
+        .and_then(|capabilities| capabilities.add.as_ref());
+    added.is_some_and(|added| added.iter().any(|capability| capability == name))
 }

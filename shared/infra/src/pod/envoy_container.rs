@@ -63,6 +63,10 @@ pub(crate) fn container(
 }
 
 fn ports(fleet: &FleetSpec<'_>) -> Vec<ContainerPort> {
-    let metrics = fleet.serves_prometheus().then(|| port("metrics", STATS_PORT));
-    metrics.into_iter().chain([port("readiness", READY_PORT)]).collect()
+    let mut ports = Vec::new();
+    if fleet.serves_prometheus() {
+        ports.push(port("metrics", STATS_PORT));
+    }
+    ports.push(port("readiness", READY_PORT));
+    ports
 }

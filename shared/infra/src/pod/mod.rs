@@ -44,25 +44,26 @@ pub(super) fn template(
         container,
         init_containers,
     } = *configured;
+
+    // The selector labels take precedence.
+    let mut labels = fleet.pod_labels(&pod.labels);
+    labels.extend(fleet.selector_labels());
     let metadata = ObjectMeta {
-        // The selector labels take precedence.
-        labels: Some(
-            fleet
-                .pod_labels(&pod.labels)
-                .into_iter()
-                .chain(fleet.selector_labels())
-                .collect(),
-        ),
+        labels: Some(labels),
         annotations: non_empty_map(pod_annotations(fleet, &pod.annotations)),
         ..ObjectMeta::default()
     };
+
     let security_context = container::hardened(
         fleet.settings,
         container.security_context.as_ref(),
         pod.security_context.as_ref(),
     );
     let mut volumes = volumes::volumes(fleet, &pod.volumes);
-    volumes.extend(shutdown_container::volume(fleet, &security_context));
+    if let Some(volume) = shutdown_container::volume(fleet, &security_context) {
+        volumes.push(volume);
+    }
+
     let spec = PodSpec {
         containers: vec![
             envoy_container::container(fleet, container, security_context.clone())?,

@@ -23,7 +23,10 @@ const READY_MARGIN_SECONDS: f64 = 10.0;
 /// A volume for `/tmp`, if the manager needs one. Envoy Gateway's manager writes only there; ours also uses `/dev/shm`.
 pub(super) fn volume(fleet: &FleetSpec<'_>, security_context: &SecurityContext) -> Option<Volume> {
     let is_read_only = security_context.read_only_root_filesystem == Some(true);
-    (is_read_only && is_envoy_gateway_image(fleet.settings.shutdown_manager_image())).then(|| Volume {
+    if !is_read_only || !is_envoy_gateway_image(fleet.settings.shutdown_manager_image()) {
+        return None;
+    }
+    Some(Volume {
         name: "shutdown-manager-tmp".to_owned(),
         empty_dir: Some(EmptyDirVolumeSource::default()),
         ..Volume::default()
@@ -34,15 +37,16 @@ pub(super) fn volume(fleet: &FleetSpec<'_>, security_context: &SecurityContext) 
 pub(crate) fn container(fleet: &FleetSpec<'_>, security_context: SecurityContext) -> Container {
     let image = fleet.settings.shutdown_manager_image();
     let configured = fleet.spec.shutdown.clone().unwrap_or_default();
-    let Commands { manager, pre_stop } = commands(image, &configured);
+    let Commands { mut manager, pre_stop } = commands(image, &configured);
+    let arguments = manager.split_off(manager.len().min(1));
     let health = |period, failures| probe(HEALTH_PATH, PORT, period, failures);
-    let mut manager = manager.into_iter();
+
     Container {
         name: "shutdown-manager".to_owned(),
         image: Some(image.to_owned()),
         image_pull_policy: Some("IfNotPresent".to_owned()),
-        command: Some(manager.by_ref().take(1).collect()),
-        args: Some(manager.collect()),
+        command: Some(manager),
+        args: Some(arguments),
         env: Some(environment()),
         resources: Some(requests("10m", "32Mi")),
         termination_message_policy: Some("File".to_owned()),
@@ -87,18 +91,32 @@ fn commands(image: &str, configured: &ShutdownConfig) -> Commands {
         drain_timeout,
         min_drain_duration,
     } = configured;
-    let program: &[&str] = if is_envoy_gateway_image(image) {
-        &["envoy-gateway", "envoy"]
+    let program = if is_envoy_gateway_image(image) {
+        vec!["envoy-gateway".to_owned(), "envoy".to_owned()]
     } else {
-        &[PROGRAM]
+        vec![PROGRAM.to_owned()]
     };
-    let command = |verb: &str| -> Vec<String> { program.iter().copied().chain([verb]).map(str::to_owned).collect() };
-    let mut manager = command("shutdown-manager");
-    manager.extend(drain_timeout.map(|drain| format!("--ready-timeout={:.0}s", seconds(drain) + READY_MARGIN_SECONDS)));
-    let mut pre_stop = command("shutdown");
-    pre_stop.extend(health_check_failure_delay.map(|delay| format!("--health-check-failure-delay={delay}")));
-    pre_stop.extend(drain_timeout.map(|drain| format!("--drain-timeout={:.0}s", seconds(drain))));
-    pre_stop.extend(min_drain_duration.map(|least| format!("--min-drain-duration={:.0}s", seconds(least))));
+
+    let mut manager = program.clone();
+    manager.push("shutdown-manager".to_owned());
+    if let Some(timeout) = *drain_timeout {
+        manager.push(format!(
+            "--ready-timeout={:.0}s",
+            seconds(timeout) + READY_MARGIN_SECONDS
+        ));
+    }
+
+    let mut pre_stop = program;
+    pre_stop.push("shutdown".to_owned());
+    if let Some(delay) = health_check_failure_delay {
+        pre_stop.push(format!("--health-check-failure-delay={delay}"));
+    }
+    if let Some(timeout) = *drain_timeout {
+        pre_stop.push(format!("--drain-timeout={:.0}s", seconds(timeout)));
+    }
+    if let Some(duration) = *min_drain_duration {
+        pre_stop.push(format!("--min-drain-duration={:.0}s", seconds(duration)));
+    }
     Commands { manager, pre_stop }
 }
 
@@ -109,11 +127,8 @@ fn is_envoy_gateway_image(image: &str) -> bool {
         Some((repository, tag)) if !tag.contains('/') => repository,
         _ => name,
     };
-    ["envoyproxy/gateway", "envoyproxy/gateway-dev"].iter().any(|theirs| {
-        repository
-            .strip_suffix(theirs)
-            .is_some_and(|registry| registry.is_empty() || registry.ends_with('/'))
-    })
+    let mut segments = repository.rsplit('/');
+    matches!(segments.next(), Some("gateway" | "gateway-dev")) && segments.next() == Some("envoyproxy")
 }
 
 /// A duration in seconds.

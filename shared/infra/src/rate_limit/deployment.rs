@@ -42,6 +42,7 @@ pub(super) fn deployment(
         init_containers,
         name,
     } = configured;
+    let pod = pod.clone().unwrap_or_default();
     let container = container.clone().unwrap_or_default();
     let rolling = || DeploymentStrategy {
         type_: Some("RollingUpdate".to_owned()),
@@ -50,16 +51,10 @@ pub(super) fn deployment(
     Deployment {
         metadata: object_meta(settings, name.as_deref().unwrap_or(NAME)),
         spec: Some(DeploymentSpec {
-            replicas: replicas.filter(|_| !has_hpa),
+            replicas: if has_hpa { None } else { *replicas },
             strategy: Some(strategy.clone().unwrap_or_else(rolling)),
             selector: selector(),
-            template: template(
-                settings,
-                rate_limit,
-                &pod.clone().unwrap_or_default(),
-                &container,
-                init_containers,
-            ),
+            template: template(settings, rate_limit, &pod, &container, init_containers),
             revision_history_limit: Some(10),
             progress_deadline_seconds: Some(600),
             ..DeploymentSpec::default()
@@ -82,11 +77,14 @@ fn template(
         annotations.insert("prometheus.io/scrape".to_owned(), "true".to_owned());
     }
     annotations.extend(pod.annotations.clone());
+
     // Our labels take precedence, because the selector uses them.
     let mut pod_labels = pod.labels.clone();
     pod_labels.extend(labels());
+
     let mut volumes = volumes(rate_limit);
     merge_by_name(&mut volumes, &pod.volumes, |volume| &volume.name);
+
     PodTemplateSpec {
         metadata: Some(ObjectMeta {
             labels: Some(pod_labels),
@@ -119,15 +117,13 @@ fn container(
     } = configured;
     let mut variables = environment::container_variables(rate_limit, &settings.controller_namespace);
     merge_by_name(&mut variables, env, |variable| &variable.name);
-    let mut mounts = vec![mount("certs", CERTIFICATES)];
-    if environment::has_metrics(rate_limit) {
-        mounts.push(mount(METRICS_CONFIG_MAP, METRICS_FOLDER));
-    }
-    if environment::has_redis_client_certificate(rate_limit) {
-        mounts.push(mount("redis-certs", REDIS_CERTIFICATES));
-    }
+    let mut mounts = mounts(rate_limit);
     merge_by_name(&mut mounts, volume_mounts, |mount| &mount.name);
-    let metrics = environment::has_metrics(rate_limit).then(|| port("metrics", METRICS_PORT));
+    let mut ports = vec![port("grpc", PORT)];
+    if environment::has_metrics(rate_limit) {
+        ports.push(port("metrics", METRICS_PORT));
+    }
+
     let healthy = |period, failures| Some(probe("/healthcheck", HEALTH_PORT, period, failures));
     Container {
         name: NAME.to_owned(),
@@ -137,7 +133,7 @@ fn container(
         env: Some(variables),
         resources: Some(resources.clone().unwrap_or_else(|| requests("100m", "512Mi"))),
         security_context: Some(security_context.clone().unwrap_or_else(|| unprivileged(settings))),
-        ports: Some([port("grpc", PORT)].into_iter().chain(metrics).collect()),
+        ports: Some(ports),
         volume_mounts: Some(mounts),
         termination_message_policy: Some("File".to_owned()),
         termination_message_path: Some("/dev/termination-log".to_owned()),
@@ -146,6 +142,17 @@ fn container(
         liveness_probe: healthy(10, 3),
         ..Container::default()
     }
+}
+
+fn mounts(rate_limit: &EnvoyGatewayRateLimit) -> Vec<VolumeMount> {
+    let mut mounts = vec![mount("certs", CERTIFICATES)];
+    if environment::has_metrics(rate_limit) {
+        mounts.push(mount(METRICS_CONFIG_MAP, METRICS_FOLDER));
+    }
+    if environment::has_redis_client_certificate(rate_limit) {
+        mounts.push(mount("redis-certs", REDIS_CERTIFICATES));
+    }
+    mounts
 }
 
 fn mount(name: &str, path: &str) -> VolumeMount {
@@ -157,8 +164,8 @@ fn mount(name: &str, path: &str) -> VolumeMount {
     }
 }
 
-fn volumes(rate_limit: &EnvoyGatewayRateLimit) -> Vec<Volume> {
-    let secret = |name: &str, secret: &str| Volume {
+fn secret_volume(name: &str, secret: &str) -> Volume {
+    Volume {
         name: name.to_owned(),
         secret: Some(SecretVolumeSource {
             secret_name: Some(secret.to_owned()),
@@ -166,14 +173,17 @@ fn volumes(rate_limit: &EnvoyGatewayRateLimit) -> Vec<Volume> {
             ..SecretVolumeSource::default()
         }),
         ..Volume::default()
-    };
-    let redis = rate_limit
-        .backend
-        .redis
-        .as_ref()
-        .and_then(|redis| redis.tls.as_ref()?.certificate_ref.as_ref());
-    let mut volumes = vec![secret("certs", CERTIFICATE_SECRET)];
-    volumes.extend(redis.map(|certificate| secret("redis-certs", &certificate.name)));
+    }
+}
+
+fn volumes(rate_limit: &EnvoyGatewayRateLimit) -> Vec<Volume> {
+    let mut volumes = vec![secret_volume("certs", CERTIFICATE_SECRET)];
+    if let Some(redis) = &rate_limit.backend.redis
+        && let Some(tls) = &redis.tls
+        && let Some(certificate) = &tls.certificate_ref
+    {
+        volumes.push(secret_volume("redis-certs", &certificate.name));
+    }
     if environment::has_metrics(rate_limit) {
         volumes.push(Volume {
             name: METRICS_CONFIG_MAP.to_owned(),

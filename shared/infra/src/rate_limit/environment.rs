@@ -4,9 +4,10 @@ use gateway_api::envoy_gateway::rate_limit::{
     EnvoyGatewayRateLimit, RateLimitMetrics, RateLimitRedisSettings, RateLimitTelemetry, RateLimitTracing,
     RedisTlsSettings,
 };
-use k8s_openapi::api::core::v1::{EnvVar, EnvVarSource, ObjectFieldSelector};
+use k8s_openapi::api::core::v1::{EnvVar, EnvVarSource};
 
 use super::{CONFIGURATION_PORT, METRICS_PORT, NAME, redis};
+use crate::pod::container::variable_from_field;
 
 /// The folder of its certificate and of the CA that verifies proxies and the control plane.
 pub(super) const CERTIFICATES: &str = "/certs";
@@ -23,9 +24,8 @@ pub(super) const METRICS_CONFIG_MAP: &str = gateway_api::names::RATE_LIMIT_CONFI
 pub(super) fn has_metrics(rate_limit: &EnvoyGatewayRateLimit) -> bool {
     let telemetry = rate_limit.telemetry.as_ref();
     let metrics = telemetry.and_then(|telemetry| telemetry.metrics.as_ref());
-    !metrics
-        .and_then(|RateLimitMetrics { prometheus }| prometheus.as_ref())
-        .is_some_and(|prometheus| prometheus.disable)
+    let prometheus = metrics.and_then(|RateLimitMetrics { prometheus }| prometheus.as_ref());
+    prometheus.is_none_or(|prometheus| !prometheus.disable)
 }
 
 /// The variables for every provider: its xDS configuration server, and the Redis URL if that is given literally.
@@ -44,7 +44,9 @@ pub fn common_variables(rate_limit: &EnvoyGatewayRateLimit, control_plane: &str)
         ("REDIS_SOCKET_TYPE", "tcp".to_owned()),
     ];
     if let Some(RateLimitRedisSettings { url, url_ref: _, tls }) = &rate_limit.backend.redis {
-        entries.extend(url.iter().flat_map(|url| redis_variables(url)));
+        if let Some(url) = url {
+            entries.extend(redis_variables(url));
+        }
         if tls.is_some() {
             entries.push(("REDIS_TLS", "true".to_owned()));
         }
@@ -54,17 +56,38 @@ pub fn common_variables(rate_limit: &EnvoyGatewayRateLimit, control_plane: &str)
 
 /// The variables for the Redis at `url`.
 pub fn redis_variables(url: &str) -> Vec<(&'static str, String)> {
-    [("REDIS_URL", url.to_owned())]
-        .into_iter()
-        .chain(redis::variables(url))
-        .collect()
+    let mut entries = vec![("REDIS_URL", url.to_owned())];
+    entries.extend(redis::variables(url));
+    entries
 }
 
 /// The variables of its container in `namespace`.
 pub(super) fn container_variables(rate_limit: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<EnvVar> {
-    let file = |folder: &str, file: &str| format!("{folder}/{file}");
     let mut entries = common_variables(rate_limit, &format!("envoy-gateway:{CONFIGURATION_PORT}"));
-    entries.extend([
+    entries.extend(tls_variables(rate_limit));
+    if has_metrics(rate_limit) {
+        entries.push(("USE_PROMETHEUS", "true".to_owned()));
+        entries.push(("PROMETHEUS_ADDR", format!(":{METRICS_PORT}")));
+        entries.push(("PROMETHEUS_MAPPER_YAML", format!("{METRICS_FOLDER}/{METRICS_FILE}")));
+    }
+    let tracing = tracing_variables(rate_limit, namespace);
+    let is_traced = !tracing.is_empty();
+    entries.extend(tracing);
+
+    let mut variables: Vec<EnvVar> = entries.into_iter().map(|(name, value)| literal(name, value)).collect();
+    if let Some(url) = redis_url_from_secret(rate_limit) {
+        variables.push(url);
+    }
+    if is_traced {
+        variables.push(variable_from_field("TRACING_SERVICE_INSTANCE_ID", "metadata.name"));
+    }
+    variables
+}
+
+/// The variables for mutual TLS with proxies, with the control plane and with Redis.
+fn tls_variables(rate_limit: &EnvoyGatewayRateLimit) -> Vec<(&'static str, String)> {
+    let file = |folder: &str, file: &str| format!("{folder}/{file}");
+    let mut entries = vec![
         ("GRPC_SERVER_USE_TLS", "true".to_owned()),
         ("GRPC_SERVER_TLS_CERT", file(CERTIFICATES, "tls.crt")),
         ("GRPC_SERVER_TLS_KEY", file(CERTIFICATES, "tls.key")),
@@ -74,60 +97,34 @@ pub(super) fn container_variables(rate_limit: &EnvoyGatewayRateLimit, namespace:
         ("CONFIG_GRPC_XDS_CLIENT_TLS_CERT", file(CERTIFICATES, "tls.crt")),
         ("CONFIG_GRPC_XDS_CLIENT_TLS_KEY", file(CERTIFICATES, "tls.key")),
         ("CONFIG_GRPC_XDS_SERVER_TLS_CACERT", file(CERTIFICATES, "ca.crt")),
-    ]);
+    ];
     if has_redis_client_certificate(rate_limit) {
         entries.push(("REDIS_TLS_CLIENT_CERT", file(REDIS_CERTIFICATES, "tls.crt")));
         entries.push(("REDIS_TLS_CLIENT_KEY", file(REDIS_CERTIFICATES, "tls.key")));
     }
-    if has_metrics(rate_limit) {
-        entries.push(("USE_PROMETHEUS", "true".to_owned()));
-        entries.push(("PROMETHEUS_ADDR", format!(":{METRICS_PORT}")));
-        entries.push(("PROMETHEUS_MAPPER_YAML", file(METRICS_FOLDER, METRICS_FILE)));
+    entries
+}
+
+fn literal(name: &str, value: String) -> EnvVar {
+    EnvVar {
+        name: name.to_owned(),
+        value: Some(value),
+        value_from: None,
     }
-    let traces = tracing_variables(rate_limit, namespace);
-    let is_traced = !traces.is_empty();
-    entries.extend(traces);
-    let mut variables: Vec<EnvVar> = entries
-        .into_iter()
-        .map(|(name, value)| EnvVar {
-            name: name.to_owned(),
-            value: Some(value),
-            value_from: None,
-        })
-        .collect();
-    let url_ref = rate_limit
-        .backend
-        .redis
-        .as_ref()
-        .and_then(|redis| redis.url_ref.as_ref());
-    if let Some(secret) = url_ref.and_then(|reference| reference.secret_key_ref.clone()) {
-        let source = EnvVarSource {
-            secret_key_ref: Some(secret),
-            ..EnvVarSource::default()
-        };
-        variables.push(EnvVar {
-            name: "REDIS_URL".to_owned(),
-            value: None,
-            value_from: Some(source),
-        });
-    }
-    if is_traced {
-        let field = ObjectFieldSelector {
-            api_version: Some("v1".to_owned()),
-            field_path: "metadata.name".to_owned(),
-        };
-        let source = EnvVarSource {
-            field_ref: Some(field),
-            ..EnvVarSource::default()
-        };
-        let name = "TRACING_SERVICE_INSTANCE_ID".to_owned();
-        variables.push(EnvVar {
-            name,
-            value: None,
-            value_from: Some(source),
-        });
-    }
-    variables
+}
+
+/// `REDIS_URL`, if `urlRef` names a Secret for it.
+fn redis_url_from_secret(rate_limit: &EnvoyGatewayRateLimit) -> Option<EnvVar> {
+    let url_ref = rate_limit.backend.redis.as_ref()?.url_ref.as_ref()?;
+    let source = EnvVarSource {
+        secret_key_ref: Some(url_ref.secret_key_ref.clone()?),
+        ..EnvVarSource::default()
+    };
+    Some(EnvVar {
+        name: "REDIS_URL".to_owned(),
+        value: None,
+        value_from: Some(source),
+    })
 }
 
 /// Whether it presents a client certificate to Redis.

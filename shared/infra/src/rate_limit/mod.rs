@@ -56,43 +56,58 @@ pub fn render(settings: &InfraSettings) -> Result<Vec<InfraObject>, Vec<Diagnost
         return Ok(Vec::new());
     };
     let mut faults = check(rate_limit, &settings.controller_namespace);
-    let kubernetes = settings.file.kubernetes().cloned().unwrap_or_default();
-    let deployment = kubernetes.rate_limit_deployment.unwrap_or_default();
-    let scaled = kubernetes.rate_limit_hpa.as_ref();
     let mut objects = Vec::new();
-    let mut add = |made: Result<InfraObject, Vec<Diagnostic>>| match made {
-        Ok(object) => objects.push(object),
-        Err(why) => faults.extend(why),
-    };
-    add(finish_object(
+    for object in render_each_object(settings, rate_limit) {
+        match object {
+            Ok(object) => objects.push(object),
+            Err(why) => faults.extend(why),
+        }
+    }
+    if faults.is_empty() { Ok(objects) } else { Err(faults) }
+}
+
+/// Every object of the service, or why it can't be rendered.
+fn render_each_object(
+    settings: &InfraSettings,
+    rate_limit: &EnvoyGatewayRateLimit,
+) -> Vec<Result<InfraObject, Vec<Diagnostic>>> {
+    let kubernetes = settings.file.kubernetes().cloned().unwrap_or_default();
+    let deployment_spec = kubernetes.rate_limit_deployment.unwrap_or_default();
+
+    let mut objects = vec![finish_object(
         InfraKind::ServiceAccount,
         &service_account(settings),
         None,
-    ));
+    )];
     if environment::has_metrics(rate_limit) {
-        add(finish_object(InfraKind::ConfigMap, &metrics_config_map(settings), None));
+        objects.push(finish_object(InfraKind::ConfigMap, &metrics_config_map(settings), None));
     }
-    let pods = deployment::deployment(settings, rate_limit, &deployment, scaled.is_some());
-    let patch = patch(deployment.patch.as_ref(), "rateLimitDeployment", &WORKLOAD);
-    add(finish_object(InfraKind::Deployment, &pods, patch.as_ref()));
-    add(finish_object(InfraKind::Service, &service(settings, rate_limit), None));
-    if let Some(configured) = scaled {
-        let patch = self::patch(configured.patch.as_ref(), "rateLimitHpa", &AUTOSCALER);
-        add(finish_object(
+
+    let has_hpa = kubernetes.rate_limit_hpa.is_some();
+    let deployment = deployment::deployment(settings, rate_limit, &deployment_spec, has_hpa);
+    let deployment_patch = patch(deployment_spec.patch.as_ref(), "rateLimitDeployment", &WORKLOAD);
+    objects.push(finish_object(
+        InfraKind::Deployment,
+        &deployment,
+        deployment_patch.as_ref(),
+    ));
+    objects.push(finish_object(InfraKind::Service, &service(settings, rate_limit), None));
+
+    if let Some(configured) = &kubernetes.rate_limit_hpa {
+        let object = autoscaler(settings, &deployment_spec, configured);
+        let patch = patch(configured.patch.as_ref(), "rateLimitHpa", &AUTOSCALER);
+        objects.push(finish_object(
             InfraKind::HorizontalPodAutoscaler,
-            &autoscaler(settings, &deployment, configured),
+            &object,
             patch.as_ref(),
         ));
     }
     if let Some(configured) = &kubernetes.rate_limit_pdb {
-        let patch = self::patch(configured.patch.as_ref(), "rateLimitPDB", &DISRUPTION_BUDGET);
-        add(finish_object(
-            InfraKind::PodDisruptionBudget,
-            &disruption_budget(settings, configured),
-            patch.as_ref(),
-        ));
+        let object = disruption_budget(settings, configured);
+        let patch = patch(configured.patch.as_ref(), "rateLimitPDB", &DISRUPTION_BUDGET);
+        objects.push(finish_object(InfraKind::PodDisruptionBudget, &object, patch.as_ref()));
     }
-    if faults.is_empty() { Ok(objects) } else { Err(faults) }
+    objects
 }
 
 fn patch<'a>(
@@ -111,50 +126,49 @@ fn patch<'a>(
 /// Validates the Redis settings of a service whose Secrets are in `namespace`.
 pub fn check(rate_limit: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<Diagnostic> {
     let RateLimitDatabaseBackend { r#type: _, redis } = &rate_limit.backend;
-    let fault = |path: FieldPath, message: String| {
-        Diagnostic::new(
-            path.within("redis").within("backend").within("rateLimit"),
-            INVALID,
-            message,
-        )
-    };
     let Some(RateLimitRedisSettings { url, url_ref, tls }) = redis else {
-        return vec![fault(
-            FieldPath::root(),
-            "is required: the rate limit service stores its counters in Redis".to_owned(),
-        )];
+        let message = "is required: the rate limit service stores its counters in Redis";
+        return vec![redis_fault(FieldPath::root(), message)];
     };
     let mut faults = Vec::new();
-    let wrong = url.as_deref().filter(|url| !url.is_empty()).and_then(redis::url_error);
-    faults.extend(wrong.map(|wrong| fault(FieldPath::field("url"), wrong)));
-    let secret = url_ref.as_ref().and_then(|reference| reference.secret_key_ref.as_ref());
-    match (url.as_deref().filter(|url| !url.is_empty()), secret) {
-        (None, None) => {
-            let message = "is required: set the address of the Redis server, such as redis.example:6379".to_owned();
-            faults.push(fault(FieldPath::field("url"), message));
-        }
-        (Some(_), Some(_)) => {
-            faults.push(fault(
-                FieldPath::field("urlRef"),
-                "can't be set together with url: remove one of them".to_owned(),
-            ));
-        }
-        _ => {}
-    }
-    let certificate = tls
+
+    let has_url_ref = url_ref
         .as_ref()
-        .and_then(|RedisTlsSettings { certificate_ref }| certificate_ref.as_ref());
-    if let Some(other) = certificate
-        .and_then(|it| it.namespace.as_deref())
-        .filter(|other| *other != namespace)
+        .is_some_and(|reference| reference.secret_key_ref.is_some());
+    if let Some(url) = url
+        && !url.is_empty()
+    {
+        if let Some(message) = redis::url_error(url) {
+            faults.push(redis_fault(FieldPath::field("url"), &message));
+        }
+        if has_url_ref {
+            let message = "can't be set together with url: remove one of them";
+            faults.push(redis_fault(FieldPath::field("urlRef"), message));
+        }
+    } else if !has_url_ref {
+        let message = "is required: set the address of the Redis server, such as redis.example:6379";
+        faults.push(redis_fault(FieldPath::field("url"), message));
+    }
+
+    if let Some(RedisTlsSettings { certificate_ref }) = tls
+        && let Some(certificate) = certificate_ref
+        && let Some(other) = certificate.namespace.as_deref()
+        && other != namespace
     {
         let path = FieldPath::field("namespace").within("certificateRef").within("tls");
-        faults.push(fault(
-            path,
-            format!("is {other}, but the rate limit service can mount only Secrets in {namespace}"),
-        ));
+        let message = format!("is {other}, but the rate limit service can mount only Secrets in {namespace}");
+        faults.push(redis_fault(path, &message));
     }
     faults
+}
+
+/// An error at `path` below `rateLimit.backend.redis`.
+fn redis_fault(path: FieldPath, message: &str) -> Diagnostic {
+    Diagnostic::new(
+        path.within("redis").within("backend").within("rateLimit"),
+        INVALID,
+        message,
+    )
 }
 
 fn labels() -> BTreeMap<String, String> {
@@ -205,13 +219,17 @@ fn service(settings: &InfraSettings, rate_limit: &EnvoyGatewayRateLimit) -> Serv
         target_port: Some(IntOrString::Int(i32::from(number))),
         ..ServicePort::default()
     };
-    let metrics = environment::has_metrics(rate_limit).then(|| port("metrics", METRICS_PORT));
+    let mut ports = vec![port("http", PORT)];
+    if environment::has_metrics(rate_limit) {
+        ports.push(port("metrics", METRICS_PORT));
+    }
+
     Service {
         metadata: object_meta(settings, NAME),
         spec: Some(ServiceSpec {
             type_: Some("ClusterIP".to_owned()),
             session_affinity: Some("None".to_owned()),
-            ports: Some([port("http", PORT)].into_iter().chain(metrics).collect()),
+            ports: Some(ports),
             selector: Some(labels()),
             ..ServiceSpec::default()
         }),
@@ -261,7 +279,11 @@ fn disruption_budget(settings: &InfraSettings, configured: &KubernetesPodDisrupt
         spec: Some(PodDisruptionBudgetSpec {
             selector: Some(selector()),
             min_available: min_available.clone(),
-            max_unavailable: max_unavailable.clone().filter(|_| min_available.is_none()),
+            max_unavailable: if min_available.is_some() {
+                None
+            } else {
+                max_unavailable.clone()
+            },
             ..PodDisruptionBudgetSpec::default()
         }),
         status: None,
@@ -326,7 +348,11 @@ mod tests {
             let variables = deployment
                 .pointer("/spec/template/spec/containers/0/env")
                 .and_then(Value::as_array);
-            let variable = variables.unwrap().iter().find(|it| it["name"] == name).unwrap();
+            let variable = variables
+                .unwrap()
+                .iter()
+                .find(|variable| variable["name"] == name)
+                .unwrap();
             variable["value"].as_str().unwrap().to_owned()
         };
         assert_eq!(

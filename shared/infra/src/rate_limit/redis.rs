@@ -7,24 +7,30 @@ const SCHEME: &str = "redis://";
 
 /// The error message for `url`, if it is invalid.
 pub(super) fn url_error(url: &str) -> Option<String> {
-    let has_port = |address: &str| {
-        let host = host(address);
-        // A Unix socket has no port.
-        host.starts_with('/')
-            || host
-                .rsplit_once(':')
-                .is_some_and(|(name, port)| !name.is_empty() && port.parse::<u16>().is_ok())
-    };
-    let is_master = |index: usize| index == 0 && is_sentinel(url);
-    let mut addresses = url.split(',').enumerate().filter(|(index, _)| !is_master(*index));
-    addresses.find_map(|(_, address)| {
+    let mut addresses = url.split(',');
+    if is_sentinel(url) {
+        // The name of the master isn't an address.
+        addresses.next();
+    }
+    for address in addresses {
         if address.starts_with("rediss://") {
             return Some("must not use rediss://: use redis:// and set `tls: {}` next to url".to_owned());
         }
-        // Keep passwords out of the message.
-        let shown = host(address);
-        (!has_port(address)).then(|| format!("has no port in {shown:?}: use an address such as redis.example:6379"))
-    })
+        // The message shows only the host, to keep passwords out of it.
+        let host = host(address);
+        let is_unix_socket = host.starts_with('/');
+        if !is_unix_socket && !has_port(host) {
+            return Some(format!(
+                "has no port in {host:?}: use an address such as redis.example:6379"
+            ));
+        }
+    }
+    None
+}
+
+fn has_port(host: &str) -> bool {
+    host.rsplit_once(':')
+        .is_some_and(|(name, port)| !name.is_empty() && port.parse::<u16>().is_ok())
 }
 
 /// The variables for the type of Redis at `url` and its credentials.
@@ -33,22 +39,23 @@ pub(super) fn variables(url: &str) -> Vec<(&'static str, String)> {
         // The service parses a single URL itself.
         return Vec::new();
     }
-    let sort = if is_sentinel(url) { "sentinel" } else { "cluster" };
+    let redis_type = if is_sentinel(url) { "sentinel" } else { "cluster" };
+    let mut variables = vec![("REDIS_TYPE", redis_type.to_owned())];
     // The addresses of discovered members carry no password.
-    let credentials = url
-        .split(',')
-        .find_map(|address| Some(address.strip_prefix(SCHEME)?.rsplit_once('@')?.0));
-    let credentials = credentials.map(|user_info| {
-        if user_info.starts_with(':') {
-            format!("default{user_info}")
-        } else {
-            user_info.to_owned()
-        }
-    });
-    [("REDIS_TYPE", sort.to_owned())]
-        .into_iter()
-        .chain(credentials.map(|it| ("REDIS_AUTH", it)))
-        .collect()
+    if let Some(credentials) = url.split(',').find_map(credentials) {
+        variables.push(("REDIS_AUTH", credentials));
+    }
+    variables
+}
+
+/// The `user:password` in `address`. The user is `default` if the address names none.
+fn credentials(address: &str) -> Option<String> {
+    let (user_info, _) = address.strip_prefix(SCHEME)?.rsplit_once('@')?;
+    if user_info.starts_with(':') {
+        Some(format!("default{user_info}"))
+    } else {
+        Some(user_info.to_owned())
+    }
 }
 
 /// Whether the name of a master comes first.

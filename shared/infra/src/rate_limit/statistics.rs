@@ -8,29 +8,47 @@ const LIMIT_COUNTERS: [&str; 5] = ["near_limit", "over_limit", "total_hits", "wi
 
 /// The mapping, as the exporter of the service reads it.
 pub(super) fn mapping() -> Value {
-    let exact = LIMIT_COUNTERS.map(|counter| {
-        json!({
-            "match": format!("ratelimit.service.rate_limit.*.*.{counter}"),
-            "name": format!("ratelimit_service_rate_limit_{counter}"),
-            "timer_type": "histogram",
-            "labels": {"domain": "$1", "key1": "$2"},
-        })
-    });
-    let deeper = LIMIT_COUNTERS.map(|counter| {
-        let part = r"([^\.]*)";
-        json!({
-            "match": format!(r"ratelimit\.service\.rate_limit\.{part}\.{part}\.{part}(\..*)?\.{counter}"),
-            "match_type": "regex",
-            "name": format!("ratelimit_service_rate_limit_{counter}"),
-            "timer_type": "histogram",
-            "labels": {"domain": "$1", "key1": "$2", "key2": "$3"},
-        })
-    });
-    let counter = |path: &str, name: &str, label: Option<&str>| {
-        let labels = label.map(|label| json!({label: "$1"})).unwrap_or_else(|| json!({}));
-        json!({"match": path, "match_metric_type": "counter", "name": format!("ratelimit_service_{name}"), "labels": labels})
+    let mut mappings = Vec::new();
+    mappings.extend(LIMIT_COUNTERS.map(limit_with_one_key));
+    mappings.extend(LIMIT_COUNTERS.map(limit_with_more_keys));
+    mappings.extend(service_metrics());
+    json!({"mappings": mappings})
+}
+
+/// The mapping of `counter` for limits whose descriptor has one key.
+fn limit_with_one_key(counter: &str) -> Value {
+    json!({
+        "match": format!("ratelimit.service.rate_limit.*.*.{counter}"),
+        "name": format!("ratelimit_service_rate_limit_{counter}"),
+        "timer_type": "histogram",
+        "labels": {"domain": "$1", "key1": "$2"},
+    })
+}
+
+/// The mapping of `counter` for limits whose descriptor has several keys. Only the first two become labels.
+fn limit_with_more_keys(counter: &str) -> Value {
+    let part = r"([^\.]*)";
+    json!({
+        "match": format!(r"ratelimit\.service\.rate_limit\.{part}\.{part}\.{part}(\..*)?\.{counter}"),
+        "match_type": "regex",
+        "name": format!("ratelimit_service_rate_limit_{counter}"),
+        "timer_type": "histogram",
+        "labels": {"domain": "$1", "key1": "$2", "key2": "$3"},
+    })
+}
+
+/// The mapping of a counter of the service itself. `label` gets the text that the `*` of `path` matches.
+fn counter(path: &str, name: &str, label: Option<&str>) -> Value {
+    let labels = match label {
+        Some(label) => json!({label: "$1"}),
+        None => json!({}),
     };
-    let of_service = [
+    json!({"match": path, "match_metric_type": "counter", "name": format!("ratelimit_service_{name}"), "labels": labels})
+}
+
+/// The mappings of the metrics that belong to no limit.
+fn service_metrics() -> Vec<Value> {
+    vec![
         counter(
             "ratelimit.service.call.should_rate_limit.*",
             "should_rate_limit_error",
@@ -51,8 +69,7 @@ pub(super) fn mapping() -> Value {
         }),
         counter("ratelimit.service.config_load_success", "config_load_success", None),
         counter("ratelimit.service.config_load_error", "config_load_error", None),
-    ];
-    json!({"mappings": exact.into_iter().chain(deeper).chain(of_service).collect::<Vec<_>>()})
+    ]
 }
 
 #[cfg(test)]
@@ -64,7 +81,7 @@ mod tests {
         let mapping = mapping();
         let mut entries = mapping["mappings"].as_array().unwrap().iter();
         let time = entries
-            .find(|it| it["name"] == "ratelimit_service_response_time_seconds")
+            .find(|entry| entry["name"] == "ratelimit_service_response_time_seconds")
             .unwrap();
         assert_eq!(time["scale"], 0.001);
     }

@@ -61,35 +61,53 @@ pub(super) fn paths(kind: InfraKind, fields: &[&str]) -> Vec<String> {
 }
 
 /// The fields that a scheduler's `message` is about.
-pub(super) fn of_scheduling(message: &str) -> Vec<&'static str> {
-    SCHEDULING
-        .iter()
-        .filter(|(part, _)| message.contains(part))
-        .flat_map(|(_, fields)| *fields)
-        .copied()
-        .collect()
+pub(super) fn for_scheduler_message(message: &str) -> Vec<&'static str> {
+    let mut fields = Vec::new();
+    for (part, fields_of_part) in SCHEDULING {
+        if message.contains(part) {
+            fields.extend_from_slice(fields_of_part);
+        }
+    }
+    fields
 }
 
 /// The failure of a `workload` whose pods the API server refuses with `message`.
 pub(super) fn refusal(kind: InfraKind, workload: &str, message: &str) -> RolloutFailure {
-    // The start of the message has the pod's name, which differs in each attempt.
-    let why = ["is forbidden: ", "is invalid: "]
-        .iter()
-        .find_map(|end| Some(message.split_once(end)?.1));
-    let why = why.unwrap_or(message);
-    let known = REFUSALS.iter().find(|(part, ..)| why.contains(part));
-    let (reason, mut fields) = known.map_or((FailureReason::Refused, &[][..]), |(_, reason, fields)| {
-        (*reason, fields)
-    });
-    if reason == FailureReason::Quota && fields.is_empty() {
-        let is_of_resources = ["cpu=", "memory=", "storage="]
-            .iter()
-            .any(|resource| why.contains(resource));
-        fields = if is_of_resources { &[RESOURCES] } else { &["replicas"] };
-    }
+    let why = without_pod_name(message);
+    let (reason, fields) = classify_refusal(why);
     let cause = format!("{workload} can't create a pod: {why}");
     RolloutFailure {
         fields: paths(kind, fields),
         ..RolloutFailure::new(reason, cause)
+    }
+}
+
+/// `message` without its start, which has the pod's name and so differs in each attempt.
+fn without_pod_name(message: &str) -> &str {
+    for separator in ["is forbidden: ", "is invalid: "] {
+        if let Some((_, why)) = message.split_once(separator) {
+            return why;
+        }
+    }
+    message
+}
+
+/// The reason and the fields for the API server's explanation `why`.
+fn classify_refusal(why: &str) -> (FailureReason, &'static [&'static str]) {
+    let Some((_, reason, fields)) = REFUSALS.into_iter().find(|(part, ..)| why.contains(part)) else {
+        return (FailureReason::Refused, &[]);
+    };
+    if reason != FailureReason::Quota || !fields.is_empty() {
+        return (reason, fields);
+    }
+
+    // An exceeded quota limits either resources or the number of pods.
+    if ["cpu=", "memory=", "storage="]
+        .iter()
+        .any(|resource| why.contains(resource))
+    {
+        (reason, &[RESOURCES])
+    } else {
+        (reason, &["replicas"])
     }
 }

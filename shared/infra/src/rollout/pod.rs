@@ -1,7 +1,7 @@
 //! Why one proxy pod isn't ready.
 
 use gateway_api::status::rollout::{FailingPod, FailureReason, RolloutFailure};
-use k8s_openapi::api::core::v1::{ContainerStatus, Event, Pod, PodCondition};
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Event, Pod, PodCondition};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::fields::{self, RESOURCES, SECURITY};
@@ -28,17 +28,17 @@ pub fn pod_failure(pod: &Pod, events: &[Event], now: i64) -> Option<RolloutFailu
         name: pod.metadata.name.as_deref().unwrap_or_default(),
         now,
     };
-    let reported = reader
+    // The first cause that applies is the most specific one.
+    reader
         .rejected()
         .or_else(|| reader.unscheduled())
-        .or_else(|| reader.of_containers());
-    reported
-        .or_else(|| reader.of_events(events))
+        .or_else(|| reader.failing_container())
+        .or_else(|| reader.failing_sandbox(events))
         .or_else(|| reader.overdue())
 }
 
 pub(super) fn is_ready(pod: &Pod) -> bool {
-    condition(pod, "Ready").is_some_and(|it| it.status == "True")
+    is_condition_true(pod, "Ready")
 }
 
 pub(super) fn has_phase(pod: &Pod, phase: &str) -> bool {
@@ -47,8 +47,9 @@ pub(super) fn has_phase(pod: &Pod, phase: &str) -> bool {
 
 /// Whether the pod has a node, which hasn't set up its volumes and network yet. Only Events say why.
 pub(super) fn waits_for_sandbox(pod: &Pod) -> bool {
-    let is_true = |name| condition(pod, name).is_some_and(|it| it.status == "True");
-    has_phase(pod, "Pending") && is_true("PodScheduled") && !is_true("PodReadyToStartContainers")
+    has_phase(pod, "Pending")
+        && is_condition_true(pod, "PodScheduled")
+        && !is_condition_true(pod, "PodReadyToStartContainers")
 }
 
 /// How many seconds before `now` a `time` was; 0 without one.
@@ -58,22 +59,60 @@ pub(super) fn seconds_since(time: Option<&Time>, now: i64) -> i64 {
 
 /// The last of `events` with one of `reasons`, and its message.
 pub(super) fn last_message<'e>(events: &'e [Event], reasons: &[&str]) -> Option<&'e str> {
-    let with_reason = events
+    let last = events
         .iter()
-        .filter(|it| it.reason.as_deref().is_some_and(|reason| reasons.contains(&reason)));
-    with_reason
-        .max_by_key(|it| it.last_timestamp.as_ref().map(|time| time.0))?
-        .message
-        .as_deref()
+        .filter(|event| event.reason.as_deref().is_some_and(|reason| reasons.contains(&reason)))
+        .max_by_key(|event| event.last_timestamp.as_ref().map(|time| time.0))?;
+    last.message.as_deref()
 }
 
 fn condition<'p>(pod: &'p Pod, name: &str) -> Option<&'p PodCondition> {
-    pod.status
-        .as_ref()?
-        .conditions
-        .iter()
-        .flatten()
-        .find(|it| it.type_ == name)
+    let conditions = pod.status.as_ref()?.conditions.as_ref()?;
+    conditions.iter().find(|condition| condition.type_ == name)
+}
+
+fn is_condition_true(pod: &Pod, name: &str) -> bool {
+    condition(pod, name).is_some_and(|condition| condition.status == "True")
+}
+
+/// The kind of the workload that `pod` belongs to.
+fn workload_kind(pod: &Pod) -> InfraKind {
+    let mut owners = pod.metadata.owner_references.iter().flatten();
+    if owners.any(|owner| owner.kind == "DaemonSet") {
+        InfraKind::DaemonSet
+    } else {
+        InfraKind::Deployment
+    }
+}
+
+/// How `container` exited, now or before its last restart.
+fn last_exit(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
+    match &container.state.as_ref()?.terminated {
+        Some(exit) => Some(exit),
+        None => container.last_state.as_ref()?.terminated.as_ref(),
+    }
+}
+
+/// When `container` started, if it runs.
+fn started_at(container: &ContainerStatus) -> Option<&Time> {
+    container.state.as_ref()?.running.as_ref()?.started_at.as_ref()
+}
+
+fn memory_limit<'p>(pod: &'p Pod, container_name: &str) -> Option<&'p str> {
+    let containers = &pod.spec.as_ref()?.containers;
+    let container = containers.iter().find(|container| container.name == container_name)?;
+    let limit = container.resources.as_ref()?.limits.as_ref()?.get("memory")?;
+    Some(&limit.0)
+}
+
+/// Why one container isn't ready.
+struct ContainerFailure {
+    reason: FailureReason,
+    cause: String,
+    /// The message of Kubernetes.
+    message: Option<String>,
+    /// The fields that can cause it, if the container is Envoy's.
+    envoy_fields: &'static [&'static str],
 }
 
 /// What a container is for, which decides the fields that configure it.
@@ -92,34 +131,24 @@ struct PodReader<'p> {
 
 impl PodReader<'_> {
     fn failure(&self, reason: FailureReason, cause: String, fields: &[&str]) -> RolloutFailure {
-        let is_of_daemon_set = self
-            .pod
-            .metadata
-            .owner_references
-            .iter()
-            .flatten()
-            .any(|it| it.kind == "DaemonSet");
-        let kind = if is_of_daemon_set {
-            InfraKind::DaemonSet
-        } else {
-            InfraKind::Deployment
-        };
-        let namespace = self.pod.metadata.namespace.clone().unwrap_or_default();
         let pod = FailingPod {
-            namespace,
+            namespace: self.pod.metadata.namespace.clone().unwrap_or_default(),
             name: self.name.to_owned(),
             container: None,
         };
         RolloutFailure {
             pod: Some(pod),
-            fields: fields::paths(kind, fields),
+            fields: fields::paths(workload_kind(self.pod), fields),
             ..RolloutFailure::new(reason, cause)
         }
     }
 
     /// The kubelet refused or evicted the pod.
     fn rejected(&self) -> Option<RolloutFailure> {
-        let status = self.pod.status.as_ref().filter(|_| has_phase(self.pod, "Failed"))?;
+        if !has_phase(self.pod, "Failed") {
+            return None;
+        }
+        let status = self.pod.status.as_ref()?;
         let reason = status.reason.as_deref()?;
         let message = status.message.as_deref().unwrap_or_default();
         let fields: &[&str] = if reason == "Evicted" || reason.starts_with("OutOf") {
@@ -132,43 +161,58 @@ impl PodReader<'_> {
     }
 
     fn unscheduled(&self) -> Option<RolloutFailure> {
-        let scheduled = condition(self.pod, "PodScheduled").filter(|it| it.status == "False")?;
+        let scheduled = condition(self.pod, "PodScheduled").filter(|condition| condition.status == "False")?;
         let message = scheduled.message.as_deref().unwrap_or_default();
         // The rest says why preemption and resource claims don't help.
         let why = message.split(". ").next().unwrap_or(message).trim_end_matches('.');
         let reason = scheduled.reason.as_deref().unwrap_or("Unschedulable");
         let cause = format!("pod {} can't be scheduled ({reason}): {why}", self.name);
-        Some(self.failure(FailureReason::Unschedulable, cause, &fields::of_scheduling(why)))
+        Some(self.failure(FailureReason::Unschedulable, cause, &fields::for_scheduler_message(why)))
     }
 
-    fn of_containers(&self) -> Option<RolloutFailure> {
+    /// The first container that can't start or keeps exiting. Init containers come first.
+    fn failing_container(&self) -> Option<RolloutFailure> {
         let status = self.pod.status.as_ref()?;
-        let init = status
-            .init_container_statuses
-            .iter()
-            .flatten()
-            .map(|it| (Role::Init, it));
-        let main = status.container_statuses.iter().flatten();
-        let main = main.map(|it| (if it.name == "envoy" { Role::Envoy } else { Role::Sidecar }, it));
-        init.chain(main)
-            .filter(|(_, container)| !container.ready)
-            .find_map(|(role, container)| {
-                let (reason, cause, message, of_envoy) = self.waiting(container).or_else(|| self.exited(container))?;
-                let fields = match role {
-                    Role::Envoy => of_envoy,
-                    Role::Init => &["initContainers"],
-                    Role::Sidecar => &[],
-                };
-                let mut failure = RolloutFailure {
-                    message,
-                    ..self.failure(reason, cause, fields)
-                };
-                failure
-                    .pod
-                    .iter_mut()
-                    .for_each(|pod| pod.container = Some(container.name.clone()));
-                Some(failure)
-            })
+        for container in status.init_container_statuses.iter().flatten() {
+            if let Some(failure) = self.container_failure(container, Role::Init) {
+                return Some(failure);
+            }
+        }
+        for container in status.container_statuses.iter().flatten() {
+            let role = if container.name == "envoy" {
+                Role::Envoy
+            } else {
+                Role::Sidecar
+            };
+            if let Some(failure) = self.container_failure(container, role) {
+                return Some(failure);
+            }
+        }
+        None
+    }
+
+    fn container_failure(&self, container: &ContainerStatus, role: Role) -> Option<RolloutFailure> {
+        if container.ready {
+            return None;
+        }
+        let ContainerFailure {
+            reason,
+            cause,
+            message,
+            envoy_fields,
+        } = self.waiting(container).or_else(|| self.exited(container))?;
+        let fields = match role {
+            Role::Envoy => envoy_fields,
+            Role::Init => &["initContainers"],
+            Role::Sidecar => &[],
+        };
+
+        let mut failure = self.failure(reason, cause, fields);
+        failure.message = message;
+        if let Some(pod) = &mut failure.pod {
+            pod.container = Some(container.name.clone());
+        }
+        Some(failure)
     }
 
     /// A container that the kubelet can't create.
@@ -181,82 +225,96 @@ impl PodReader<'_> {
             "ErrImagePull" => "ImagePullBackOff",
             reason => reason,
         };
+
         if reason.contains("Image") || ["RegistryUnavailable", "SignatureValidationFailed"].contains(&reason) {
-            let cause = format!("pod {name} can't pull the image {} ({reason})", container.image);
-            let fields = &["container.image", "container.imageRepository", "pod.imagePullSecrets"];
-            return Some((FailureReason::ImagePull, cause, waiting.message.clone(), fields));
+            return Some(ContainerFailure {
+                reason: FailureReason::ImagePull,
+                cause: format!("pod {name} can't pull the image {} ({reason})", container.image),
+                message: waiting.message.clone(),
+                envoy_fields: &["container.image", "container.imageRepository", "pod.imagePullSecrets"],
+            });
         }
-        let fields: &[&str] = match reason {
+
+        let envoy_fields: &[&str] = match reason {
             "CreateContainerConfigError" if message.contains("runAs") => &SECURITY,
             "CreateContainerConfigError" => &["container.env", "container.volumeMounts"],
             "CreateContainerError" => &["container.volumeMounts", "container.securityContext", "container.image"],
             _ => return None,
         };
-        let cause = format!(
-            "container {} of pod {name} can't be created ({reason}): {message}",
-            container.name
-        );
-        Some((FailureReason::ContainerConfig, cause, None, fields))
+        Some(ContainerFailure {
+            reason: FailureReason::ContainerConfig,
+            cause: format!(
+                "container {} of pod {name} can't be created ({reason}): {message}",
+                container.name
+            ),
+            message: None,
+            envoy_fields,
+        })
     }
 
-    /// A container that keeps exiting. Between two exits it runs, so the previous exit counts for a while.
+    /// A container that keeps exiting. It runs between two exits, so the previous exit is reported for a while.
     fn exited(&self, container: &ContainerStatus) -> Option<ContainerFailure> {
-        let state = container.state.as_ref()?;
-        let exit = state
-            .terminated
-            .as_ref()
-            .or_else(|| container.last_state.as_ref()?.terminated.as_ref())?;
-        if state.running.is_some() && seconds_since(exit.finished_at.as_ref(), self.now) > RECENT_EXIT_SECONDS {
+        let is_running = container.state.as_ref()?.running.is_some();
+        let exit = last_exit(container)?;
+        if is_running && seconds_since(exit.finished_at.as_ref(), self.now) > RECENT_EXIT_SECONDS {
             return None;
         }
+
         let subject = format!("container {} of pod {}", container.name, self.name);
-        let message = exit
-            .message
-            .clone()
-            .filter(|_| exit.reason.as_deref() == Some("StartError"));
-        if exit.reason.as_deref() == Some("OOMKilled") || message.as_ref().is_some_and(|it| it.contains("OOM")) {
-            let mut containers = self.pod.spec.iter().flat_map(|spec| &spec.containers);
-            let resources = containers
-                .find(|it| it.name == container.name)
-                .and_then(|it| it.resources.as_ref());
-            let limit = resources.and_then(|it| it.limits.as_ref()?.get("memory"));
-            let limit = limit
-                .map(|limit| format!("; its memory limit is {}", limit.0))
-                .unwrap_or_default();
-            let cause = format!("{subject} ran out of memory (OOMKilled){limit}");
-            return Some((FailureReason::OutOfMemory, cause, message, &[RESOURCES]));
+        let message = match exit.reason.as_deref() {
+            Some("StartError") => exit.message.clone(),
+            _ => None,
+        };
+        if exit.reason.as_deref() == Some("OOMKilled") || message.as_ref().is_some_and(|text| text.contains("OOM")) {
+            let mut cause = format!("{subject} ran out of memory (OOMKilled)");
+            if let Some(limit) = memory_limit(self.pod, &container.name) {
+                cause.push_str(&format!("; its memory limit is {limit}"));
+            }
+            return Some(ContainerFailure {
+                reason: FailureReason::OutOfMemory,
+                cause,
+                message,
+                envoy_fields: &[RESOURCES],
+            });
         }
-        let exits = container
-            .restart_count
-            .saturating_add(i32::from(state.running.is_none()));
-        let cause = format!(
-            "{subject} keeps exiting with code {} (CrashLoopBackOff)",
-            exit.exit_code
-        );
-        let fields = &[
-            "spec.extraArgs",
-            "spec.bootstrap",
-            "container.image",
-            "container.securityContext",
-        ];
-        (exits > 1).then_some((FailureReason::CrashLoop, cause, message, fields))
+
+        // The restart count lacks the last exit until the container runs again.
+        let exits = container.restart_count.saturating_add(i32::from(!is_running));
+        if exits <= 1 {
+            return None;
+        }
+        Some(ContainerFailure {
+            reason: FailureReason::CrashLoop,
+            cause: format!(
+                "{subject} keeps exiting with code {} (CrashLoopBackOff)",
+                exit.exit_code
+            ),
+            message,
+            envoy_fields: &[
+                "spec.extraArgs",
+                "spec.bootstrap",
+                "container.image",
+                "container.securityContext",
+            ],
+        })
     }
 
-    fn of_events(&self, events: &[Event]) -> Option<RolloutFailure> {
+    /// The node can't set up the pod's volumes or network, according to `events`.
+    fn failing_sandbox(&self, events: &[Event]) -> Option<RolloutFailure> {
         if !waits_for_sandbox(self.pod) {
             return None;
         }
+
         // A busy kubelet reports that its cache is behind, and then mounts the volume.
-        let mount = last_message(events, &["FailedMount", "FailedAttachVolume"]);
-        if let Some(message) = mount.filter(|message| !message.contains("failed to sync")) {
-            let is_own = OWN_VOLUMES.iter().any(|volume| message.contains(volume));
+        if let Some(message) = last_message(events, &["FailedMount", "FailedAttachVolume"])
+            && !message.contains("failed to sync")
+        {
+            let is_built_in = OWN_VOLUMES.iter().any(|volume| message.contains(volume));
+            let fields: &[&str] = if is_built_in { &[] } else { &["pod.volumes"] };
             let cause = format!("pod {} can't mount a volume: {message}", self.name);
-            return Some(self.failure(
-                FailureReason::Volume,
-                cause,
-                if is_own { &[] } else { &["pod.volumes"] },
-            ));
+            return Some(self.failure(FailureReason::Volume, cause, fields));
         }
+
         let message = last_message(events, &["FailedCreatePodSandBox", "NetworkNotReady"])?;
         let failure = if message.contains("OOM") {
             let cause = format!(
@@ -276,31 +334,42 @@ impl PodReader<'_> {
 
     /// A pod that takes too long, for no reported reason.
     fn overdue(&self) -> Option<RolloutFailure> {
-        let name = self.name;
-        if !has_phase(self.pod, "Running") {
-            let age = seconds_since(self.pod.metadata.creation_timestamp.as_ref(), self.now);
-            let cause = format!("pod {name} hasn't started its containers within {MAX_PENDING_SECONDS} s");
-            return (age > MAX_PENDING_SECONDS).then(|| self.failure(FailureReason::Other, cause, &["initContainers"]));
+        if has_phase(self.pod, "Running") {
+            self.unready_too_long()
+        } else {
+            self.pending_too_long()
         }
+    }
+
+    fn pending_too_long(&self) -> Option<RolloutFailure> {
+        let age = seconds_since(self.pod.metadata.creation_timestamp.as_ref(), self.now);
+        if age <= MAX_PENDING_SECONDS {
+            return None;
+        }
+        let cause = format!(
+            "pod {} hasn't started its containers within {MAX_PENDING_SECONDS} s",
+            self.name
+        );
+        Some(self.failure(FailureReason::Other, cause, &["initContainers"]))
+    }
+
+    /// The time is measured from the last start of a container, or from the last change of readiness if that is later.
+    fn unready_too_long(&self) -> Option<RolloutFailure> {
         let ready = condition(self.pod, "Ready")?;
-        let containers = self
-            .pod
-            .status
-            .iter()
-            .flat_map(|status| status.container_statuses.iter().flatten());
-        let started = containers.filter_map(|it| it.state.as_ref()?.running.as_ref()?.started_at.as_ref());
-        let unready = started
-            .chain(&ready.last_transition_time)
-            .map(|time| seconds_since(Some(time), self.now))
-            .min()?;
-        let cause = format!("pod {name} runs, and hasn't been ready for more than {MAX_UNREADY_SECONDS} s");
-        let failure = self.failure(FailureReason::NotReady, cause, &["spec.bootstrap"]);
-        (unready > MAX_UNREADY_SECONDS).then(|| RolloutFailure {
+        let containers = self.pod.status.as_ref()?.container_statuses.iter().flatten();
+        let times = containers.filter_map(started_at).chain(&ready.last_transition_time);
+        let unready_seconds = times.map(|time| seconds_since(Some(time), self.now)).min()?;
+        if unready_seconds <= MAX_UNREADY_SECONDS {
+            return None;
+        }
+
+        let cause = format!(
+            "pod {} runs, and hasn't been ready for more than {MAX_UNREADY_SECONDS} s",
+            self.name
+        );
+        Some(RolloutFailure {
             message: ready.message.clone(),
-            ..failure
+            ..self.failure(FailureReason::NotReady, cause, &["spec.bootstrap"])
         })
     }
 }
-
-/// The reason, the cause, the message of Kubernetes, and the fields if the container is Envoy's.
-type ContainerFailure = (FailureReason, String, Option<String>, &'static [&'static str]);

@@ -54,74 +54,75 @@ pub struct Observation<'a> {
     pub now: i64,
 }
 
+/// The numbers of pods in a workload. Each has the meaning of the same field of [`UnfinishedWorkload`].
+struct PodCounts {
+    desired: i32,
+    updated: i32,
+    existing: i32,
+    available: i32,
+}
+
+impl PodCounts {
+    fn from_deployment(object: &Value) -> Self {
+        Self {
+            desired: count_at(object, "/spec/replicas"),
+            updated: count_at(object, "/status/updatedReplicas"),
+            existing: count_at(object, "/status/replicas"),
+            available: count_at(object, "/status/availableReplicas"),
+        }
+    }
+
+    fn from_daemon_set(object: &Value) -> Self {
+        Self {
+            desired: count_at(object, "/status/desiredNumberScheduled"),
+            updated: count_at(object, "/status/updatedNumberScheduled"),
+            existing: count_at(object, "/status/currentNumberScheduled"),
+            available: count_at(object, "/status/numberAvailable"),
+        }
+    }
+}
+
 impl UnfinishedWorkload {
     /// Reads the `spec` and `status` of a workload. `None` if it is complete, or if its controller hasn't seen this
     /// `generation` yet.
     pub fn read(kind: InfraKind, name: &str, generation: i64, object: &Value) -> Option<Self> {
-        let integer = |pointer: &str| object.pointer(pointer).and_then(Value::as_i64);
-        let number = |pointer: &str| {
-            integer(pointer)
-                .and_then(|it| i32::try_from(it).ok())
-                .unwrap_or_default()
-        };
-        let (title, [desired, updated, existing, available]) = match kind {
-            InfraKind::Deployment => (
-                format!("Deployment {name}"),
-                [
-                    "/spec/replicas",
-                    "/status/updatedReplicas",
-                    "/status/replicas",
-                    "/status/availableReplicas",
-                ]
-                .map(number),
-            ),
-            InfraKind::DaemonSet => (
-                format!("DaemonSet {name}"),
-                [
-                    "desiredNumberScheduled",
-                    "updatedNumberScheduled",
-                    "currentNumberScheduled",
-                    "numberAvailable",
-                ]
-                .map(|field| number(&format!("/status/{field}"))),
-            ),
+        let (title, counts) = match kind {
+            InfraKind::Deployment => (format!("Deployment {name}"), PodCounts::from_deployment(object)),
+            InfraKind::DaemonSet => (format!("DaemonSet {name}"), PodCounts::from_daemon_set(object)),
             _ => return None,
         };
+        let PodCounts {
+            desired,
+            updated,
+            existing,
+            available,
+        } = counts;
+
         // With `OnDelete`, the user replaces the pods.
-        let is_manual = object
-            .pointer("/spec/updateStrategy/type")
-            .is_some_and(|it| it == "OnDelete");
+        let is_manual = object.pointer("/spec/updateStrategy/type").and_then(Value::as_str) == Some("OnDelete");
         let has_old_pods = existing > updated && !is_manual;
         let is_complete = if desired == 0 {
+            // A Deployment can be scaled to zero, but a DaemonSet without pods matches no node.
             kind == InfraKind::Deployment
         } else {
             available >= desired && !has_old_pods
         };
-        if is_complete || integer("/status/observedGeneration")? < generation {
+        if is_complete || object.pointer("/status/observedGeneration")?.as_i64()? < generation {
             return None;
         }
-        let message = |name: &str, status: &str| {
-            let mut conditions = object.pointer("/status/conditions")?.as_array()?.iter();
-            let has = |it: &Value, field: &str, value: &str| it.get(field).is_some_and(|found| found == value);
-            let found = conditions.find(|it| has(it, "type", name) && has(it, "status", status))?;
-            Some(found.get("message")?.as_str()?.to_owned())
-        };
-        let labels = object.pointer("/spec/selector/matchLabels")?.as_object()?.iter();
-        let labels: Vec<String> = labels
-            .filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)))
-            .collect();
+
         Some(Self {
             kind,
             title,
-            selector: labels.join(","),
+            selector: label_selector(object)?,
             desired,
             updated,
             existing,
             available,
             has_old_pods,
-            is_paused: object.pointer("/spec/paused").is_some_and(|it| it == true),
-            replica_failure: message("ReplicaFailure", "True"),
-            deadline_exceeded: message("Progressing", "False"),
+            is_paused: object.pointer("/spec/paused").and_then(Value::as_bool) == Some(true),
+            replica_failure: condition_message(object, "ReplicaFailure", "True"),
+            deadline_exceeded: condition_message(object, "Progressing", "False"),
         })
     }
 
@@ -139,36 +140,38 @@ impl UnfinishedWorkload {
             now,
         } = *observed;
         let pods = pods.unwrap_or_default();
-        let is_late = |pod: &&Pod| seconds_since(pod.metadata.creation_timestamp.as_ref(), now) >= EVENT_DELAY_SECONDS;
-        match self
-            .current_pods(pods)
-            .into_iter()
-            .filter(is_late)
-            .find(|pod| waits_for_sandbox(pod))
-        {
-            Some(pod) => pod.metadata.uid.as_deref(),
-            None => (seconds >= EVENT_DELAY_SECONDS && self.is_daemon_set_without_pod(pods)).then_some(own_uid),
+
+        for pod in self.current_pods(pods) {
+            if age_seconds(pod, now) >= EVENT_DELAY_SECONDS && waits_for_sandbox(pod) {
+                return pod.metadata.uid.as_deref();
+            }
         }
+        if seconds >= EVENT_DELAY_SECONDS && self.is_daemon_set_without_pod(pods) {
+            return Some(own_uid);
+        }
+        None
     }
 
     /// Why it doesn't finish; `None` if it may still be making progress.
     pub fn failure(&self, observed: &Observation<'_>) -> Option<RolloutFailure> {
         let current = self.current_pods(observed.pods.unwrap_or_default());
         let failure = self.cause(&current, observed)?;
-        let current = match observed.pods {
-            Ok(_) => i32::try_from(current.iter().filter(|pod| is_ready(pod)).count()).unwrap_or(i32::MAX),
-            Err(_) => self
-                .available
-                .saturating_sub(self.existing.saturating_sub(self.updated))
-                .max(0),
+
+        let ready_current = if observed.pods.is_ok() {
+            i32::try_from(current.iter().filter(|pod| is_ready(pod)).count()).unwrap_or(i32::MAX)
+        } else {
+            // Without the pods, all old ones are assumed to be available.
+            let old = self.existing.saturating_sub(self.updated);
+            self.available.saturating_sub(old).max(0)
         };
         let stuck = (self.has_old_pods && self.available > 0).then_some(StuckRollout {
-            current,
+            current: ready_current,
             desired: self.desired,
         });
         Some(RolloutFailure { stuck, ..failure })
     }
 
+    /// The cause in the workload's settings, or else in its pods, or else that it takes too long.
     fn cause(&self, current: &[&Pod], observed: &Observation<'_>) -> Option<RolloutFailure> {
         let Observation {
             pods,
@@ -176,38 +179,19 @@ impl UnfinishedWorkload {
             seconds,
             now,
         } = *observed;
-        let Self { kind, title, .. } = self;
-        let with_fields = |reason, cause: String, fields: &[&str]| RolloutFailure {
-            fields: fields::paths(*kind, fields),
-            ..RolloutFailure::new(reason, cause)
-        };
-        if self.desired == 0 {
-            let cause = format!("no node matches the node selector, affinity and tolerations of {title}");
-            let fields = ["pod.nodeSelector", "pod.affinity", "pod.tolerations"];
-            return Some(with_fields(FailureReason::Unschedulable, cause, &fields));
-        }
-        if self.is_paused && (self.has_old_pods || self.existing == 0) {
-            return Some(with_fields(FailureReason::Paused, format!("{title} is paused"), &[]));
-        }
-        let is_recent = |pod: &&Pod| seconds_since(pod.metadata.creation_timestamp.as_ref(), now) < FAILED_POD_SECONDS;
-        let failed = pods
-            .unwrap_or_default()
-            .iter()
-            .filter(|pod| has_phase(pod, "Failed"))
-            .filter(is_recent);
-        let of_pods = current.iter().copied().chain(failed).filter_map(|pod| {
-            let is_about = |event: &Event| event.involved_object.uid == pod.metadata.uid;
-            pod_failure(pod, if events.iter().all(is_about) { events } else { &[] }, now)
-        });
-        // A DaemonSet has no condition for a pod that the API server refuses.
-        let refusal = self
-            .replica_failure
-            .as_deref()
-            .or_else(|| last_message(events, &["FailedCreate"]));
-        let refusal = refusal.map(|message| fields::refusal(*kind, title, message));
-        if let Some(failure) = of_pods.chain(refusal).min_by_key(|failure| failure.reason) {
+        if let Some(failure) = self.cause_in_settings() {
             return Some(failure);
         }
+
+        let mut failures = pod_failures(current, pods.unwrap_or_default(), events, now);
+        if let Some(refusal) = self.refusal(events) {
+            failures.push(refusal);
+        }
+        if let Some(failure) = failures.into_iter().min_by_key(|failure| failure.reason) {
+            return Some(failure);
+        }
+
+        let title = &self.title;
         let cause = match (pods, &self.deadline_exceeded) {
             (Err(why), _) if seconds > MAX_UNKNOWN_SECONDS => {
                 format!("{title} lacks ready pods, and the cause is unknown: {why}")
@@ -216,6 +200,35 @@ impl UnfinishedWorkload {
             (_, None) => return None,
         };
         Some(RolloutFailure::new(FailureReason::Other, cause))
+    }
+
+    /// The workload creates no pods, because no node matches or because it is paused.
+    fn cause_in_settings(&self) -> Option<RolloutFailure> {
+        let title = &self.title;
+        if self.desired == 0 {
+            let cause = format!("no node matches the node selector, affinity and tolerations of {title}");
+            return Some(RolloutFailure {
+                fields: fields::paths(self.kind, &["pod.nodeSelector", "pod.affinity", "pod.tolerations"]),
+                ..RolloutFailure::new(FailureReason::Unschedulable, cause)
+            });
+        }
+        if self.is_paused && (self.has_old_pods || self.existing == 0) {
+            return Some(RolloutFailure {
+                fields: fields::paths(self.kind, &[]),
+                ..RolloutFailure::new(FailureReason::Paused, format!("{title} is paused"))
+            });
+        }
+        None
+    }
+
+    /// The API server refuses its pods.
+    fn refusal(&self, events: &[Event]) -> Option<RolloutFailure> {
+        let message = match &self.replica_failure {
+            Some(message) => message.as_str(),
+            // A DaemonSet has no condition for this.
+            None => last_message(events, &["FailedCreate"])?,
+        };
+        Some(fields::refusal(self.kind, &self.title, message))
     }
 
     /// Whether it is a DaemonSet that should be creating a pod: it waits for none to start or to terminate.
@@ -231,32 +244,87 @@ impl UnfinishedWorkload {
     /// The workload doesn't name the hash of its template. The current pods are the newest group of the size that its
     /// status reports, or else the newest group.
     fn current_pods<'p>(&self, pods: &'p [Pod]) -> Vec<&'p Pod> {
-        let label = if self.kind == InfraKind::DaemonSet {
-            "controller-revision-hash"
-        } else {
-            "pod-template-hash"
-        };
-        let mut groups: BTreeMap<Option<&String>, Vec<&Pod>> = BTreeMap::new();
-        for pod in pods
-            .iter()
-            .filter(|pod| pod.metadata.deletion_timestamp.is_none() && !has_phase(pod, "Failed"))
-        {
-            groups
-                .entry(pod.metadata.labels.as_ref().and_then(|labels| labels.get(label)))
-                .or_default()
-                .push(pod);
-        }
+        let groups = self.pods_by_template(pods);
         // A DaemonSet doesn't count a surge pod until the old pod of its node is gone.
         if self.updated == 0 && self.has_old_pods && (self.kind == InfraKind::Deployment || groups.len() < 2) {
             return Vec::new();
         }
+
         let rank = |group: &Vec<&Pod>| {
-            let created = group
+            let has_reported_size = usize::try_from(self.updated) == Ok(group.len());
+            let last_created = group
                 .iter()
                 .filter_map(|pod| Some(pod.metadata.creation_timestamp.as_ref()?.0))
                 .max();
-            (usize::try_from(self.updated) == Ok(group.len()), created)
+            (has_reported_size, last_created)
         };
         groups.into_values().max_by_key(rank).unwrap_or_default()
     }
+
+    /// The pods that are neither terminating nor failed, by the hash of their template.
+    fn pods_by_template<'p>(&self, pods: &'p [Pod]) -> BTreeMap<Option<&'p String>, Vec<&'p Pod>> {
+        let hash_label = if self.kind == InfraKind::DaemonSet {
+            "controller-revision-hash"
+        } else {
+            "pod-template-hash"
+        };
+        let mut groups: BTreeMap<_, Vec<&Pod>> = BTreeMap::new();
+        for pod in pods {
+            if pod.metadata.deletion_timestamp.is_none() && !has_phase(pod, "Failed") {
+                let hash = pod.metadata.labels.as_ref().and_then(|labels| labels.get(hash_label));
+                groups.entry(hash).or_default().push(pod);
+            }
+        }
+        groups
+    }
+}
+
+/// The failures of the `current` pods, and of those among `all_pods` that are new and have failed.
+fn pod_failures(current: &[&Pod], all_pods: &[Pod], events: &[Event], now: i64) -> Vec<RolloutFailure> {
+    let recently_failed = all_pods
+        .iter()
+        .filter(|pod| has_phase(pod, "Failed") && age_seconds(pod, now) < FAILED_POD_SECONDS);
+
+    let mut failures = Vec::new();
+    for pod in current.iter().copied().chain(recently_failed) {
+        // The Events were read for one object only.
+        let are_about_pod = events.iter().all(|event| event.involved_object.uid == pod.metadata.uid);
+        let pod_events = if are_about_pod { events } else { &[] };
+        if let Some(failure) = pod_failure(pod, pod_events, now) {
+            failures.push(failure);
+        }
+    }
+    failures
+}
+
+fn age_seconds(pod: &Pod, now: i64) -> i64 {
+    seconds_since(pod.metadata.creation_timestamp.as_ref(), now)
+}
+
+/// The number at `pointer`. Kubernetes leaves out a count of 0.
+fn count_at(object: &Value, pointer: &str) -> i32 {
+    let count = object.pointer(pointer).and_then(Value::as_i64);
+    count.and_then(|count| i32::try_from(count).ok()).unwrap_or_default()
+}
+
+/// The `matchLabels` of a workload as a label selector: `a=b,c=d`.
+fn label_selector(object: &Value) -> Option<String> {
+    let mut requirements = Vec::new();
+    for (key, value) in object.pointer("/spec/selector/matchLabels")?.as_object()? {
+        if let Some(value) = value.as_str() {
+            requirements.push(format!("{key}={value}"));
+        }
+    }
+    Some(requirements.join(","))
+}
+
+/// The message of the condition `name` of a workload, if it has this `status`.
+fn condition_message(object: &Value, name: &str, status: &str) -> Option<String> {
+    for condition in object.pointer("/status/conditions")?.as_array()? {
+        let field = |field: &str| condition.get(field).and_then(Value::as_str);
+        if field("type") == Some(name) && field("status") == Some(status) {
+            return field("message").map(str::to_owned);
+        }
+    }
+    None
 }
