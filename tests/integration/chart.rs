@@ -77,7 +77,7 @@ fn of_kind<'a>(objects: &'a [Value], kind: &str) -> &'a Value {
 fn installed(values: &Value, namespace: &str, config: Option<&str>) -> Vec<Value> {
     let ValuesKeyCheck = reading::read(values).unwrap();
     let values: Values = reading::read(values).unwrap();
-    let config = config.or_else(|| values.chart.text("configFile"));
+    let config = config.or_else(|| values.chart.non_empty_string("configFile"));
     let config = config
         .map(|text| ConfigFile::read("the file", text).unwrap())
         .unwrap_or_default();

@@ -120,7 +120,7 @@ fn objects(contents: Vec<Value>) -> Result<Vec<InstallObject>, String> {
     let mut objects = Vec::new();
     for content in contents {
         let text = |key: &str| content.get(key).and_then(Value::as_str).unwrap_or_default();
-        let Some(kind) = InstallKind::of(text("apiVersion"), text("kind")) else {
+        let Some(kind) = InstallKind::from_version_and_kind(text("apiVersion"), text("kind")) else {
             return Err(format!("unexpected kind {}", text("kind")));
         };
         let step = match kind {

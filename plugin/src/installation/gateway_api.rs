@@ -180,7 +180,8 @@ fn objects_in(file: &SourceFile) -> Result<Vec<InstallObject>, Failure> {
             InstallKind::ValidatingAdmissionPolicy,
             InstallKind::ValidatingAdmissionPolicyBinding,
         ];
-        let kind = InstallKind::of(text("apiVersion"), text("kind")).filter(|kind| allowed.contains(kind));
+        let kind =
+            InstallKind::from_version_and_kind(text("apiVersion"), text("kind")).filter(|kind| allowed.contains(kind));
         let Some(kind) = kind else {
             return Err(bad(format!(
                 "`{}` `{}` is not part of the Gateway API CRDs, so nothing in the file was applied",

@@ -57,7 +57,7 @@ pub fn read(
         }
         None => Values::default(),
     };
-    if let (None, Some(text)) = (&config, values.chart.text("configFile")) {
+    if let (None, Some(text)) = (&config, values.chart.non_empty_string("configFile")) {
         config = Some(ConfigFile::read("configFile", text).map_err(|findings| invalid_configuration(&findings))?);
     }
     // Errors depend on the configuration in the cluster, so `options` reports them.
@@ -86,7 +86,7 @@ pub fn read(
 /// When `--namespace` names another one.
 pub fn in_namespace(settings: &InstallFlags, input: &InstallInput) -> Result<InstallFlags, Failure> {
     let flag = settings.namespace.as_str();
-    let namespace = input.values.chart.text("namespaceOverride").unwrap_or(flag);
+    let namespace = input.values.chart.non_empty_string("namespaceOverride").unwrap_or(flag);
     if flag != namespace && flag != DEFAULT_CONTROLLER_NAMESPACE {
         let message = format!("--namespace is {flag}, but namespaceOverride in the values is {namespace}");
         return Err(Failure::usage(message).hint("remove one of them"));
@@ -461,7 +461,7 @@ mod tests {
             (values.replicas(), values.image().as_str()),
             (2, "r.example/packaged:v0.1.0")
         );
-        assert_eq!(values.chart.text("nameOverride"), Some("edge"));
+        assert_eq!(values.chart.non_empty_string("nameOverride"), Some("edge"));
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::{CONFIG_MAP, NAME, labels};
 pub const API_PORT: u16 = 19010;
 
 /// The port of the topology webhook.
-const WEBHOOK: (&str, u16) = ("webhook", 9443);
+const WEBHOOK_PORT: u16 = 9443;
 
 /// The environment variable with the cluster's DNS domain.
 pub const CLUSTER_DOMAIN: &str = "KUBERNETES_CLUSTER_DOMAIN";
@@ -26,11 +26,13 @@ const CONFIG_HASH: &str = "kubectl-gateway/config-hash";
 
 /// The ports of the Service. The plugin's API and the webhook are added unless the values list them.
 fn ports(options: &InstallOptions, values: &ResolvedValues) -> Vec<Value> {
+    let mut required = vec![("api", API_PORT)];
+    if options.config.topology_injector() {
+        required.push(("webhook", WEBHOOK_PORT));
+    }
+
     let mut ports = values.list("deployment.ports");
-    for (name, port) in [("api", API_PORT)]
-        .into_iter()
-        .chain(options.config.topology_injector().then_some(WEBHOOK))
-    {
+    for (name, port) in required {
         if !has_item_named(&ports, name) {
             ports.push(json!({ "name": name, "port": port, "targetPort": port }));
         }
@@ -69,11 +71,16 @@ pub(super) fn service(options: &InstallOptions) -> InstallObject {
 pub(super) fn deployment(options: &InstallOptions) -> InstallObject {
     let values = options.values.resolved();
     let stored_values = serde_json::to_string(&options.values.to_stored()).unwrap_or_default();
+    let annotations = union([
+        values.get("deployment.annotations"),
+        json!({ VALUES_ANNOTATION: stored_values }),
+    ]);
     let hash = format!("{:016x}", xxh3_64(options.config.text.as_bytes()));
     // By default, a new agent is ready before an old one stops, so that proxies can always connect.
     let rolling = json!({ "type": "RollingUpdate", "rollingUpdate": { "maxUnavailable": 0, "maxSurge": 1 } });
+
     let mut content = json!({
-        "metadata": metadata(options, union([values.get("deployment.annotations"), json!({ VALUES_ANNOTATION: stored_values })])),
+        "metadata": metadata(options, annotations),
         "spec": {
             "strategy": non_empty_or(values.get("deployment.envoyGateway.strategy"), rolling),
             "selector": { "matchLabels": labels::selector(options) },
@@ -93,16 +100,6 @@ pub(super) fn deployment(options: &InstallOptions) -> InstallObject {
 }
 
 fn pod(options: &InstallOptions, values: &ResolvedValues) -> Value {
-    let cache = non_empty_or(
-        values.get("deployment.envoyGateway.wasmCacheVolume"),
-        json!({ "emptyDir": {} }),
-    );
-    let mut volumes = vec![
-        json!({ "name": "envoy-gateway-config", "configMap": { "name": CONFIG_MAP, "defaultMode": 420 } }),
-        json!({ "name": "certs", "secret": { "secretName": NAME } }),
-        union([cache, json!({ "name": "wasm-cache" })]),
-    ];
-    volumes.extend(values.list("deployment.pod.extraVolumes"));
     let mut containers = vec![agent_container(options, values)];
     containers.extend(values.list("deployment.pod.extraContainers"));
     let mut pod = json!({
@@ -110,8 +107,9 @@ fn pod(options: &InstallOptions, values: &ResolvedValues) -> Value {
         "serviceAccountName": NAME,
         "terminationGracePeriodSeconds": 10,
         "containers": containers,
-        "volumes": volumes,
+        "volumes": volumes(values),
     });
+
     set_security_context(options, values.get("deployment.pod.securityContext"), &mut pod);
     set_scheduling_and_pull_secrets(options, values, "deployment.pod", &mut pod);
     if options.values.has_multiple_replicas() {
@@ -132,84 +130,101 @@ fn pod(options: &InstallOptions, values: &ResolvedValues) -> Value {
     pod
 }
 
-/// The agent's container.
-fn agent_container(options: &InstallOptions, values: &ResolvedValues) -> Value {
-    let container_port = |port: &Value| {
-        let number = port
-            .get("targetPort")
-            .filter(|target| target.is_number())
-            .or_else(|| port.get("port"));
-        let protocol = non_empty_or(port.get("protocol").cloned().unwrap_or_default(), json!("TCP"));
-        json!({ "name": port.get("name"), "containerPort": number, "protocol": protocol })
-    };
-    let mut args = vec![
-        "server".to_owned(),
-        "--config-path=/config/envoy-gateway.yaml".to_owned(),
+fn volumes(values: &ResolvedValues) -> Vec<Value> {
+    let wasm_cache = non_empty_or(
+        values.get("deployment.envoyGateway.wasmCacheVolume"),
+        json!({ "emptyDir": {} }),
+    );
+    let mut volumes = vec![
+        json!({ "name": "envoy-gateway-config", "configMap": { "name": CONFIG_MAP, "defaultMode": 420 } }),
+        json!({ "name": "certs", "secret": { "secretName": NAME } }),
+        union([wasm_cache, json!({ "name": "wasm-cache" })]),
     ];
-    args.extend(options.values.extra_args.iter().cloned());
+    volumes.extend(values.list("deployment.pod.extraVolumes"));
+    volumes
+}
+
+fn volume_mounts(values: &ResolvedValues) -> Vec<Value> {
     let mut mounts = vec![
         json!({ "name": "envoy-gateway-config", "mountPath": "/config", "readOnly": true }),
         json!({ "name": "certs", "mountPath": "/certs", "readOnly": true }),
         json!({ "name": "wasm-cache", "mountPath": "/var/lib/eg/wasm" }),
     ];
     mounts.extend(values.list("deployment.pod.extraVolumeMounts"));
-    let mut agent = container(
-        options,
-        NAME,
-        json!(args),
-        values.list("deployment.envoyGateway.extraEnv"),
-    );
-    put(
-        &mut agent,
-        "ports",
-        ports(options, values).iter().map(container_port).collect(),
-    );
-    put(&mut agent, "volumeMounts", json!(mounts));
+    mounts
+}
+
+/// The agent's container.
+fn agent_container(options: &InstallOptions, values: &ResolvedValues) -> Value {
+    let mut args = vec![
+        "server".to_owned(),
+        "--config-path=/config/envoy-gateway.yaml".to_owned(),
+    ];
+    args.extend(options.values.extra_args.iter().cloned());
+    let extra_env = values.list("deployment.envoyGateway.extraEnv");
+    let mut agent = container(options, NAME, json!(args), extra_env);
+
+    let container_ports = ports(options, values).iter().map(container_port).collect();
+    put(&mut agent, "ports", container_ports);
+    put(&mut agent, "volumeMounts", json!(volume_mounts(values)));
+
     let copied = ["startupProbe", "livenessProbe", "readinessProbe", "resources"];
     values.copy("deployment.envoyGateway", &copied, &mut agent);
-    set_security_context(
-        options,
-        values.get("deployment.envoyGateway.securityContext"),
-        &mut agent,
-    );
+    let security_context = values.get("deployment.envoyGateway.securityContext");
+    set_security_context(options, security_context, &mut agent);
     agent
+}
+
+/// The container's port behind a port of the Service.
+fn container_port(service_port: &Value) -> Value {
+    let number = match service_port.get("targetPort") {
+        Some(target) if target.is_number() => Some(target),
+        _ => service_port.get("port"),
+    };
+    let protocol = non_empty_or(service_port.get("protocol").cloned().unwrap_or_default(), json!("TCP"));
+    json!({ "name": service_port.get("name"), "containerPort": number, "protocol": protocol })
 }
 
 /// A container with the agent's image. A variable in `extra_env` replaces a built-in one.
 pub(super) fn container(options: &InstallOptions, name: &str, args: Value, extra_env: Vec<Value>) -> Value {
+    let mut env = Vec::new();
+    for (variable, source) in built_in_variables(options) {
+        if !has_item_named(&extra_env, variable) {
+            env.push(union([json!({ "name": variable }), source]));
+        }
+    }
+    env.extend(extra_env);
+
+    let mut container = json!({ "name": name, "image": options.values.image(), "args": args, "env": env });
+    put_unless_empty(&mut container, "imagePullPolicy", image_pull_policy(options));
+    container
+}
+
+/// The name of each environment variable that the agent needs, with its `value` or `valueFrom`.
+fn built_in_variables(options: &InstallOptions) -> [(&'static str, Value); 4] {
     let field = |path: &str| json!({ "valueFrom": { "fieldRef": { "apiVersion": "v1", "fieldPath": path } } });
-    let built_in = [
+    [
         ("ENVOY_GATEWAY_NAMESPACE", field("metadata.namespace")),
         (CLUSTER_DOMAIN, json!({ "value": options.values.cluster_domain() })),
         ("POD_NAME", field("metadata.name")),
         ("GATEWAY_AGENT_IMAGE", json!({ "value": options.values.image() })),
-    ];
-    let kept = built_in
-        .into_iter()
-        .filter(|(name, _)| !has_item_named(&extra_env, name));
-    let mut env: Vec<Value> = kept
-        .map(|(name, source)| union([json!({ "name": name }), source]))
-        .collect();
-    env.extend(extra_env);
-    let mut container = json!({ "name": name, "image": options.values.image(), "args": args, "env": env });
-    let policies = [
+    ]
+}
+
+fn image_pull_policy(options: &InstallOptions) -> Value {
+    let from_chart = options.values.chart.first_non_empty(&[
         "global.images.envoyGateway.pullPolicy",
         "deployment.envoyGateway.imagePullPolicy",
-    ];
-    let policy = non_empty_or(
-        json!(options.values.image_pull_policy),
-        options.values.chart.first_non_empty(&policies),
-    );
-    put_unless_empty(&mut container, "imagePullPolicy", policy);
-    container
+    ]);
+    non_empty_or(json!(options.values.image_pull_policy), from_chart)
 }
 
 /// Sets the security context of a pod or container, without user and group IDs if the platform assigns them.
 pub(super) fn set_security_context(options: &InstallOptions, mut context: Value, target: &mut Value) {
     if !options.config.file.runtime_flag(&RuntimeFlag::FixedUser) {
-        ["runAsUser", "runAsGroup", "fsGroup"]
-            .iter()
-            .for_each(|field| put(&mut context, field, Value::Null));
+        for field in ["runAsUser", "runAsGroup", "fsGroup"] {
+            put(&mut context, field, Value::Null);
+        }
     }
     put_unless_empty(target, "securityContext", context);
 }
@@ -222,18 +237,19 @@ pub(super) fn set_scheduling_and_pull_secrets(
     pod: &mut Value,
 ) {
     values.copy(section, &["nodeSelector", "tolerations", "affinity"], pod);
-    let own = options
+
+    let from_own_key = options
         .values
         .image_pull_secrets
         .iter()
         .map(|name| json!({ "name": name }))
         .collect();
-    let others = options.values.chart.first_non_empty(&[
+    let from_chart = options.values.chart.first_non_empty(&[
         "global.imagePullSecrets",
         "deployment.envoyGateway.imagePullSecrets",
         "global.images.envoyGateway.pullSecrets",
     ]);
-    put_unless_empty(pod, "imagePullSecrets", non_empty_or(own, others));
+    put_unless_empty(pod, "imagePullSecrets", non_empty_or(from_own_key, from_chart));
 }
 
 /// `value`, or `default` if it is empty.

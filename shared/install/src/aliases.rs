@@ -99,6 +99,22 @@ impl configuration::ConfigFile {
 }
 
 #[doc(hidden)]
+impl chart::ChartValues {
+    #[deprecated]
+    pub fn text(&self, path: &str) -> Option<&str> {
+        self.non_empty_string(path)
+    }
+}
+
+#[doc(hidden)]
+impl InstallKind {
+    #[deprecated]
+    pub fn of(api_version: &str, kind: &str) -> Option<Self> {
+        Self::from_version_and_kind(api_version, kind)
+    }
+}
+
+#[doc(hidden)]
 impl InstallObject {
     #[deprecated]
     pub fn place(&self) -> String {

@@ -1,9 +1,9 @@
 //! The certgen Job, which generates certificates and keys once.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use x509_parser::pem::parse_x509_pem;
 
-use super::chart::{put, put_unless_empty, union};
+use super::chart::{ResolvedValues, put, put_unless_empty, union};
 use super::object::{InstallKind, InstallObject, InstallStep};
 use super::options::InstallOptions;
 use super::{agent, labels};
@@ -16,25 +16,6 @@ pub(super) fn name(options: &InstallOptions) -> String {
 /// The Job. It leaves existing certificates and keys unchanged.
 pub(super) fn job(options: &InstallOptions) -> InstallObject {
     let values = options.values.resolved();
-    let mut args = vec![json!("certgen")];
-    args.extend(values.list("certgen.job.args"));
-    let without_webhook = json!("--disable-topology-injector");
-    if !options.config.topology_injector() && !args.contains(&without_webhook) {
-        args.push(without_webhook);
-    }
-    let mut container = agent::container(options, "envoy-gateway-certgen", json!(args), Vec::new());
-    // A renamed copy of Envoy Gateway's image has no such binary, so it fails before the Deployment changes.
-    put(&mut container, "command", json!(["gateway-agent"]));
-    values.copy("certgen.job", &["resources"], &mut container);
-    agent::set_security_context(options, values.get("certgen.job.securityContext"), &mut container);
-    let mut pod = json!({
-        "automountServiceAccountToken": true,
-        "serviceAccountName": name(options),
-        "restartPolicy": "Never",
-        "containers": [container],
-    });
-    agent::set_security_context(options, values.get("certgen.job.pod.securityContext"), &mut pod);
-    agent::set_scheduling_and_pull_secrets(options, &values, "certgen.job", &mut pod);
     let pod_labels = union([json!({ "app": "certgen" }), values.get("certgen.job.pod.labels")]);
     let mut job = json!({
         "metadata": labels::metadata(options, &name(options)),
@@ -42,9 +23,10 @@ pub(super) fn job(options: &InstallOptions) -> InstallObject {
             "backoffLimit": 1,
             "completions": 1,
             "parallelism": 1,
-            "template": { "metadata": { "labels": pod_labels }, "spec": pod },
+            "template": { "metadata": { "labels": pod_labels }, "spec": pod(options, &values) },
         },
     });
+
     put_unless_empty(&mut job, "metadata.annotations", values.get("certgen.job.annotations"));
     put_unless_empty(
         &mut job,
@@ -57,6 +39,34 @@ pub(super) fn job(options: &InstallOptions) -> InstallObject {
         values.get("certgen.job.ttlSecondsAfterFinished"),
     );
     InstallObject::new(InstallStep::Certificates, InstallKind::Job, job)
+}
+
+fn pod(options: &InstallOptions, values: &ResolvedValues) -> Value {
+    let mut pod = json!({
+        "automountServiceAccountToken": true,
+        "serviceAccountName": name(options),
+        "restartPolicy": "Never",
+        "containers": [container(options, values)],
+    });
+    agent::set_security_context(options, values.get("certgen.job.pod.securityContext"), &mut pod);
+    agent::set_scheduling_and_pull_secrets(options, values, "certgen.job", &mut pod);
+    pod
+}
+
+fn container(options: &InstallOptions, values: &ResolvedValues) -> Value {
+    let mut args = vec![json!("certgen")];
+    args.extend(values.list("certgen.job.args"));
+    let without_webhook = json!("--disable-topology-injector");
+    if !options.config.topology_injector() && !args.contains(&without_webhook) {
+        args.push(without_webhook);
+    }
+
+    let mut container = agent::container(options, "envoy-gateway-certgen", json!(args), Vec::new());
+    // A renamed copy of Envoy Gateway's image has no such binary, so it fails before the Deployment changes.
+    put(&mut container, "command", json!(["gateway-agent"]));
+    values.copy("certgen.job", &["resources"], &mut container);
+    agent::set_security_context(options, values.get("certgen.job.securityContext"), &mut container);
+    container
 }
 
 /// When a certificate expires.

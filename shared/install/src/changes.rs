@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 /// One field that differs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,30 +51,9 @@ pub fn changes(before: &Value, after: &Value) -> Vec<FieldChange> {
 fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<FieldChange>) {
     match (before, after) {
         (before, after) if before == after => {}
-        (Value::Object(old), Value::Object(new)) => {
-            let keys = old.keys().chain(new.keys().filter(|key| !old.contains_key(*key)));
-            for key in keys.filter(|key| is_compared(path, key)) {
-                let path = if path.is_empty() {
-                    key.clone()
-                } else {
-                    format!("{path}.{key}")
-                };
-                compare(
-                    &path,
-                    old.get(key).unwrap_or(&Value::Null),
-                    new.get(key).unwrap_or(&Value::Null),
-                    found,
-                );
-            }
-        }
+        (Value::Object(old), Value::Object(new)) => compare_fields(path, old, new, found),
         (Value::Array(old), Value::Array(new)) if all_have_names(old) && all_have_names(new) => {
-            let mut was = by_name(old);
-            let mut will = by_name(new);
-            // A repeated name was already removed from both maps, so it yields no change.
-            for name in old.iter().chain(new).filter_map(name) {
-                let [old, new] = [&mut was, &mut will].map(|items| items.remove(name).unwrap_or(&Value::Null));
-                compare(&format!("{path}[{name}]"), old, new, found);
-            }
+            compare_items_by_name(path, old, new, found);
         }
         (Value::Array(old), Value::Array(new)) if old.len() == new.len() && new.iter().all(Value::is_object) => {
             for (index, (old, new)) in old.iter().zip(new).enumerate() {
@@ -92,6 +71,35 @@ fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<FieldChang
                 in_crd_description: is_crd_description(path),
             });
         }
+    }
+}
+
+/// Compares the fields of `old`, and then those that only `new` has.
+fn compare_fields(path: &str, old: &Map<String, Value>, new: &Map<String, Value>, found: &mut Vec<FieldChange>) {
+    let added_keys = new.keys().filter(|key| !old.contains_key(*key));
+    for key in old.keys().chain(added_keys) {
+        if !is_compared(path, key) {
+            continue;
+        }
+        let field_path = if path.is_empty() {
+            key.clone()
+        } else {
+            format!("{path}.{key}")
+        };
+        let before = old.get(key).unwrap_or(&Value::Null);
+        let after = new.get(key).unwrap_or(&Value::Null);
+        compare(&field_path, before, after, found);
+    }
+}
+
+fn compare_items_by_name(path: &str, old: &[Value], new: &[Value], found: &mut Vec<FieldChange>) {
+    let mut old_items = by_name(old);
+    let mut new_items = by_name(new);
+    // A repeated name was already removed from both maps, so it yields no change.
+    for name in old.iter().chain(new).filter_map(name) {
+        let before = old_items.remove(name).unwrap_or(&Value::Null);
+        let after = new_items.remove(name).unwrap_or(&Value::Null);
+        compare(&format!("{path}[{name}]"), before, after, found);
     }
 }
 
@@ -205,8 +213,8 @@ mod tests {
         );
         let mut others: Vec<String> = changes(&before, &after)
             .into_iter()
-            .filter(|it| !it.is_description())
-            .map(|it| it.path)
+            .filter(|change| !change.is_description())
+            .map(|change| change.path)
             .collect();
         others.sort();
         let wanted = [

@@ -72,21 +72,23 @@ impl ConfigFile {
     /// # Errors
     /// The findings of the result, if it is invalid.
     pub fn with_values(self, values: &Values) -> Result<Self, Vec<ManifestFinding>> {
-        let injector = values
-            .chart
-            .flag("topologyInjector.enabled")
-            .filter(|it| *it != self.topology_injector());
+        let has_injector = self.topology_injector();
         let edited = self.edited(|document| {
-            if let Some(enabled) = injector {
+            if let Some(enabled) = values.chart.flag("topologyInjector.enabled")
+                && enabled != has_injector
+            {
                 chart::put(
                     document,
                     "provider.kubernetes.proxyTopologyInjector.disabled",
                     json!(!enabled),
                 );
             }
-            if let Some(settings) = values.chart.get("config.envoyGateway").filter(|it| it.is_object()) {
+            if let Some(settings) = values.chart.get("config.envoyGateway")
+                && settings.is_object()
+            {
                 json_patch::merge(document, settings);
             }
+            // An image setting in the file takes precedence over the values.
             for (path, value) in images::in_configuration(&values.chart, document) {
                 if chart::find(document, &path).is_none() {
                     chart::put(document, &path, value);
@@ -101,9 +103,11 @@ impl ConfigFile {
     /// # Errors
     /// The findings of the result, if it is invalid.
     pub fn or_behavior(self, behavior: Option<Behavior>) -> Result<Self, Vec<ManifestFinding>> {
-        match behavior.filter(|_| self.file.behavior.is_none()) {
-            Some(behavior) => self.edited(|document| chart::put(document, "behavior", json!(behavior))),
-            None => Ok(self),
+        match behavior {
+            Some(behavior) if self.file.behavior.is_none() => {
+                self.edited(|document| chart::put(document, "behavior", json!(behavior)))
+            }
+            _ => Ok(self),
         }
     }
 
@@ -128,12 +132,9 @@ impl ConfigFile {
     pub fn without_images(self, before: &ChartValues, after: &ChartValues) -> Result<Self, Vec<ManifestFinding>> {
         self.edited(|document| {
             let wanted = images::in_configuration(after, document);
-            for field in images::in_configuration(before, document)
-                .iter()
-                .filter(|field| !wanted.contains(field))
-            {
-                let (path, value) = field;
-                if chart::find(document, path) == Some(value) {
+            for field in images::in_configuration(before, document) {
+                let (path, value) = &field;
+                if !wanted.contains(&field) && chart::find(document, path) == Some(value) {
                     chart::put(document, path, serde_json::Value::Null);
                 }
             }
@@ -142,12 +143,14 @@ impl ConfigFile {
 
     /// The file after `edit`. The text stays as written if that changes nothing.
     fn edited(self, edit: impl FnOnce(&mut serde_json::Value)) -> Result<Self, Vec<ManifestFinding>> {
-        let before: serde_json::Value = decode::plain("the configuration", &self.text).map_err(|it| vec![it])?;
+        let before: serde_json::Value =
+            decode::plain("the configuration", &self.text).map_err(|finding| vec![finding])?;
         let mut document = before.clone();
         edit(&mut document);
         if document == before {
             return Ok(self);
         }
+
         // A provider requires a `type`.
         for (settings, kind) in [
             ("provider", "provider.type"),
@@ -169,63 +172,22 @@ impl ConfigFile {
     pub fn with_own_keys(self, values: &Values) -> Self {
         let mut document: Value = serde_yaml::from_str(&self.text).unwrap_or_default();
         let before = document.clone();
-        if let Some(mode) = values
-            .namespace_mode
-            .filter(|mode| self.deploy_mode() != (*mode).into())
-        {
-            let mode = KubernetesDeployModeType::from(mode).to_string();
-            put(
-                &mut document,
-                &["provider", "kubernetes", "deploy", "type"],
-                Value::String(mode),
-            );
+        if let Some(mode) = values.namespace_mode {
+            self.write_deploy_mode(&mut document, mode.into());
         }
-        if let Some(namespaces) = &values.watch_namespaces
-            && namespaces != self.file.watched_namespaces()
-        {
-            if namespaces.is_empty() {
-                remove(&mut document, &["provider", "kubernetes"], "watch");
-            } else {
-                let names = namespaces.iter().cloned().map(Value::String).collect();
-                put(
-                    &mut document,
-                    &["provider", "kubernetes", "watch", "type"],
-                    Value::String("Namespaces".into()),
-                );
-                put(
-                    &mut document,
-                    &["provider", "kubernetes", "watch", "namespaces"],
-                    Value::Sequence(names),
-                );
-            }
+        if let Some(namespaces) = &values.watch_namespaces {
+            self.write_watched_namespaces(&mut document, namespaces);
         }
-        let flag = RuntimeFlag::FixedUser;
-        if let Some(fixed) = values
-            .fixed_user
-            .filter(|fixed| *fixed != self.file.runtime_flag(&flag))
-        {
-            let others = self
-                .file
-                .runtime_flags
-                .iter()
-                .flat_map(|flags| &flags.disabled)
-                .filter(|it| **it != flag);
-            let disabled = others
-                .chain((!fixed).then_some(&flag))
-                .map(|it| Value::String(it.to_string()));
-            put(
-                &mut document,
-                &["runtimeFlags", "disabled"],
-                Value::Sequence(disabled.collect()),
-            );
+        if let Some(is_fixed) = values.fixed_user {
+            self.write_fixed_user(&mut document, is_fixed);
         }
         if document == before {
             return self;
         }
+
         // `provider` requires a `type`.
-        if document
-            .get("provider")
-            .is_some_and(|provider| provider.get("type").is_none())
+        if let Some(provider) = document.get("provider")
+            && provider.get("type").is_none()
         {
             put(&mut document, &["provider", "type"], Value::String("Kubernetes".into()));
         }
@@ -233,6 +195,57 @@ impl ConfigFile {
             return self;
         };
         Self::read("the configuration", &text).unwrap_or(self)
+    }
+
+    /// Sets the deploy mode in `document`, unless this file already has that mode.
+    fn write_deploy_mode(&self, document: &mut Value, mode: KubernetesDeployModeType) {
+        if mode != self.deploy_mode() {
+            put(
+                document,
+                &["provider", "kubernetes", "deploy", "type"],
+                Value::String(mode.to_string()),
+            );
+        }
+    }
+
+    /// Sets the watched namespaces in `document`, unless this file already has them. An empty list means all.
+    fn write_watched_namespaces(&self, document: &mut Value, namespaces: &[String]) {
+        if namespaces == self.file.watched_namespaces() {
+            return;
+        }
+        if namespaces.is_empty() {
+            remove(document, &["provider", "kubernetes"], "watch");
+            return;
+        }
+        let names = namespaces.iter().cloned().map(Value::String).collect();
+        put(
+            document,
+            &["provider", "kubernetes", "watch", "type"],
+            Value::String("Namespaces".into()),
+        );
+        put(
+            document,
+            &["provider", "kubernetes", "watch", "namespaces"],
+            Value::Sequence(names),
+        );
+    }
+
+    /// Turns the runtime flag `FixedUser` on or off in `document`, unless this file already has that setting.
+    fn write_fixed_user(&self, document: &mut Value, is_fixed: bool) {
+        let fixed_user = RuntimeFlag::FixedUser;
+        if is_fixed == self.file.runtime_flag(&fixed_user) {
+            return;
+        }
+
+        let mut disabled = Vec::new();
+        if let Some(flags) = &self.file.runtime_flags {
+            disabled.extend(flags.disabled.iter().filter(|flag| **flag != fixed_user));
+        }
+        if !is_fixed {
+            disabled.push(&fixed_user);
+        }
+        let names = disabled.iter().map(|flag| Value::String(flag.to_string())).collect();
+        put(document, &["runtimeFlags", "disabled"], Value::Sequence(names));
     }
 
     /// Whether the topology injector, which gives proxies their zone, is enabled.

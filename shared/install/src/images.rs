@@ -17,10 +17,10 @@ pub(crate) const REFERENCE: &str = "global.images.envoyGateway.image";
 
 /// The key and the image that it names for the agent.
 pub(crate) fn agent_image(chart: &ChartValues) -> Option<(&'static str, String)> {
-    match (chart.text(REPOSITORY), chart.text(TAG)) {
+    match (chart.non_empty_string(REPOSITORY), chart.non_empty_string(TAG)) {
         (Some(repository), Some(tag)) => Some((REPOSITORY, format!("{repository}:{tag}"))),
         (Some(repository), None) => Some((REPOSITORY, repository.to_owned())),
-        (None, _) => Some((REFERENCE, chart.text(REFERENCE)?.to_owned())),
+        (None, _) => Some((REFERENCE, chart.non_empty_string(REFERENCE)?.to_owned())),
     }
 }
 
@@ -28,16 +28,17 @@ pub(crate) fn agent_image(chart: &ChartValues) -> Option<(&'static str, String)>
 /// default's tag.
 pub(crate) fn resolved(chart: &ChartValues, image: Option<&str>, default: &str) -> String {
     let mut image = image.unwrap_or(default).to_owned();
-    if !image.rsplit('/').next().is_some_and(|name| name.contains(':')) {
-        image = format!("{image}:{}", default.rsplit(':').next().unwrap_or_default());
+    let has_tag_or_digest = image.rsplit('/').next().is_some_and(|name| name.contains(':'));
+    if !has_tag_or_digest {
+        let default_tag = default.rsplit(':').next().unwrap_or_default();
+        image = format!("{image}:{default_tag}");
     }
-    match chart.text("global.imageRegistry") {
-        Some(registry) => format!(
-            "{registry}/{}",
-            image.split_once('/').map_or(image.as_str(), |(_, path)| path)
-        ),
-        None => image,
-    }
+
+    let Some(registry) = chart.non_empty_string("global.imageRegistry") else {
+        return image;
+    };
+    let without_registry = image.split_once('/').map_or(image.as_str(), |(_, path)| path);
+    format!("{registry}/{without_registry}")
 }
 
 /// Whether an image is Envoy Gateway's controller, in any registry.
@@ -47,56 +48,80 @@ pub(crate) fn is_envoy_gateway_image(image: &str) -> bool {
     matches!(name, Some("gateway" | "gateway-dev")) && segments.next() == Some("envoyproxy")
 }
 
+/// A workload that the agent creates, and whose image the chart's keys can set.
+struct Workload<'a> {
+    /// Its key below `global.images`.
+    images_key: &'a str,
+    /// The dotted path of its settings in the configuration.
+    path: &'a str,
+    container: &'a str,
+    default_image: &'a str,
+}
+
 /// The fields of the configuration `document` that `global` provides defaults for, by dotted path.
 pub(crate) fn in_configuration(chart: &ChartValues, document: &Value) -> Vec<(String, Value)> {
-    let kubernetes = "envoyProxy.provider.kubernetes";
-    let is_daemon_set = find(document, &format!("{kubernetes}.envoyDaemonSet")).is_some_and(Value::is_object);
-    let proxies = format!(
-        "{kubernetes}.{}",
-        if is_daemon_set {
-            "envoyDaemonSet"
-        } else {
-            "envoyDeployment"
-        }
-    );
-    let mut fields = Vec::new();
-    for (entry, workload, container, default) in [
-        (
-            "ratelimit",
-            "provider.kubernetes.rateLimitDeployment",
-            RATE_LIMIT,
-            RATE_LIMIT_IMAGE,
-        ),
-        ("envoyProxy", proxies.as_str(), "envoy", ENVOY_PROXY_IMAGE),
-    ] {
-        let key = |name: &str| format!("global.images.{entry}.{name}");
-        let image = chart.text(&key("image"));
-        // As in Envoy Gateway's chart, the global registry and secrets apply to proxies only if their image is set.
-        let is_global = image.is_some() || container == RATE_LIMIT;
-        let is_set = image.is_some() || is_global && chart.text("global.imageRegistry").is_some();
-        if is_set && find(document, &format!("{workload}.container.imageRepository")).is_none() {
-            fields.push((
-                format!("{workload}.container.image"),
-                json!(resolved(chart, image, default)),
-            ));
-        }
-        let own = key("pullSecrets");
-        let secrets = if is_global {
-            chart.first_non_empty(&["global.imagePullSecrets", &own])
-        } else {
-            chart.first_non_empty(&[&own])
-        };
-        fields.push((format!("{workload}.pod.imagePullSecrets"), secrets));
-        // The configuration has no field for the pull policy, which is IfNotPresent.
-        if let Some(policy) = chart
-            .text(&key("pullPolicy"))
-            .filter(|policy| *policy != "IfNotPresent")
-        {
-            let pod = json!({ "containers": [{ "name": container, "imagePullPolicy": policy }] });
-            let patch = json!({ "type": "StrategicMerge", "value": { "spec": { "template": { "spec": pod } } } });
-            fields.push((format!("{workload}.patch"), patch));
-        }
-    }
+    const DAEMON_SET: &str = "envoyProxy.provider.kubernetes.envoyDaemonSet";
+    const DEPLOYMENT: &str = "envoyProxy.provider.kubernetes.envoyDeployment";
+    let is_daemon_set = find(document, DAEMON_SET).is_some_and(Value::is_object);
+
+    let rate_limit = Workload {
+        images_key: "ratelimit",
+        path: "provider.kubernetes.rateLimitDeployment",
+        container: RATE_LIMIT,
+        default_image: RATE_LIMIT_IMAGE,
+    };
+    let proxies = Workload {
+        images_key: "envoyProxy",
+        path: if is_daemon_set { DAEMON_SET } else { DEPLOYMENT },
+        container: "envoy",
+        default_image: ENVOY_PROXY_IMAGE,
+    };
+
+    let mut fields = workload_fields(&rate_limit, chart, document);
+    fields.extend(workload_fields(&proxies, chart, document));
     fields.retain(|(_, value)| !is_empty(value));
+    fields
+}
+
+/// The fields for the image, the pull secrets and the pull policy of `workload`.
+fn workload_fields(workload: &Workload<'_>, chart: &ChartValues, document: &Value) -> Vec<(String, Value)> {
+    let Workload {
+        images_key,
+        path,
+        container,
+        default_image,
+    } = *workload;
+    let key = |name: &str| format!("global.images.{images_key}.{name}");
+    let mut fields = Vec::new();
+
+    let image = chart.non_empty_string(&key("image"));
+    // As in Envoy Gateway's chart, the global registry and secrets apply to proxies only if their image is set.
+    let uses_global_keys = image.is_some() || container == RATE_LIMIT;
+    let changes_image =
+        image.is_some() || (uses_global_keys && chart.non_empty_string("global.imageRegistry").is_some());
+    let has_repository = find(document, &format!("{path}.container.imageRepository")).is_some();
+    if changes_image && !has_repository {
+        fields.push((
+            format!("{path}.container.image"),
+            json!(resolved(chart, image, default_image)),
+        ));
+    }
+
+    let secrets_key = key("pullSecrets");
+    let secrets = if uses_global_keys {
+        chart.first_non_empty(&["global.imagePullSecrets", &secrets_key])
+    } else {
+        chart.first_non_empty(&[&secrets_key])
+    };
+    fields.push((format!("{path}.pod.imagePullSecrets"), secrets));
+
+    // The configuration has no field for the pull policy, which is IfNotPresent.
+    if let Some(policy) = chart.non_empty_string(&key("pullPolicy"))
+        && policy != "IfNotPresent"
+    {
+        let pod = json!({ "containers": [{ "name": container, "imagePullPolicy": policy }] });
+        let patch = json!({ "type": "StrategicMerge", "value": { "spec": { "template": { "spec": pod } } } });
+        fields.push((format!("{path}.patch"), patch));
+    }
     fields
 }

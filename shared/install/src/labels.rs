@@ -49,7 +49,7 @@ pub(super) fn metadata(options: &InstallOptions, name: &str) -> Value {
 pub(super) fn full_name(options: &InstallOptions) -> String {
     let instance = &options.instance;
     let name = name(options);
-    match options.values.chart.text("fullnameOverride") {
+    match options.values.chart.non_empty_string("fullnameOverride") {
         Some(full_name) => shortened(full_name),
         None if instance.contains(name) => shortened(instance),
         None => shortened(&format!("{instance}-{name}")),
@@ -57,7 +57,7 @@ pub(super) fn full_name(options: &InstallOptions) -> String {
 }
 
 fn name(options: &InstallOptions) -> &str {
-    options.values.chart.text("nameOverride").unwrap_or(CHART)
+    options.values.chart.non_empty_string("nameOverride").unwrap_or(CHART)
 }
 
 /// At most 63 characters of a name, without a `-` at the end.

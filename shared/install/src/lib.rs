@@ -45,7 +45,9 @@ pub fn render(options: &InstallOptions) -> Vec<InstallObject> {
     if is_enabled("crds.enabled") {
         objects.extend(crd_objects(options));
     }
-    objects.extend(is_enabled("createNamespace").then(|| namespace(options)));
+    if is_enabled("createNamespace") {
+        objects.push(namespace(options));
+    }
     objects.extend(rbac::objects(options));
     objects.extend(topology_webhook::object(options));
     objects.push(certificates::job(options));
@@ -99,22 +101,25 @@ pub fn summary<'a>(objects: impl IntoIterator<Item = &'a InstallObject>) -> Stri
 
 /// Formats kinds and their counts as text.
 pub fn format_counts(counts: impl Iterator<Item = (InstallKind, usize)>) -> String {
-    let words = counts.map(|(kind, count)| {
-        let plural = match (count, kind.kind()) {
-            (1, name) => name.to_owned(),
-            (_, name) if name.ends_with('s') => format!("{name}es"),
-            (_, name) => match name.strip_suffix("cy") {
-                Some(stem) => format!("{stem}cies"),
-                None => format!("{name}s"),
-            },
-        };
-        format!("{count} {plural}")
-    });
-    words.collect::<Vec<_>>().join(", ")
+    let words: Vec<String> = counts.map(|(kind, count)| format_count(kind.kind(), count)).collect();
+    words.join(", ")
+}
+
+/// `count` with `name` in the singular or the plural.
+fn format_count(name: &str, count: usize) -> String {
+    if count == 1 {
+        format!("1 {name}")
+    } else if name.ends_with('s') {
+        format!("{count} {name}es")
+    } else if let Some(stem) = name.strip_suffix("cy") {
+        format!("{count} {stem}cies")
+    } else {
+        format!("{count} {name}s")
+    }
 }
 
 /// The string at `pointer` in `value`, or `""`.
-fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
+fn string_at<'a>(value: &'a Value, pointer: &str) -> &'a str {
     value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::text;
+use super::string_at;
 
 /// The steps of an installation, in order: each depends on the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -120,7 +120,7 @@ impl InstallKind {
     }
 
     /// The kind with this `apiVersion` and name.
-    pub fn of(api_version: &str, kind: &str) -> Option<Self> {
+    pub fn from_version_and_kind(api_version: &str, kind: &str) -> Option<Self> {
         Self::all().find(|known| known.kind() == kind && known.api_version() == api_version)
     }
 
@@ -198,10 +198,11 @@ impl InstallObject {
             object.extend(rest.into_iter().filter(|(key, _)| key != "apiVersion" && key != "kind"));
         }
         let content = Value::Object(object);
+
         let namespace = kind
             .is_namespaced()
-            .then(|| text(&content, "/metadata/namespace").to_owned());
-        let name = text(&content, "/metadata/name").to_owned();
+            .then(|| string_at(&content, "/metadata/namespace").to_owned());
+        let name = string_at(&content, "/metadata/name").to_owned();
         Self {
             step,
             kind,

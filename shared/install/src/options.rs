@@ -1,6 +1,10 @@
 //! The inputs of an installation.
 
+use std::collections::BTreeMap;
+
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_api::kubernetes::quantity::Quantity;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity as WrittenQuantity;
 
 use super::chart::is_empty;
 use super::configuration::ConfigFile;
@@ -42,112 +46,108 @@ impl InstallOptions {
             autoscaled,
         } = self;
         let mut faults = config.faults();
-        let mut fault = |field: &str, message: String| {
-            faults.push(Diagnostic::new(FieldPath::field(field), INVALID, message));
-        };
-        if (*autoscaled || values.has_autoscaler()) && values.replicas.is_some() {
-            fault(
-                "replicas",
-                "a HorizontalPodAutoscaler controls the agent's replicas: change it instead".to_owned(),
-            );
-        }
-        if values.replicas.is_some_and(|replicas| replicas < 1) {
-            fault(
-                "replicas",
-                format!("{} is not a valid number of replicas: use 1 or more", values.replicas()),
-            );
-        }
-        if values
-            .image
-            .as_deref()
-            .is_some_and(|image| image.is_empty() || image.contains(char::is_whitespace))
-        {
-            fault(
-                "image",
-                "is not a valid image reference, such as registry.example/gateway-agent:v1".to_owned(),
-            );
-        }
-        if let Some((key, image)) = images::agent_image(&values.chart).filter(|_| values.image.is_none())
-            && images::is_envoy_gateway_image(&image)
-        {
-            fault(
-                key,
-                format!("{image} is Envoy Gateway's image, not the agent's: pass --image, or remove the key"),
-            );
-        }
-        let limits = ["podDisruptionBudget.minAvailable", "podDisruptionBudget.maxUnavailable"];
-        if limits
-            .iter()
-            .all(|key| values.chart.get(key).is_some_and(|limit| !is_empty(limit)))
-        {
-            fault(
-                "podDisruptionBudget",
-                "has both minAvailable and maxUnavailable: set one of them to 0".to_owned(),
-            );
-        }
-        if let Some(policy) = &values.image_pull_policy
-            && !["Always", "IfNotPresent", "Never"].contains(&policy.as_str())
-        {
-            fault(
-                "imagePullPolicy",
-                format!("`{policy}` is not a valid pull policy: use Always, IfNotPresent or Never"),
-            );
-        }
-        if !is_dns_label(namespace) {
-            fault(
-                "namespace",
-                format!("`{namespace}` is not a valid namespace name: {LABEL_RULE}"),
-            );
-        }
+        check_replicas(values, *autoscaled, &mut faults);
+        check_image(values, &mut faults);
+        check_disruption_budget(values, &mut faults);
+        check_pull_policy(values, &mut faults);
+
+        check_namespace("namespace", namespace, &mut faults);
         if !is_dns_label(instance) {
-            fault("instance", format!("`{instance}` is not a valid name: {LABEL_RULE}"));
+            faults.push(invalid(
+                "instance",
+                format!("`{instance}` is not a valid name: {LABEL_RULE}"),
+            ));
         }
-        if let Some(class) = values
-            .gateway_class
-            .as_ref()
-            .filter(|class| !class.split('.').all(is_dns_label))
+        if let Some(class) = &values.gateway_class
+            && !class.split('.').all(is_dns_label)
         {
-            fault("gatewayClass", format!("`{class}` is not a valid name: {LABEL_RULE}"));
+            faults.push(invalid(
+                "gatewayClass",
+                format!("`{class}` is not a valid name: {LABEL_RULE}"),
+            ));
         }
-        for watched in config
-            .file
-            .watched_namespaces()
-            .iter()
-            .filter(|watched| !is_dns_label(watched))
-        {
-            fault(
-                "watchNamespaces",
-                format!("`{watched}` is not a valid namespace name: {LABEL_RULE}"),
-            );
+        for watched in config.file.watched_namespaces() {
+            check_namespace("watchNamespaces", watched, &mut faults);
         }
-        for (list, quantities) in [
-            (
-                "limits",
-                values
-                    .resources
-                    .as_ref()
-                    .and_then(|resources| resources.limits.as_ref()),
-            ),
-            (
-                "requests",
-                values
-                    .resources
-                    .as_ref()
-                    .and_then(|resources| resources.requests.as_ref()),
-            ),
-        ] {
-            for (resource, quantity) in quantities.into_iter().flatten() {
-                if gateway_api::kubernetes::quantity::Quantity(quantity.0.clone())
-                    .value()
-                    .is_none()
-                {
-                    let path = FieldPath::field(resource).within(list).within("resources");
-                    let message = format!("`{}` is not a valid quantity, such as 100m, 1 or 256Mi", quantity.0);
-                    faults.push(Diagnostic::new(path, INVALID, message));
-                }
-            }
+
+        if let Some(resources) = &values.resources {
+            check_quantities("limits", resources.limits.as_ref(), &mut faults);
+            check_quantities("requests", resources.requests.as_ref(), &mut faults);
         }
         faults
+    }
+}
+
+fn invalid(field: &str, message: impl Into<String>) -> Diagnostic {
+    Diagnostic::new(FieldPath::field(field), INVALID, message)
+}
+
+fn check_replicas(values: &Values, autoscaled: bool, faults: &mut Vec<Diagnostic>) {
+    let Some(replicas) = values.replicas else { return };
+    if autoscaled || values.has_autoscaler() {
+        let message = "a HorizontalPodAutoscaler controls the agent's replicas: change it instead";
+        faults.push(invalid("replicas", message));
+    }
+    if replicas < 1 {
+        let message = format!("{replicas} is not a valid number of replicas: use 1 or more");
+        faults.push(invalid("replicas", message));
+    }
+}
+
+/// Checks the own key `image`, or else the image that the chart's keys name.
+fn check_image(values: &Values, faults: &mut Vec<Diagnostic>) {
+    if let Some(image) = &values.image {
+        if image.is_empty() || image.contains(char::is_whitespace) {
+            let message = "is not a valid image reference, such as registry.example/gateway-agent:v1";
+            faults.push(invalid("image", message));
+        }
+    } else if let Some((key, image)) = images::agent_image(&values.chart)
+        && images::is_envoy_gateway_image(&image)
+    {
+        let message = format!("{image} is Envoy Gateway's image, not the agent's: pass --image, or remove the key");
+        faults.push(invalid(key, message));
+    }
+}
+
+fn check_disruption_budget(values: &Values, faults: &mut Vec<Diagnostic>) {
+    let is_set = |key: &str| values.chart.get(key).is_some_and(|limit| !is_empty(limit));
+    if is_set("podDisruptionBudget.minAvailable") && is_set("podDisruptionBudget.maxUnavailable") {
+        let message = "has both minAvailable and maxUnavailable: set one of them to 0";
+        faults.push(invalid("podDisruptionBudget", message));
+    }
+}
+
+fn check_pull_policy(values: &Values, faults: &mut Vec<Diagnostic>) {
+    if let Some(policy) = &values.image_pull_policy
+        && !["Always", "IfNotPresent", "Never"].contains(&policy.as_str())
+    {
+        let message = format!("`{policy}` is not a valid pull policy: use Always, IfNotPresent or Never");
+        faults.push(invalid("imagePullPolicy", message));
+    }
+}
+
+fn check_namespace(field: &str, name: &str, faults: &mut Vec<Diagnostic>) {
+    if !is_dns_label(name) {
+        faults.push(invalid(
+            field,
+            format!("`{name}` is not a valid namespace name: {LABEL_RULE}"),
+        ));
+    }
+}
+
+/// Checks the `quantities` of the field `list` of `resources`.
+fn check_quantities(
+    list: &'static str,
+    quantities: Option<&BTreeMap<String, WrittenQuantity>>,
+    faults: &mut Vec<Diagnostic>,
+) {
+    let Some(quantities) = quantities else { return };
+    for (resource, WrittenQuantity(text)) in quantities {
+        if Quantity(text.clone()).value().is_none() {
+            let path = FieldPath::field(resource).within(list).within("resources");
+            let message = format!("`{text}` is not a valid quantity, such as 100m, 1 or 256Mi");
+            faults.push(Diagnostic::new(path, INVALID, message));
+        }
     }
 }
 

@@ -10,11 +10,13 @@ use super::{NAME, labels};
 /// The PodDisruptionBudget. Unless the values set one, several agents get a budget of one unavailable pod.
 pub(super) fn disruption_budget(options: &InstallOptions) -> Option<InstallObject> {
     let values = options.values.resolved();
-    let limits = ["minAvailable", "maxUnavailable"].map(|name| values.get(&format!("podDisruptionBudget.{name}")));
+    let min_available = values.get("podDisruptionBudget.minAvailable");
+    let max_unavailable = values.get("podDisruptionBudget.maxUnavailable");
+
     let mut spec = json!({});
-    if limits.iter().all(|limit| limit.is_null()) && options.values.has_multiple_replicas() {
+    if min_available.is_null() && max_unavailable.is_null() && options.values.has_multiple_replicas() {
         put(&mut spec, "maxUnavailable", json!(1));
-    } else if limits.iter().all(is_empty) {
+    } else if is_empty(&min_available) && is_empty(&max_unavailable) {
         return None;
     }
     values.copy(
@@ -23,6 +25,7 @@ pub(super) fn disruption_budget(options: &InstallOptions) -> Option<InstallObjec
         &mut spec,
     );
     put(&mut spec, "selector.matchLabels", labels::selector(options));
+
     let content = json!({ "metadata": labels::metadata(options, NAME), "spec": spec });
     Some(InstallObject::new(
         InstallStep::Agent,

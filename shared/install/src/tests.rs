@@ -202,7 +202,7 @@ fn values_are_rendered_into_the_deployment() {
     );
     let remembered = deployment.content.pointer("/metadata/annotations").unwrap();
     assert!(
-        text(remembered, "/kubectl-gateway~1values").contains("\"replicas\":3"),
+        string_at(remembered, "/kubectl-gateway~1values").contains("\"replicas\":3"),
         "{remembered}"
     );
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::chart::{put_unless_empty, union};
+use super::chart::{put, put_unless_empty, union};
 use super::labels;
 use super::object::{InstallKind, InstallObject, InstallStep};
 use super::options::InstallOptions;
@@ -21,6 +21,22 @@ pub(super) fn object(options: &InstallOptions) -> Option<InstallObject> {
         labels::common(options),
         json!({ "app.kubernetes.io/component": "topology-injector" }),
     ]);
+    let mut content =
+        json!({ "metadata": { "name": name(options), "labels": labels }, "webhooks": [webhook(options)] });
+    put_unless_empty(
+        &mut content,
+        "metadata.annotations",
+        options.values.resolved().get("topologyInjector.annotations"),
+    );
+    Some(InstallObject::new(
+        InstallStep::Webhook,
+        InstallKind::MutatingWebhookConfiguration,
+        content,
+    ))
+}
+
+/// The entry that sends the bindings of pods to the agent.
+fn webhook(options: &InstallOptions) -> Value {
     let mut webhook = json!({
         "name": "topology.webhook.gateway.envoyproxy.io",
         "admissionReviewVersions": ["v1"],
@@ -43,29 +59,11 @@ pub(super) fn object(options: &InstallOptions) -> Option<InstallObject> {
             "resources": ["pods/binding"],
         }],
     });
-    if let Some(namespaces) = fleet_namespaces(options)
-        && let Value::Object(webhook) = &mut webhook
-    {
-        webhook.insert(
-            "namespaceSelector".to_owned(),
-            json!({
-                "matchExpressions": [
-                    { "key": "kubernetes.io/metadata.name", "operator": "In", "values": namespaces },
-                ],
-            }),
-        );
+    if let Some(namespaces) = fleet_namespaces(options) {
+        let expression = json!({ "key": "kubernetes.io/metadata.name", "operator": "In", "values": namespaces });
+        put(&mut webhook, "namespaceSelector.matchExpressions", json!([expression]));
     }
-    let mut content = json!({ "metadata": { "name": name(options), "labels": labels }, "webhooks": [webhook] });
-    put_unless_empty(
-        &mut content,
-        "metadata.annotations",
-        options.values.resolved().get("topologyInjector.annotations"),
-    );
-    Some(InstallObject::new(
-        InstallStep::Webhook,
-        InstallKind::MutatingWebhookConfiguration,
-        content,
-    ))
+    webhook
 }
 
 /// The namespaces proxies can run in; `None` for all.

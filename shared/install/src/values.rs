@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{Affinity, EnvVar, ResourceRequirements, Tolerat
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::chart::keys::KEYS;
+use crate::chart::keys::{KEYS, ValuesKey};
 use crate::chart::{ChartValues, ResolvedValues, is_empty, nested};
 use crate::images;
 
@@ -152,10 +152,7 @@ impl Values {
             image_pull_policy: image_pull_policy.or(below.image_pull_policy),
             image_pull_secrets: override_unless_empty(image_pull_secrets, below.image_pull_secrets, Vec::is_empty),
             replicas: replicas.or(below.replicas),
-            resources: match (below.resources, resources) {
-                (Some(below), Some(over)) => Some(overlaid_resources(below, over)),
-                (below, over) => over.or(below),
-            },
+            resources: overlaid_option(below.resources, resources, overlaid_resources),
             gateway_class: gateway_class.or(below.gateway_class),
             namespace_mode: namespace_mode.or(below.namespace_mode),
             watch_namespaces: watch_namespaces.or(below.watch_namespaces),
@@ -190,20 +187,20 @@ impl Values {
         let Value::Object(mut document) = json!(self) else {
             return self;
         };
+
         let mut moved = Vec::new();
         for (name, key) in KEYS.iter() {
-            let is_replaced = key
-                .replaces
-                .iter()
-                .any(|path| later.get(path).is_some_and(|value| !is_empty(value)));
-            let is_autoscaled = name == "replicas" && later.flag("hpa.enabled") == Some(true);
-            if is_replaced || is_autoscaled || key.sets.iter().any(|path| later.get(path).is_some()) {
-                let value = document.remove(name);
-                moved.extend(key.sets.iter().filter_map(|path| Some(nested(path, value.clone()?))));
+            if would_hide(name, key, later)
+                && let Some(value) = document.remove(name)
+            {
+                moved.extend(key.sets.iter().map(|path| nested(path, value.clone())));
             }
         }
+
         let mut values: Self = serde_json::from_value(Value::Object(document)).unwrap_or(self);
-        moved.iter().for_each(|setting| values.chart.overlay(setting));
+        for setting in &moved {
+            values.chart.overlay(setting);
+        }
         values
     }
 
@@ -220,31 +217,38 @@ impl Values {
 
     /// The chart's keys, merged with their defaults and with the own keys.
     pub(crate) fn resolved(&self) -> ResolvedValues {
-        ResolvedValues::of(&self.chart, &json!(self))
+        ResolvedValues::new(&self.chart, &json!(self))
     }
 
     /// The agent's image.
     pub fn image(&self) -> String {
-        let named = images::agent_image(&self.chart).map(|(_, image)| image);
-        self.image
-            .clone()
-            .unwrap_or_else(|| images::resolved(&self.chart, named.as_deref(), DEFAULT_IMAGE))
+        if let Some(image) = &self.image {
+            return image.clone();
+        }
+        let from_chart = images::agent_image(&self.chart).map(|(_, image)| image);
+        images::resolved(&self.chart, from_chart.as_deref(), DEFAULT_IMAGE)
     }
 
     /// Whether the values fix the version of the agent's image, so that it doesn't follow the plugin's.
     pub fn pins_image(&self) -> bool {
-        let key = if self.chart.text(images::REPOSITORY).is_some() {
+        let key = if self.chart.non_empty_string(images::REPOSITORY).is_some() {
             images::TAG
         } else {
             images::REFERENCE
         };
-        self.image.is_some() || self.chart.text(key).is_some()
+        self.image.is_some() || self.chart.non_empty_string(key).is_some()
     }
 
     /// The number of agents, unless an autoscaler sets it.
     pub fn replicas(&self) -> i64 {
-        let of_chart = || self.chart.get("deployment.replicas")?.as_i64();
-        self.replicas.map(i64::from).or_else(of_chart).unwrap_or(1)
+        match self.replicas {
+            Some(replicas) => i64::from(replicas),
+            None => self
+                .chart
+                .get("deployment.replicas")
+                .and_then(Value::as_i64)
+                .unwrap_or(1),
+        }
     }
 
     /// Whether the installation has a HorizontalPodAutoscaler for the agent.
@@ -262,10 +266,36 @@ impl Values {
 
     /// The cluster's DNS domain.
     pub fn cluster_domain(&self) -> &str {
-        let own = self.cluster_domain.as_deref().filter(|domain| !domain.is_empty());
-        own.or_else(|| self.chart.text("kubernetesClusterDomain"))
-            .unwrap_or(DEFAULT_DNS_DOMAIN)
+        match self.cluster_domain.as_deref() {
+            Some(domain) if !domain.is_empty() => domain,
+            _ => self
+                .chart
+                .non_empty_string("kubernetesClusterDomain")
+                .unwrap_or(DEFAULT_DNS_DOMAIN),
+        }
     }
+}
+
+/// Whether the own key `name` would take precedence over a setting in `later`.
+fn would_hide(name: &str, key: &ValuesKey, later: &ChartValues) -> bool {
+    let has_value = |path: &String| later.get(path).is_some_and(|value| !is_empty(value));
+    let replaces_later_key = key.replaces.iter().any(has_value);
+    let sets_later_key = key.sets.iter().any(|path| later.get(path).is_some());
+    let conflicts_with_autoscaler = name == "replicas" && later.flag("hpa.enabled") == Some(true);
+    replaces_later_key || sets_later_key || conflicts_with_autoscaler
+}
+
+/// The one of `below` and `over` that is set, or else the result of `merge` for both.
+fn overlaid_option<T>(below: Option<T>, over: Option<T>, merge: fn(T, T) -> T) -> Option<T> {
+    match (below, over) {
+        (Some(below), Some(over)) => Some(merge(below, over)),
+        (below, over) => over.or(below),
+    }
+}
+
+fn overlaid_map<V>(mut below: BTreeMap<String, V>, over: BTreeMap<String, V>) -> BTreeMap<String, V> {
+    below.extend(over);
+    below
 }
 
 /// `over`, or `below` if `over` is empty.
@@ -280,16 +310,9 @@ fn overlaid_resources(below: ResourceRequirements, over: ResourceRequirements) -
         limits,
         requests,
     } = over;
-    let both = |below: Option<BTreeMap<_, _>>, over: Option<BTreeMap<_, _>>| match (below, over) {
-        (Some(mut below), Some(over)) => {
-            below.extend(over);
-            Some(below)
-        }
-        (below, over) => over.or(below),
-    };
     ResourceRequirements {
         claims: claims.or(below.claims),
-        limits: both(below.limits, limits),
-        requests: both(below.requests, requests),
+        limits: overlaid_option(below.limits, limits, overlaid_map),
+        requests: overlaid_option(below.requests, requests, overlaid_map),
     }
 }

@@ -68,38 +68,59 @@ pub enum ValueType {
 impl ValueType {
     /// What is expected instead of `value`, if it doesn't fit.
     fn expected(self, value: &Value) -> Option<&'static str> {
-        let list = |fits: fn(&Value) -> bool| value.as_array().is_some_and(|items| items.iter().all(fits));
-        let one_of = |words: &[&str]| value.as_str().is_some_and(|word| words.contains(&word));
-        let (fits, expected) = match self {
-            Self::String => (value.is_string(), "a string"),
-            Self::Boolean => (value.is_boolean(), "true or false"),
-            Self::Count => (value.is_u64(), "a whole number, 0 or more"),
-            Self::Amount => (value.is_u64() || value.is_string(), "a whole number or a percentage"),
-            Self::PullPolicy => (
-                one_of(&["", "Always", "IfNotPresent", "Never"]),
-                "Always, IfNotPresent or Never",
-            ),
-            Self::NamespaceMode => (
-                one_of(&["ControllerNamespace", "GatewayNamespace"]),
-                "ControllerNamespace or GatewayNamespace",
-            ),
-            Self::Strings => (list(Value::is_string), "a list of strings"),
-            Self::Labels => (
-                value
-                    .as_object()
-                    .is_some_and(|map| map.values().all(|it| it.is_string() || it.is_null())),
-                "a map of strings, with numbers and booleans in quotes",
-            ),
-            Self::Object => (value.is_object(), "a map"),
-            Self::Objects => (list(Value::is_object), "a list of maps"),
-            Self::Named => (list(has_name), "a list of maps that have a `name`"),
-            Self::Ports => (
-                list(|port| has_name(port) && port.get("port").is_some_and(Value::is_u64)),
-                "a list of maps that have a `name` and a `port`",
-            ),
-        };
-        (!fits && !value.is_null()).then_some(expected)
+        if value.is_null() || self.accepts(value) {
+            return None;
+        }
+        Some(self.description())
     }
+
+    fn accepts(self, value: &Value) -> bool {
+        match self {
+            Self::String => value.is_string(),
+            Self::Boolean => value.is_boolean(),
+            Self::Count => value.is_u64(),
+            Self::Amount => value.is_u64() || value.is_string(),
+            Self::PullPolicy => matches!(value.as_str(), Some("" | "Always" | "IfNotPresent" | "Never")),
+            Self::NamespaceMode => matches!(value.as_str(), Some("ControllerNamespace" | "GatewayNamespace")),
+            Self::Strings => is_list_of(value, Value::is_string),
+            Self::Labels => is_label_map(value),
+            Self::Object => value.is_object(),
+            Self::Objects => is_list_of(value, Value::is_object),
+            Self::Named => is_list_of(value, has_name),
+            Self::Ports => is_list_of(value, is_port),
+        }
+    }
+
+    /// The values that it accepts, for messages.
+    const fn description(self) -> &'static str {
+        match self {
+            Self::String => "a string",
+            Self::Boolean => "true or false",
+            Self::Count => "a whole number, 0 or more",
+            Self::Amount => "a whole number or a percentage",
+            Self::PullPolicy => "Always, IfNotPresent or Never",
+            Self::NamespaceMode => "ControllerNamespace or GatewayNamespace",
+            Self::Strings => "a list of strings",
+            Self::Labels => "a map of strings, with numbers and booleans in quotes",
+            Self::Object => "a map",
+            Self::Objects => "a list of maps",
+            Self::Named => "a list of maps that have a `name`",
+            Self::Ports => "a list of maps that have a `name` and a `port`",
+        }
+    }
+}
+
+fn is_list_of(value: &Value, is_item: fn(&Value) -> bool) -> bool {
+    value.as_array().is_some_and(|items| items.iter().all(is_item))
+}
+
+fn is_label_map(value: &Value) -> bool {
+    let Some(labels) = value.as_object() else { return false };
+    labels.values().all(|label| label.is_string() || label.is_null())
+}
+
+fn is_port(item: &Value) -> bool {
+    has_name(item) && item.get("port").is_some_and(Value::is_u64)
 }
 
 fn has_name(item: &Value) -> bool {
@@ -166,12 +187,13 @@ impl<'de> DeserializeSeed<'de> for Entry<'_> {
         let Some(key) = KEYS.get(&format!("{prefix}{name}")) else {
             return deserializer.deserialize_any(Section(format!("{prefix}{name}.")));
         };
-        // `Values` and `Options` check the own keys.
-        match key
-            .r#type
-            .expected(&Value::deserialize(deserializer)?)
-            .filter(|_| !key.own)
-        {
+
+        let value = Value::deserialize(deserializer)?;
+        if key.own {
+            // `Values` and `InstallOptions` check the own keys.
+            return Ok(());
+        }
+        match key.r#type.expected(&value) {
             Some(expected) => Err(Error::custom(format!("must be {expected}"))),
             None => Ok(()),
         }

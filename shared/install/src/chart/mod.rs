@@ -19,7 +19,7 @@ impl ChartValues {
     }
 
     /// The string at a dotted path, unless it is empty.
-    pub fn text(&self, path: &str) -> Option<&str> {
+    pub fn non_empty_string(&self, path: &str) -> Option<&str> {
         self.get(path)?.as_str().filter(|text| !text.is_empty())
     }
 
@@ -40,26 +40,16 @@ impl ChartValues {
 
     /// Merges `over` into these values. Nulls are kept, because they apply to the defaults.
     pub(crate) fn overlay(&mut self, over: &Value) {
-        fn merge(below: &mut Map<String, Value>, over: &Value) {
-            for (name, value) in over.as_object().into_iter().flatten() {
-                match below.get_mut(name) {
-                    Some(Value::Object(below)) if value.is_object() => merge(below, value),
-                    _ => drop(below.insert(name.clone(), value.clone())),
-                }
-            }
-        }
-        merge(&mut self.0, over);
+        merge_keeping_nulls(&mut self.0, over);
     }
 
     /// These values without the transient keys, and without sections that are empty.
     pub(crate) fn without_transient_keys(&self) -> Self {
         let mut kept = Self::default();
-        for path in keys::KEYS
-            .iter()
-            .filter(|(_, key)| !key.transient)
-            .map(|(path, _)| path)
-        {
-            if let Some(value) = self.get(path) {
+        for (path, key) in keys::KEYS.iter() {
+            if !key.transient
+                && let Some(value) = self.get(path)
+            {
                 kept.overlay(&nested(path, value.clone()));
             }
         }
@@ -67,12 +57,26 @@ impl ChartValues {
     }
 }
 
+/// Merges the map `over` into `below`. Maps are merged key by key, and any other value replaces the one below.
+fn merge_keeping_nulls(below: &mut Map<String, Value>, over: &Value) {
+    let Some(over) = over.as_object() else { return };
+    for (name, value) in over {
+        if value.is_object()
+            && let Some(Value::Object(inner)) = below.get_mut(name)
+        {
+            merge_keeping_nulls(inner, value);
+        } else {
+            below.insert(name.clone(), value.clone());
+        }
+    }
+}
+
 /// The values of the chart's keys, merged with their defaults and with the agent's own keys.
 pub(crate) struct ResolvedValues(Value);
 
 impl ResolvedValues {
-    /// Resolves `chart`. `own` is a document with the own keys.
-    pub(crate) fn of(chart: &ChartValues, own: &Value) -> Self {
+    /// Resolves `chart`. `own_keys` is a document with the agent's own keys.
+    pub(crate) fn new(chart: &ChartValues, own_keys: &Value) -> Self {
         let mut resolved = json!({});
         for (path, key) in keys::KEYS.iter() {
             put(&mut resolved, path, key.default.clone());
@@ -80,9 +84,14 @@ impl ResolvedValues {
                 put(&mut resolved, path, value.clone());
             }
         }
+
         for (name, key) in keys::KEYS.iter() {
-            if let Some(value) = own.get(name).filter(|value| !is_empty(value)) {
-                key.sets.iter().for_each(|path| put(&mut resolved, path, value.clone()));
+            if let Some(value) = own_keys.get(name)
+                && !is_empty(value)
+            {
+                for path in &key.sets {
+                    put(&mut resolved, path, value.clone());
+                }
             }
         }
         Self(resolved)
@@ -103,9 +112,9 @@ impl ResolvedValues {
 
     /// Copies the keys `names` of a section into `object`, unless they are empty.
     pub(crate) fn copy(&self, section: &str, names: &[&str], object: &mut Value) {
-        names
-            .iter()
-            .for_each(|name| put_unless_empty(object, name, self.get(&format!("{section}.{name}"))));
+        for name in names {
+            put_unless_empty(object, name, self.get(&format!("{section}.{name}")));
+        }
     }
 }
 
@@ -146,8 +155,8 @@ pub(crate) fn put_unless_empty(document: &mut Value, path: &str, value: Value) {
 /// The maps as one. A later map takes precedence.
 pub(crate) fn union<const N: usize>(maps: [Value; N]) -> Value {
     let mut union = json!({});
-    maps.iter()
-        .filter(|map| map.is_object())
-        .for_each(|map| json_patch::merge(&mut union, map));
+    for map in maps.iter().filter(|map| map.is_object()) {
+        json_patch::merge(&mut union, map);
+    }
     union
 }

@@ -31,7 +31,7 @@ enum Account {
 
 /// All accounts, roles and bindings.
 pub(super) fn objects(options: &InstallOptions) -> Vec<InstallObject> {
-    let mode = RbacMode::of(options);
+    let mode = RbacMode::from_options(options);
     let mut objects = vec![Account::Agent.render(options), Account::Certgen.render(options)];
     for role in roles(&mode, &options.namespace) {
         objects.extend(role.render(options, &mode));
@@ -76,68 +76,83 @@ impl Account {
 
 /// The roles of a mode, under the names Envoy Gateway's chart gives them.
 fn roles(mode: &RbacMode, namespace: &str) -> Vec<Role> {
-    let role = |name: &str, namespaces: Option<Vec<String>>, scopes: &[RbacScope]| Role {
-        name: name.to_owned(),
-        binding: name.to_owned(),
-        account: Account::Agent,
-        namespaces,
-        scopes: scopes.to_vec(),
-    };
-    let own = || Some(vec![namespace.to_owned()]);
-    let objects = |namespaces, scopes: &[RbacScope]| Role {
-        binding: "envoy-gateway-rolebinding".to_owned(),
-        ..role("envoy-gateway-role", namespaces, scopes)
-    };
+    let own_namespace = [namespace.to_owned()];
+    let watches_all = mode.watched.is_empty();
     let mut roles = Vec::new();
-    if mode.watched.is_empty() {
-        roles.push(objects(None, &[RbacScope::Cluster, RbacScope::Watched]));
+
+    let watcher =
+        |scopes: &[RbacScope]| Role::new("envoy-gateway-role", scopes).with_binding("envoy-gateway-rolebinding");
+    if watches_all {
+        roles.push(watcher(&[RbacScope::Cluster, RbacScope::Watched]));
     } else {
-        roles.push(objects(None, &[RbacScope::Cluster]));
-        roles.push(objects(Some(mode.watched.clone()), &[RbacScope::Watched]));
+        roles.push(watcher(&[RbacScope::Cluster]));
+        roles.push(watcher(&[RbacScope::Watched]).in_namespaces(&mode.watched));
     }
+
     if mode.gateway_namespaces {
-        if mode.watched.is_empty() {
-            roles.push(role("cluster-infra-manager", None, &[RbacScope::Fleet]));
+        if watches_all {
+            roles.push(Role::new("cluster-infra-manager", &[RbacScope::Fleet]));
         } else {
-            roles.push(role(
-                "namespaced-infra-manager",
-                Some(mode.watched.clone()),
-                &[RbacScope::Fleet],
-            ));
+            roles.push(Role::new("namespaced-infra-manager", &[RbacScope::Fleet]).in_namespaces(&mode.watched));
         }
     }
+
     // The rate limit service is in the control plane's namespace in either mode.
-    roles.push(role("infra-manager", own(), &[RbacScope::Fleet, RbacScope::Controller]));
-    roles.push(Role {
-        binding: "leader-election-rolebinding".to_owned(),
-        ..role("leader-election-role", own(), &[RbacScope::Leader])
-    });
-    roles.push(Role {
-        account: Account::Certgen,
-        ..role("certgen", own(), &[RbacScope::Certificates])
-    });
-    let certgen = format!("certgen:{namespace}");
-    roles.push(Role {
-        account: Account::Certgen,
-        ..role(&certgen, None, &[RbacScope::CertificatesCluster])
-    });
+    roles.push(Role::new("infra-manager", &[RbacScope::Fleet, RbacScope::Controller]).in_namespaces(&own_namespace));
+    roles.push(
+        Role::new("leader-election-role", &[RbacScope::Leader])
+            .with_binding("leader-election-rolebinding")
+            .in_namespaces(&own_namespace),
+    );
+
+    roles.push(
+        Role::new("certgen", &[RbacScope::Certificates])
+            .in_namespaces(&own_namespace)
+            .for_certgen(),
+    );
+    roles.push(Role::new(&format!("certgen:{namespace}"), &[RbacScope::CertificatesCluster]).for_certgen());
     roles
 }
 
 impl Role {
+    /// A role of the agent in the whole cluster, with a binding of the same name.
+    fn new(name: &str, scopes: &[RbacScope]) -> Self {
+        Self {
+            name: name.to_owned(),
+            binding: name.to_owned(),
+            account: Account::Agent,
+            namespaces: None,
+            scopes: scopes.to_vec(),
+        }
+    }
+
+    fn with_binding(mut self, name: &str) -> Self {
+        self.binding = name.to_owned();
+        self
+    }
+
+    fn in_namespaces(mut self, namespaces: &[String]) -> Self {
+        self.namespaces = Some(namespaces.to_vec());
+        self
+    }
+
+    fn for_certgen(mut self) -> Self {
+        self.account = Account::Certgen;
+        self
+    }
+
     fn render(&self, options: &InstallOptions, mode: &RbacMode) -> Vec<InstallObject> {
         let rules = rules(&self.scopes, mode, &options.namespace);
         if rules.is_empty() {
             return Vec::new();
         }
-        let namespaces = match &self.namespaces {
-            None => vec![None],
-            Some(namespaces) => namespaces.iter().map(Some).collect(),
-        };
-        namespaces
-            .into_iter()
-            .flat_map(|namespace| self.role_and_binding(options, namespace, &rules))
-            .collect()
+        match &self.namespaces {
+            None => self.role_and_binding(options, None, &rules).into(),
+            Some(namespaces) => namespaces
+                .iter()
+                .flat_map(|namespace| self.role_and_binding(options, Some(namespace), &rules))
+                .collect(),
+        }
     }
 
     /// The role and its binding in one namespace, or in the whole cluster.
@@ -147,61 +162,38 @@ impl Role {
         namespace: Option<&String>,
         rules: &[Value],
     ) -> [InstallObject; 2] {
-        let (role, binding) = match namespace {
+        let (role_kind, binding_kind) = match namespace {
             None => (InstallKind::ClusterRole, InstallKind::ClusterRoleBinding),
             Some(_) => (InstallKind::Role, InstallKind::RoleBinding),
         };
-        let metadata = |name: &str| {
-            self.account
-                .metadata(options, &format!("{}-{name}", labels::full_name(options)), namespace)
-        };
-        let account = self.account.name(options);
+        let prefix = labels::full_name(options);
+        let role_name = format!("{prefix}-{}", self.name);
+        let binding_name = format!("{prefix}-{}", self.binding);
+
+        let role = json!({ "metadata": self.account.metadata(options, &role_name, namespace), "rules": rules });
+        let binding = json!({
+            "metadata": self.account.metadata(options, &binding_name, namespace),
+            "roleRef": { "apiGroup": role_kind.group(), "kind": role_kind.kind(), "name": role_name },
+            "subjects": [{ "kind": "ServiceAccount", "name": self.account.name(options), "namespace": options.namespace }],
+        });
         [
-            InstallObject::new(
-                InstallStep::Permissions,
-                role,
-                json!({ "metadata": metadata(&self.name), "rules": rules }),
-            ),
-            InstallObject::new(
-                InstallStep::Permissions,
-                binding,
-                json!({
-                    "metadata": metadata(&self.binding),
-                    "roleRef": {
-                        "apiGroup": role.group(),
-                        "kind": role.kind(),
-                        "name": format!("{}-{}", labels::full_name(options), self.name),
-                    },
-                    "subjects": [{ "kind": "ServiceAccount", "name": account, "namespace": options.namespace }],
-                }),
-            ),
+            InstallObject::new(InstallStep::Permissions, role_kind, role),
+            InstallObject::new(InstallStep::Permissions, binding_kind, binding),
         ]
     }
 }
 
 /// The rules of a role with `scopes`.
 fn rules(scopes: &[RbacScope], mode: &RbacMode, namespace: &str) -> Vec<Value> {
-    let needs = RBAC_REQUIREMENTS
+    let mut rules: Vec<Value> = RBAC_REQUIREMENTS
         .iter()
-        .filter(|need| scopes.contains(&need.scope) && need.when.applies(mode));
-    needs
-        .map(|need| need.rule(namespace))
-        .chain(for_extensions(mode).filter(|_| scopes.contains(&RbacScope::Watched)))
-        .collect()
-}
-
-/// The rules for kinds registered by extension servers.
-fn for_extensions(mode: &RbacMode) -> impl Iterator<Item = Value> {
-    mode.extensions.iter().flat_map(|(group, plural)| {
-        RbacMode::FOR_EXTENSIONS.map(|(verbs, of_status)| {
-            let resource = if of_status {
-                format!("{plural}/status")
-            } else {
-                plural.clone()
-            };
-            json!({ "apiGroups": [group], "resources": [resource], "verbs": verbs })
-        })
-    })
+        .filter(|requirement| scopes.contains(&requirement.scope) && requirement.when.applies(mode))
+        .map(|requirement| requirement.rule(namespace))
+        .collect();
+    if scopes.contains(&RbacScope::Watched) {
+        rules.extend(mode.extension_rules());
+    }
+    rules
 }
 
 #[cfg(test)]
@@ -290,7 +282,7 @@ mod tests {
         assert!(
             RBAC_REQUIREMENTS
                 .iter()
-                .all(|need| !need.verbs.contains(&"*") && !need.resources().iter().any(|it| it == "*"))
+                .all(|need| !need.verbs.contains(&"*") && !need.resources().iter().any(|resource| resource == "*"))
         );
     }
 }

@@ -23,7 +23,7 @@ pub struct RbacMode {
 
 impl RbacMode {
     /// The mode that `options` configure.
-    pub(super) fn of(options: &InstallOptions) -> Self {
+    pub(super) fn from_options(options: &InstallOptions) -> Self {
         let watched: BTreeSet<_> = options.config.file.watched_namespaces().iter().cloned().collect();
         Self {
             watched: watched.into_iter().collect(),
@@ -37,8 +37,16 @@ impl RbacMode {
         }
     }
 
-    /// The verbs for extension servers' kinds, and whether they apply to the status subresource.
-    pub(super) const FOR_EXTENSIONS: [(&'static [&'static str], bool); 2] = [(READ, false), (WRITE_STATUS, true)];
+    /// The rules to read the kinds of extension servers, and to write their statuses.
+    pub(super) fn extension_rules(&self) -> Vec<Value> {
+        let mut rules = Vec::new();
+        for (group, plural) in &self.extensions {
+            let status = format!("{plural}/status");
+            rules.push(json!({ "apiGroups": [group], "resources": [plural], "verbs": READ }));
+            rules.push(json!({ "apiGroups": [group], "resources": [status], "verbs": WRITE_STATUS }));
+        }
+        rules
+    }
 }
 
 /// Where a permission is needed.
@@ -169,7 +177,9 @@ impl RbacRequirement {
     /// The RBAC rule, for a control plane in `namespace`.
     pub fn rule(&self, namespace: &str) -> Value {
         let mut rule = json!({ "apiGroups": [self.group], "resources": self.resources(), "verbs": self.verbs });
-        if let (false, Value::Object(rule)) = (self.names.is_empty(), &mut rule) {
+        if !self.names.is_empty()
+            && let Value::Object(rule) = &mut rule
+        {
             let names: Vec<String> = self
                 .names
                 .iter()
@@ -184,7 +194,7 @@ impl RbacRequirement {
         Self { when, ..self }
     }
 
-    const fn named(self, names: &'static [&'static str]) -> Self {
+    const fn with_resource_names(self, names: &'static [&'static str]) -> Self {
         Self { names, ..self }
     }
 }
@@ -390,5 +400,5 @@ pub const RBAC_REQUIREMENTS: &[RbacRequirement] = &[
         "set the CA bundle of the topology webhook",
     )
     .when(RbacCondition::TopologyInjector)
-    .named(&["envoy-gateway-topology-injector.{namespace}"]),
+    .with_resource_names(&["envoy-gateway-topology-injector.{namespace}"]),
 ];
